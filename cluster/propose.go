@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"leasehold/fsm"
 	"leasehold/lease"
 )
 
@@ -22,10 +20,8 @@ const (
 	answerTimeout  = 1900 * time.Millisecond
 )
 
-const (
-	maxBatch = 512  // entries that go to Raft, to disk and to a follower at once
-	maxQueue = 4096 // proposals that wait for their turn
-)
+// maxQueue bounds the proposals that wait for their turn.
+const maxQueue = 4096
 
 var errNoMajority = fmt.Errorf("no majority has confirmed the entry within %v", answerTimeout)
 
@@ -94,104 +90,6 @@ func (n *Node) proposeIn(g *group, term uint64, c lease.Command, after func(*pro
 		n.proposals.leave()
 	}
 	return p
-}
-
-// submitBatches passes the proposals in the queue to Raft, one batch at a time, until the
-// node closes.
-//
-// What costs is not the entry but the flush to disk, so entries should share flushes. By
-// itself Raft takes whatever is there when it has time, which under load is a few entries,
-// and flushes them. Waiting for the outcome of one batch before the next is submitted makes
-// batches large when there are many proposals, and costs nothing when there are few. Two or
-// four batches under way were no faster. The price is paid on slow links, where a batch waits
-// for a round trip.
-func (n *Node) submitBatches() {
-	for {
-		select {
-		case p := <-n.queue:
-			select {
-			case <-n.submit(n.takeBatch(p)):
-			case <-n.closing.Done(): // Raft may have stopped without an answer
-				return
-			}
-		case <-n.closing.Done():
-			return
-		}
-	}
-}
-
-// takeBatch makes a batch of the first proposal and those behind it in the queue. If a group
-// is just being put there, it waits for the rest: that is a matter of microseconds, and the
-// next batch is one of a flush to disk.
-func (n *Node) takeBatch(first *proposal) []*proposal {
-	batch := []*proposal{first}
-	for len(batch) < maxBatch {
-		last := batch[len(batch)-1].group
-		whole := last.isWhole() // before looking, or the rest could come in between
-		select {
-		case p := <-n.queue:
-			batch = append(batch, p)
-			continue
-		default:
-		}
-		if whole {
-			return batch
-		}
-		select {
-		case p := <-n.queue:
-			batch = append(batch, p)
-		case <-last.whole:
-		}
-	}
-	return batch
-}
-
-// submit passes a batch to Raft. The channel is closed when every outcome is known.
-func (n *Node) submit(batch []*proposal) <-chan struct{} {
-	futures := make([]raft.ApplyFuture, len(batch)) // nil for what is not handed to Raft
-	// Encoded before the first is handed over: Raft begins with what it finds.
-	entries := make([][]byte, len(batch))
-	for i, p := range batch {
-		if p.command != nil {
-			entries[i] = fsm.EncodeCommand(p.command)
-		}
-	}
-	handed := time.Now()
-	deadline := handed.Add(enqueueTimeout) // for all of them together
-	for i, p := range batch {
-		if p.command == nil || n.raft.CurrentTerm() != p.term {
-			continue
-		}
-		futures[i] = n.raft.Apply(entries[i], max(time.Until(deadline), time.Microsecond))
-		endWith(futures[i], n.stopped)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for i, p := range batch {
-			if futures[i] != nil {
-				p.await(futures[i])
-				if p.err == nil {
-					n.cfg.Meter.Proposed(handed.Sub(p.made), time.Since(handed))
-				}
-			} else {
-				p.finish(lease.Result{}, n.stillLeads(p.term))
-			}
-			n.proposals.leave()
-		}
-	}()
-	return done
-}
-
-// endWith makes a future fail when Raft has stopped. Otherwise a future that is in Raft's
-// queue when its main goroutine ends, as it does when a vote cannot be saved, would block for
-// ever. The library has a field for this, and sets it only in futures of other kinds.
-func endWith(future raft.Future, stopped chan struct{}) {
-	if v := reflect.ValueOf(future); v.Kind() == reflect.Pointer && v.Elem().Kind() == reflect.Struct {
-		if field := v.Elem().FieldByName("ShutdownCh"); field.IsValid() && field.CanSet() {
-			field.Set(reflect.ValueOf(stopped))
-		}
-	}
 }
 
 // stillLeads returns nil if this node still leads in that term. It is the outcome of a

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"reflect"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,9 +57,7 @@ func (n *Node) handOver(to raft.Server) error {
 		}
 		close(over)
 	}()
-	if end := reflect.Indirect(reflect.ValueOf(future)).FieldByName("ShutdownCh"); end.CanSet() {
-		end.Set(reflect.ValueOf(over))
-	}
+	endWith(future, over)
 	return future.Error()
 }
 

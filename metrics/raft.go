@@ -15,13 +15,16 @@ import (
 // which cost more than the rest of an entry's metrics.
 type raftSink struct {
 	registry *prometheus.Registry
-	known    sync.Map // a collector, by key and labels
+
+	mu    sync.Mutex                      // guards what follows
+	known map[string]prometheus.Collector // by key and labels
 }
 
 // followRaft has Raft tell the registry from now on. Raft has one place for it, so of
 // several nodes in a process the last to ask has the metrics of all.
 func followRaft(r *prometheus.Registry) {
-	_, _ = raftmetrics.NewGlobal(&raftmetrics.Config{TimerGranularity: time.Second, FilterDefault: true}, &raftSink{registry: r})
+	sink := &raftSink{registry: r, known: make(map[string]prometheus.Collector)}
+	_, _ = raftmetrics.NewGlobal(&raftmetrics.Config{TimerGranularity: time.Second, FilterDefault: true}, sink)
 }
 
 var _ raftmetrics.MetricSink = (*raftSink)(nil)
@@ -63,23 +66,27 @@ func (s *raftSink) EmitKey(key []string, value float32)   {}
 
 // collector returns the one for a key, and makes it when it is first asked for.
 func collector[C prometheus.Collector](s *raftSink, key []string, labels []raftmetrics.Label, create func(prometheus.Opts) C) C {
-	path := strings.Join(key, ".")
-	id := path
-	for _, l := range labels {
-		id += "\x00" + l.Value
+	id := make([]byte, 0, 128) // on the stack: Raft counts and times every entry
+	for _, part := range key {
+		id = append(append(id, part...), '.')
 	}
-	if c, ok := s.known.Load(id); ok {
+	for _, l := range labels {
+		id = append(append(id, 0), l.Value...)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c, ok := s.known[string(id)]; ok {
 		return c.(C)
 	}
+	path := strings.Join(key, ".")
 	o := prometheus.Opts{Name: snake(path), Help: "Raft's own " + path + ".", ConstLabels: make(prometheus.Labels)}
 	for _, l := range labels {
 		o.ConstLabels[snake(l.Name)] = l.Value
 	}
-	c, before := s.known.LoadOrStore(id, create(o))
-	if !before {
-		_ = s.registry.Register(c.(C)) // one that does not fit to the others is not shown
-	}
-	return c.(C)
+	c := create(o)
+	s.known[string(id)] = c
+	_ = s.registry.Register(c) // one that does not fit to the others is not shown
+	return c
 }
 
 var newWord = regexp.MustCompile(`([a-z])([A-Z])|([A-Z])([A-Z][a-z])`)
