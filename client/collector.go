@@ -116,6 +116,7 @@ func (c *collector) exchange(ctx context.Context, target string, r request) outc
 	select {
 	case t := <-call.turn:
 		if t.sent == nil {
+			c.leave(call)
 			return *t.outcome
 		}
 		defer t.sent()
@@ -128,7 +129,8 @@ func (c *collector) exchange(ctx context.Context, target string, r request) outc
 	return outcome{verdict: nothing, err: unreachable(c.server, ctx.Err())}
 }
 
-// leave takes out a call whose context has ended, and reports whether it may have been sent.
+// leave takes out a call that has its outcome or whose context has ended, and reports whether it
+// may have been sent.
 func (c *collector) leave(call *sharedCall) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -253,6 +255,7 @@ func (c *collector) send(ctx context.Context, s *sharedRequest, end func()) {
 	for i, call := range s.calls {
 		call.turn <- turn{outcome: &each[i]}
 	}
+	<-ctx.Done() // all callers have woken, so their next calls can share a request again
 }
 
 // batchPath is that of a request with several calls.

@@ -8,28 +8,22 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// result is one of a batch. Its problem is left to the judge.
-type result struct {
-	wire.BatchResult
-	Problem json.RawMessage `json:"problem"`
-}
-
 // divide makes of the outcome of a batch what each of its calls would have got alone.
 func (o outcome) divide(calls []*sharedCall) []outcome {
 	each := make([]outcome, len(calls))
-	var batch struct {
-		Results []result `json:"results"`
+	var results []result
+	if o.err == nil && o.status == http.StatusOK {
+		results = decodeResults(o.body, len(calls))
 	}
-	whole := o.err != nil || o.status != http.StatusOK || json.Unmarshal(o.body, &batch) != nil || len(batch.Results) != len(calls)
 	for i, call := range calls {
 		each[i] = o
 		switch {
 		case o.err != nil:
 			each[i].err = new(*o.err) // a copy, which gets the request id of the call
-		case whole: // it tells each call the same, or does not fit any
+		case len(results) != len(calls): // it tells each call the same, or does not fit any
 			each[i].location = strings.Replace(o.location, batchPath, call.request.path, 1)
 		default:
-			each[i].answer = o.answer.part(call.request, batch.Results[i])
+			each[i].answer = o.answer.part(call.request, results[i])
 		}
 	}
 	return each

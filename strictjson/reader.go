@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"leasehold/utf8text"
 )
@@ -59,7 +58,7 @@ func (r *Reader) Int(lowest, highest int64) (int64, error) {
 
 func number[N int64 | uint64](r *Reader, want func() string, parse func(string) (N, bool)) (N, error) {
 	start := r.pos
-	for r.pos < len(r.data) && strings.IndexByte("+-.0123456789eE", r.data[r.pos]) >= 0 {
+	for r.pos < len(r.data) && isOfNumber(r.data[r.pos]) {
 		r.pos++
 	}
 	text := string(r.data[start:r.pos])
@@ -90,7 +89,15 @@ func (r *Reader) Strings() ([]string, error) {
 	return all, err
 }
 
-// Objects reads a list of 1 to most flat objects. For each of them next returns the
+// Object reads an object, and calls member with r before the value of each of its members.
+func (r *Reader) Object(known Fields, member func(name string) error) error {
+	if !r.take('{') {
+		return r.wrongType("an object with the fields " + known.String())
+	}
+	return r.members(known, member)
+}
+
+// Objects reads a list of 1 to most objects. For each of them next returns the
 // function that reads its members. The fields in errors are like "renewals[3].token".
 func (r *Reader) Objects(most int, known Fields, next func() func(name string) error) error {
 	list, count := r.field, 0
@@ -99,13 +106,9 @@ func (r *Reader) Objects(most int, known Fields, next func() func(name string) e
 			return r.Refuse("has more than %d objects", most)
 		}
 		count++
-		r.field = fmt.Sprintf("%s[%d]", list, i)
-		item := r.field
-		if !r.take('{') {
-			return r.wrongType("an object with the fields " + known.String())
-		}
-		if err := r.members(known, next()); err != nil {
-			return inItem(item, err)
+		r.field = "" // the item itself, which inItem names
+		if err := r.Object(known, next()); err != nil {
+			return inItem(fmt.Sprintf("%s[%d]", list, i), err)
 		}
 		r.field = list
 		return nil
@@ -169,10 +172,14 @@ func (r *Reader) Text() ([]byte, error) {
 
 // inItem adds to an error about a field which item of a list the field belongs to.
 func inItem(item string, err error) error {
-	if e, ok := err.(*FieldError); ok && e.Field != "body" {
-		return &FieldError{item + "." + e.Field, e.Detail}
+	e, ok := err.(*FieldError)
+	switch {
+	case !ok || e.Field == "body":
+		return err
+	case e.Field == "":
+		return &FieldError{item, e.Detail}
 	}
-	return err
+	return &FieldError{item + "." + e.Field, e.Detail}
 }
 
 // list calls item with r before each item of a list.
@@ -199,9 +206,15 @@ func (r *Reader) list(want string, item func(i int) error) error {
 }
 
 func (r *Reader) skipSpace() {
-	for r.pos < len(r.data) && strings.IndexByte(" \t\r\n", r.data[r.pos]) >= 0 {
+	for r.pos < len(r.data) && isSpace(r.data[r.pos]) {
 		r.pos++
 	}
+}
+
+func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
+
+func isOfNumber(c byte) bool {
+	return '0' <= c && c <= '9' || c == '+' || c == '-' || c == '.' || c == 'e' || c == 'E'
 }
 
 // peek returns the next byte, 0 at the end.

@@ -13,7 +13,7 @@ import (
 //	          │         │           └──────▶ transport
 //	          │         │           └──────▶ cluster/expiry, cluster/disk
 //	          │         └──▶ httpapi/wire
-//	          └──▶ client ──▶ httpapi/wire, lease
+//	          └──▶ client ──▶ httpapi/wire, lease, strictjson
 //
 // httpapi/wire and transport also lead to faults, which says what can be made to go
 // wrong in a lab.
@@ -31,7 +31,7 @@ var arrows = map[string][]string{
 	"fsm":          {"lease"},
 	"transport":    {"transport/faulty", "certs"},
 	"lease":        {},
-	"client":       {"httpapi/wire", "lease"},
+	"client":       {"httpapi/wire", "lease", "strictjson"},
 
 	// What runs the command of exec and elect.
 	"supervise":          {"client", "supervise/quit", "supervise/proctree"},
