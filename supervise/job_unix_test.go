@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"os/signal"
 	"syscall"
 	"testing"
 	"time"
@@ -30,6 +31,9 @@ func TestJob_MonitorDiesBeforeTheStart(t *testing.T) {
 		{"kill -KILL $$", 0},
 		{"exit 2", 0},
 	} {
+		if signal.Ignored(tt.signal) {
+			continue // as under nohup: the shell inherits that, and lives on
+		}
 		reports := make(chan message)
 		close(reports)
 		j := &job{monitor: exec.Command("sh", "-c", tt.script), monitorGone: make(chan struct{}), reports: reports}
