@@ -15,9 +15,9 @@ import (
 
 // labDisk wraps a disk and injects the faults of an injector. They are injected below all
 // handling of errors, so the node reacts as it would to a real disk that is slow or full.
-func labDisk(s *Stores, injector *lab.Injector, leads func() bool) *Stores {
+func labDisk(s *Stores, injector *lab.Injector) *Stores {
 	with := *s
-	with.Log = &labLog{s.Log, injector, leads}
+	with.Log = &labLog{s.Log, injector}
 	with.Stable = &labStable{s.Stable, injector}
 	with.Snapshots = &labSnapshots{s.Snapshots, injector}
 	with.Save = func(id Identity) error {
@@ -67,25 +67,15 @@ type diskFullError struct{}
 func (*diskFullError) Error() string { return syscall.ENOSPC.Error() + " (a fault of this lab)" }
 func (*diskFullError) Unwrap() error { return syscall.ENOSPC }
 
-// labLog is a log whose writes may be slow or fail, and whose wall clock may be wrong.
+// labLog is a log whose writes may be slow or fail.
 type labLog struct {
 	raft.LogStore
 	injector *lab.Injector
-	// leads is called on Raft's main goroutine, so its answer holds until StoreLogs returns.
-	leads func() bool
 }
 
 func (s *labLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs shifts the wall time of the entries that this node has just made as the leader.
-// Raft then sends these very entries to the followers and to the state machine, so all nodes
-// have the same time for an entry. Entries from another leader have their time already.
 func (s *labLog) StoreLogs(logs []*raft.Log) error {
-	if shift := s.injector.WallShift(); shift != 0 && s.leads() {
-		for _, l := range logs {
-			l.AppendedAt = l.AppendedAt.Add(shift)
-		}
-	}
 	if err := beforeWrite(s.injector); err != nil {
 		return err
 	}
@@ -130,6 +120,17 @@ func (s *labSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft
 		return nil, err
 	}
 	return s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
+}
+
+// shiftWallTime shifts the wall time of the entries that this node has just made as the leader.
+// These very entries then go to the log, the followers and the state machine, so all nodes have
+// the same time for an entry.
+func shiftWallTime(injector *lab.Injector, entries []*raft.Log) {
+	if shift := injector.WallShift(); shift != 0 {
+		for _, l := range entries {
+			l.AppendedAt = l.AppendedAt.Add(shift)
+		}
+	}
 }
 
 // keepExpiries saves, while that fault is on, the expiries that the keeper of a leadership

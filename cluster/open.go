@@ -36,7 +36,7 @@ func Open(cfg Config) (*Node, error) {
 		changing: make(chan struct{}, 1), saving: make(chan struct{}, 1), saveClusterID: make(chan struct{}, 1), queue: make(chan *proposal, maxQueue),
 	}
 	if cfg.Lab != nil {
-		stores = labDisk(stores, cfg.Lab, func() bool { return n.started() && n.raft.State() == raft.Leader })
+		stores = labDisk(stores, cfg.Lab)
 	}
 	n.closing, n.close = context.WithCancel(context.Background())
 	n.leaving, n.leave = context.WithCancel(n.closing)
@@ -149,7 +149,7 @@ func (n *Node) startRaft() error {
 	changes := make(chan bool, 1)
 	cfg := n.raftConfig()
 	cfg.NotifyCh = changes
-	r, err := raft.NewRaft(cfg, &stateMachine{n.machine, n}, n.stores.Log, n.stores.Stable, n.stores.Snapshots, n.raftTransport)
+	r, err := raft.NewRaft(cfg, &stateMachine{n.machine, n}, replicatedLog{n.stores.Log, n}, n.stores.Stable, n.stores.Snapshots, n.raftTransport)
 	if err != nil {
 		return fmt.Errorf("the log and state cannot be loaded: %w", err)
 	}

@@ -31,10 +31,13 @@ type raftTransport struct {
 	*raft.NetworkTransport
 	node *Node
 	rpcs chan raft.RPC // to Raft's main goroutine
+
+	replication replication
 }
 
 func newRaftTransport(n *Node, below *raft.NetworkTransport) *raftTransport {
 	t := &raftTransport{NetworkTransport: below, node: n, rpcs: make(chan raft.RPC)}
+	t.replication.send = below.AppendEntries
 	n.tasks.Go(t.run)
 	return t
 }
@@ -138,7 +141,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if err := t.node.stores.Hung(); err != nil {
 		return err
 	}
-	return t.NetworkTransport.AppendEntries(id, target, args, resp)
+	return t.replication.appendEntries(id, target, args, resp)
 }
 
 var errDeposed = errors.New("this node no longer leads, and its snapshot is of a newer term")

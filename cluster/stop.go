@@ -100,6 +100,7 @@ func (n *Node) closeAll() error {
 	}
 	if down != nil {
 		errs = append(errs, down.Error())
+		n.raftTransport.replication.tasks.Wait()
 	}
 	close(n.stopped)
 	return errors.Join(append(errs, n.stores.Close())...)
