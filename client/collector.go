@@ -19,7 +19,7 @@ import (
 //	        a call comes
 //	idle ───────────────▶ gather ──▶ request under way; calls that come meanwhile wait
 //	  ▲                     ▲                   │
-//	  │                     │                   │ answered, or maxBlocking has passed
+//	  │                     │                   │ all have their answers, or maxBlocking has passed
 //	  │                     └── some wait ──────┤
 //	  └──────────────────────── none waits ─────┘
 //

@@ -35,7 +35,7 @@
 //
 // # Outcomes of a request
 //
-// An [Outcome], or one of the errors in errors.go. Raft's Apply timeout bounds only the way into
-// its queue, and its ErrLeadershipLost means that the entry may still be committed by the next
+// An [Outcome], or one of the errors in errors.go. Raft's ErrNotLeader means that nothing
+// happened, and its ErrLeadershipLost means that the entry may still be committed by the next
 // leader; propose.go is the one place that tells these apart.
 package cluster

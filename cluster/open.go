@@ -181,7 +181,7 @@ func (n *Node) raftConfig() *raft.Config {
 	cfg.TrailingLogs = n.cfg.TrailingLogs
 	cfg.ShutdownOnRemove = false
 	cfg.NoLegacyTelemetry = true
-	// Raft takes a whole batch at once; see submitBatches.
+	// Raft's queue has room for a whole batch, on which applyAll relies.
 	cfg.BatchApplyCh = true
 	cfg.MaxAppendEntries = maxBatch
 	return cfg

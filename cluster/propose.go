@@ -12,7 +12,7 @@ import (
 )
 
 // A request is answered within 2 s, whatever happens. It may wait for a leader that does
-// not serve yet, and twice for a place in Raft's queue: that of the Expire that goes before
+// not serve yet, and twice for a place in the queue to Raft: that of the Expire that goes before
 // it, and its own. What is left of answerTimeout is for the outcome.
 const (
 	servingTimeout = 800 * time.Millisecond

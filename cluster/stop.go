@@ -43,8 +43,8 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 
 // handOver has Raft transfer leadership to a voter, which takes an election timeout at most. If
 // Raft's main goroutine ends before it looks at the request, because its disk hangs or the node
-// closes, Raft would never answer: unlike all its other futures, this one has no channel that
-// ends it then. So it gets one here.
+// closes, Raft would never answer: this future has no channel that ends it then. So it gets
+// one here.
 func (n *Node) handOver(to raft.Server) error {
 	future := n.raft.LeadershipTransferToServer(to.ID, to.Address)
 	answered, over := make(chan struct{}), make(chan struct{})

@@ -46,7 +46,7 @@ func (n *Node) submitBatches() {
 // An acquire that only joins the queue of its lease is not answered by its own entry, but by a
 // later one, so it can wait for that. Where clients take turns, the last holder's new acquire and
 // the next holder's release then share a commit, and a turn takes one instead of two. The order
-// stays, and any other proposal ends the delay at once, also that of an expiry or of a read.
+// stays, and any other proposal ends the delay at once, also an expiry or the barrier of confirmAll.
 func (n *Node) takeBatch(first *proposal) []*proposal {
 	batch := n.appendQueued([]*proposal{first})
 	if slices.ContainsFunc(batch, n.isUrgent) {

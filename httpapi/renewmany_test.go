@@ -48,6 +48,7 @@ func TestServer_RenewMany_Hostile(t *testing.T) {
 		{"too many", list(many...), "renewals", "more than 512"},
 		{"a number in it", list(one, "7"), "renewals[1]", "an object with the fields name, token"},
 		{"a list in it", list("[]"), "renewals[0]", "not an array"},
+		{"no JSON in it", list("{x}"), "renewals[0]", "is not valid JSON"},
 		{"token missing", list(one, `{"name":"b"}`), "renewals[1].token", "is missing"},
 		{"empty object", list(`{}`), "renewals[0].name", "is missing"},
 		{"token 0", list(one, `{"name":"b","token":0}`), "renewals[1].token", "from 1 to"},

@@ -25,11 +25,13 @@
 //   - a [Grant] is one period of holding. Its Token is the index of the log
 //     entry that made it, so tokens rise strictly and each names one grant;
 //   - a [Waiter] is an acquire in the queue of a lease. Its place is the index of
-//     the entry that queued it;
+//     the entry that queued it, and an [Abandon] takes it out;
 //   - a [Register] is a value that refuses writers with a stale token;
 //   - an [Ended] records how a grant ended and at which index. The table keeps the
 //     last [EndedKept] of them, to answer "what happened to my request?";
 //   - an [Event] is one thing that an entry did, with the reason why.
+//
+// A [Snapshot] is an immutable view of the table.
 //
 // The table does not decide when a grant has run out and does not check limits
 // that are flags of a node (TTL bounds, number of leases): replicas with

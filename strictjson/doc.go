@@ -1,5 +1,5 @@
-// Package strictjson reads the flat JSON objects that requests and fault schedules
-// consist of, and refuses whatever could be a mistake.
+// Package strictjson reads the JSON objects of requests, fault schedules and the answers
+// to batches, and refuses whatever could be a mistake.
 //
 // Three nouns:
 //

@@ -3,7 +3,7 @@
 //
 // Its nouns: a job is the command with all that it starts; the monitor and the guard are
 // two helper processes that watch over it; Signals are those that this process gets, and
-// may forward to a job.
+// may forward to a job; a [Result] is how the command ended.
 //
 //	the caller: a shell, a script, make, cron, systemd
 //	  └─ leasehold exec ────── renews the lease; tells the guard the deadline

@@ -137,8 +137,8 @@ func (j *journal) entries(ctx context.Context) (all []Entry, err error) {
 	return all, rows.Err()
 }
 
-// writable reports whether somebody could write now, or soon. A demonstration asks lest
-// it pause the one that does: with SQLite that would stop all others.
+// writable reports whether somebody could write now, or soon. A demonstration asks so as
+// not to pause the one that does: with SQLite that would stop all others.
 func (j *journal) writable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
