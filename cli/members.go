@@ -79,7 +79,7 @@ func (p *program) members(c *urfave.Context, a *access) error {
 		}
 		t.row(m.ID, m.Address, m.Suffrage, answers, behind, memberNote(m, cluster.Leader))
 	}
-	t.row(outlook(cluster))
+	t.row(faultToleranceNote(cluster))
 	for _, remark := range guardRemarks(p.reachableMembers(c.Context, cl, cluster)) {
 		t.row(remark)
 	}
@@ -110,8 +110,8 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 	return m.Waiting
 }
 
-// outlook says whether the cluster can lose one more voter, and what to do if not.
-func outlook(c wire.Cluster) string {
+// faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.
+func faultToleranceNote(c wire.Cluster) string {
 	if c.Voters == 0 {
 		return "the node that answers is in no cluster yet; leasehold status says what it waits for"
 	}

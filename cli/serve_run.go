@@ -69,7 +69,7 @@ func (p *program) serve(ctx context.Context, f serveFlags) error {
 	logger.Info("serving", "address", f.address, "data", f.data, "version", version())
 	serving, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go tellSystemd(serving, p.env(socketVariable), node, logger)
+	go notifySystemd(serving, p.env(socketVariable), node, logger)
 	return untilStopped(ctx, node, api, served, logger)
 }
 

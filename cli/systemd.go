@@ -15,10 +15,10 @@ import (
 // Type=notify; see sd_notify(3).
 const socketVariable = "NOTIFY_SOCKET"
 
-// tellSystemd says that the node has begun to serve, and from then on what it waits for.
+// notifySystemd says that the node has begun to serve, and from then on what it waits for.
 // A node without a leader has begun as well: one that systemd killed for waiting would
 // never see the others.
-func tellSystemd(ctx context.Context, socket string, node *cluster.Node, logger hclog.Logger) {
+func notifySystemd(ctx context.Context, socket string, node *cluster.Node, logger hclog.Logger) {
 	if socket == "" {
 		return
 	}

@@ -76,7 +76,7 @@ const (
 // learnMembers asks a leader that has just answered for the members, if it is time: they
 // may all have been replaced since the client was given its list of servers.
 func (c *Client) learnMembers(leader string) {
-	if !c.api.servers.dueToLearn(leader) || !c.enter() {
+	if !c.api.servers.shouldRefreshMembers(leader) || !c.enter() {
 		return
 	}
 	go func() {
@@ -87,8 +87,8 @@ func (c *Client) learnMembers(leader string) {
 	}()
 }
 
-// dueToLearn reports whether to ask a leader for the members, once for all callers.
-func (s *servers) dueToLearn(leader string) bool {
+// shouldRefreshMembers reports whether to ask a leader for the members, once for all callers.
+func (s *servers) shouldRefreshMembers(leader string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since := time.Since(s.learned)

@@ -76,7 +76,7 @@ func (n *Node) changeMembers(ctx context.Context, next func([]raft.Server) (memb
 // awaitChange returns nil once a change is committed, or was not made because the members
 // had changed meanwhile.
 func (n *Node) awaitChange(ctx context.Context, future raft.IndexFuture) error {
-	endWith(future, n.stopped)
+	setShutdownCh(future, n.stopped)
 	done := make(chan error, 1)
 	go func() { done <- future.Error() }() // no task: while Raft stops it may end only with n.stopped
 	select {
@@ -129,7 +129,7 @@ func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 			return nil, err
 		}
 		if id == n.cfg.ID {
-			return nil, n.leaveFirst(ctx)
+			return nil, n.transferBeforeRemoval(ctx)
 		}
 		removed = true
 		return n.removal(servers[i]), nil
@@ -137,8 +137,8 @@ func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 	return index, err
 }
 
-// leaveFirst hands leadership over and says to whom.
-func (n *Node) leaveFirst(ctx context.Context) error {
+// transferBeforeRemoval hands leadership over and says to whom.
+func (n *Node) transferBeforeRemoval(ctx context.Context) error {
 	next, err := n.Transfer(ctx, "")
 	if err != nil {
 		return err

@@ -7,10 +7,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// endWith makes a future fail when stopped is closed. Otherwise a future that is in Raft's
+// setShutdownCh makes a future fail when stopped is closed. Otherwise a future that is in Raft's
 // queue when its main goroutine ends, as it does when a vote cannot be saved, would block for
 // ever. The library has a field for this, and sets it only in futures of other kinds.
-func endWith(future raft.Future, stopped chan struct{}) {
+func setShutdownCh(future raft.Future, stopped chan struct{}) {
 	v := reflect.ValueOf(future)
 	if v.Kind() != reflect.Pointer {
 		return // there is none, or it has failed already

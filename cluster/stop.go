@@ -33,7 +33,7 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 		if unknown != nil || next.ID == "" {
 			return cmp.Or(err, unknown)
 		}
-		err = n.handOver(next)
+		err = n.transferTo(next)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -41,11 +41,11 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 	return err
 }
 
-// handOver has Raft transfer leadership to a voter, which takes an election timeout at most. If
+// transferTo has Raft transfer leadership to a voter, which takes an election timeout at most. If
 // Raft's main goroutine ends before it looks at the request, because its disk hangs or the node
 // closes, Raft would never answer: this future has no channel that ends it then. So it gets
 // one here.
-func (n *Node) handOver(to raft.Server) error {
+func (n *Node) transferTo(to raft.Server) error {
 	future := n.raft.LeadershipTransferToServer(to.ID, to.Address)
 	answered, over := make(chan struct{}), make(chan struct{})
 	defer close(answered)
@@ -57,7 +57,7 @@ func (n *Node) handOver(to raft.Server) error {
 		}
 		close(over)
 	}()
-	endWith(future, over)
+	setShutdownCh(future, over)
 	return future.Error()
 }
 

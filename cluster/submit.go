@@ -143,7 +143,7 @@ func (n *Node) applyAll(batch []*proposal) []raft.ApplyFuture {
 		}
 	}
 	for _, future := range futures {
-		endWith(future, n.stopped)
+		setShutdownCh(future, n.stopped)
 	}
 	return futures
 }

@@ -38,7 +38,7 @@ func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 		if unable != nil {
 			return Peer{}, unable
 		}
-		err = n.handOver(next)
+		err = n.transferTo(next)
 	}
 	if _, notBegun := errors.AsType[*Unavailable](err); notBegun {
 		return Peer{}, err

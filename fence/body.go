@@ -33,8 +33,8 @@ type body struct {
 // server has to say that it has met the deadline. It does both at once.
 const grace = 20 * time.Millisecond
 
-// overtake makes every read fail that begins from now on.
-func (b *body) overtake(stale error) {
+// failReads makes every read fail that begins from now on.
+func (b *body) failReads(stale error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stale = stale

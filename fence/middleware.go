@@ -103,7 +103,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel(nil)
 	b := &body{ReadCloser: r.Body, writer: w, client: r.Context()}
 	leave, err := f.enter(ctx, resource, token, func(cause error) {
-		b.overtake(cause) // before the handler can know
+		b.failReads(cause) // before the handler can know
 		cancel(cause)
 	})
 	if err != nil {

@@ -31,7 +31,7 @@ func (s *Server) writeState(w http.ResponseWriter, r *http.Request, state *lease
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	out := pieces{w, http.NewResponseController(w)}
+	out := deadlineWriter{w, http.NewResponseController(w)}
 	err := fsm.WriteSnapshot(out, state)
 	if err == nil {
 		err = out.control.Flush()
@@ -40,14 +40,14 @@ func (s *Server) writeState(w http.ResponseWriter, r *http.Request, state *lease
 	return err
 }
 
-// pieces gives each write a deadline of its own: a file takes as long as it takes, as long
+// deadlineWriter gives each write a deadline of its own: a file takes as long as it takes, as long
 // as somebody reads it.
-type pieces struct {
+type deadlineWriter struct {
 	http.ResponseWriter
 	control *http.ResponseController
 }
 
-func (p pieces) Write(data []byte) (int, error) {
+func (p deadlineWriter) Write(data []byte) (int, error) {
 	_ = p.control.SetWriteDeadline(time.Now().Add(fileTimeout)) // every connection has deadlines
 	return p.ResponseWriter.Write(data)
 }

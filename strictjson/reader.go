@@ -58,7 +58,7 @@ func (r *Reader) Int(lowest, highest int64) (int64, error) {
 
 func number[N int64 | uint64](r *Reader, want func() string, parse func(string) (N, bool)) (N, error) {
 	start := r.pos
-	for r.pos < len(r.data) && isOfNumber(r.data[r.pos]) {
+	for r.pos < len(r.data) && isNumberByte(r.data[r.pos]) {
 		r.pos++
 	}
 	text := string(r.data[start:r.pos])
@@ -213,7 +213,7 @@ func (r *Reader) skipSpace() {
 
 func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
 
-func isOfNumber(c byte) bool {
+func isNumberByte(c byte) bool {
 	return '0' <= c && c <= '9' || c == '+' || c == '-' || c == '.' || c == 'e' || c == 'E'
 }
 

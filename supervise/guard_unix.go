@@ -52,7 +52,7 @@ func Guard(signals *Signals, args []string) error {
 		return nil
 	}
 	g.leaveGroup()
-	g.obey(orders, deadline)
+	g.handleOrders(orders, deadline)
 	if g.killAll() {
 		message{word: reportGone}.send(g.reports)
 	}
@@ -113,9 +113,9 @@ func (g *guard) reap() {
 	}
 }
 
-// obey returns when all is to be killed: the command has ended, or the last deadline
+// handleOrders returns when all is to be killed: the command has ended, or the last deadline
 // has passed, or there are no more orders.
-func (g *guard) obey(orders <-chan message, deadline time.Duration) {
+func (g *guard) handleOrders(orders <-chan message, deadline time.Duration) {
 	for {
 		// A timer may be late, after a pause for example. So after each wait it is the
 		// clock that decides. But if it was this process alone that was paused, a newer

@@ -38,7 +38,7 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	for {
 		c, _, err := l.transport.dial(ctx, string(address), kindRaft)
 		if err == nil {
-			return &steadyConn{conn: c}, nil
+			return &idleTimeoutConn{conn: c}, nil
 		}
 		if reason == nil || ctx.Err() == nil {
 			reason = err

@@ -21,7 +21,7 @@ func TestTransport_WithoutLab_NothingIsWrapped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c := near.(*steadyConn).conn; c.faulty != nil || n1.links != nil {
+		if c := near.(*idleTimeoutConn).conn; c.faulty != nil || n1.links != nil {
 			t.Errorf("the connection is a %T over a %T", c, c.Conn)
 		}
 	})

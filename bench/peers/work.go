@@ -41,14 +41,14 @@ func thenRelease(get step) step {
 }
 
 const (
-	settle   = time.Second      // before the time that is measured
-	patience = 30 * time.Second // for all else that a run does
+	settle     = time.Second      // before the time that is measured
+	runTimeout = 30 * time.Second // for all else that a run does
 )
 
 // run returns how often so many clients of a peer did a work in a second. It ends with the first
 // step that fails.
 func run(ctx context.Context, p peer, w work, count int, measured time.Duration) (rate float64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, settle+measured+patience)
+	ctx, cancel := context.WithTimeout(ctx, settle+measured+runTimeout)
 	defer cancel()
 	clients, err := p.connect(ctx, count)
 	if err != nil {

@@ -97,13 +97,13 @@ type snapshotFile struct {
 	unfinished string // its folder until it is complete
 }
 
-func (s *snapshotFile) Close() error { return s.tidy(s.SnapshotSink.Close()) }
+func (s *snapshotFile) Close() error { return s.removeOnError(s.SnapshotSink.Close()) }
 
-func (s *snapshotFile) Cancel() error { return s.tidy(s.SnapshotSink.Cancel()) }
+func (s *snapshotFile) Cancel() error { return s.removeOnError(s.SnapshotSink.Cancel()) }
 
-// tidy frees the room of a snapshot that failed. Raft may have left its file open, so that to
+// removeOnError frees the room of a snapshot that failed. Raft may have left its file open, so that to
 // delete it would not be enough.
-func (s *snapshotFile) tidy(err error) error {
+func (s *snapshotFile) removeOnError(err error) error {
 	if err != nil {
 		os.Truncate(filepath.Join(s.unfinished, "state.bin"), 0)
 		os.RemoveAll(s.unfinished)

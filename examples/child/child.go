@@ -95,10 +95,10 @@ func (c *Child) Resume() { _ = c.cmd.Process.Signal(syscall.SIGCONT) }
 
 // Stop asks the process to end, kills it if it has not after some time, and returns
 // when it is no more. The error tells of an end that was not an orderly one.
-func (c *Child) Stop(patience time.Duration) error {
+func (c *Child) Stop(grace time.Duration) error {
 	_ = c.stdin.Close()
 	c.Resume() // a paused one would not hear of it
-	late := time.AfterFunc(patience, c.Kill)
+	late := time.AfterFunc(grace, c.Kill)
 	defer late.Stop()
 	<-c.ended
 	if state := c.cmd.ProcessState; !state.Success() {

@@ -64,9 +64,9 @@ func (s settings) perform(ctx context.Context, out io.Writer) (r report, err err
 		err = errors.Join(err, crew.close())
 		r.pids = crew.pids
 	}()
-	ctx, cancel := context.WithTimeoutCause(ctx, s.patience(), errors.New("it takes too long, something hangs"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.waitLimit(), errors.New("it takes too long, something hangs"))
 	defer cancel()
-	if r, err = crew.breakThings(ctx); err != nil {
+	if r, err = crew.injectFaults(ctx); err != nil {
 		return r, err
 	}
 	if !crew.has(allDone) {
@@ -87,7 +87,7 @@ func (s settings) answers(ctx context.Context) error {
 	return err
 }
 
-// patience is much more than a demonstration takes.
-func (s settings) patience() time.Duration {
+// waitLimit is much more than a demonstration takes.
+func (s settings) waitLimit() time.Duration {
 	return time.Duration(s.schedule.count)*(s.schedule.every+s.work) + time.Duration(s.kills+s.pauses)*5*s.ttl + 30*time.Second
 }

@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// breakThings kills and pauses replicas in the middle of a job, each time the one
+// injectFaults kills and pauses replicas in the middle of a job, each time the one
 // that runs it, until that has happened as often as the settings say, or the last
 // slot is done. Only a fault that has bitten counts: one that came when the job was
 // over already has shown nothing.
-func (c *crew) breakThings(ctx context.Context) (r report, err error) {
+func (c *crew) injectFaults(ctx context.Context) (r report, err error) {
 	for r.kills < c.kills || r.pauses < c.pauses {
 		victim, err := c.until(ctx, func(e event) bool { return e.Kind == begins || e.Kind == allDone })
 		if err != nil || victim.Kind == allDone {

@@ -49,14 +49,14 @@ func (s demoSettings) demonstrate(ctx context.Context, out io.Writer) (r report,
 
 // perform runs copies and clients.
 func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r report, err error) {
-	patience := time.Duration(s.kills+s.pauses)*(5*s.ttl+10*time.Second) + 30*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, errors.New("it takes too long, something hangs"))
+	waitLimit := time.Duration(s.kills+s.pauses)*(5*s.ttl+10*time.Second) + 30*time.Second
+	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, errors.New("it takes too long, something hangs"))
 	c, err := startCopies(ctx, s, out)
 	l := newLoad(slices.Sorted(maps.Values(c.addresses)), c.succeed)
 	enough := make(chan struct{})
 	if err == nil {
 		l.start(ctx, enough, s.clients)
-		r, err = c.breakThings(ctx, j)
+		r, err = c.injectFaults(ctx, j)
 		close(enough)
 		err = errors.Join(err, c.finish(ctx, l))
 	}
@@ -76,9 +76,9 @@ func (c *copies) finish(ctx context.Context, l *load) error {
 	return c.until(ctx, func() bool { return c.quiet })
 }
 
-// breakThings kills and pauses the active copy in turns. A pause that had no write
+// injectFaults kills and pauses the active copy in turns. A pause that had no write
 // under way has shown nothing, and is made again.
-func (c *copies) breakThings(ctx context.Context, j *journal) (r report, err error) {
+func (c *copies) injectFaults(ctx context.Context, j *journal) (r report, err error) {
 	for r.kills < c.kills || r.pauses < c.pauses {
 		if err := c.steady(ctx); err != nil {
 			return r, err

@@ -54,11 +54,11 @@ func (a *app) ifActive(handle func(http.ResponseWriter, *http.Request, *term)) h
 			handle(w, r, t)
 		case by != "":
 			// Two copies that each believe in the other must not pass it on for ever.
-			notNow(w, fmt.Sprintf("%s is not active, though %s took it for that", a.name, by))
+			writeUnavailable(w, fmt.Sprintf("%s is not active, though %s took it for that", a.name, by))
 		case leader == "" || leader == a.url:
-			notNow(w, "no copy is active")
+			writeUnavailable(w, "no copy is active")
 		default:
-			a.passOn(w, r, leader)
+			a.proxyToLeader(w, r, leader)
 		}
 	}
 }
@@ -96,17 +96,17 @@ func (a *app) readTotal(w http.ResponseWriter, r *http.Request, t *term) {
 func (a *app) fails(w http.ResponseWriter, t *term, err error) {
 	if errors.Is(err, fence.ErrStale) {
 		a.tell(event{Kind: refused, Token: t.token, Why: err.Error()})
-		notNow(w, "another copy has taken over: "+err.Error())
+		writeUnavailable(w, "another copy has taken over: "+err.Error())
 		return
 	}
-	nobodyKnows(w, err)
+	writeUnknown(w, err)
 }
 
-// passOn sends a request to another copy, and its answer back.
-func (a *app) passOn(w http.ResponseWriter, r *http.Request, leader string) {
+// proxyToLeader sends a request to another copy, and its answer back.
+func (a *app) proxyToLeader(w http.ResponseWriter, r *http.Request, leader string) {
 	to, err := url.Parse(leader)
 	if err != nil { // somebody else has published a value
-		notNow(w, err.Error())
+		writeUnavailable(w, err.Error())
 		return
 	}
 	proxy := httputil.ReverseProxy{
@@ -118,23 +118,23 @@ func (a *app) passOn(w http.ResponseWriter, r *http.Request, leader string) {
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			if broken, ok := errors.AsType[*net.OpError](err); ok && broken.Op == "dial" {
-				notNow(w, "the active copy cannot be reached: "+err.Error())
+				writeUnavailable(w, "the active copy cannot be reached: "+err.Error())
 				return
 			}
-			nobodyKnows(w, err) // it was sent
+			writeUnknown(w, err) // it was sent
 		},
 	}
 	proxy.ServeHTTP(w, r)
 }
 
-// notNow: nothing has happened, and a later request may succeed.
-func notNow(w http.ResponseWriter, why string) {
+// writeUnavailable: nothing has happened, and a later request may succeed.
+func writeUnavailable(w http.ResponseWriter, why string) {
 	w.Header().Set("Retry-After", "1")
 	write(w, http.StatusServiceUnavailable, answer{Error: why, Happened: "no"})
 }
 
-// nobodyKnows: it may have happened. To send it again with the same key is safe.
-func nobodyKnows(w http.ResponseWriter, err error) {
+// writeUnknown: it may have happened. To send it again with the same key is safe.
+func writeUnknown(w http.ResponseWriter, err error) {
 	w.Header().Set("Retry-After", "1")
 	write(w, http.StatusGatewayTimeout, answer{Error: err.Error(), Happened: "unknown"})
 }

@@ -86,7 +86,7 @@ func checkDisks(r *run, f *finding) {
 	edges = slices.Compact(edges)
 	for i, from := range edges[:len(edges)-1] {
 		to := edges[i+1]
-		if !r.majorityIsWell(from, to) {
+		if !r.hasHealthyQuorum(from, to) {
 			continue
 		}
 		f.checked++
@@ -132,9 +132,9 @@ func (r *run) asked(from, to time.Duration) (n int) {
 	return n
 }
 
-// majorityIsWell: for all of that time nothing was wrong with a majority of nodes but slow
+// hasHealthyQuorum: for all of that time nothing was wrong with a majority of nodes but slow
 // disks, and the others were down, or had disks that hung.
-func (r *run) majorityIsWell(from, to time.Duration) bool {
+func (r *run) hasHealthyQuorum(from, to time.Duration) bool {
 	nodes := r.nodes()
 	all := len(nodes)
 	for _, f := range r.h.Faults {

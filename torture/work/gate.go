@@ -48,16 +48,16 @@ func (g *gate) pass() {
 	}
 }
 
-// setDeaf has what comes wait, or lets it in.
-func (g *gate) setDeaf(deaf bool) {
+// blockReads has what comes wait, or lets it in.
+func (g *gate) blockReads(deaf bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.deaf = deaf
 	g.changed.Broadcast()
 }
 
-// hear waits until something may come.
-func (g *gate) hear() {
+// awaitReads waits until something may come.
+func (g *gate) awaitReads() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.shut > 0 || g.deaf {
@@ -89,7 +89,7 @@ type gatedConn struct {
 
 func (c *gatedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.gate.hear() // what has arrived meanwhile is not seen before
+	c.gate.awaitReads() // what has arrived meanwhile is not seen before
 	return n, err
 }
 

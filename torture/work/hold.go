@@ -60,7 +60,7 @@ func (w *Worker) keep(ctx context.Context, l *client.Lease) {
 		case 4:
 			w.takeAway(ctx, l)
 		case 5:
-			w.hearLate(ctx, l.TTL()/2)
+			w.delayAnswers(ctx, l.TTL()/2)
 			w.pause(ctx, l.TTL())
 		}
 	}
@@ -82,8 +82,8 @@ func (w *Worker) watch(l *client.Lease) {
 	})
 }
 
-// accuse records what a lease says against what its client has been told.
-func (w *Worker) accuse(l *client.Lease, against string) {
+// recordContradiction records what a lease says against what its client has been told.
+func (w *Worker) recordContradiction(l *client.Lease, against string) {
 	now := w.cfg.Log.Now()
 	w.cfg.Log.Add(history.Belief{Client: w.id, Name: l.Name(), Token: l.Token(), From: now, To: now, Said: true, Against: against})
 }
@@ -120,7 +120,7 @@ func (w *Worker) handOver(ctx context.Context, c *client.Client, l *client.Lease
 	if a == nil || b == nil {
 		a = cmp.Or(a, b, l)
 	} else if a != b && (a.Err() == nil) != (b.Err() == nil) {
-		w.accuse(a, "two calls of Keep have got two leases, and only one of them is held")
+		w.recordContradiction(a, "two calls of Keep have got two leases, and only one of them is held")
 	}
 	if a != l {
 		w.watch(a)
@@ -163,7 +163,7 @@ func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
 		}
 	}
 	if shown > l.Token() && l.Err() == nil {
-		w.accuse(l, "it says that it is held, although "+how+" has shown that the grant is over")
+		w.recordContradiction(l, "it says that it is held, although "+how+" has shown that the grant is over")
 	}
 }
 

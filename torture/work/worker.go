@@ -87,12 +87,12 @@ func (w *Worker) pause(ctx context.Context, ttl time.Duration) {
 	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id})
 }
 
-// hearLate has all answers wait for some time. What they say is then that old.
-func (w *Worker) hearLate(ctx context.Context, d time.Duration) {
+// delayAnswers has all answers wait for some time. What they say is then that old.
+func (w *Worker) delayAnswers(ctx context.Context, d time.Duration) {
 	from := w.cfg.Log.Now()
-	w.gate.setDeaf(true)
+	w.gate.blockReads(true)
 	Sleep(ctx, d)
-	w.gate.setDeaf(false)
+	w.gate.blockReads(false)
 	Sleep(ctx, time.Millisecond) // they are heard, whatever follows
 	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id, Detail: "of what comes"})
 }

@@ -104,7 +104,7 @@ func (l *list) removeUnused(name string) error {
 		err = errors.New("it has entries, but the list of segments does not have it")
 	}
 	if err != nil {
-		return l.wrong(name, err)
+		return l.fileError(name, err)
 	}
 	return l.Files.Delete(l.Dir, name)
 }
@@ -163,10 +163,10 @@ func (l *list) check(s types.PersistentState) (tail contents, interrupted bool, 
 		name := segment.FileName(info)
 		data, err := l.read(name)
 		if err != nil {
-			return tail, false, l.wrong(name, err)
+			return tail, false, l.fileError(name, err)
 		}
 		if len(data) < int(info.SizeLimit) { // which its file has from the start
-			return tail, false, l.wrong(name, fmt.Errorf("it is cut short, to %d bytes", len(data)))
+			return tail, false, l.fileError(name, fmt.Errorf("it is cut short, to %d bytes", len(data)))
 		}
 		tail, err = scan(data)
 		isTail := i == len(s.Segments)-1
@@ -175,7 +175,7 @@ func (l *list) check(s types.PersistentState) (tail contents, interrupted bool, 
 			err = isSealed(info, tail)
 		}
 		if err != nil && !interrupted {
-			return tail, false, l.wrong(name, err)
+			return tail, false, l.fileError(name, err)
 		}
 	}
 	return tail, interrupted, l.checkEnd(s, tail)
@@ -189,7 +189,7 @@ func (l *list) checkEnd(s types.PersistentState, tail contents) error {
 	}
 	info := s.Segments[len(s.Segments)-1]
 	if last := info.BaseIndex + uint64(tail.entries) - 1; last < closed {
-		return l.wrong(segment.FileName(info), fmt.Errorf("it ends with entry %d, and ended with %d when it was closed", last, closed))
+		return l.fileError(segment.FileName(info), fmt.Errorf("it ends with entry %d, and ended with %d when it was closed", last, closed))
 	}
 	return nil
 }
@@ -197,8 +197,8 @@ func (l *list) checkEnd(s types.PersistentState, tail contents) error {
 // endsAt notes the index of the last entry, 0 while the log is open.
 func (l *list) endsAt(last uint64) error { return l.Stable.SetUint64([]byte(endKey), last) }
 
-// wrong says in which file something is wrong.
-func (l *list) wrong(name string, err error) error {
+// fileError says in which file something is wrong.
+func (l *list) fileError(name string, err error) error {
 	name = filepath.Join(filepath.Base(l.Dir), name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is missing", name)
