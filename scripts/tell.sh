@@ -47,7 +47,7 @@ run() {
   show "$(typed "$@")"
   code=0
   if [[ $1 == curl ]]; then
-    output=$(ask --show-error --max-time "${patience:-10}" "${@:2}" 2>&1) || code=$?
+    output=$(ask --show-error --max-time "${max_time:-10}" "${@:2}" 2>&1) || code=$?
     output=${output//$'\r'/}
   else
     output=$("$@" 2>&1 3>&-) || code=$?

@@ -42,7 +42,7 @@ if ! protected; then
     "*when her own first grant has run out" \
     "not at all: it will be refused after 10 s"
   asked=$(now_ms)
-  patience=15 run curl -sL "$(url_of "$leader")/v1/acquire" -d "${body%\}},\"wait_ms\":10000}"
+  max_time=15 run curl -sL "$(url_of "$leader")/v1/acquire" -d "${body%\}},\"wait_ms\":10000}"
   waited=$(($(now_ms) - asked)) second=$(got token)
   expect_above "the second token" 0 "$second"
   must curl -sL "$(url_of "$leader")/v1/leases/jobs/invoices"

@@ -22,7 +22,7 @@ alice_acquires() {
 
 # bob_waits: until alice's lease is over. How long it has lasted is then in $lasted.
 bob_waits() {
-  patience=60 run curl -sL "$(url_of "$leader")/v1/acquire" -d "$(json_body jobs/site bob "\"ttl_ms\":60000,\"wait_ms\":50000")"
+  max_time=60 run curl -sL "$(url_of "$leader")/v1/acquire" -d "$(json_body jobs/site bob "\"ttl_ms\":60000,\"wait_ms\":50000")"
   stop_watch
   expect "the holder" bob "$(got holder)"
   token=$(got token)
