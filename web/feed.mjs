@@ -165,14 +165,17 @@ export class Feed {
     return fetch(this.urlOf(id), { mode: 'no-cors', signal: AbortSignal.timeout(timeout) }).then(() => true, () => false);
   }
 
-  // rest ends early when somebody else hears the node again, or a new leader is known.
+  // rest ends on a full period, so that all nodes are asked together: else a follower that is asked later
+  // seems to be ahead of its leader. It ends early when somebody else hears the node again, or a new leader is known.
   async rest(id, wait, signal) {
     const nudges = this.nudges;
     const heard = () => Object.values(this.state().nodes).some((n) =>
       presence(n, this.state().now) === 'answers' && n.status?.peers?.some((p) => p.id === id && p.reachable && p.last_heard_ms < period));
-    for (let slept = 0; slept < wait && !signal.aborted && nudges === this.nudges; slept += 100) {
-      if (slept >= period && heard()) return;
-      await pause(100);
+    const began = performance.now();
+    const end = Math.floor((began + wait) / period) * period;
+    for (let now = began; now < end && !signal.aborted && nudges === this.nudges; now = performance.now()) {
+      if (now - began >= period && heard()) return;
+      await pause(Math.min(100, Math.ceil(end - now)));
     }
   }
 

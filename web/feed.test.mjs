@@ -24,3 +24,15 @@ test('a node that is no member any more refuses nothing', async () => {
   feed.home.id = 'n1';
   assert.equal(await feed.refuses('n2'), false);
 });
+
+test('nodes are asked again together, whenever each has answered', async (t) => {
+  let now;
+  t.mock.method(performance, 'now', () => now);
+  t.mock.method(globalThis, 'setTimeout', (wake, ms) => { now += ms; wake(); });
+  const feed = new Feed({ state: () => ({ nodes: {} }) });
+  for (const answered of [5000, 5030, 5870]) {
+    now = answered;
+    await feed.rest('n1', 1000, new AbortController().signal);
+    assert.equal(now, 6000);
+  }
+});
