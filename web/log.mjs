@@ -40,7 +40,7 @@ function cell(entry, index, node, picked) {
 // grantText tells of a grant whose entry is not among the last, or null if nobody holds a lease with that token.
 export function grantText({ leases }, token) {
   const lease = [...leases.values()].find((l) => l.token === token);
-  return lease ? `Entry ${token}: ${lease.holder} holds ${lease.name}${lease.value ? `, value ${lease.value}` : ''}` : null;
+  return lease ? `Entry ${token}: ${lease.holder} was granted ${lease.name}${lease.value ? `, value ${lease.value}` : ''}` : null;
 }
 
 // entryText says what the log has at an index, the most telling first, or null if no node has

@@ -397,7 +397,7 @@ export function seconds(ms) {
   return `${Math.floor(ms / 3_600_000)} h`;
 }
 
-const count = (n, one, many = `${one}s`) => `${n} ${n === 1 ? one : many}`;
+const count = (n, one, many = `${one}s`) => `${n.toLocaleString('en')} ${n === 1 ? one : many}`;
 
 // headline is the sentence on top: {tone: "good" | "warn" | "bad", title, text, spoken}. A screen reader
 // says each change of spoken, if there is one: in it no clock runs, and no leases are counted.
@@ -415,6 +415,7 @@ export function headline(state) {
   const answer = `${there} of ${count(all.length, 'node')} ${there === 1 ? 'answers' : 'answer'}.`;
   const leader = leaderOf(state);
   if (there === 0 && !leader) return { tone: 'bad', title: 'No node answers.', text: 'What stands below is the last that was known.' };
+  if (!leader && !state.clusterId && outside.length > 0) return { tone: 'warn', title: 'This node is in no cluster yet.', text: outside.join(' ') };
   if (!leader && there <= all.length / 2) {
     const away = all.filter((n) => !isThere(state, n)).map((n) => n.id).join(' or ');
     const text = ['Nothing is granted, renewed, released or expired.', `Bring back ${away}.`, ...outside].join(' ');
@@ -429,7 +430,7 @@ export function headline(state) {
   const tone = there < all.length || parts.length > 1 ? 'warn' : 'good';
   const spoken = [`${leader.id} leads.`, ...parts].join(' ');
   const numbers = state.nodes[leader.id]?.status ?? answering(state)[0]?.status;
-  if (numbers) parts.push(`${count(numbers.leases, 'lease')}, ${numbers.waiters} waiting.`);
+  if (numbers) parts.push(`${count(numbers.leases, 'lease')}, ${numbers.waiters.toLocaleString('en')} waiting.`);
   if (state.election && state.now - state.election.at < 30_000) parts.push(`Nobody led for ${seconds(state.election.took)}.`);
   return { tone, title: `${leader.id} leads${since} (term ${leader.term}).`, text: parts.join(' '), spoken };
 }

@@ -54,6 +54,11 @@ test('without a majority the sentence says what stands still', () => {
   assert.deepEqual([tone, title, text], ['bad', 'NO QUORUM: 1 of 3 nodes answers.', 'Nothing is granted, renewed, released or expired. Bring back n1 or n2.']);
 });
 
+test('a node that waits for the first members tells of no election', () => {
+  const { title, text } = headline(run([status(0, 'n1', null, { role: 'starting', cluster_id: '', waiting: 'waiting for n2' })]));
+  assert.deepEqual([title, text], ['This node is in no cluster yet.', 'n1 is not ready: waiting for n2.']);
+});
+
 test('a node that has lost its data answers, and is no part of the quorum', () => {
   const emptied = (now) => status(now, 'n3', null, { role: 'starting', cluster_id: '', applied_index: 0, state_hash: '00', waiting: 'n3 is a member with another data folder' });
   const state = run([emptied(10)], healthy);

@@ -76,7 +76,7 @@ func BenchmarkPage(b *testing.B) {
 	})
 
 	p := open(b, c.url(leader))
-	p.waitForText(b, "#headline", "10000 leases")
+	p.waitForText(b, "#headline", "10,000 leases")
 	p.waitFor(b, "document.getElementById('rows').scrollHeight >= 400000")
 	eval[chromedp.Void](b, p, scroll)
 	time.Sleep(15 * time.Second) // until it has heard of each lease, and keeps no more than that
