@@ -15,6 +15,8 @@ const margin = 80; // on the right of now, for texts
 
 const $ = (id) => document.getElementById(id);
 
+const widthOf = (text) => 8 + letter * text.length;
+
 const exact = (at) => `${clock.format(at)}.${`${Math.floor(at) % 1000}`.padStart(3, '0')}`;
 
 const sameEntry = (moments, one) => moments.filter((m) => m === one || (m.index && m.index === one?.index));
@@ -202,32 +204,38 @@ class Strip {
   place(bar, from, to) {
     const left = Math.round(this.x(Math.max(bar.from, from - this.span)));
     const right = Math.round(this.x(Math.min(bar.to, to + this.span)));
-    return { style: `left: ${left}px; width: ${Math.max(2, right - left)}px`, width: right - left };
+    return `left: ${left}px; width: ${Math.max(2, right - left)}px`;
   }
 
   // bars leaves out the texts of grants and beliefs that are too short for them.
   bars(all, from, to) {
     return all.filter((b) => b.to >= from && b.from <= to).map((b) => {
-      const { style, width } = this.place(b, from, to);
-      const room = 8 + letter * b.text.length;
-      const over = b.kind === 'trouble' ? room - (to - b.from) * this.scale : 0; // what would be cut off on the right
+      const style = this.place(b, from, to);
+      const over = b.kind === 'trouble' ? widthOf(b.text) - (to - b.from) * this.scale : 0; // what would be cut off on the right
       return html('i', { 'data-key': `${b.kind} ${b.token ?? b.index ?? b.key}`, 'data-index': b.token ?? b.index, class: b.kind, style },
-        (width > room || b.kind === 'wrong' || b.kind === 'overlap' || b.kind === 'trouble') && html('span', { style: over > 0 && `margin-left: -${Math.ceil(over)}px` }, b.text));
+        (this.fits(b.text, b.from, b.to) || b.kind === 'wrong' || b.kind === 'overlap' || b.kind === 'trouble') && html('span', { style: over > 0 && `margin-left: -${Math.ceil(over)}px` }, b.text));
     });
   }
 
   behind(bands, from, to) {
     return [
-      ...bands.filter((b) => b.to >= from && b.from <= to).map((b) => html('i', { class: b.kind, style: this.place(b, from, to).style })),
+      ...bands.filter((b) => b.to >= from && b.from <= to).map((b) => html('i', { class: b.kind, style: this.place(b, from, to) })),
       this.chosen && html('i', { class: 'chosen', style: `left: ${Math.round(this.x(this.chosen.at))}px` }),
     ].filter(Boolean);
   }
 
+  // fits tells whether a text has room in what is in sight of the time between two others.
+  fits(text, from, to) {
+    const end = Math.min(to, this.now, this.from + this.span + margin / this.scale);
+    return (end - Math.max(from, this.from)) * this.scale > widthOf(text);
+  }
+
+  // ticks leaves out the times that would be cut off at either end.
   ticks(from, to) {
     const step = steps.find((s) => s * this.scale > 80) ?? steps.at(-1);
-    const first = Math.floor(from / step) * step;
+    const first = Math.ceil(from / step) * step;
     return Array.from({ length: Math.ceil((to - first) / step) + 1 }, (_, i) => first + i * step)
-      .map((at) => html('time', { style: `left: ${Math.round(this.x(at))}px` }, clock.format(at)));
+      .map((at) => html('time', { style: `left: ${Math.round(this.x(at))}px` }, this.fits('00:00:00', at, to) && clock.format(at)));
   }
 
   tell() {

@@ -4,7 +4,7 @@ import { html, svg } from './dom.mjs';
 import { linkFault } from './faults.mjs';
 import { leaderOf, presence, seconds } from './state.mjs';
 
-export const rowHeight = () => (matchMedia('(max-width: 820px)').matches ? 112 : 40);
+export const rowHeight = () => (matchMedia('(max-width: 820px)').matches ? 144 : 40);
 
 // ---- Cluster ----
 
@@ -120,10 +120,10 @@ function row(state, lease, mine, isCurrent) {
     cell('Holder', holder ?? lease.state, 'holder'),
     cell('Token', token ? `${token}` : '', 'number'),
     html('span', { role: 'cell', 'data-label': 'Left of TTL', class: 'ttl', title: ttl.at(-1) }, ...ttl),
-    cell('Queue', lease.waiters ? waiting : ''),
+    cell('Queue', lease.waiters ? waiting : '', 'wraps'),
     cell('Since', lease.state === 'held' && lease.granted_at ? clock.format(new Date(lease.granted_at)) : '', 'number'),
     cell('Renewed', lease.state === 'held' ? `${lease.renewals}×` : '', 'number'),
-    html('span', { role: 'cell', title: last && `${last.how} (${last.holder}): ${last.why}` }, last ? `${last.how} (${last.holder})` : ''),
+    html('span', { role: 'cell', class: 'wraps', title: last && `${last.how} (${last.holder}): ${last.why}` }, last ? `${last.how} (${last.holder})` : ''),
     html('span', { role: 'cell', class: 'actions' },
       own && act('renew'), own && act('release'), lease.state === 'held' && act('revoke')));
 }

@@ -45,6 +45,8 @@ func TestRows(t *testing.T) {
 		p.submit(t, "acquire", map[string]string{"name": "leader/a", "holder": next.holder, "wait": "60"})
 		p.waitForText(t, "#rows [data-label=Queue]", next.queue)
 	}
+	p.do(t, chromedp.EmulateViewport(1280, 800))
+	p.waitFor(t, `[...document.querySelectorAll('#rows [data-label=Queue]')].every((e) => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight)`)
 	for range 70 { // until the grant is not among the entries in sight
 		if err := c.ask(c.leader(t), "PUT", "/v1/registers/r", map[string]string{"value": "x"}, nil); err != nil {
 			t.Fatal(err)
