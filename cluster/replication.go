@@ -28,6 +28,9 @@ import (
 //     early to it.
 //   - Raft has more entries by the time of its call. The rest follows the response.
 //   - Raft never makes the call, for the term has ended. The response is dropped.
+//
+// A response may be a flush old when Raft gets it, so reads must not rely on Raft's VerifyLeader
+// (readindex.go). Raft's pipeline would go around all this, and is off (open.go).
 
 // replication sends the entries of a leader to its followers.
 type replication struct {
@@ -123,7 +126,8 @@ var _ raft.MonotonicLogStore = replicatedLog{}
 // IsMonotonic implements raft.MonotonicLogStore as the log below does.
 func (l replicatedLog) IsMonotonic() bool { return l.LogStore.(raft.MonotonicLogStore).IsMonotonic() }
 
-// StoreLogs is called on Raft's main goroutine, so state and term hold until it returns.
+// StoreLogs is called on Raft's main goroutine, which alone changes the state and term of a
+// leader: see raftTransport on heartbeats.
 func (l replicatedLog) StoreLogs(entries []*raft.Log) error {
 	if n := l.node; n.started() && n.raft.State() == raft.Leader {
 		shiftWallTime(n.cfg.Lab, entries)

@@ -77,6 +77,9 @@ func (f *Folder) open() (*Stores, error) {
 	if latest, err := readIdentity(f.path(identityFile)); err == nil {
 		identity = latest
 	}
+	if f.Database && identity.Version == inSegments {
+		f.Logger.Warn("the log stays in segments: --log-store is for new data folders only", "folder", f.Path)
+	}
 	state, err := f.openState(f.version(identity), bolt)
 	if err != nil {
 		return nil, err

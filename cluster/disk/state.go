@@ -46,6 +46,10 @@ func (f *Folder) openState(version int, bolt *raftboltdb.BoltStore) (*raftState,
 		if err := f.makePrivate(segmentsDir); err != nil {
 			return nil, err
 		}
+		c.Discarded = func(file string, offset int) {
+			f.Logger.Warn("discarded an incomplete write at the end of the log; unless power failed or a write was cut off, check the disk",
+				"file", filepath.Join(c.Dir, file), "offset", offset)
+		}
 		return segments.Open(c)
 	})
 }

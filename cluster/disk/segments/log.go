@@ -19,6 +19,8 @@ type Config struct {
 	// Size of a segment in bytes. Its file has it from the start, so that a full disk is noticed
 	// when a segment is begun and not within it.
 	Size int
+	// Discarded, unless nil, is told where in which file [Open] has removed an interrupted write.
+	Discarded func(file string, offset int)
 }
 
 var codec = new(wal.BinaryCodec).ID()
@@ -82,6 +84,9 @@ func (l *list) repair(s types.PersistentState) error {
 	tail, interrupted, err := l.check(s)
 	if err == nil && interrupted {
 		err = l.zero(l.tailFile(), tail.end)
+		if err == nil && l.Discarded != nil {
+			l.Discarded(l.tailFile(), tail.end)
+		}
 	}
 	if err == nil && tail.index > 0 {
 		err = l.next(s, tail)
