@@ -7,6 +7,7 @@ import { answering, leaderOf, presence } from './state.mjs';
 
 const period = 1000;
 const timeout = 2500;
+const heartbeatTimeout = 3000; // a stream of events has one every second
 const storyAtStart = 5000; // entries of the log before the page was opened
 const maxLeases = 10_000; // beyond that the page asks for a prefix
 const longest = 20; // ms in which the page may read events and do nothing else
@@ -224,14 +225,18 @@ export class Feed {
     if (answer.ok && answer.body.members.length > 0) this.dispatch({ type: 'cluster', body: answer.body });
   }
 
-  // stream reads the events of one node until it breaks off.
+  // stream reads the events of one node until it breaks off. Its connection may be dead while the node
+  // answers on others, so it also ends when its heartbeats do.
   async stream(id, signal) {
     const { index, nodes } = this.state();
     const since = index || Math.max(0, nodes[id].status.applied_index - storyAtStart);
     const headers = key.get() ? { 'X-Leasehold-Key': key.get() } : {};
+    const dead = new AbortController();
+    const expectHeartbeat = () => setTimeout(() => dead.abort(), heartbeatTimeout);
+    let timer = expectHeartbeat();
     let reader;
     try {
-      const answer = await fetch(`${this.urlOf(id)}/v1/events?since=${since}`, { headers, signal });
+      const answer = await fetch(`${this.urlOf(id)}/v1/events?since=${since}`, { headers, signal: AbortSignal.any([signal, dead.signal]) });
       if (answer.status === 410) return this.skip(id, index === 0 && (await answer.json()).index);
       if (!answer.ok) return;
       const frames = framesOf();
@@ -239,6 +244,8 @@ export class Feed {
       reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
       let rested = performance.now();
       for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
+        clearTimeout(timer);
+        timer = expectHeartbeat();
         if (!this.take(frames(piece.value), whole)) return this.skip(id);
         if (performance.now() - rested < longest) continue;
         await pause(0); // many pieces at once would be one long task
@@ -247,6 +254,8 @@ export class Feed {
     } catch {
       if (signal.aborted) return;
       reader?.cancel().catch(() => {});
+    } finally {
+      clearTimeout(timer);
     }
     this.askSoon(); // is the node down, or only the stream?
   }

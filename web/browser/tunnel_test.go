@@ -112,4 +112,9 @@ func TestEventsAfterBreak(t *testing.T) {
 	p.waitForText(t, "#headline", "1 of 1 node answers.")
 	c.acquire(t, "jobs/after", "alice")
 	p.waitForText(t, "#events", "alice holds jobs/after")
+
+	tun.cut() // too short for the node to seem silent
+	tun.heal()
+	c.acquire(t, "jobs/later", "alice")
+	p.waitForText(t, "#events", "alice holds jobs/later")
 }
