@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leasehold/cluster/clustertest"
@@ -12,7 +13,8 @@ import (
 // Leader and followers flush at the same time, and a commit waits for both.
 func TestReplication_FlushesOverlap(t *testing.T) {
 	for _, flush := range []struct{ leader, follower int64 }{{100, 100}, {100, 30}, {30, 100}} {
-		inLab(t, func(t *testing.T, c *clustertest.Cluster) {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{Lab: true})
 			leader := c.Leader()
 			time.Sleep(time.Second) // until all have the whole log
 			begin(t, c, leader.ID(), faults.Fault{Kind: faults.SlowFsync, DelayMillis: flush.leader})
@@ -33,7 +35,8 @@ func TestReplication_FlushesOverlap(t *testing.T) {
 // An entry that the followers have, and that the leader then fails to write, is not applied under
 // that leader. Its outcome is unknown, and the next leader commits it.
 func TestReplication_LeaderFailsToWrite(t *testing.T) {
-	inLab(t, func(t *testing.T, c *clustertest.Cluster) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Lab: true})
 		old := c.Leader()
 		time.Sleep(time.Second)
 		begin(t, c, old.ID(), faults.Fault{Kind: faults.SlowFsync, DelayMillis: 200})
