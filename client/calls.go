@@ -69,7 +69,8 @@ func renewalOf(renew wire.RenewRequest) (request, error) {
 
 // Release ends a grant. To release again what was released is a success, with
 // Already set. Errors besides the common ones: [lease.ErrLost] if the grant
-// ended in another way, [lease.ErrNotHolder].
+// ended in another way or is not among the last [lease.EndedKept] that ended,
+// [lease.ErrNotHolder].
 func (api *API) Release(ctx context.Context, release wire.ReleaseRequest) (wire.Release, error) {
 	r, err := post("/v1/release", release, release.Name, release.Holder)
 	if err != nil {
