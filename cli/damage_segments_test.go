@@ -26,6 +26,11 @@ func inSegment(f func([]byte) []byte) func(*testing.T, string) {
 	}
 }
 
+// endOfLog returns where the filler of a segment begins.
+func endOfLog(b []byte) int {
+	return (strings.Index(string(b), strings.Repeat("\xF6", 16)) + 7) / 8 * 8
+}
+
 // The same as for raft.db holds for a log in segments, down to the last byte of the last write.
 func TestServe_DamagedSegment_Refuses(t *testing.T) {
 	t.Parallel()
@@ -34,8 +39,7 @@ func TestServe_DamagedSegment_Refuses(t *testing.T) {
 	for _, d := range []damage{
 		{"one wrong byte", inSegment(garbage(1000, 1)), ".wal is damaged"},
 		{"one wrong byte in the last write", inSegment(func(b []byte) []byte {
-			end := len(b) - len(strings.TrimRight(string(b), "\x00"))
-			return garbage(len(b)-end-60, 1)(b)
+			return garbage(endOfLog(b)-60, 1)(b)
 		}), ".wal is damaged"},
 		{"start zeroed", inSegment(func(b []byte) []byte { return append(make([]byte, 512), b[512:]...) }), ".wal is damaged"},
 		{"cut to half", inSegment(half), ".wal is damaged"},
@@ -55,8 +59,7 @@ func TestServe_TornWrite_Serves(t *testing.T) {
 	path := u.copy(t)
 	inSegment(func(b []byte) []byte {
 		b = slices.Clone(b)
-		end := len(strings.TrimRight(string(b), "\x00"))
-		copy(b[(end+7)/8*8:], "\x01\x00\x00\x00\xff\x00\x00\x00the first half of an entry")
+		copy(b[endOfLog(b):], "\x01\x00\x00\x00\xff\x00\x00\x00the first half of an entry")
 		return b
 	})(t, path)
 	if info, err := os.Stat(filepath.Join(path, segment(t, path))); err != nil || info.Size() == 0 {

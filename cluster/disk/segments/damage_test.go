@@ -78,20 +78,16 @@ func TestOpen_Damage_Refuses(t *testing.T) {
 			d.files.Change(tail, func(b []byte) []byte { return b[:0] })
 			return nil
 		},
-		"end zeroed": func(d *disk, _, tail string) error {
+		"last writes lost": func(d *disk, _, tail string) error {
 			d.files.Change(tail, func(b []byte) []byte {
-				clear(b[1024:])
+				copy(b[1024:], strings.Repeat(filler, small))
 				return b
 			})
 			return nil
 		},
-		"all zeros": func(d *disk, _, tail string) error {
-			d.files.Change(tail, func(b []byte) []byte { return make([]byte, len(b)) })
-			return nil
-		},
 		"a sector lost early in the tail": func(d *disk, _, tail string) error {
 			d.files.Change(tail, func(b []byte) []byte {
-				clear(b[512:1024])
+				copy(b[512:], strings.Repeat(filler, 512))
 				return b
 			})
 			return nil

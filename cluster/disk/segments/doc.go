@@ -11,7 +11,7 @@
 // write. If that byte was damaged, entries that were acknowledged would be gone without a
 // word. So [Open] first reads all segments (scan.go) and tells one from the other:
 //
-//	a write that was interrupted    some of its sectors are missing: it is removed
+//	a write that was interrupted    some of its sectors still hold the filler: it is removed
 //	damage                          anything else: the log does not open
 //
 // It also completes the change from one segment to the next, should the process have ended

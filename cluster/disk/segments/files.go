@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 
+	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 )
 
@@ -83,16 +85,28 @@ func (c Config) read(name string) ([]byte, error) {
 	return data.Bytes(), err
 }
 
-// zero overwrites a file from a place on, where an interrupted write has left something.
-func (c Config) zero(name string, from int) error {
-	data, err := c.read(name)
+// image reads a segment of the list.
+func (l *list) image(info types.SegmentInfo) (m image, err error) {
+	if info.ID >= l.filledFrom {
+		m.filled = int(info.SizeLimit)
+	}
+	m.data, err = l.read(segment.FileName(info))
+	if err == nil && len(m.data) < int(info.SizeLimit) { // which its file has from the start
+		err = fmt.Errorf("it is cut short, to %d bytes", len(m.data))
+	}
+	return m, err
+}
+
+// erase overwrites a segment from a place on, where an interrupted write has left something.
+func (l *list) erase(info types.SegmentInfo, from int) error {
+	m, err := l.image(info)
 	if err != nil {
 		return err
 	}
-	file, err := c.Files.OpenWriter(c.Dir, name)
+	file, err := l.Files.OpenWriter(l.Dir, segment.FileName(info))
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(make([]byte, len(data)-from), int64(from))
+	_, err = file.WriteAt(m.blank(from), int64(from))
 	return errors.Join(err, file.Sync(), file.Close())
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"sync"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 // Where the list of segments stands in the stable store, and the index of the last entry of a
-// log that was closed: an end that is lost looks like one that was never written.
+// log that was closed: an older copy of the tail shows no sign that entries are missing.
 const (
 	listKey = "Segments"
 	endKey  = "LogEndsAt"
@@ -29,6 +30,7 @@ const (
 // much. A file that is in the list and not there was deleted by somebody else.
 type list struct {
 	Config
+	filledFrom uint64 // see storedList; set by Load
 
 	mu     sync.Mutex // guards what follows
 	tail   string     // its file
@@ -37,23 +39,32 @@ type list struct {
 
 var _ types.MetaStore = (*list)(nil)
 
+// storedList is the list in the stable store, as JSON.
+type storedList struct {
+	types.PersistentState
+	// FilledFrom is the id of the first segment that was made with [filler]. Those before it were
+	// made with zeros, as were all in a list without this field.
+	FilledFrom uint64
+}
+
 // notFound is the text by which Raft, too, recognises that a stable store has no such key.
 const notFound = "not found"
 
 // Load implements types.MetaStore.
 func (l *list) Load(string) (types.PersistentState, error) {
-	var s types.PersistentState
 	data, err := l.Stable.Get([]byte(listKey))
 	if err != nil && err.Error() != notFound {
-		return s, err
+		return types.PersistentState{}, err
 	}
+	s := storedList{FilledFrom: math.MaxUint64}
 	if len(data) > 0 {
 		if err := json.Unmarshal(data, &s); err != nil || len(s.Segments) == 0 {
-			return s, errors.New("the list of segments is damaged")
+			return types.PersistentState{}, errors.New("the list of segments is damaged")
 		}
-		l.note(s, nil)
+		l.note(s.PersistentState, nil)
 	}
-	return s, nil
+	l.filledFrom = min(s.FilledFrom, s.NextSegmentID)
+	return s.PersistentState, nil
 }
 
 // CommitState implements types.MetaStore.
@@ -67,7 +78,7 @@ func (l *list) save(s types.PersistentState) error {
 	if err := l.create(s.Segments[len(s.Segments)-1]); err != nil {
 		return err
 	}
-	data, err := json.Marshal(s)
+	data, err := json.Marshal(storedList{s, l.filledFrom})
 	if err != nil {
 		return err
 	}
@@ -87,20 +98,20 @@ func (l *list) create(tail types.SegmentInfo) error {
 	if err != nil {
 		return err
 	}
-	// The zeros are there already. But where none were written, the file system has to note at
-	// each flush what has been written since, which makes a flush half as slow again.
-	_, err = file.WriteAt(make([]byte, tail.SizeLimit), 0)
+	// This also makes flushes quicker: where space is only reserved, the file system has to note
+	// at each flush what has been written since.
+	_, err = file.WriteAt(fill(int(tail.SizeLimit)), 0)
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// removeUnused removes a file that a change has left which was interrupted. Nothing has been
+// removeUnused removes a file that a change has left which was interrupted. No entry has been
 // written to it, for it was in no list.
 func (l *list) removeUnused(name string) error {
 	data, err := l.read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil && !isZero(data) {
+	if err == nil && count(data, filler)+count(data, 0) < len(data) {
 		err = errors.New("it has entries, but the list of segments does not have it")
 	}
 	if err != nil {
@@ -161,14 +172,11 @@ func (l *list) Close() error                     { return nil }
 func (l *list) check(s types.PersistentState) (tail contents, interrupted bool, err error) {
 	for i, info := range s.Segments {
 		name := segment.FileName(info)
-		data, err := l.read(name)
+		m, err := l.image(info)
 		if err != nil {
 			return tail, false, l.fileError(name, err)
 		}
-		if len(data) < int(info.SizeLimit) { // which its file has from the start
-			return tail, false, l.fileError(name, fmt.Errorf("it is cut short, to %d bytes", len(data)))
-		}
-		tail, err = scan(data)
+		tail, err = m.scan()
 		isTail := i == len(s.Segments)-1
 		interrupted = isTail && errors.Is(err, errInterrupted)
 		if err == nil && !isTail {

@@ -83,7 +83,7 @@ func Read(c Config) (*Log, error) {
 func (l *list) repair(s types.PersistentState) error {
 	tail, interrupted, err := l.check(s)
 	if err == nil && interrupted {
-		err = l.zero(l.tailFile(), tail.end)
+		err = l.erase(s.Segments[len(s.Segments)-1], tail.end)
 		if err == nil && l.Discarded != nil {
 			l.Discarded(l.tailFile(), tail.end)
 		}

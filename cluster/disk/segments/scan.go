@@ -1,7 +1,6 @@
 package segments
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,7 +14,7 @@ import (
 //	index    kind 4 = 2 · length 4 · the place of each entry 4: the segment is sealed
 //	commit   kind 4 = 3 · CRC-32C of all that follows the commit before 4
 //
-// What follows the last commit has not been written yet: it is zero.
+// What follows the last commit has not been written yet, see [image.unwritten].
 const (
 	headerSize  = 32
 	frameSize   = 8
@@ -39,19 +38,20 @@ type contents struct {
 }
 
 // scan reads a segment and compares all checksums. With errInterrupted the contents are valid.
-func scan(data []byte) (contents, error) {
+func (m image) scan() (contents, error) {
+	data := m.data
 	var committed, read contents
 	for at := headerSize; at+frameSize <= len(data); {
 		kind, value := uint32At(data, at), uint32At(data, at+4)
 		switch {
-		case kind == 0 && value == 0:
-			return committed, afterCommit(data, committed.end)
+		case m.unwritten(at, at+frameSize):
+			return committed, m.afterCommit(committed.end)
 		case kind == commitFrame:
 			if crc32.Checksum(data[committed.end:at], castagnoli) != value {
-				if !isZero(data[at+frameSize:]) {
+				if !m.unwritten(at+frameSize, len(data)) {
 					return committed, damaged(committed.end) // writes follow, so this one was complete
 				}
-				return committed, afterCommit(data, committed.end)
+				return committed, m.afterCommit(committed.end)
 			}
 			read.end = at + frameSize
 			committed = read
@@ -66,23 +66,22 @@ func scan(data []byte) (contents, error) {
 		}
 		at += frameSize + int(value+7)/8*8
 	}
-	return committed, afterCommit(data, committed.end)
+	return committed, m.afterCommit(committed.end)
 }
 
 // afterCommit says what follows the last good commit. It is damaged if a whole write comes
 // later, or if it ends with a commit and all of its sectors are there.
-func afterCommit(data []byte, end int) error {
-	rest := data[end:]
-	for len(rest) >= frameSize && isZero(rest[len(rest)-frameSize:]) {
-		rest = rest[:len(rest)-frameSize]
-	}
-	switch {
-	case isZero(rest):
+func (m image) afterCommit(from int) error {
+	if m.unwritten(from, len(m.data)) {
 		return nil
-	case hasWrite(rest):
-		return damaged(end)
-	case len(rest) >= frameSize && uint32At(rest, len(rest)-frameSize) == commitFrame && !lacksSector(rest, end):
-		return damaged(end)
+	}
+	to := len(m.data)
+	for to-from >= frameSize && m.unwritten(to-frameSize, to) {
+		to -= frameSize
+	}
+	endsWithCommit := to-from >= frameSize && uint32At(m.data, to-frameSize) == commitFrame
+	if hasWrite(m.data[from:to]) || endsWithCommit && !m.lacksSector(from, to) {
+		return damaged(from)
 	}
 	return errInterrupted
 }
@@ -103,14 +102,14 @@ func hasWrite(data []byte) bool {
 	return false
 }
 
-// lacksSector reports whether a sector of data is zero, which begins at that place of a file.
-func lacksSector(data []byte, begin int) bool {
-	for at := 0; at < len(data); {
-		next := min(at+sectorSize-(begin+at)%sectorSize, len(data))
-		if isZero(data[at:next]) {
+// lacksSector reports whether a sector within a range was not written.
+func (m image) lacksSector(from, to int) bool {
+	for from < to {
+		next := min(from+sectorSize-from%sectorSize, to)
+		if m.unwritten(from, next) {
 			return true
 		}
-		at = next
+		from = next
 	}
 	return false
 }
@@ -120,15 +119,3 @@ func damaged(from int) error { return fmt.Errorf("bytes from %d on are not what 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func uint32At(data []byte, at int) uint32 { return binary.LittleEndian.Uint32(data[at:]) }
-
-var zeros [4096]byte
-
-func isZero(data []byte) bool {
-	for len(data) > len(zeros) {
-		if !bytes.Equal(data[:len(zeros)], zeros[:]) {
-			return false
-		}
-		data = data[len(zeros):]
-	}
-	return bytes.Equal(data, zeros[:len(data)])
-}
