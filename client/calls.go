@@ -70,13 +70,14 @@ func renewalOf(renew wire.RenewRequest) (request, error) {
 // Release ends a grant. To release again what was released is a success, with
 // Already set. Errors besides the common ones: [lease.ErrLost] if the grant
 // ended in another way or is not among the last [lease.EndedKept] that ended,
-// [lease.ErrNotHolder].
+// [lease.ErrNotHolder]. If it is not among them and the answer to an earlier try
+// was lost, that try may have released it: the error is [ErrUnknown].
 func (api *API) Release(ctx context.Context, release wire.ReleaseRequest) (wire.Release, error) {
 	r, err := post("/v1/release", release, release.Name, release.Holder)
 	if err != nil {
 		return wire.Release{}, err
 	}
-	r.call = "release"
+	r.endsGrant, r.call = true, "release"
 	r.fits = fits(func(e wire.Release) bool { return e.Name == release.Name && e.Token == release.Token })
 	if l := api.ownLease(release.Name, release.Token); l != nil && l.Holder() == release.Holder {
 		l.end(ErrReleased)

@@ -34,6 +34,8 @@ type request struct {
 	unrenewedSince uint64
 	// isRenewal: a lease is lost if this is not answered soon.
 	isRenewal bool
+	// endsGrant: a retry may find the grant ended by an earlier try.
+	endsGrant bool
 	// oneRound: the caller tries again by itself if no server could serve.
 	oneRound bool
 	// fits reports whether this is an answer to the request, and decodes it. Nil: any is.

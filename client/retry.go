@@ -2,18 +2,10 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/http"
 	"time"
-)
 
-// The backoff after a round in which no server could serve grows from minBackoff to
-// maxBackoff: short enough to find a new leader soon after its election. What a server
-// says in Retry-After is the usual length of an election, and to wait for all of it each
-// time would double the gap that a failover makes.
-const (
-	minBackoff = 20 * time.Millisecond
-	maxBackoff = 500 * time.Millisecond
+	"leasehold/httpapi/wire"
 )
 
 // retry asks the servers, the leader first, in round after round, until the cluster has
@@ -25,6 +17,7 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 	r.waitUntil = time.Now().Add(r.wait)
 	r.deadline = r.waitUntil.Add(api.timeout)
 	var t tries
+	pause := pauses{api.servers.nextLeader()}
 	trouble := newTrouble(ctx, r)
 	first := true // the context of that try also has the deadline of the call, see tryContext
 	for round := 0; ; round++ {
@@ -67,38 +60,24 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 				}
 			}
 		}
-		if r.oneRound || !sleep(ctx, backoff(round)) {
+		if r.oneRound || !pause.after(ctx, round) {
 			return answer{}, t.err(ctx, r)
 		}
 	}
 }
 
-// refusal returns what a refusal means to the caller. A wait that is over by the time that a
-// server can serve it is refused as if the request did not wait.
+// refusal returns what a refusal means to the caller.
 func (r request) refusal(e *Error) *Error {
-	if r.waitBody != nil && (e.Code == "held" || e.Code == "cooling") {
+	switch {
+	case r.waitBody != nil && (e.Code == "held" || e.Code == "cooling"):
+		// A wait that is over by the time that a server can serve it is refused as if the
+		// request did not wait.
 		e.Code, e.Detail = "wait_timeout", "the wait is over: "+e.Detail
+	case r.endsGrant && e.otherTryOpen && e.Code == "lease_lost" && e.How == "":
+		return &Error{Server: e.Server, Problem: wire.Problem{
+			Code:   codeUnknown,
+			Detail: "the grant is over, but the cluster no longer knows whether an earlier try of this request has ended it",
+		}}
 	}
 	return e
-}
-
-// backoff returns the pause before the next round. Half of it is jitter, so that clients do
-// not come back all at once.
-func backoff(round int) time.Duration { return backoffWith(round, rand.Float64()) }
-
-func backoffWith(round int, jitter float64) time.Duration {
-	d := min(minBackoff<<min(round, 10), maxBackoff)
-	return time.Duration(float64(d) * (1 + jitter) / 2)
-}
-
-// sleep returns false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }

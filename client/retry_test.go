@@ -312,3 +312,32 @@ func TestAPI_Lease_AnswerLost_IsUnavailable(t *testing.T) {
 		t.Errorf("err = %v; want ErrUnavailable", err)
 	}
 }
+
+// A retry that comes so late that the cluster has forgotten how the grant ended reports no loss:
+// its first try may have ended it.
+func TestAPI_ReleaseAndRevoke_EndForgotten_IsUnknown(t *testing.T) {
+	for _, c := range []struct {
+		firstLost bool
+		how       string
+		want, not error
+	}{
+		{true, "", ErrUnknown, ErrLost},
+		{true, "expired", ErrLost, ErrUnknown},
+		{false, "", ErrLost, ErrUnknown},
+	} {
+		api := dial(t, serve(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+			if c.firstLost && n%2 == 1 {
+				breakOff(w)
+				return
+			}
+			answerJSON(w, http.StatusGone, wire.Problem{Status: http.StatusGone, Code: "lease_lost", How: c.how})
+		}).URL)
+		_, released := api.Release(t.Context(), wire.ReleaseRequest{Name: "jobs/a", Holder: "h", Token: 7})
+		_, revoked := api.Revoke(t.Context(), wire.RevokeRequest{Name: "jobs/a", Token: 7})
+		for _, err := range []error{released, revoked} {
+			if !errors.Is(err, c.want) || errors.Is(err, c.not) {
+				t.Errorf("first answer lost: %v, how %q: got %v, want %v", c.firstLost, c.how, err, c.want)
+			}
+		}
+	}
+}

@@ -14,6 +14,7 @@ func (api *API) Revoke(ctx context.Context, revoke wire.RevokeRequest) (wire.Rev
 	if err != nil {
 		return wire.Revoke{}, err
 	}
+	r.endsGrant = true
 	r.fits = fits(func(e wire.Revoke) bool { return e.Name == revoke.Name && e.Token == revoke.Token })
 	revoked, err := call[wire.Revoke](ctx, api, r)
 	if l := api.ownLease(revoked.Name, revoked.Token); l != nil {

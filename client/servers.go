@@ -30,6 +30,9 @@ type servers struct {
 	// or that others named. Empty while unknown. It need not be a given one.
 	leader     string
 	answeredAt time.Time // when the leader answered last
+	answeredBy string    // who led then
+	// newLeader is closed, and replaced, when another server than that answers as the leader.
+	newLeader chan struct{}
 
 	// cluster is the id of the cluster that is asked, empty while unknown. clusterIDs has the
 	// id that each server gave last. It is settled when a search has asked them all.
@@ -40,7 +43,10 @@ type servers struct {
 }
 
 func newServers(addresses []string, scheme string) (*servers, error) {
-	s := &servers{scheme: scheme, clusterIDs: make(map[string]string), sizes: make(map[string]int), learned: time.Now()}
+	s := &servers{
+		scheme: scheme, learned: time.Now(), newLeader: make(chan struct{}),
+		clusterIDs: make(map[string]string), sizes: make(map[string]int),
+	}
 	for _, address := range addresses {
 		base, err := parseServer(address, scheme)
 		if err != nil {
@@ -101,6 +107,17 @@ func (s *servers) leaderAnswered(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader, s.answeredAt = server, time.Now()
+	if server != s.answeredBy {
+		close(s.newLeader)
+		s.answeredBy, s.newLeader = server, make(chan struct{})
+	}
+}
+
+// nextLeader returns a channel that is closed when a new leader has answered a call.
+func (s *servers) nextLeader() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newLeader
 }
 
 // answeredWithin reports whether the leader has answered within d.
