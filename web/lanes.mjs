@@ -96,9 +96,14 @@ function merged(bars, least) {
   return all;
 }
 
-// leadersOf returns a bar for each leader.
-export function leadersOf({ leaders }) {
-  return leaders.map((e, i) => ({ kind: 'leads', from: Date.parse(e.at), to: leaders[i + 1] ? Date.parse(leaders[i + 1].at) : Infinity, index: e.index, text: `${e.node}, term ${e.term}` }));
+// leadersOf returns a bar for each leader, until this page saw that it was gone, or else until the next one.
+export function leadersOf({ leaders, ahead }) {
+  return leaders.map(({ at, gone, index, node, term }, i) => {
+    const from = Date.parse(at);
+    const next = leaders[i + 1] ? Date.parse(leaders[i + 1].at) : Infinity;
+    const to = Math.max(from, Math.min(next, (gone ?? Infinity) + ahead));
+    return { kind: 'leads', from, to, index, text: `${node}, term ${term}` };
+  });
 }
 
 // knownSince returns from when on the grants are known.

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { knownSince, lanesOf, momentsOf, stateAt, troublesOf } from './lanes.mjs';
+import { knownSince, lanesOf, leadersOf, momentsOf, stateAt, troublesOf } from './lanes.mjs';
 import { followClock, followGrants, followTroubles, most } from './past.mjs';
 import { initial, reduce } from './state.mjs';
 
@@ -115,6 +115,16 @@ test('faults and silent nodes are bands, and those at the same time have a row e
   const state = run([status(5, { faults: [fault] }), tick(9), status(10, { faults: [] })]);
   const rows = troublesOf(state, { from: zero, to: zero + 60_000, letter: 0 }).map((row) => row.map((b) => [b.text, Math.round((b.from - zero) / 1000), Math.round((b.to - zero) / 1000)]));
   assert.deepEqual(rows, [[['n1: sends 300 ms late to all others', 4, 10]], [['n1 does not answer', 5, 10]], [['nobody leads', 9, 10]]]);
+});
+
+test('the ribbon of a leader ends when nobody leads', () => {
+  const won = (s, term) => entries(s, [{ kind: 'leader', node: 'n1', index: term + 2, term }]);
+  const ribbon = (...messages) => barsOf(leadersOf(run([status(1), won(1, 2), ...messages])));
+  const down = (s) => status(s, { role: 'follower', leader: null });
+  assert.deepEqual(ribbon(down(3), tick(4)), [['leads', 1, 3]]);
+  assert.deepEqual(ribbon(down(3), { type: 'wake', now: 5000 }, down(6)), [['leads', 1, 3]], 'also after a rest');
+  assert.deepEqual(ribbon(down(3), status(7, { term: 3 }), won(8, 3)), [['leads', 1, 3], ['leads', 8, Infinity]]);
+  assert.deepEqual(ribbon(tick(5), status(6)), [['leads', 1, Infinity]], 'only the page did not hear it');
 });
 
 test('while the page rests it sees nothing, so a band ends when it last looked', () => {

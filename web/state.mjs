@@ -30,7 +30,7 @@ export const initial = {
   queues: new Map(), // by name: those who wait, in order
   story: [], // oldest first
   registers: new Set(), // names that events told of, the latest new one last
-  leaders: [], // the events of the latest of them, oldest first
+  leaders: [], // the events of the latest of them, oldest first; see also followTerm
   leader: null, // {id, term}
   leaderless: null, // since when nobody leads
   election: null, // the latest: {id, took, at}
@@ -40,7 +40,7 @@ const handlers = { status, cluster, beat, lost, entries, list, log, gap, wake, b
 
 export function reduce(state, message) {
   const heard = followCluster(handlers[message.type]({ ...state, now: message.now }, message), message);
-  const next = followLeader(heard, message);
+  const next = followTerm(followLeader(heard, message));
   const seen = message.type === 'wake' ? state.now : message.now; // until when the page has looked
   return followPresence({ ...next, troubles: followTroubles(next.troubles, troublesOf(next), seen) }, message);
 }
@@ -169,6 +169,14 @@ const isThere = (state, node) => presence(node, state.now) === 'answers' && (nod
 // answering returns the nodes of the cluster that answer.
 export const answering = (state) => Object.values(state.nodes).filter((n) => isThere(state, n));
 
+// awaited returns the first members that a forming cluster waits for, as nodes to draw and not to ask. A
+// status names them only in a sentence: "…; waiting for n2 (ADDRESS), n3 (ADDRESS)".
+export function awaited(state) {
+  const lists = answering(state).map((n) => n.status?.waiting?.split('; waiting for ')[1]).filter(Boolean);
+  const ids = new Set(lists.flatMap((all) => all.split(', ')).map((one) => one.split(' ')[0]));
+  return [...ids].filter((id) => !state.nodes[id]).map((id) => ({ id, role: 'awaited', heard: -Infinity }));
+}
+
 // leaderOf returns the node that leads, or null. Of two that say so the one with the higher
 // term is right. A leader that is a little late may lead on: this browser may be slow itself.
 // One that this browser cannot reach is known by what others heard of it.
@@ -205,6 +213,15 @@ function followLeader(state, { now, wall }) {
   if (took < shortest) return next;
   const text = `${found.id} leads; this page saw no leader for ${seconds(took)}`;
   return { ...note(next, 'leader', text, wall), election: { id: found.id, took, at: now } };
+}
+
+// followTerm notes in the event of the latest leader since when it is gone: the log has no entry for that.
+// One that is back with the same term has led all the time, and only this page did not hear it.
+function followTerm(state) {
+  const won = state.leaders.at(-1);
+  if (!won) return state;
+  const gone = state.leader?.term === won.term ? null : won.gone ?? state.leaderless;
+  return gone === won.gone ? state : { ...state, leaders: state.leaders.with(-1, { ...won, gone }) };
 }
 
 // ledFor returns for how long a node leads, by its own time of day, or null if the events
@@ -417,8 +434,8 @@ export function headline(state) {
   if (there === 0 && !leader) return { tone: 'bad', title: 'No node answers.', text: 'What stands below is the last that was known.' };
   if (!leader && !state.clusterId && outside.length > 0) return { tone: 'warn', title: 'This node is in no cluster yet.', text: outside.join(' ') };
   if (!leader && there <= all.length / 2) {
-    const away = all.filter((n) => !isThere(state, n)).map((n) => n.id).join(' or ');
-    const text = ['Nothing is granted, renewed, released or expired.', `Bring back ${away}.`, ...outside].join(' ');
+    const away = all.filter((n) => !isThere(state, n));
+    const text = ['Nothing is granted, renewed, released or expired.', `Bring back ${away.map((n) => n.id).join(' or ')}.`, ...outside, ...howBack(away, state.now)].join(' ');
     return { tone: 'bad', title: `NO QUORUM: ${answer}`, text };
   }
   if (!leader) {
@@ -433,6 +450,15 @@ export function headline(state) {
   if (numbers) parts.push(`${count(numbers.leases, 'lease')}, ${numbers.waiters.toLocaleString('en')} waiting.`);
   if (state.election && state.now - state.election.at < 30_000) parts.push(`Nobody led for ${seconds(state.election.took)}.`);
   return { tone, title: `${leader.id} leads${since} (term ${leader.term}).`, text: parts.join(' '), spoken };
+}
+
+// hasCommands reports whether the page has asked a node, and its name and address are as scripts/cluster.sh gives them.
+export const hasCommands = ({ id, address, heard, lost }) => (heard > -Infinity || lost) && /^n\d$/.test(id) && address === `127.0.0.1:800${id[1]}`;
+
+// howBack names the command for the first node that does not answer. The page cannot always tell a dead one from a paused one.
+function howBack(nodes, now) {
+  const node = nodes.find((n) => hasCommands(n) && !n.refuses && presence(n, now) !== 'answers');
+  return node ? [`Run “scripts/cluster.sh start ${node.id}”, or “scripts/cluster.sh resume ${node.id}” if it is paused.`] : [];
 }
 
 // whyOutside tells of a node that answers why it is not in this cluster.

@@ -51,7 +51,15 @@ test('the first entry of a new leader names it before it answers', () => {
 
 test('without a majority the sentence says what stands still', () => {
   const { tone, title, text } = headline(run([{ type: 'tick', now: 4000 }, status(4000, 'n3', null)], healthy));
-  assert.deepEqual([tone, title, text], ['bad', 'NO QUORUM: 1 of 3 nodes answers.', 'Nothing is granted, renewed, released or expired. Bring back n1 or n2.']);
+  assert.deepEqual([tone, title, text], ['bad', 'NO QUORUM: 1 of 3 nodes answers.', 'Nothing is granted, renewed, released or expired. Bring back n1 or n2. '
+    + 'Run “scripts/cluster.sh start n1”, or “scripts/cluster.sh resume n1” if it is paused.']);
+});
+
+test('no command is named for a node that it would not bring back', () => {
+  const text = (...messages) => headline(run([...messages, status(4000, 'n3', null)])).text;
+  assert.match(text(), /Bring back n1 or n2\.$/, 'they were not asked');
+  assert.match(text(status(0, 'n1', null, { address: '10.0.0.1:8001' })), /Bring back n1 or n2\.$/, 'it runs elsewhere');
+  assert.match(text(status(0, 'n2', null), status(4000, 'n1', null, { cluster_id: '' })), /start n2/, 'n1 runs, without its data');
 });
 
 test('a node that waits for the first members tells of no election', () => {

@@ -2,7 +2,7 @@
 
 import { html, svg } from './dom.mjs';
 import { linkFault } from './faults.mjs';
-import { leaderOf, presence, seconds } from './state.mjs';
+import { awaited, hasCommands, leaderOf, presence, seconds } from './state.mjs';
 
 export const rowHeight = () => (matchMedia('(max-width: 820px)').matches ? 144 : 40);
 
@@ -20,7 +20,7 @@ const shapes = {
 };
 
 export function ring(state) {
-  const nodes = sorted(state);
+  const nodes = sorted(state, awaited(state));
   const place = new Map(nodes.map((n, i) => {
     const angle = (2 * Math.PI * i) / nodes.length - Math.PI / 2;
     return [n.id, { x: Math.round(90 * Math.cos(angle)), y: Math.round(74 * Math.sin(angle)) }];
@@ -40,15 +40,16 @@ export function ring(state) {
   });
   const marks = nodes.map((n) => {
     const { x, y } = place.get(n.id);
-    const is = stateOf(n, state.now);
+    const is = n.role === 'awaited' ? n.role : stateOf(n, state.now);
     return svg('g', { transform: `translate(${x} ${y})`, class: `node ${presence(n, state.now)} ${n.role ?? ''}` },
       (shapes[presence(n, state.now) === 'answers' ? n.role : 'other'] ?? shapes.other)(),
       svg('text', { y: 5 }, shorten(n.id, 6)), svg('text', { y: y < 0 ? -30 : 40, class: 'word' }, is));
   });
-  return [svg('svg', { viewBox: '-130 -116 260 206', role: 'img', 'aria-label': 'The nodes; the table beside says the same' }, ...links, ...marks)];
+  const lowest = Math.max(44, ...[...place.values()].map(({ y }) => y)); // its word stands below it
+  return [svg('svg', { viewBox: `-130 -116 260 ${162 + lowest}`, role: 'img', 'aria-label': 'The nodes; the table beside says the same' }, ...links, ...marks)];
 }
 
-const sorted = (state) => Object.values(state.nodes).sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
+const sorted = (state, more = []) => [...Object.values(state.nodes), ...more].sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
 
 const shorten = (text, length) => (text.length > length ? `${text.slice(0, length - 1)}…` : text);
 
@@ -72,9 +73,7 @@ export function nodeList(state) {
 
 // commands are those of scripts/cluster.sh, if the node can be one of its cluster.
 function commands(node, is) {
-  if (node.heard === -Infinity && !node.lost) return [];
-  const number = /^n(\d)$/.exec(node.id)?.[1];
-  if (!number || node.address !== `127.0.0.1:${8000 + Number(number)}`) return [];
+  if (!hasCommands(node)) return [];
   const list = is === 'silent' ? ['start', 'resume'] : ['kill', 'pause'];
   return [html('p', {}, ...list.map((verb) => {
     const command = `scripts/cluster.sh ${verb} ${node.id}`;

@@ -59,14 +59,27 @@ func TestFailover(t *testing.T) {
 	p.waitForText(t, "#headline", "3 of 3 nodes answer.")
 }
 
-// The page says what a cluster of five can bear, and what to do when that was too much.
+// The page says whom a cluster of five awaits, what it can bear, and what to do when that was too much.
 func TestFiveNodes(t *testing.T) {
-	c := startCluster(t, 5)
+	c := newCluster(t, 5)
+	first := c.nodes[4]
+	first.start(t)
+	for deadline := time.Now().Add(30 * time.Second); c.ask(first, "GET", "/v1/status", nil, nil) != nil; time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s does not answer after 30 s", first.id)
+		}
+	}
+	p := open(t, c.url(first))
+	p.waitFor(t, "document.getElementById('ring').textContent === 'n1awaitedn2awaitedn3awaitedn4awaitedn5starting'")
+	p.waitFor(t, "[...document.querySelectorAll('#ring .word')].every((e) => e.getBoundingClientRect().bottom <= e.ownerSVGElement.getBoundingClientRect().bottom)")
+	p.mayFail(c.url(first)) // a node shuts its page out until it knows the members
+	for _, n := range c.nodes[:4] {
+		p.mayFail(c.url(n))
+		n.start(t)
+	}
 	c.acquire(t, "jobs/a", "alice")
-	p := open(t, c.url(c.nodes[4]))
 	p.waitForText(t, "#headline", "5 of 5 nodes answer. 1 lease,")
 	for i, shows := range []string{"4 of 5 nodes answer.", "3 of 5 nodes answer.", "NO QUORUM: 2 of 5 nodes answer."} {
-		p.mayFail(c.url(c.nodes[i]))
 		c.nodes[i].kill()
 		p.waitForText(t, "#headline", shows)
 	}
