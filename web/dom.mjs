@@ -16,17 +16,21 @@ const make = (element) => (tag, attributes = {}, ...children) => {
 export const html = make((tag) => document.createElement(tag));
 export const svg = make((tag) => document.createElementNS(svgNamespace, tag));
 
+// The properties dataset and attributes make objects for each element, whose collection holds up the page.
+const keyOf = (node) => node?.getAttribute?.('data-key');
+
 // fill makes the children of an element equal to new ones. What is equal already stays, and
 // with it the focus and the selection. Children with a data-key are found by it. Those that are wanted
 // no more go first, so that the others need not move: an element that moves loses the focus.
 export function fill(parent, children) {
-  const wanted = new Set(children.map((c) => c.dataset?.key));
-  for (const child of [...parent.children]) if (child.dataset.key && !wanted.has(child.dataset.key)) remove(child);
-  const keyed = new Map([...parent.children].filter((c) => c.dataset.key).map((c) => [c.dataset.key, c]));
+  const wanted = new Set(children.map(keyOf));
+  const keyed = new Map();
+  for (let child = parent.firstElementChild; child; child = child.nextElementSibling) if (keyOf(child)) keyed.set(keyOf(child), child);
+  for (const [key, child] of keyed) if (!wanted.has(key)) remove(child);
   let at = parent.firstChild;
   for (const child of children) {
-    const key = child.dataset?.key;
-    const old = key ? keyed.get(key) : at?.dataset?.key ? null : at;
+    const key = keyOf(child);
+    const old = key ? keyed.get(key) : keyOf(at) ? null : at;
     if (old && old.nodeName === child.nodeName) {
       if (old === at) at = at.nextSibling;
       else parent.insertBefore(old, at);
@@ -51,12 +55,14 @@ function remove(child) {
 }
 
 function become(old, made) {
+  if (old.isEqualNode(made)) return;
   if (old.nodeType === Node.TEXT_NODE) {
-    if (old.data !== made.data) old.data = made.data;
+    old.data = made.data;
     return;
   }
-  for (const { name } of [...old.attributes]) if (!made.hasAttribute(name)) old.removeAttribute(name);
-  for (const { name, value } of made.attributes) {
+  for (const name of old.getAttributeNames()) if (!made.hasAttribute(name)) old.removeAttribute(name);
+  for (const name of made.getAttributeNames()) {
+    const value = made.getAttribute(name);
     if (old.getAttribute(name) === value) continue;
     if (name === 'style') old.style.cssText = value;
     else old.setAttribute(name, value);

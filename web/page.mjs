@@ -59,6 +59,7 @@ function visible() {
 }
 
 function draw() {
+  if ($('leases').open) drawLeases(); // first: it reads how far they are scrolled, which after a change costs a layout
   const { tone, title, text, spoken = `${title} ${text}` } = headline(state);
   $('headline').className = tone;
   fill($('headline'), [html('h1', {}, title), html('p', {}, text)]);
@@ -70,7 +71,6 @@ function draw() {
   }
   drawFaults(state);
   if ($('log').open) drawLog();
-  if ($('leases').open) drawLeases();
   drawWorkers(state);
   if ($('time').open) drawTime(state, $('prefix').value);
   if ($('story').open) drawStory();
@@ -78,9 +78,11 @@ function draw() {
 }
 
 let described = 0; // the entry whose text stands below the log, and stays when it leaves the log
+let logged = {}; // what the log in the document was drawn from
 
 function drawLog() {
-  fill($('entries'), log(state, picked));
+  if (logged.nodes !== state.nodes || logged.picked !== picked) fill($('entries'), log(state, picked));
+  logged = { nodes: state.nodes, picked };
   if (!picked || described === picked) return;
   const text = entryText(state, picked) ?? grantText(state, picked);
   if (text) described = picked;
@@ -96,11 +98,11 @@ function reached({ names, from, to }) {
   return at >= 0 ? from + at : Math.min(names.length - 1, Math.ceil($('rows').scrollTop / view.rowHeight()));
 }
 
-function drawLeases() {
+function drawLeases(kept = []) {
   const seen = visible();
   const { names, from, to } = seen;
   $('cut-off').hidden = !feed.cutOff;
-  if (names.length > 0 || feed.listed) fill($('rows'), view.rows(state, names, from, to, mine, names[reached(seen)]));
+  if (names.length > 0 || feed.listed) fill($('rows'), view.rows(state, names, from, to, mine, names[reached(seen)], kept));
 }
 
 let told = {}; // the story that stands in the document
@@ -290,7 +292,7 @@ $('prefix').addEventListener('input', () => {
   feed.listed = false;
   remember();
 });
-$('rows').addEventListener('scroll', drawLeases);
+$('rows').addEventListener('scroll', () => drawn || drawLeases([...$('rows').children])); // with news, this frame draws them anyway
 document.addEventListener('visibilitychange', () => (document.hidden ? feed.stop() : feed.start()));
 setInterval(() => document.hidden || dispatch({ type: 'tick' }), 250);
 startRegisters(feed);

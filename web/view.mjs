@@ -94,13 +94,14 @@ export function namesOf({ leases }, prefix) {
 }
 
 // rows draws the leases from one row to another, in a space as high as all of them. The Tab key
-// reaches only the row of the lease current.
-export function rows(state, names, from, to, mine, current) {
+// reaches only the row of the lease current. Rows in kept are up to date, and are not made again.
+export function rows(state, names, from, to, mine, current, kept) {
+  const old = (name) => kept.find((r) => r.dataset.key === name && (r.tabIndex === 0) === (name === current));
   const height = rowHeight();
   if (names.length === 0) return [html('p', { class: 'empty' }, 'No lease here. Acquire one above, or with: ', html('code', {}, 'leasehold acquire --holder alice jobs/a'))];
   return [
     html('div', { style: `height: ${from * height}px` }),
-    ...names.slice(from, to).map((name) => row(state, state.leases.get(name), mine, name === current)),
+    ...names.slice(from, to).map((name) => old(name) ?? row(state, state.leases.get(name), mine, name === current)),
     html('div', { style: `height: ${Math.max(0, names.length - to) * height}px` }),
   ];
 }

@@ -87,7 +87,20 @@ func TestKeyboardLeavesTheLeases(t *testing.T) {
 	eval[chromedp.Void](t, p, "document.getElementById('rows').scrollTop = 120")
 	p.waitFor(t, "!document.querySelector('#rows [data-key=\"jobs/00\"]')")
 	p.waitFor(t, focused, "jobs/03")
+	if made := eval[int](t, p, madeByScrolling); made > 1 {
+		t.Errorf("scrolling by one row made %d rows, want only the one that comes into sight", made)
+	}
 }
+
+// madeByScrolling scrolls the leases by one row, and counts the rows that the page makes for that.
+const madeByScrolling = `(() => {
+  const [rows, create, made] = [document.getElementById('rows'), document.createElement.bind(document), []];
+  document.createElement = (tag) => { made.push(create(tag)); return made.at(-1); };
+  rows.scrollTop += 40;
+  rows.dispatchEvent(new Event('scroll'));
+  delete document.createElement;
+  return made.filter((e) => e.matches('.row')).length;
+})()`
 
 // press presses the keys of a text. As with a real keyboard, a page that uses up a key keeps
 // it from writing its letter.
