@@ -80,6 +80,7 @@ func BenchmarkPage(b *testing.B) {
 	p.waitFor(b, "document.getElementById('rows').scrollHeight >= 400000")
 	eval[chromedp.Void](b, p, scroll)
 	time.Sleep(15 * time.Second) // until it has heard of each lease, and keeps no more than that
+	eval[int](b, p, "drawn = 0")
 	begun, before := time.Now(), p.memory(b)
 	longest, longestCPU := p.tasks(b, func() {
 		for b.Loop() {
