@@ -136,7 +136,7 @@ paths:
       security: *write
       tags: [leases]
       summary: Give a lease back.
-      description: The first of those who wait is granted in the same log entry. To repeat a release is a success.
+      description: The first of those who wait is granted in the same log entry. To repeat a release is a success while the grant is among the last 1,024 that ended.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -407,7 +407,7 @@ paths:
         - name: since
           in: query
           description: >-
-            Begin after this index. 0 begins with the first event that is kept; absent, with the next one; an index in the future, after it.
+            Begin after this index. 0 asks for every event, which is refused once some are no longer kept. Absent, the stream begins with the next event. The index may lie in the future.
           schema: {$ref: '#/components/schemas/Index'}
         - $ref: '#/components/parameters/Prefix'
         - name: Last-Event-ID
@@ -1727,7 +1727,7 @@ components:
         jitter_ms: {type: integer, minimum: 1, maximum: 60000, description: 'Up to so much more, at random.'}
         percent: {type: integer, minimum: 1, maximum: 200, description: 'Of packets that are lost, 1 to 100, or of true time, 50 to 200.'}
         count: {type: integer, minimum: 1, maximum: 1000, description: Of answers that are dropped.}
-        path: {type: string, minLength: 1, maxLength: 255, pattern: '^/[!-~]*$', description: 'Of the requests whose answers are dropped. Absent, any.'}
+        path: {type: string, minLength: 1, maxLength: 255, pattern: '^/[!-~]*$', description: 'Of the requests whose answers are dropped. Absent, any that writes.'}
         shift_ms: {type: integer, minimum: -86400000, maximum: 86400000, not: {const: 0}, description: How far the wall clock is ahead.}
       oneOf:
         - {properties: {fault: {const: cut}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
