@@ -25,18 +25,14 @@ import (
 var pages = map[string]string{
 	"CLIENT.md": `
 		import ("context"; "leasehold/client")
-		var (ctx context.Context; c *client.Client; l *client.Lease; servers []string; result any)
+		var (ctx context.Context; c *client.Client; l *client.Lease; result any)
 		func save(any)
 		func serve(context.Context, uint64) error
-		func transfer(context.Context, uint64, uint64) error
 		func connect(string)`,
 	"FENCING.md": `
 		import ("context"; "database/sql"; "leasehold/fence"; "net/http"; "leasehold/httpapi/wire")
-		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; value, text string; day any; token uint64; errStale error)
+		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; value, text string; day any; token uint64)
 		var (guard *fence.Guard; putDocument http.Handler)
-		func readToken(*sql.DB) uint64
-		func write(*sql.DB, uint64, string)
-		func writeFile(context.Context, string) error
 		func work(int64) string
 		func save(*sql.Tx, string) error`,
 }
