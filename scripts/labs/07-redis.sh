@@ -31,7 +31,7 @@ fi
 say "This builds a small Redis and the job of ten pods, which comes later. The first time it takes a minute or two."
 must go -C examples build -buildvcs=false -o ../bin/ ./redis-server ./batch-sync
 if [[ ! ${REDIS:-} ]]; then
-  REDIS=127.0.0.1:$(($(free_base_port 1) + 1))
+  REDIS=127.0.0.1:$(($(free_base_port 6) + 6)) # 1 to 5 may be those of nodes that have not started yet
   start_worker redis "$repo/bin/redis-server" "$REDIS"
 fi
 export REDIS
