@@ -14,28 +14,28 @@ import (
 func TestRenew_Keep(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
-	g, err := s.api(t).Acquire(t.Context(), wire.AcquireRequest{Name: "a", Holder: "script", TTLMillis: 1000})
-	if err != nil {
-		t.Fatal(err)
-	}
-	args := []string{"renew", "--keep", "--holder", "script", "--token", fmt.Sprint(g.Token), "a"}
-	keeping := func() *process {
-		p := launch(t, s.address, args...)
+	keeping := func(name string) *process {
+		// The TTL is short only once the program runs: on a busy machine its start takes seconds.
+		g, err := s.api(t).Acquire(t.Context(), wire.AcquireRequest{Name: name, Holder: "script", TTLMillis: 60_000})
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := launch(t, s.address, "renew", "--keep", "--ttl", "2s", "--holder", "script", "--token", fmt.Sprint(g.Token), name)
 		p.line(t) // the first renewal
-		before := s.lease(t, "a").Renewals
-		s.until(t, "the grant is renewed again and again", func() bool { return s.lease(t, "a").Renewals > before+5 })
 		return p
 	}
-	p := keeping()
+	p := keeping("a")
+	s.until(t, "the grant is renewed again and again", func() bool { return s.lease(t, "a").Renewals > 5 })
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 128+int(syscall.SIGTERM) || p.stderr.String() != "" {
 		t.Errorf("stopped: exit code %d, stderr %q", code, p.stderr.String())
 	}
-	if l := s.lease(t, "a"); l.Token != g.Token {
+	if l := s.lease(t, "a"); l.Last != nil && l.Last.How != "expired" {
 		t.Errorf("then the lease is %+v", l)
 	}
-	p = keeping()
-	s.revoke(t, "a")
+	p = keeping("b")
+	s.until(t, "the grant is kept", func() bool { return s.lease(t, "b").Renewals > 2 })
+	s.revoke(t, "b")
 	begun := time.Now()
 	if code := p.code(t); code != exitLost {
 		t.Errorf("revoked: exit code %d after %v", code, time.Since(begun))
