@@ -38,6 +38,7 @@ func TestDist(t *testing.T) {
 		t.Skip("builds the program several times")
 	}
 	t.Chdir("../..")
+	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "1") // else xz takes most of the time
 	r := build(t)
 	defer syscall.Umask(syscall.Umask(0o077))
 	sums, err := os.ReadFile(filepath.Join(r.folder, "SHA256SUMS"))

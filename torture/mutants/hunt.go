@@ -48,7 +48,7 @@ func (h Hunt) Look(ctx context.Context, m Mutant) (Kill, error) {
 		return k, err
 	}
 	simulation := filepath.Join(h.Dir, "sim.test")
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-overlay", overlay, "-o", simulation, "./torture/sim")
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", simulation, "./torture/sim")
 	build.Dir = h.Root
 	if out, err := build.CombinedOutput(); err != nil {
 		return k, fmt.Errorf("%s does not compile: %w\n%s", m.ID, err, out)
