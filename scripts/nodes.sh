@@ -11,7 +11,8 @@ dir=${LEASEHOLD_CLUSTER_DIR:-$repo/data/cluster}
 canonical() {
   local folder=${1%/} rest='' real
   until real=$(cd "${folder:-/}" 2>/dev/null && pwd -P); do
-    [[ ! -d $folder ]] || die "you may not open the folder $folder; is it another user's?"
+    # Another cluster.sh may have made it just now.
+    [[ ! -d $folder || -x $folder ]] || die "you may not open the folder $folder; is it another user's?"
     rest=/${folder##*/}$rest
     folder=${folder%/*}
   done
