@@ -229,7 +229,8 @@ func TestExec_Runaways(t *testing.T) {
 func TestExec_CommandLeavesItsGroup(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
-	p := launch(t, s.address, "exec", "a", "--", "timeout", "100", "sh", "-c", "trap 'echo done; exit 4' TERM; echo up; while :; do sleep 0.02; done")
+	// Not timeout(1): it ends without passing on a signal that comes right after its fork.
+	p := launch(t, s.address, "exec", "a", "--", "setsid", "sh", "-c", "trap 'echo done; exit 4' TERM; echo up; while :; do sleep 0.02; done")
 	p.line(t)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 4 {
