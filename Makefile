@@ -38,8 +38,9 @@ test-packages test-examples check-others: export GORACE += atexit_sleep_ms=0
 # Collecting garbage less often takes a quarter off their work, for some hundred MB.
 test-packages check-shortened: export GOGC ?= 800
 
+# The simulation goes first, or it would run alone at the end.
 test-packages:
-	go test -short $(RACE) -timeout 20m $$(go list -e ./... | grep -vxF "$$(go list $(WAITING))")
+	go test -short $(RACE) -timeout 20m ./torture/sim $$(go list -e ./... | grep -vxF "$$(go list $(WAITING))")
 
 # Real processes take three times as long with the race detector; make check has it for them.
 test-processes:
