@@ -41,17 +41,18 @@ type contents struct {
 func (m image) scan() (contents, error) {
 	data := m.data
 	var committed, read contents
+	lastEntry := -1 // where its frame begins
 	for at := headerSize; at+frameSize <= len(data); {
 		kind, value := uint32At(data, at), uint32At(data, at+4)
 		switch {
 		case m.unwritten(at, at+frameSize):
-			return committed, m.afterCommit(committed.end)
+			return committed, m.afterCommit(committed.end, lastEntry)
 		case kind == commitFrame:
 			if crc32.Checksum(data[committed.end:at], castagnoli) != value {
 				if !m.unwritten(at+frameSize, len(data)) {
 					return committed, damaged(committed.end) // writes follow, so this one was complete
 				}
-				return committed, m.afterCommit(committed.end)
+				return committed, m.afterCommit(committed.end, lastEntry)
 			}
 			read.end = at + frameSize
 			committed = read
@@ -59,19 +60,21 @@ func (m image) scan() (contents, error) {
 			continue
 		case kind == entryFrame && value <= maxFrame:
 			read.entries++
+			lastEntry = at
 		case kind == indexFrame && value <= maxFrame:
 			read.index = at + frameSize
 		default:
 			return committed, damaged(at) // a frame lies in one sector, which was written
 		}
-		at += frameSize + int(value+7)/8*8
+		at += frameSize + aligned(int(value))
 	}
-	return committed, m.afterCommit(committed.end)
+	return committed, m.afterCommit(committed.end, lastEntry)
 }
 
 // afterCommit says what follows the last good commit. It is damaged if a whole write comes
-// later, or if it ends with a commit and all of its sectors are there.
-func (m image) afterCommit(from int) error {
+// later, or if it ends with a commit and all of its sectors are there. A wrong length may
+// have hidden those from the scan, so they are searched for behind the last entry that it found.
+func (m image) afterCommit(from, lastEntry int) error {
 	if m.unwritten(from, len(m.data)) {
 		return nil
 	}
@@ -79,8 +82,16 @@ func (m image) afterCommit(from int) error {
 	for to-from >= frameSize && m.unwritten(to-frameSize, to) {
 		to -= frameSize
 	}
-	endsWithCommit := to-from >= frameSize && uint32At(m.data, to-frameSize) == commitFrame
-	if hasWrite(m.data[from:to]) || endsWithCommit && !m.lacksSector(from, to) {
+	rest := m.data[from:to]
+	if lastEntry >= from {
+		behind, ok := m.skipData(lastEntry)
+		if !ok {
+			return damaged(lastEntry)
+		}
+		rest = m.data[min(behind, to):to]
+	}
+	endsWithCommit := len(rest) >= frameSize && uint32At(rest, len(rest)-frameSize) == commitFrame
+	if hasWrite(rest) || endsWithCommit && !m.lacksSector(from, to) {
 		return damaged(from)
 	}
 	return errInterrupted
@@ -94,7 +105,7 @@ func hasWrite(data []byte) bool {
 		if uint32At(data, at) != commitFrame {
 			continue
 		}
-		if begin >= 0 && crc32.Checksum(data[begin:at], castagnoli) == uint32At(data, at+4) {
+		if begin >= 0 && begin < at && crc32.Checksum(data[begin:at], castagnoli) == uint32At(data, at+4) {
 			return true
 		}
 		begin = at + frameSize
@@ -117,5 +128,7 @@ func (m image) lacksSector(from, to int) bool {
 func damaged(from int) error { return fmt.Errorf("bytes from %d on are not what they should be", from) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func aligned(n int) int { return (n + frameSize - 1) / frameSize * frameSize }
 
 func uint32At(data []byte, at int) uint32 { return binary.LittleEndian.Uint32(data[at:]) }

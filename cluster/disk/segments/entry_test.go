@@ -1,0 +1,92 @@
+package segments_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/disk/segments"
+)
+
+const commit = "\x03\x00\x00\x00\x00\x00\x00\x00"
+
+// crashedAfter writes one more entry with such data, and ends the process as a crash does. It
+// returns the tail, and where in it that write begins.
+func crashedAfter(t *testing.T, d *disk, data string) (tail []byte, begin int) {
+	t.Helper()
+	must(t, d.open())
+	d.files.Change(d.log.Tail(), func(b []byte) []byte { begin = written(b); return b })
+	must(t, d.log.StoreLog(&raft.Log{Index: 91, Term: 1, Data: []byte(data)}))
+	must(t, errors.Join(d.log.Close(), d.stable.SetUint64([]byte("LogEndsAt"), 0)))
+	d.files.Change(d.log.Tail(), func(b []byte) []byte { tail = bytes.Clone(b); return b })
+	return tail, begin
+}
+
+// readWith reads the log of a disk with another tail.
+func readWith(d *disk, tail []byte) (string, error) {
+	d.files.Change(d.log.Tail(), func([]byte) []byte { return tail })
+	log, err := segments.Read(d.config())
+	if err != nil {
+		return "", err
+	}
+	defer log.Close()
+	return read(log)
+}
+
+// Users choose the data. Wherever its write is cut off, it is not taken for frames.
+func TestRead_CutOffInDataLikeFrames_Opens(t *testing.T) {
+	write := []byte("\x01\x00\x00\x00\x08\x00\x00\x00an entry")
+	sum := crc32.Checksum(write, crc32.MakeTable(crc32.Castagnoli))
+	write = binary.LittleEndian.AppendUint32(append(write, commit[:4]...), sum)
+	for shift := range 8 {
+		d, want := filled(t)
+		tail, begin := crashedAfter(t, d, strings.Repeat("y", shift)+strings.Repeat(commit+string(write), 6))
+		for cut := written(tail) - 8; cut > begin; cut -= 8 {
+			copy(tail[cut:], strings.Repeat(filler, 8))
+			if got, err := readWith(d, tail); err != nil || got != want {
+				t.Fatalf("shifted by %d, cut after %d bytes: %v\ngot  %s\nwant %s", shift, cut-begin, err, got, want)
+			}
+		}
+	}
+}
+
+// A power cut may take the sector that says where the data is, and leave the data.
+func TestOpen_PowerCutInDataLikeCommits_Opens(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for i := range 64 {
+		d, _ := filled(t)
+		must(t, d.open())
+		d.files.StopFlushing()
+		if d.log.StoreLog(&raft.Log{Index: 91, Term: 1, Data: []byte(strings.Repeat("y", i) + strings.Repeat(commit, 200))}) == nil {
+			t.Fatal("a write without a flush succeeds")
+		}
+		d.log.Close()
+		d.files = d.files.AfterPowerCut(r)
+		must(t, d.open())
+		must(t, d.log.Close())
+	}
+}
+
+// With a length that is too great, the last entry seems to be unfinished.
+func TestRead_WrongLengthAfterCrash_Refuses(t *testing.T) {
+	d, _ := filled(t)
+	whole, begin := crashedAfter(t, d, strings.Repeat("x", 100))
+	length := binary.LittleEndian.Uint32(whole[begin+4:])
+	for _, more := range []uint32{1, 8, 16, 24, 256, 1 << 20} {
+		tail := bytes.Clone(whole)
+		binary.LittleEndian.PutUint32(tail[begin+4:], length+more)
+		if _, err := readWith(d, tail); err == nil {
+			t.Errorf("it opens with a length of %d more", more)
+		}
+		clear(tail[begin+8 : written(whole)])
+		if _, err := readWith(d, tail); err == nil {
+			t.Errorf("it opens with a length of %d more, and zeros after it", more)
+		}
+	}
+}
