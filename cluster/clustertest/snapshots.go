@@ -10,7 +10,7 @@ import (
 )
 
 // snapshots is a raft.SnapshotStore in memory. Unlike Raft's own it keeps the old
-// snapshot until the new one is complete, as a folder does.
+// snapshot until the new one is complete, and never replaces it by an earlier one, as a folder does.
 type snapshots struct {
 	mu     sync.Mutex // guards what follows
 	begun  int
@@ -70,7 +70,9 @@ func (s *snapshotSink) Close() error {
 	s.meta.Size = int64(len(s.data))
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
-	s.store.latest = s
+	if old := s.store.latest; old == nil || old.meta.Index <= s.meta.Index {
+		s.store.latest = s
+	}
 	return nil
 }
 

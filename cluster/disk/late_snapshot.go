@@ -29,7 +29,7 @@ func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{sink, func() (bool, error) { return s.isLate(index, term) }}, nil
+	return &snapshotSink{sink, s, index, term}, nil
 }
 
 // isLate reports whether this node has the last entry of a snapshot, and entries after it. If
@@ -55,12 +55,13 @@ func (s *snapshotStore) isLate(index, term uint64) (bool, error) {
 // changes the log, so nothing can happen between the check of the log and what follows.
 type snapshotSink struct {
 	raft.SnapshotSink
-	isLate func() (bool, error)
+	store       *snapshotStore
+	index, term uint64
 }
 
 // ReadFrom implements io.ReaderFrom, by which io.Copy copies.
 func (s *snapshotSink) ReadFrom(in io.Reader) (int64, error) {
-	late, err := s.isLate()
+	late, err := s.store.isLate(s.index, s.term)
 	if err != nil {
 		return 0, err
 	}
@@ -68,4 +69,18 @@ func (s *snapshotSink) ReadFrom(in io.Reader) (int64, error) {
 		return 0, errLateSnapshot
 	}
 	return io.Copy(s.SnapshotSink, in)
+}
+
+var errSuperseded = errors.New("a newer snapshot was installed meanwhile")
+
+// Close fails if a snapshot from the leader has overtaken this one. Raft takes the one that is
+// complete last for the newest, and would believe that its log ends earlier than it does.
+func (s *snapshotSink) Close() error {
+	if err := s.SnapshotSink.Close(); err != nil {
+		return err
+	}
+	if kept, _ := s.store.List(); len(kept) > 0 && kept[0].Index > s.index {
+		return errSuperseded
+	}
+	return nil
 }

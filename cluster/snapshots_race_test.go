@@ -1,0 +1,90 @@
+package cluster_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/cluster/disk"
+)
+
+// A follower is still writing a snapshot of its own when it installs a newer one from the leader.
+// The newer one counts, although the older one is complete last.
+func TestCluster_InstallSnapshot_OvertakesOwnSnapshot(t *testing.T) {
+	t.Run("memory", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, "") }) })
+	t.Run("folder", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, t.TempDir()) }) })
+}
+
+func overtakeSnapshot(t *testing.T, folders string) {
+	var delay atomic.Int64
+	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+		cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 4 // snapshots are taken below
+		if folders != "" {
+			cfg.Disk = &disk.Folder{Path: filepath.Join(folders, cfg.ID), Logger: cfg.Logger}
+		}
+		cfg.Disk = slowSnapshotDisk{cfg.Disk, &delay}
+	}})
+	leader, follower := c.Leader(), c.Follower()
+	fill := func() {
+		for range 10 {
+			mustAcquire(t, leader, acquire(fmt.Sprint("job/", leader.Applied().Index), "h", "1", time.Hour))
+		}
+	}
+	hasAll := func() bool { return follower.Applied().Index == leader.Applied().Index }
+	fill()
+	c.Until("the follower has all", hasAll)
+	delay.Store(int64(40 * time.Second))
+	own := follower.Raft().Snapshot()
+	c.Until("it has begun its snapshot", func() bool { return delay.Load() == 0 })
+
+	c.Isolate(follower.ID())
+	time.Sleep(time.Second) // so that none of the next entries is on its way to it
+	fill()
+	if err := leader.Raft().Snapshot().Error(); err != nil {
+		t.Fatal(err)
+	}
+	newer := leader.Status().SnapshotIndex
+	c.Heal()
+	c.Until("it has installed the leader's", func() bool { return follower.Status().SnapshotIndex == newer })
+	_ = own.Error() // only waits
+	if got := follower.Status(); got.SnapshotIndex != newer || got.LastIndex < newer {
+		t.Errorf("its snapshot ends at %d and its log at %d, want %d", got.SnapshotIndex, got.LastIndex, newer)
+	}
+
+	fill()
+	c.Until("it goes on", hasAll)
+	c.Crash(follower.ID())
+	follower = c.Start(follower.ID())
+	c.Until("it starts again", hasAll)
+}
+
+// slowSnapshotDisk is a disk on which the next snapshot takes delay to begin.
+type slowSnapshotDisk struct {
+	cluster.Disk
+	delay *atomic.Int64
+}
+
+func (d slowSnapshotDisk) Open() (*cluster.Stores, error) {
+	s, err := d.Disk.Open()
+	if err == nil {
+		s.Snapshots = slowSnapshots{s.Snapshots, d.delay}
+	}
+	return s, err
+}
+
+type slowSnapshots struct {
+	raft.SnapshotStore
+	delay *atomic.Int64
+}
+
+func (s slowSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	time.Sleep(time.Duration(s.delay.Swap(0)))
+	return s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
+}
