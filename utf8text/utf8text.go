@@ -1,6 +1,3 @@
-// Package utf8text deals with text of users: it decodes what their editors and shells
-// have written, in files and in bodies of requests, checks the names that they give, and
-// shortens text for messages.
 package utf8text
 
 import (

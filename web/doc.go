@@ -3,6 +3,8 @@
 //
 //	feed.mjs ── what the nodes say ──▶ state.mjs ── state ──▶ view.mjs and others ──▶ the document
 //
+// Three nouns: the feed, the state and its views. To Go they are all [Files].
+//
 // state.mjs is a pure function of messages, without a document, so Node.js can test it. So are
 // past.mjs and lanes.mjs, which know who held a lease and who believed so.
 // The page asks every member itself and outlives the node that it came from. Names, holders

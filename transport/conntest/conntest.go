@@ -1,4 +1,3 @@
-// Package conntest says what tests expect of a connection.
 package conntest
 
 import (

@@ -1,5 +1,3 @@
-// Package deadline lets connections that are made of memory wait as those of the
-// kernel do: for something to happen, but no longer than until a deadline.
 package deadline
 
 import (
