@@ -81,7 +81,7 @@ func (h *holder) end(why error) error {
 		last.Event, last.How, last.Index, last.Why = timeline.Lost, lost.How, lost.Index, lost.Detail
 		why = lost
 	case err != nil:
-		last.Why = "no server has confirmed it, so it ends by its TTL: " + err.Error()
+		last.Why = "no server has confirmed it, so it ends by its TTL at the latest: " + err.Error()
 	}
 	h.report(last)
 	_ = h.lease.Release() // a server may still count a lost one as ours

@@ -18,7 +18,7 @@ const (
 // Release gives the lease back, after everything that it protects has come to its
 // end. It first ends the Context and the renewals. It takes no context, since that
 // of the caller has often ended by then, and takes at most 5 s. If it fails with
-// [ErrUnavailable] or [ErrUnknown] the lease ends by its TTL.
+// [ErrUnavailable] or [ErrUnknown] the lease ends by its TTL at the latest.
 //
 // A lease that is lost is given back too if the server may still count it as ours,
 // so that others get it sooner; the error is that of the loss. To release again
