@@ -334,7 +334,7 @@ func (w world) startShell(t *testing.T, nodes []*server) *shell {
 		ours = append(ours, "http://"+onPage, w.scheme+"://"+n.address, onPage, n.address)
 		theirs = append(theirs, w.scheme+"://"+n.address, "http://"+onPage, n.address, onPage)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 4*patience) // the one of t ends before the clean-up
+	ctx, cancel := context.WithTimeout(context.Background(), 4*testTimeout) // the one of t ends before the clean-up
 	c := exec.CommandContext(ctx, "bash")
 	c.Env = append(os.Environ(), "http_proxy=", "https_proxy=", "ALL_PROXY=")
 	c.Env = append(c.Env, w.env...)

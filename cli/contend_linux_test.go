@@ -153,7 +153,7 @@ func (c *contenders) end(t *testing.T, p *process, pid int, sig syscall.Signal, 
 // command and its token.
 func (c *contenders) holder(t *testing.T) (p *process, guard, command int, token uint64) {
 	t.Helper()
-	for deadline := time.After(patience); ; {
+	for deadline := time.After(testTimeout); ; {
 		for _, p := range c.pair {
 			if pids := proctree.Descendants(p.cmd.Process.Pid); len(pids) > 2 {
 				if token := c.tokenOf(pids[2]); token != 0 {
@@ -189,7 +189,7 @@ func (c *contenders) tokenOf(pid int) uint64 {
 // leader is the node that leads, with its address.
 func (c *contenders) leader(t *testing.T) (id, address string) {
 	t.Helper()
-	for deadline := time.After(patience); ; {
+	for deadline := time.After(testTimeout); ; {
 		for line := range strings.Lines(run(t, c.all, "status", "--json").stdout) {
 			var st wire.Status
 			if json.Unmarshal([]byte(line), &st) == nil && st.Role == "leader" {

@@ -178,7 +178,7 @@ func TestServe_DiskFillsUp_LosesNothing(t *testing.T) {
 	select {
 	case <-s.ended:
 		s.refused(t, exitError, "no space left on device")
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("it goes on")
 		s.cancel()
 		s.wait(t)

@@ -92,7 +92,7 @@ func TestExec_NobodyAnswers(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"exec --wait 1m", "elect"} {
 		p := launch(t, dead(t), strings.Fields(args+" --timeout 100ms a -- true")...)
-		for late := time.After(patience); !strings.Contains(p.stderr.String(), "still trying"); {
+		for late := time.After(testTimeout); !strings.Contains(p.stderr.String(), "still trying"); {
 			select {
 			case <-late:
 				t.Fatalf("%s says %q", args, p.stderr.String())
@@ -175,7 +175,7 @@ func TestExec_GuardStoppedAtOnce(t *testing.T) {
 
 // firstChild waits for the first child of a process, 0 if the process ends without one.
 func firstChild(parent int) int {
-	for late := time.Now().Add(patience); alive(parent) && time.Now().Before(late); {
+	for late := time.Now().Add(testTimeout); alive(parent) && time.Now().Before(late); {
 		if children := proctree.Children(parent); len(children) > 0 {
 			return children[0]
 		}
@@ -186,7 +186,7 @@ func firstChild(parent int) int {
 // stopAndSee stops a process, and reports whether that came before its end.
 func stopAndSee(pid int) bool {
 	_ = syscall.Kill(pid, syscall.SIGSTOP)
-	for late := time.Now().Add(patience); alive(pid) && time.Now().Before(late); {
+	for late := time.Now().Add(testTimeout); alive(pid) && time.Now().Before(late); {
 		if stateOf(pid) == "T" {
 			return true
 		}

@@ -32,7 +32,7 @@ func TestFault_Processes(t *testing.T) {
 	at := make(map[string]string)
 	leader := func(but string) (id string) {
 		t.Helper()
-		deadline := time.After(patience)
+		deadline := time.After(testTimeout)
 		for {
 			for line := range strings.Lines(run(t, all, "status", "--json").stdout) {
 				var st wire.Status

@@ -27,7 +27,7 @@ func pipeTo(t *testing.T, start func(fifo string)) *os.File {
 	case f := <-opened:
 		t.Cleanup(func() { f.Close() })
 		return f
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("nobody reads the file")
 		return nil
 	}

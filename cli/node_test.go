@@ -25,9 +25,9 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// patience is how long a test waits for a node to do something that takes it
+// testTimeout is how long a test waits for a node to do something that takes it
 // well under a second, on a machine that is busy with other things.
-const patience = 30 * time.Second
+const testTimeout = 30 * time.Second
 
 // output is written by a node and read by a test.
 type output struct {
@@ -92,7 +92,7 @@ func (s *server) wait(t *testing.T) int {
 	select {
 	case <-s.ended:
 		return s.code
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("the node goes on:\n%s", s.stderr.String())
 		return 0
 	}
@@ -110,7 +110,7 @@ func (s *server) stop(t *testing.T) {
 // until waits until something is so, and gives up when the node has ended.
 func (s *server) until(t *testing.T, what string, so func() bool) {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	again := time.NewTicker(10 * time.Millisecond)
 	defer again.Stop()
 	for !so() {
@@ -122,7 +122,7 @@ func (s *server) until(t *testing.T, what string, so func() bool) {
 			}
 			t.Fatalf("the node ended with %d before %s:\n%s", s.code, what, s.stderr.String())
 		case <-deadline:
-			t.Fatalf("not within %v: %s\n%s", patience, what, s.stderr.String())
+			t.Fatalf("not within %v: %s\n%s", testTimeout, what, s.stderr.String())
 		}
 	}
 }

@@ -299,7 +299,7 @@ print("later", lease.held())`, before(t, s, func(w http.ResponseWriter, r *http.
 	}))
 	select {
 	case <-underWay:
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("it does not renew")
 	}
 	fmt.Fprintln(c.in)

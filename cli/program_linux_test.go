@@ -104,7 +104,7 @@ func launchCommand(t *testing.T, env []string, name string, args ...string) *pro
 // line waits for a line of the command.
 func (p *process) line(t *testing.T) string {
 	t.Helper()
-	_ = p.pipe.SetReadDeadline(time.Now().Add(patience))
+	_ = p.pipe.SetReadDeadline(time.Now().Add(testTimeout))
 	line, err := p.out.ReadString('\n')
 	if err != nil {
 		t.Fatalf("got %q, %v; stderr %q", line, err, p.stderr.String())
@@ -125,7 +125,7 @@ func (p *process) code(t *testing.T) int {
 	select {
 	case <-p.ended:
 		return supervise.StatusOf(p.cmd.ProcessState.Sys().(syscall.WaitStatus)).Code
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("it goes on:\n%s", p.whereabouts())
 		return 0
 	}
@@ -162,7 +162,7 @@ func (p *process) whereabouts() string {
 
 // soon is when all that was ended is gone, also on a busy machine. What would survive sleeps
 // for longer.
-func soon() time.Time { return time.Now().Add(patience / 3) }
+func soon() time.Time { return time.Now().Add(testTimeout / 3) }
 
 // allGone fails the test unless every process that had the stdout is gone by then:
 // only so does it come to its end. It gives what was left to read.

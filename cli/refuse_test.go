@@ -169,7 +169,7 @@ func TestServe_FirstStartCannotListen_StartsElsewhere(t *testing.T) {
 // nobody can ever read.
 func TestServe_FolderTakenAway_Stops(t *testing.T) {
 	t.Parallel()
-	for name, take := range map[string]func(string) error{
+	for name, remove := range map[string]func(string) error{
 		"deleted": os.RemoveAll,
 		"moved":   func(path string) error { return os.Rename(path, path+"-2") },
 	} {
@@ -177,7 +177,7 @@ func TestServe_FolderTakenAway_Stops(t *testing.T) {
 			t.Parallel()
 			path := filepath.Join(t.TempDir(), "data")
 			s := start(t, path, dead(t))
-			if err := take(path); err != nil {
+			if err := remove(path); err != nil {
 				t.Fatal(err)
 			}
 			s.refused(t, exitError, "data folder "+path+": raft.db was deleted, moved or replaced while this node ran")

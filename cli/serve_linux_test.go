@@ -20,7 +20,7 @@ func TestServe_EndsByAnInterrupt(t *testing.T) {
 	} {
 		address := dead(t)
 		p := launch(t, address, "serve", "--id", "n1", "--address", address, "--data", filepath.Join(t.TempDir(), "n1"), "--cluster", "n1="+address)
-		for late := time.After(patience); !strings.Contains(p.stderr.String(), "serving"); {
+		for late := time.After(testTimeout); !strings.Contains(p.stderr.String(), "serving"); {
 			select {
 			case <-late:
 				t.Fatal("it does not serve")
@@ -66,7 +66,7 @@ func TestServe_ManyIdleClients_AnotherLeads(t *testing.T) {
 // idleConnection makes a request, and leaves its connection open.
 func idleConnection(t *testing.T, address string) {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", address, patience)
+	conn, err := net.DialTimeout("tcp", address, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -128,7 +128,7 @@ func TestExec_StartsOnlyUnderItsLease(t *testing.T) {
 			continue
 		}
 		stoppedBefore++
-		l, err := other.Acquire(t.Context(), name, client.AcquireOptions{Wait: patience})
+		l, err := other.Acquire(t.Context(), name, client.AcquireOptions{Wait: testTimeout})
 		if err != nil {
 			t.Fatal(err)
 		}

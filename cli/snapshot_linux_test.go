@@ -30,7 +30,7 @@ func newTrio(t *testing.T) *trio {
 		x.addresses = append(x.addresses, dead(t))
 	}
 	var err error
-	if x.api, err = client.NewAPI(client.Config{Servers: x.addresses, Timeout: patience}); err != nil {
+	if x.api, err = client.NewAPI(client.Config{Servers: x.addresses, Timeout: testTimeout}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { x.api.Close() })
@@ -87,7 +87,7 @@ func (x *trio) grants(n int) (tokens []uint64) {
 // test unless they have the same state then.
 func (x *trio) agree() {
 	x.t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(testTimeout)
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()
 	for {

@@ -27,7 +27,7 @@ func TestServe_TellsSystemd(t *testing.T) {
 	}
 	defer systemd.Close()
 	said := func() string {
-		_ = systemd.SetReadDeadline(time.Now().Add(patience))
+		_ = systemd.SetReadDeadline(time.Now().Add(testTimeout))
 		b := make([]byte, 4096)
 		n, err := systemd.Read(b)
 		if err != nil {

@@ -27,7 +27,7 @@ type talk struct {
 
 func startTalk(t *testing.T, env []string, name string, args ...string) *talk {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*testTimeout)
 	t.Cleanup(cancel)
 	c := &talk{Cmd: exec.CommandContext(ctx, name, args...), lines: make(chan string, 100)}
 	c.Env = append(os.Environ(), env...)
@@ -63,7 +63,7 @@ func (c *talk) says(t *testing.T, want string) string {
 			return rest
 		}
 		t.Fatalf("it says %q, want %q", line, want)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("it does not say %q", want)
 	}
 	return ""
@@ -73,7 +73,7 @@ func (c *talk) says(t *testing.T, want string) string {
 // unless it has that exit code.
 func (c *talk) ends(t *testing.T, code int) {
 	t.Helper()
-	for late, more := time.After(patience), true; more; {
+	for late, more := time.After(testTimeout), true; more; {
 		select {
 		case line, ok := <-c.lines:
 			if more = ok; ok {

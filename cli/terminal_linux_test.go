@@ -102,7 +102,7 @@ func (x *terminal) types(keys string) {
 func (x *terminal) until(pattern string) {
 	x.t.Helper()
 	is := regexp.MustCompile(pattern)
-	late := time.After(patience)
+	late := time.After(testTimeout)
 	for {
 		if at := is.FindStringIndex(x.shown.String()[x.seen:]); at != nil {
 			x.seen += at[1]
@@ -126,7 +126,7 @@ func (x *terminal) jobStops() {
 		group, _ := unix.Getpgid(pid)
 		return session == shell && group != shell && stateOf(pid) != "T"
 	}
-	for late := time.After(patience); slices.ContainsFunc(proctree.Descendants(shell), running); {
+	for late := time.After(testTimeout); slices.ContainsFunc(proctree.Descendants(shell), running); {
 		select {
 		case <-late:
 			x.t.Fatal("the job goes on")
@@ -141,7 +141,7 @@ func (x *terminal) status() syscall.WaitStatus {
 	select {
 	case <-x.ended:
 		return x.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		x.t.Fatalf("it goes on, and has shown:\n%s", x.shown.String())
 		return 0
 	}

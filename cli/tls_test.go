@@ -65,7 +65,7 @@ func renewUntil(ctx context.Context, t *testing.T, cfg client.Config, i int) {
 		return
 	}
 	name, holder := fmt.Sprintf("jobs/%d", i), fmt.Sprintf("w%d", i)
-	g, err := cl.Acquire(ctx, wire.AcquireRequest{Name: name, Holder: holder, TTLMillis: patience.Milliseconds()})
+	g, err := cl.Acquire(ctx, wire.AcquireRequest{Name: name, Holder: holder, TTLMillis: testTimeout.Milliseconds()})
 	for err == nil {
 		_, err = cl.Renew(ctx, wire.RenewRequest{Name: name, Holder: holder, Token: g.Token})
 		if i%10 == 0 {
@@ -99,7 +99,7 @@ func TestTLS_Renewal(t *testing.T) {
 	var clients sync.WaitGroup
 	for i := range 20 {
 		clients.Go(func() {
-			renewUntil(ctx, t, client.Config{Servers: []string{s.address}, TLS: trusting, Timeout: patience, TryTimeout: patience}, i)
+			renewUntil(ctx, t, client.Config{Servers: []string{s.address}, TLS: trusting, Timeout: testTimeout, TryTimeout: testTimeout}, i)
 		})
 	}
 

@@ -102,7 +102,7 @@ func TestNodeLog_SlowReader(t *testing.T) {
 		fmt.Fprintln(log, "line", i)
 	}
 	close(goOn)
-	for late := time.After(patience); !strings.Contains(read.String(), fmt.Sprintln("line", logLines-1)); {
+	for late := time.After(testTimeout); !strings.Contains(read.String(), fmt.Sprintln("line", logLines-1)); {
 		select {
 		case <-late:
 			t.Fatalf("it wrote %q", read.String())

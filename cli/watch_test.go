@@ -54,7 +54,7 @@ func watchUntil(t *testing.T, lines int, servers string, args ...string) (r resu
 	t.Helper()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
-	deadline := time.AfterFunc(patience, func() { cancel(nil) })
+	deadline := time.AfterFunc(testTimeout, func() { cancel(nil) })
 	defer deadline.Stop()
 	var stdout, stderr output
 	stop := writerFunc(func(b []byte) (int, error) {

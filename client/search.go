@@ -52,7 +52,7 @@ func (api *API) find(ctx context.Context) found {
 // one before: if that server belongs to another cluster than the others, only they show it,
 // see [servers.sameCluster].
 func (api *API) learnClusters(ctx context.Context, cluster string) {
-	if cluster != "" && len(api.servers.given) > 1 && !api.servers.isSettled() {
+	if cluster != "" && len(api.servers.given) > 1 && !api.servers.wasSearched() {
 		api.find(ctx)
 	}
 }
@@ -106,7 +106,7 @@ type view struct {
 func (api *API) askAll(ctx context.Context) found {
 	defer func() {
 		if !errors.Is(ctx.Err(), context.Canceled) { // else its callers have left it half way
-			api.servers.settle()
+			api.servers.markSearched()
 		}
 	}()
 	var asked []string

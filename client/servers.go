@@ -35,10 +35,10 @@ type servers struct {
 	newLeader chan struct{}
 
 	// cluster is the id of the cluster that is asked, empty while unknown. clusterIDs has the
-	// id that each server gave last. It is settled when a search has asked them all.
+	// id that each server gave last. searched: a search has asked them all.
 	cluster    string
 	clusterIDs map[string]string
-	settled    bool
+	searched   bool
 	sizes      map[string]int // of the clusters in nodes, as far as a search has shown it
 }
 
@@ -146,7 +146,8 @@ func (s *servers) failed(server string) {
 //
 // Ours is the cluster that more of the given servers name than any other. Of two with as many
 // it is the larger one, for a node that was set up anew is alone, and else the one that
-// answered first. Once that is settled it takes most of the servers to change it. Then they are the majority of that cluster, and ours can have none: it was
+// answered first. After a search it takes most of the servers to change it.
+// Then they are the majority of that cluster, and ours can have none: it was
 // created anew.
 func (s *servers) sameCluster(server, cluster string) bool {
 	s.mu.Lock()
@@ -160,7 +161,7 @@ func (s *servers) sameCluster(server, cluster string) bool {
 	}
 	if cluster != s.cluster {
 		theirs, ours := s.countLocked(cluster), s.countLocked(s.cluster)
-		if 2*theirs > len(s.given) || !s.settled && cmp.Or(theirs-ours, s.sizes[cluster]-s.sizes[s.cluster]) > 0 {
+		if 2*theirs > len(s.given) || !s.searched && cmp.Or(theirs-ours, s.sizes[cluster]-s.sizes[s.cluster]) > 0 {
 			s.cluster, s.leader = cluster, ""
 		}
 	}
@@ -194,20 +195,20 @@ func (s *servers) mayChange(open int) bool {
 			open++
 		}
 	}
-	return !s.settled && s.cluster != "" && open > s.countLocked(s.cluster)
+	return !s.searched && s.cluster != "" && open > s.countLocked(s.cluster)
 }
 
-func (s *servers) isSettled() bool {
+func (s *servers) wasSearched() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.settled
+	return s.searched
 }
 
-// settle: all servers were asked, and those that answer have answered.
-func (s *servers) settle() {
+// markSearched records that all servers were asked, and those that answer have answered.
+func (s *servers) markSearched() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.settled = true
+	s.searched = true
 }
 
 // otherCluster is the error of a try at a server that is not ours.

@@ -90,7 +90,7 @@ func (s *storm) cycle(random *rand.Rand, id string) {
 	a := wire.AcquireRequest{Name: "l/" + id, Holder: "h/" + id, RequestID: "r-" + id, Value: id, TTLMillis: s.ttl.Milliseconds()}
 	refused := a
 	refused.Name, refused.RequestID = "taken", "t-"+id
-	if _, err := storming(s, random, s.api.Acquire, refused); !s.gaveUp(err) {
+	if _, err := storming(s, random, s.api.Acquire, refused); !s.wasCancelled(err) {
 		e, _ := errors.AsType[*client.Error](err)
 		if !errors.Is(err, client.ErrHeld) || e.RequestID != refused.RequestID || e.Lease == nil || e.Lease.Name != "taken" {
 			s.Errorf("%s: the lease is taken: got %v, %+v", id, err, e)
@@ -98,7 +98,7 @@ func (s *storm) cycle(random *rand.Rand, id string) {
 	}
 	g, err := storming(s, random, s.api.Acquire, a)
 	if err != nil {
-		if !s.gaveUp(err) {
+		if !s.wasCancelled(err) {
 			s.Errorf("%s: acquire: %v", id, err)
 		}
 		if !errors.Is(err, client.ErrUnknown) {
@@ -115,33 +115,33 @@ func (s *storm) cycle(random *rand.Rand, id string) {
 		s.Errorf("%s and %s have the token %d", id, other, g.Token)
 	}
 	renewed, err := storming(s, random, s.api.Renew, wire.RenewRequest{Name: a.Name, Holder: a.Holder, Token: g.Token})
-	if err == nil && (renewed.Token != g.Token || renewed.Value != id) || err != nil && !s.gaveUp(err) {
+	if err == nil && (renewed.Token != g.Token || renewed.Value != id) || err != nil && !s.wasCancelled(err) {
 		s.Errorf("%s: renew: %+v, %v", id, renewed, err)
 	}
 	released, err := storming(s, random, s.api.Release, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: g.Token})
-	if err == nil && (released.Token != g.Token || released.Name != a.Name) || err != nil && !s.gaveUp(err) {
+	if err == nil && (released.Token != g.Token || released.Name != a.Name) || err != nil && !s.wasCancelled(err) {
 		s.Errorf("%s: release: %+v, %v", id, released, err)
 	}
 }
 
-// storming makes a call whose caller may lose patience.
+// storming makes a call whose caller may cancel it.
 func storming[Q, A any](s *storm, random *rand.Rand, call func(context.Context, Q) (A, error), request Q) (A, error) {
 	s.calls.Add(1)
 	ctx, cancel := context.WithCancel(s.Context())
 	defer cancel()
-	patience := time.Duration(random.Int64N(int64(60 * time.Millisecond)))
+	timeout := time.Duration(random.Int64N(int64(60 * time.Millisecond)))
 	switch random.IntN(4) {
 	case 0:
-		defer time.AfterFunc(patience, cancel).Stop()
+		defer time.AfterFunc(timeout, cancel).Stop()
 	case 1:
-		ctx, cancel = context.WithTimeout(ctx, patience)
+		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	return call(ctx, request)
 }
 
-// gaveUp reports whether a call has ended with its context.
-func (s *storm) gaveUp(err error) bool {
+// wasCancelled reports whether a call has ended with its context.
+func (s *storm) wasCancelled(err error) bool {
 	if !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded) {
 		return false
 	}

@@ -43,14 +43,14 @@ func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	if _, notBegun := errors.AsType[*Unavailable](err); notBegun {
 		return Peer{}, err
 	}
-	return n.successor(ctx, id, err)
+	return n.leaderAfterTransfer(ctx, id, err)
 }
 
-// successor returns who leads after a transfer, of which Raft has said err. Raft gives it up after
+// leaderAfterTransfer returns who leads after a transfer, of which Raft has said err. Raft gives it up after
 // an election timeout and leads on, but the other node may be a candidate by then, whose disk is
 // slow. So the answer waits until a leader is known: a client that was told that nothing has
 // happened would ask again, and leadership would go one node further.
-func (n *Node) successor(ctx context.Context, id string, err error) (Peer, error) {
+func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (Peer, error) {
 	for {
 		now := n.nextLeader(ctx)
 		next, known := errors.AsType[*NotLeader](now)

@@ -180,21 +180,21 @@ func TestMiddleware_OverHTTP(t *testing.T) {
 		}
 		written <- r.Header.Get(fence.TokenHeader)
 	})
-	gaveUp := make(chan struct{})
+	disconnected := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		if r.Header.Get(fence.TokenHeader) == "2" {
-			close(gaveUp)
+			close(disconnected)
 		}
 	}))
 	defer server.Close()
-	send := func(token string, patience time.Duration) (int, error) {
+	send := func(token string, timeout time.Duration) (int, error) {
 		r, err := http.NewRequest(http.MethodPut, server.URL+"/doc", nil)
 		if err != nil {
 			return 0, err
 		}
 		r.Header.Set(fence.TokenHeader, token)
-		resp, err := (&http.Client{Timeout: patience}).Do(r)
+		resp, err := (&http.Client{Timeout: timeout}).Do(r)
 		if err != nil {
 			return 0, err
 		}
@@ -212,7 +212,7 @@ func TestMiddleware_OverHTTP(t *testing.T) {
 	if status, err := send("2", 50*time.Millisecond); err == nil {
 		t.Errorf("a newer one that waits 50 ms got %d while the older one is under way", status)
 	}
-	<-gaveUp // the server has seen the client go, while the older one is still under way
+	<-disconnected // the server has seen the client go, while the older one is still under way
 	close(resume)
 	all.Wait()
 	if status, err := send("3", time.Minute); status != 200 || err != nil {

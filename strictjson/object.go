@@ -41,7 +41,7 @@ func ReadObject(data []byte, known Fields, member func(r *Reader, name string) e
 	if r.skipSpace(); r.pos == len(data) {
 		return r.Refuse("is empty; send one JSON object with the fields %s", known)
 	}
-	if !r.take('{') {
+	if !r.consume('{') {
 		return r.Refuse("must be one JSON object with the fields %s", known)
 	}
 	if err := r.members(known, func(name string) error { return member(r, name) }); err != nil {
@@ -70,7 +70,7 @@ func (r *Reader) members(known Fields, member func(string) error) error {
 // pairs reads names and values up to the closing brace. Bit i of seen stands for
 // name i.
 func (r *Reader) pairs(known Fields, member func(string) error) (seen uint64, err error) {
-	if r.skipSpace(); r.take('}') {
+	if r.skipSpace(); r.consume('}') {
 		return 0, nil
 	}
 	for {
@@ -91,10 +91,10 @@ func (r *Reader) pairs(known Fields, member func(string) error) (seen uint64, er
 		r.field = "body"
 
 		r.skipSpace()
-		if r.take('}') {
+		if r.consume('}') {
 			return seen, nil
 		}
-		if !r.take(',') {
+		if !r.consume(',') {
 			return 0, r.invalid("a comma or a closing brace is missing")
 		}
 		r.skipSpace()
@@ -112,7 +112,7 @@ func (r *Reader) name(known Fields) (int, error) {
 		return 0, err
 	}
 	r.skipSpace()
-	if !r.take(':') {
+	if !r.consume(':') {
 		return 0, r.invalid("a colon is missing")
 	}
 	r.skipSpace()

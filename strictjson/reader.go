@@ -91,7 +91,7 @@ func (r *Reader) Strings() ([]string, error) {
 
 // Object reads an object, and calls member with r before the value of each of its members.
 func (r *Reader) Object(known Fields, member func(name string) error) error {
-	if !r.take('{') {
+	if !r.consume('{') {
 		return r.wrongType("an object with the fields " + known.String())
 	}
 	return r.members(known, member)
@@ -184,10 +184,10 @@ func inItem(item string, err error) error {
 
 // list calls item with r before each item of a list.
 func (r *Reader) list(want string, item func(i int) error) error {
-	if !r.take('[') {
+	if !r.consume('[') {
 		return r.wrongType(want)
 	}
-	if r.skipSpace(); r.take(']') {
+	if r.skipSpace(); r.consume(']') {
 		return nil
 	}
 	for i := 0; ; i++ {
@@ -196,10 +196,10 @@ func (r *Reader) list(want string, item func(i int) error) error {
 			return err
 		}
 		r.skipSpace()
-		if r.take(']') {
+		if r.consume(']') {
 			return nil
 		}
-		if !r.take(',') {
+		if !r.consume(',') {
 			return r.invalid("a comma or a closing bracket is missing")
 		}
 	}
@@ -225,7 +225,7 @@ func (r *Reader) peek() byte {
 	return r.data[r.pos]
 }
 
-func (r *Reader) take(c byte) bool {
+func (r *Reader) consume(c byte) bool {
 	if r.peek() != c {
 		return false
 	}

@@ -183,21 +183,21 @@ func TestFolder_TermThatDoesNotFit_Refuses(t *testing.T) {
 // The log is missing once it is no longer the file that was opened, whether it
 // was deleted, moved with its folder, or replaced.
 func TestFolder_Missing(t *testing.T) {
-	for name, take := range map[string]func(f *Folder) error{
+	for name, remove := range map[string]func(f *Folder) error{
 		"deleted":        func(f *Folder) error { return os.RemoveAll(f.Path) },
 		"moved":          func(f *Folder) error { return os.Rename(f.Path, f.Path+"-2") },
 		"log deleted":    func(f *Folder) error { return os.Remove(f.path(logFile)) },
 		"log replaced":   func(f *Folder) error { return f.replace(logFile, []byte("another")) },
 		"folder emptied": func(f *Folder) error { return errors.Join(os.RemoveAll(f.Path), os.Mkdir(f.Path, 0o755)) },
 	} {
-		t.Run(name, func(t *testing.T) { isMissed(t, take, "raft.db was deleted, moved or replaced") })
+		t.Run(name, func(t *testing.T) { isMissed(t, remove, "raft.db was deleted, moved or replaced") })
 	}
 	t.Run("segments deleted", func(t *testing.T) {
 		isMissed(t, func(f *Folder) error { return os.RemoveAll(f.path(segmentsDir)) }, ".wal was deleted, moved or replaced")
 	})
 }
 
-func isMissed(t *testing.T, take func(f *Folder) error, want string) {
+func isMissed(t *testing.T, remove func(f *Folder) error, want string) {
 	t.Helper()
 	f := &Folder{Path: filepath.Join(t.TempDir(), "data"), Logger: hclog.NewNullLogger()}
 	s, err := f.Open()
@@ -208,7 +208,7 @@ func isMissed(t *testing.T, take func(f *Folder) error, want string) {
 	if err := errors.Join(s.Save(Identity{ID: "n1", Incarnation: "i"}), s.Missing()); err != nil {
 		t.Fatalf("before: %v", err)
 	}
-	if err := take(f); err != nil {
+	if err := remove(f); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Missing(); err == nil || !strings.Contains(err.Error(), want) {

@@ -50,7 +50,7 @@ func runModel(t *testing.T, steps []modelStep) string {
 			due[r.Lease.Grant.Renewal] = time.Now().Add(r.Lease.Grant.TTL)
 		}
 	}
-	settle := func(name string) {
+	finishRenewals := func(name string) {
 		for _, known := range inFlight[name] {
 			known()
 		}
@@ -64,7 +64,7 @@ func runModel(t *testing.T, steps []modelStep) string {
 		held := b.get(s.name)
 		switch {
 		case s.what == 0 || held == nil:
-			settle(s.name)
+			finishRenewals(s.name)
 			b.keeper.ProposeIfDue(s.name)
 			note(b.apply(lease.Acquire{Name: s.name, Holder: "h", RequestID: fmt.Sprint(i), TTL: s.ttl}))
 		case s.what == 1:
@@ -73,11 +73,11 @@ func runModel(t *testing.T, steps []modelStep) string {
 			note(b.apply(lease.Renew{Name: s.name, Holder: "h", Token: held.Grant.Token, TTL: s.ttl}))
 		case s.what == 3:
 			b.apply(lease.Release{Name: s.name, Holder: "h", Token: held.Grant.Token})
-			settle(s.name)
+			finishRenewals(s.name)
 		case s.what == 4:
 			inFlight[s.name] = append(inFlight[s.name], b.keeper.Renewing(lease.Renewal{Name: s.name, Token: held.Grant.Token}))
 		case s.what == 5:
-			settle(s.name)
+			finishRenewals(s.name)
 		case s.what == 6:
 			b.mu.Lock()
 			b.failing = !b.failing
@@ -87,7 +87,7 @@ func runModel(t *testing.T, steps []modelStep) string {
 	}
 	synctest.Wait()
 	for name := range inFlight {
-		settle(name)
+		finishRenewals(name)
 	}
 	b.mu.Lock()
 	b.failing = false

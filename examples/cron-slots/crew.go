@@ -52,7 +52,7 @@ func (c *crew) start(name string) error {
 		if err := json.Unmarshal(line, &e); err != nil {
 			e = event{Replica: name, Why: fmt.Sprintf("%q: %v", line, err)}
 		}
-		c.tell(e)
+		c.emit(e)
 	}, c.arguments(name)...)
 	if err != nil {
 		return err
@@ -61,13 +61,13 @@ func (c *crew) start(name string) error {
 	c.pids = append(c.pids, process.PID())
 	c.running.Go(func() {
 		<-process.Ended()
-		c.tell(event{Replica: name, Kind: ended})
+		c.emit(event{Replica: name, Kind: ended})
 	})
 	return nil
 }
 
-// tell passes an event on to until. Once nobody listens any more it is dropped.
-func (c *crew) tell(e event) {
+// emit passes an event on to until. Once nobody listens any more it is dropped.
+func (c *crew) emit(e event) {
 	select {
 	case c.happened <- e:
 	case <-c.closed:

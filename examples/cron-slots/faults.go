@@ -36,7 +36,7 @@ func (c *crew) injectFaults(ctx context.Context) (r report, err error) {
 func (c *crew) kill(ctx context.Context, victim event) (bit bool, err error) {
 	c.replicas[victim.Replica].Kill()
 	c.say("kill -9 %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
-	next, err := c.successor(ctx, victim)
+	next, err := c.awaitTakeover(ctx, victim)
 	return next.Slot == victim.Slot, err
 }
 
@@ -50,7 +50,7 @@ func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
 	// can write until it goes on, so the wait is bounded.
 	limited, cancel := context.WithTimeoutCause(ctx, 5*c.ttl, errPaused)
 	defer cancel()
-	next, err := c.successor(limited, victim)
+	next, err := c.awaitTakeover(limited, victim)
 	process.Resume()
 	c.say("resume %s, which knows nothing of it", victim.Replica)
 	if errors.Is(err, errPaused) {
@@ -67,9 +67,9 @@ func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
 
 var errPaused = errors.New("nobody takes over from a replica that is paused")
 
-// successor waits until a replica with a later grant begins a slot, or finds that
+// awaitTakeover waits until a replica with a later grant begins a slot, or finds that
 // all are done.
-func (c *crew) successor(ctx context.Context, victim event) (event, error) {
+func (c *crew) awaitTakeover(ctx context.Context, victim event) (event, error) {
 	return c.until(ctx, func(e event) bool {
 		return (e.Kind == begins || e.Kind == allDone) && e.Token > victim.Token
 	})

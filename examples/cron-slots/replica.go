@@ -69,7 +69,7 @@ func (s settings) replicate(ctx context.Context, out io.Writer) error {
 	r := &replica{settings: s, records: records, events: json.NewEncoder(out)}
 	err = c.Elect(ctx, leaseName(s.job), client.ElectOptions{
 		AcquireOptions: client.AcquireOptions{TTL: s.ttl, Value: s.name},
-		OnError:        func(err error) { r.tell(event{Kind: lost, Why: err.Error()}) },
+		OnError:        func(err error) { r.emit(event{Kind: lost, Why: err.Error()}) },
 	}, r.lead)
 	if ctx.Err() != nil { // it was asked to stop
 		return nil
@@ -79,11 +79,11 @@ func (s settings) replicate(ctx context.Context, out io.Writer) error {
 
 // lead is one period of holding the lease. With nil there is another campaign.
 func (r *replica) lead(ctx context.Context, l *client.Lease) error {
-	r.tell(event{Kind: leads, Token: l.Token()})
+	r.emit(event{Kind: leads, Token: l.Token()})
 	at, err := r.workThrough(ctx, l)
 	switch {
 	case errors.Is(err, fence.ErrStale):
-		r.tell(event{Kind: refused, Token: l.Token(), Slot: at.String(), Why: err.Error()})
+		r.emit(event{Kind: refused, Token: l.Token(), Slot: at.String(), Why: err.Error()})
 	case err != nil && ctx.Err() == nil: // such as a database that is away for a while
 		fmt.Fprintf(os.Stderr, "%s: slot %v: %v\n", r.name, at, err)
 	}
@@ -108,7 +108,7 @@ func (r *replica) workThrough(ctx context.Context, l *client.Lease) (slot, error
 		}
 	}
 	if !more {
-		r.tell(event{Kind: allDone, Token: l.Token()})
+		r.emit(event{Kind: allDone, Token: l.Token()})
 		<-ctx.Done()
 	}
 	return next, nil
@@ -126,14 +126,14 @@ func (r *replica) run(ctx context.Context, l *client.Lease, s slot) error {
 	if err := r.records.begin(ctx, g, s, r.name); err != nil {
 		return err
 	}
-	r.tell(event{Kind: begins, Token: l.Token(), Slot: s.String()})
+	r.emit(event{Kind: begins, Token: l.Token(), Slot: s.String()})
 	value := r.compute(s)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishTimeout)
 	defer cancel()
 	if err := r.records.finish(ctx, g, s, r.name, value); err != nil {
 		return err
 	}
-	r.tell(event{Kind: done, Token: l.Token(), Slot: s.String()})
+	r.emit(event{Kind: done, Token: l.Token(), Slot: s.String()})
 	return nil
 }
 
@@ -143,7 +143,7 @@ func (r *replica) compute(s slot) string {
 	return "report of " + s.String()
 }
 
-func (r *replica) tell(e event) {
+func (r *replica) emit(e event) {
 	e.Replica = r.name
 	_ = r.events.Encode(e) // if nobody reads any more, we are about to end
 }

@@ -72,10 +72,10 @@ func (s copySettings) serve(ctx context.Context, out io.Writer) error {
 	var others sync.WaitGroup
 	others.Go(func() { _ = server.Serve(l) }) // it ends with the shutdown
 	others.Go(func() { a.observe(ctx, c) })
-	a.tell(event{Kind: listens, Address: s.address})
+	a.emit(event{Kind: listens, Address: s.address})
 	err = c.Elect(ctx, s.lease, client.ElectOptions{
 		AcquireOptions: client.AcquireOptions{TTL: s.ttl, Value: a.url},
-		OnError:        func(err error) { a.tell(event{Kind: lost, Why: err.Error()}) },
+		OnError:        func(err error) { a.emit(event{Kind: lost, Why: err.Error()}) },
 	}, a.lead)
 	if ctx.Err() != nil { // it was asked to stop
 		err = nil
@@ -101,15 +101,15 @@ func newApp(s copySettings, j *journal, events *json.Encoder) *app {
 func (a *app) lead(ctx context.Context, l *client.Lease) error {
 	t, err := newTerm(ctx, grant{l.Token(), l.ClusterID()}, a.name, a.journal)
 	if err != nil {
-		a.tell(event{Kind: failed, Token: l.Token(), Why: err.Error()})
+		a.emit(event{Kind: failed, Token: l.Token(), Why: err.Error()})
 		return nil // campaign again
 	}
 	a.setTerm(t)
-	a.tell(event{Kind: leads, Token: l.Token(), Address: a.address})
+	a.emit(event{Kind: leads, Token: l.Token(), Address: a.address})
 	select {
 	case <-ctx.Done():
 	case <-t.failed:
-		a.tell(event{Kind: failed, Token: l.Token(), Why: "a write failed"})
+		a.emit(event{Kind: failed, Token: l.Token(), Why: "a write failed"})
 	}
 	a.setTerm(nil)
 	t.close()
@@ -142,7 +142,7 @@ func (a *app) now() (*term, string) {
 	return a.term, a.leader
 }
 
-func (a *app) tell(e event) {
+func (a *app) emit(e event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e.Copy = a.name

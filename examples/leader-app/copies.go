@@ -66,7 +66,7 @@ func (c *copies) start(name string) error {
 		if err := json.Unmarshal(line, &e); err != nil {
 			e = event{Copy: name, Why: fmt.Sprintf("%q: %v", line, err)}
 		}
-		c.tell(e)
+		c.emit(e)
 	}, s.arguments()...)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (c *copies) start(name string) error {
 	c.pids = append(c.pids, process.PID())
 	c.running.Go(func() {
 		<-process.Ended()
-		c.tell(event{Copy: name, Kind: ended})
+		c.emit(event{Copy: name, Kind: ended})
 	})
 	return nil
 }
@@ -89,9 +89,9 @@ func (c *copies) listening() bool {
 	return true
 }
 
-// tell and succeed pass on what happens to until. Once nobody listens any more it is
+// emit and succeed pass on what happens to until. Once nobody listens any more it is
 // dropped.
-func (c *copies) tell(e event) {
+func (c *copies) emit(e event) {
 	select {
 	case c.told <- e:
 	case <-c.closed:

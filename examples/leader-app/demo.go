@@ -71,7 +71,7 @@ func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r
 func (c *copies) finish(ctx context.Context, l *load) error {
 	go func() {
 		l.clients.Wait()
-		c.tell(event{Kind: quiet})
+		c.emit(event{Kind: quiet})
 	}()
 	return c.until(ctx, func() bool { return c.quiet })
 }
@@ -119,7 +119,7 @@ func (c *copies) kill(ctx context.Context, _ *journal) (fault, error) {
 	c.say("kill -9 %s", victim.Copy)
 	f := fault{victim: victim.Copy, bit: true}
 	c.processes[victim.Copy].Kill()
-	err := c.successor(ctx, victim, &f)
+	err := c.awaitTakeover(ctx, victim, &f)
 	return f, err
 }
 
@@ -148,7 +148,7 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 	before := c.refusals
 	limited, cancel := context.WithTimeoutCause(ctx, 5*c.ttl, errWriter)
 	defer cancel()
-	err := c.successor(limited, victim, &f)
+	err := c.awaitTakeover(limited, victim, &f)
 	process.Resume()
 	c.say("resume %s, which knows nothing of it", victim.Copy)
 	if errors.Is(err, errWriter) { // that moment was longer
@@ -167,9 +167,9 @@ const stopping = 50 * time.Millisecond
 
 var errWriter = errors.New("the copy was paused while it wrote, and nobody else can")
 
-// successor waits until a copy with a later grant has answered a request, and
+// awaitTakeover waits until a copy with a later grant has answered a request, and
 // measures for how long none was answered.
-func (c *copies) successor(ctx context.Context, victim event, f *fault) error {
+func (c *copies) awaitTakeover(ctx context.Context, victim event, f *fault) error {
 	err := c.until(ctx, func() bool {
 		n := len(c.successes)
 		return c.active.Token > victim.Token && c.successes[n-1].Token > victim.Token

@@ -52,7 +52,7 @@ func (l *load) start(ctx context.Context, enough <-chan struct{}, n int) {
 					return
 				default:
 				}
-				if s, ok := l.insist(ctx, fmt.Sprintf("client-%d/%d", client, i), client+i); ok {
+				if s, ok := l.retry(ctx, fmt.Sprintf("client-%d/%d", client, i), client+i); ok {
 					l.give(s)
 				}
 			}
@@ -60,8 +60,8 @@ func (l *load) start(ctx context.Context, enough <-chan struct{}, n int) {
 	}
 }
 
-// insist sends a request until it succeeds.
-func (l *load) insist(ctx context.Context, key string, first int) (success, bool) {
+// retry sends a request until it succeeds.
+func (l *load) retry(ctx context.Context, key string, first int) (success, bool) {
 	s := success{key: key, failed: map[string]int{}}
 	for try := first; ctx.Err() == nil; try++ {
 		s.asked = l.addresses[try%len(l.addresses)]

@@ -95,7 +95,7 @@ func (a *app) readTotal(w http.ResponseWriter, r *http.Request, t *term) {
 // fails answers what went wrong in the journal.
 func (a *app) fails(w http.ResponseWriter, t *term, err error) {
 	if errors.Is(err, fence.ErrStale) {
-		a.tell(event{Kind: refused, Token: t.token, Why: err.Error()})
+		a.emit(event{Kind: refused, Token: t.token, Why: err.Error()})
 		writeUnavailable(w, "another copy has taken over: "+err.Error())
 		return
 	}

@@ -44,15 +44,15 @@ func (p *etcdPeer) Acquire(ctx context.Context, name, holder string, ttl time.Du
 
 func (p *etcdPeer) Renew(ctx context.Context, g Grant) (bool, error) {
 	_, err := p.c.KeepAliveOnce(ctx, etcd.LeaseID(g.lease))
-	return settle(err)
+	return wasHeld(err)
 }
 
 func (p *etcdPeer) Release(ctx context.Context, g Grant) (bool, error) {
 	_, err := p.c.Revoke(ctx, etcd.LeaseID(g.lease))
-	return settle(err)
+	return wasHeld(err)
 }
 
-func settle(err error) (bool, error) {
+func wasHeld(err error) (bool, error) {
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return false, nil
 	}

@@ -134,7 +134,7 @@ func (w *simulation) apply(c lease.Command) lease.Result {
 		a := history.Attempt{Name: ev.Name, Holder: ev.Holder, RequestID: ev.RequestID}
 		if (ev.Kind == lease.KindGranted && ev.Place != 0) || ev.Kind == lease.KindAbandoned {
 			for _, f := range w.waiting[a] {
-				f.settle(r)
+				f.endWait(r)
 			}
 			delete(w.waiting, a)
 		}

@@ -69,8 +69,8 @@ func (f *flight) answer(o history.Operation) {
 	f.w.after(f.w.hop(), func() { f.finish(o) })
 }
 
-// settle answers a call that waited.
-func (f *flight) settle(r lease.Result) {
+// endWait answers a call that waited.
+func (f *flight) endWait(r lease.Result) {
 	o := f.op
 	o.Answer.Index, o.Answer.Term = r.Entry.Index, r.Entry.Term
 	o.Outcome, o.Answer.Token = history.OK, 0

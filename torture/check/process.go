@@ -33,16 +33,16 @@ func checkProcesses(r *run, f *finding) {
 		switch {
 		case end.Kind == silentStart:
 			f.violated(Violation{What: fmt.Sprintf("at %s %s neither started nor said why", seconds(end.From), node)})
-		case end.Kind == stopped && !r.excused(node, end):
+		case end.Kind == stopped && !r.diskFailed(node, end):
 			f.violated(Violation{What: fmt.Sprintf("at %s %s stopped, and its disk was well: %s", seconds(end.From), node, end.Detail)})
-		case end.Kind == refused && !r.excused(node, end):
+		case end.Kind == refused && !r.diskFailed(node, end):
 			f.violated(Violation{What: fmt.Sprintf("at %s %s did not start, and its disk was well: %s", seconds(end.From), node, end.Detail)})
 		}
 	}
 }
 
-// excused: the disk of the node was to blame when it stopped, or just before.
-func (r *run) excused(node string, end history.Fault) bool {
+// diskFailed: the disk of the node was to blame when it stopped, or just before.
+func (r *run) diskFailed(node string, end history.Fault) bool {
 	return slices.ContainsFunc(r.h.Faults, func(f history.Fault) bool {
 		bad := f.Kind == fullDisk || f.Kind == hungDisk || f.Kind == badWrite
 		return bad && slices.Contains(f.Nodes, node) && f.From <= end.To && f.To >= end.From-noticed

@@ -3,7 +3,7 @@
 // read, and ask whether the cluster serves at all. Some of them fall asleep in the
 // middle, and act on what was true before. Others do nothing with what they hold.
 //
-//	role ──▶ client.Client, client.API ──▶ recorder ──▶ gate ──▶ network
+//	role ──▶ client.Client, client.API ──▶ recorder ──▶ pauser ──▶ network
 //	  │                                       │
 //	  └── beliefs, pauses ──▶ history ◀───────┘ one operation for each exchange
 //

@@ -33,7 +33,7 @@ func hold(ctx context.Context, w *Worker) error {
 		}
 		w.watch(l)
 		if w.oneIn(8) {
-			l = w.handOver(ctx, c, l)
+			l = w.keepTwice(ctx, c, l)
 		}
 		w.keep(ctx, l)
 	}
@@ -107,8 +107,8 @@ func (w *Worker) change(ctx context.Context, l *client.Lease) {
 	}
 }
 
-// handOver stops keeping a lease, and has two goroutines keep it on at the same time.
-func (w *Worker) handOver(ctx context.Context, c *client.Client, l *client.Lease) *client.Lease {
+// keepTwice stops keeping a lease, and has two goroutines keep it on at the same time.
+func (w *Worker) keepTwice(ctx context.Context, c *client.Client, l *client.Lease) *client.Lease {
 	l.Drop()
 	var kept [2]*client.Lease
 	var keeping sync.WaitGroup

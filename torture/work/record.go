@@ -113,7 +113,7 @@ func traceConn(ctx context.Context) (context.Context, *usedConn) {
 	conn := new(usedConn)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
 		conn.sent.Store(true)
-		if c, ok := info.Conn.(*gatedConn); ok {
+		if c, ok := info.Conn.(*pausableConn); ok {
 			conn.name.Store(c.name)
 		}
 	}}), conn

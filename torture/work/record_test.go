@@ -22,7 +22,7 @@ type server struct {
 
 func (s server) RoundTrip(req *http.Request) (*http.Response, error) {
 	if trace := httptrace.ContextClientTrace(req.Context()); trace != nil && !s.unsent {
-		trace.GotConn(httptrace.GotConnInfo{Conn: &gatedConn{name: "n1#1"}})
+		trace.GotConn(httptrace.GotConnInfo{Conn: &pausableConn{name: "n1#1"}})
 	}
 	if s.err != nil {
 		return nil, s.err

@@ -16,7 +16,7 @@ type Worker struct {
 	id        string
 	cfg       *Config
 	rand      *rand.Rand // of its role alone: not safe for concurrent use
-	gate      *gate
+	pauser    *pauser
 	transport *http.Transport
 	http      *http.Client
 	api       *client.API
@@ -25,9 +25,9 @@ type Worker struct {
 
 // newWorker makes no connection yet.
 func newWorker(cfg *Config, id string, number uint64) (*Worker, error) {
-	w := &Worker{id: id, cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, number)), gate: newGate()}
+	w := &Worker{id: id, cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, number)), pauser: newPauser()}
 	w.transport = &http.Transport{
-		DialContext: w.gate.through(cfg.Dial(id)), MaxIdleConnsPerHost: 128,
+		DialContext: w.pauser.wrap(cfg.Dial(id)), MaxIdleConnsPerHost: 128,
 		IdleConnTimeout: 90 * time.Second, DisableCompression: true,
 	}
 	w.http = &http.Client{Transport: (&recorder{id, w.transport, cfg.Log}).transport()}
@@ -81,18 +81,18 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 // three of them.
 func (w *Worker) pause(ctx context.Context, ttl time.Duration) {
 	from := w.cfg.Log.Now()
-	w.gate.close()
+	w.pauser.pause()
 	Sleep(ctx, w.between(ttl+ttl/10, 3*ttl))
-	w.gate.open()
+	w.pauser.resume()
 	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id})
 }
 
 // delayAnswers has all answers wait for some time. What they say is then that old.
 func (w *Worker) delayAnswers(ctx context.Context, d time.Duration) {
 	from := w.cfg.Log.Now()
-	w.gate.blockReads(true)
+	w.pauser.blockReads(true)
 	Sleep(ctx, d)
-	w.gate.blockReads(false)
+	w.pauser.blockReads(false)
 	Sleep(ctx, time.Millisecond) // they are heard, whatever follows
 	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id, Detail: "of what comes"})
 }

@@ -49,7 +49,7 @@ func (c *conn) Read(b []byte) (int, error) {
 			return 0, c.failed("read", err)
 		}
 		c.in.deliver(now)
-		if n := c.in.take(b); n > 0 || len(b) == 0 {
+		if n := c.in.consume(b); n > 0 || len(b) == 0 {
 			c.changed.Broadcast() // there is room for the writer
 			return n, nil
 		}
@@ -194,7 +194,7 @@ func (p *pipe) deliver(now time.Time) {
 	}
 }
 
-func (p *pipe) take(b []byte) int {
+func (p *pipe) consume(b []byte) int {
 	n := copy(b, p.arrived)
 	p.arrived = p.arrived[n:]
 	p.held -= n

@@ -21,15 +21,15 @@ func (f created) Create(dir, name string, _ uint64) (types.WritableFile, error) 
 
 func (f created) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := f.VFS.OpenWriter(dir, name)
-	return sparing{file}, err
+	return shortReader{file}, err
 }
 
 func (f created) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return unchanged(f).OpenWriter(dir, name)
 }
 
-// sparing is a file of which no more is read than is needed.
-type sparing struct{ types.WritableFile }
+// shortReader is a file of which no more is read than is needed.
+type shortReader struct{ types.WritableFile }
 
 const (
 	muchRead   = 64 << 10 // what raft-wal reads for each entry
@@ -38,7 +38,7 @@ const (
 
 // ReadAt reads less than it is asked to if an entry ends before. Raft-wal takes that for the end
 // of the file, and is content. A start reads every entry twice.
-func (f sparing) ReadAt(p []byte, at int64) (int, error) {
+func (f shortReader) ReadAt(p []byte, at int64) (int, error) {
 	if len(p) == muchRead {
 		n, err := f.WritableFile.ReadAt(p[:enoughRead], at)
 		if err != nil || uint32At(p, 0) == entryFrame && uint32At(p, 4) <= enoughRead-frameSize {
@@ -60,7 +60,7 @@ func (unchanged) Delete(string, string) error { return errReadOnly }
 
 func (f unchanged) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := f.VFS.OpenReader(dir, name)
-	return sparing{readOnly{file}}, err
+	return shortReader{readOnly{file}}, err
 }
 
 func (f unchanged) OpenReader(dir, name string) (types.ReadableFile, error) {

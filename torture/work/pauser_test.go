@@ -10,11 +10,11 @@ import (
 
 // While a worker is paused nothing comes and nothing goes; what was under way
 // arrives after it. A pause within another ends with the longer one.
-func TestGate(t *testing.T) {
+func TestPauser(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGate()
+		p := newPauser()
 		near, far := net.Pipe()
-		dial := g.through(func(context.Context, string, string) (net.Conn, error) { return near, nil })
+		dial := p.wrap(func(context.Context, string, string) (net.Conn, error) { return near, nil })
 		c, err := dial(t.Context(), "tcp", "n1:8000")
 		if err != nil {
 			t.Fatal(err)
@@ -22,18 +22,18 @@ func TestGate(t *testing.T) {
 		defer c.Close()
 		defer far.Close()
 		begun := time.Now()
-		g.close()
-		g.close()
-		time.AfterFunc(time.Second, g.open)
-		time.AfterFunc(3*time.Second, g.open)
+		p.pause()
+		p.pause()
+		time.AfterFunc(time.Second, p.resume)
+		time.AfterFunc(3*time.Second, p.resume)
 		go far.Write([]byte("in"))
 		buffer := make([]byte, 8)
 		n, err := c.Read(buffer)
 		if took := time.Since(begun); string(buffer[:n]) != "in" || err != nil || took != 3*time.Second {
 			t.Errorf("read %q, %v after %v", buffer[:n], err, took)
 		}
-		g.close()
-		time.AfterFunc(time.Second, g.open)
+		p.pause()
+		time.AfterFunc(time.Second, p.resume)
 		written := make(chan error)
 		go func() {
 			_, err := c.Write([]byte("out"))
@@ -43,8 +43,8 @@ func TestGate(t *testing.T) {
 		if took := time.Since(begun); string(buffer[:n]) != "out" || err != nil || took != 4*time.Second || <-written != nil {
 			t.Errorf("%q arrived, %v after %v", buffer[:n], err, took)
 		}
-		g.close()
-		time.AfterFunc(time.Second, g.open)
+		p.pause()
+		time.AfterFunc(time.Second, p.resume)
 		if _, err := dial(t.Context(), "tcp", "n1:8000"); err != nil || time.Since(begun) != 5*time.Second {
 			t.Errorf("dialled after %v, %v", time.Since(begun), err)
 		}
