@@ -31,11 +31,17 @@ func (s *Server) checkHost(r *http.Request) error {
 	return fmt.Errorf("%w: a web page asked under the name %s, which is no member's; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
 }
 
-// addresses of this node and of all members.
+// addresses of this node and of all members: while the cluster forms, of those that it begins with.
 func (s *Server) addresses() []string {
 	list := []string{s.backend.Status().Address}
-	for _, m := range s.backend.Members().Members {
+	members := s.backend.Members().Members
+	for _, m := range members {
 		list = append(list, m.Address)
+	}
+	if len(members) == 0 {
+		for _, p := range s.founders {
+			list = append(list, p.Address)
+		}
 	}
 	return list
 }

@@ -77,3 +77,26 @@ func TestServer_PageOfAnotherMember(t *testing.T) {
 		}
 	}
 }
+
+// The page of a first member may ask a node that knows no members yet, and no longer once it was removed.
+func TestServer_PageOfFounder(t *testing.T) {
+	const founder = "http://n2.example:8001"
+	others := []cluster.MemberStatus{{Member: cluster.Member{Peer: cluster.Peer{ID: "n3", Address: "n3.example:8001"}}}}
+	for _, c := range []struct {
+		members      []cluster.MemberStatus
+		origin, want string
+	}{{nil, founder, founder}, {nil, "http://n2.example:8002", ""}, {others, founder, ""}} {
+		b := newFake()
+		b.members.Members = c.members
+		cfg := DefaultConfig()
+		cfg.Backend, cfg.Founders = b, []cluster.Peer{{ID: "n2", Address: "n2.example:8001"}}
+		s, err := New(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := askPage(s, http.MethodGet, "http://127.0.0.1:1/v1/status", "", "Origin", c.origin)
+		if got := w.Header().Get("Access-Control-Allow-Origin"); got != c.want {
+			t.Errorf("from %s, with %d members: got %q allowed, want %q", c.origin, len(c.members), got, c.want)
+		}
+	}
+}

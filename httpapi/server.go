@@ -101,6 +101,8 @@ type Config struct {
 	Keys *keys.File
 	// Warning for whoever looks at this node: that it is open to others.
 	Warning string
+	// Founders are the first members. Their pages may ask this node until it knows the members.
+	Founders []cluster.Peer
 	// TLS: the nodes speak it. Who comes without is told so.
 	TLS bool
 	// Lab has the faults of the backend, in a lab. Else it is nil.
@@ -154,6 +156,7 @@ type Server struct {
 	streams streams
 	level   logLevel
 
+	founders     []cluster.Peer           // stand in for the members while none are known
 	nodeValue    []string                 // of the header X-Leasehold-Node, made once
 	clusterValue atomic.Pointer[[]string] // of clusterHeader, nil until the node has a cluster
 	renewing     renewing                 // those that name what they follow; see checkUnrenewed
@@ -179,6 +182,7 @@ func New(cfg Config) (*Server, error) {
 		origins: http.NewCrossOriginProtection(),
 		nodeID:  cfg.Backend.ID(),
 
+		founders:  cfg.Founders,
 		nodeValue: []string{cfg.Backend.ID()},
 	}
 	if s.meter == nil {
