@@ -12,7 +12,7 @@ const watch = `(() => {
   const before = document.querySelector('#headline h1').textContent.split(' ')[0];
   new MutationObserver(() => {
     const [who, verb] = document.querySelector('#headline h1').textContent.split(' ');
-    if (verb === 'leads,' && who !== before) seen.leader ||= Date.now();
+    if (verb === 'leads,' && who !== before && who !== 'Nobody') seen.leader ||= Date.now();
     if (document.querySelector('#nodes .silent')) seen.grey ||= Date.now();
   }).observe(document.body, { subtree: true, childList: true, characterData: true, attributes: true });
   let due = Date.now() + 50;
