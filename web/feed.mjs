@@ -152,7 +152,7 @@ export class Feed {
         const refuses = !late && await this.refuses(id);
         if (signal.aborted) return;
         if (!late) this.dispatch({ type: 'lost', id, refuses });
-        wait = Math.min(2 * wait, 8 * period);
+        wait = Math.min(2 * wait, (leaderOf(this.state()) ? 8 : 2) * period); // a leader tells when the node is back
       }
       await this.rest(id, wait, signal);
     }

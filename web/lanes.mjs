@@ -5,7 +5,7 @@ import { faultWords } from './faults.mjs';
 import { most } from './past.mjs';
 
 const maxLanes = 12;
-const maxRows = 4; // of troubles
+const maxRows = 10; // of troubles
 const mayBelieve = 60_000; // how long after an expiry the page reminds that its holder may not know
 
 export const millis = (ms) => `${Math.round(ms).toLocaleString('en')} ms`;
@@ -22,7 +22,7 @@ export function lanesOf(state, { prefix, from, to, least, shown }) {
   const followed = new Map(); // by the token of a grant whose holder may not know of its end: when the next one began
   for (const grant of state.grants) {
     const before = latest.get(grant.name);
-    if (before && remindedUntil(before) > now) followed.set(before.token, grant.began);
+    if (before && remindedUntil(before) > grant.began) followed.set(before.token, grant.began);
     latest.set(grant.name, grant);
     const last = Math.max(grant.ended ?? now, grant.late?.at ?? 0, beliefs.has(grant.token) ? beliefs.get(grant.token).to ?? now : 0);
     if (Math.max(last, Math.min(now, remindedUntil(grant))) < from || grant.began > to || !grant.name.startsWith(prefix)) continue;
@@ -37,7 +37,7 @@ export function lanesOf(state, { prefix, from, to, least, shown }) {
   let room = maxLanes;
   for (const { name, clients } of [...leases.values()].sort((a, b) => b.rank - a.rank)) {
     if (clients.size > room && chosen.length > 0) break;
-    const about = { beliefs, now, least, ttl: state.leases.get(name)?.ttl_ms ?? Infinity, followed };
+    const about = { beliefs, now, least, ttl: state.leases.get(name)?.ttl_ms ?? Infinity, followed, heldUntil: latest.get(name).ended ?? now };
     chosen.push({ name, clients: [...clients].slice(-room).sort(byFirst).map(([holder, own]) => lane(holder, own, about)) });
     room -= clients.size;
   }
@@ -48,7 +48,7 @@ const byFirst = ([a], [b]) => (a < b ? -1 : 1);
 const byName = (a, b) => (a.name < b.name ? -1 : 1);
 
 function lane(holder, grants, { beliefs, least, now, ...about }) {
-  const truth = grants.map((g) => ({ kind: 'truth', from: g.began ?? -Infinity, to: g.ended ?? Infinity, token: g.token, text: `token ${g.token}` }));
+  const truth = grants.map((g) => ({ kind: 'truth', from: g.began ?? -Infinity, to: g.ended ?? Infinity, token: g.token, text: `token ${g.token}`, short: `${g.token}` }));
   const belief = grants.flatMap((g, i) => (beliefs.has(g.token) ? told(g, beliefs.get(g.token), now) : guessed(g, grants[i + 1], { now, ...about })));
   return { holder, truth: merged(truth, least), belief: merged(belief, least) };
 }
@@ -67,8 +67,9 @@ const remindedUntil = ({ heard, ended, late }) => (ended > heard && !late ? ende
 
 // guessed is what the log says of a holder elsewhere: until when it was heard, and whether it used
 // its token when the grant was over. Holders renew after a third of the TTL: one that has said
-// nothing for half of it is silent. What it may still believe is counted from when another has the lease.
-function guessed(grant, next, { now, ttl, followed }) {
+// nothing for half of it is silent. When another has the lease the two may overlap. That has no
+// milliseconds: the silent one may as well be dead, or have stopped in time.
+function guessed(grant, next, { now, ttl, followed, heldUntil }) {
   const { token, began, heard, ended, late } = grant;
   const silent = ended === null ? now - heard > ttl / 2 : ended > heard;
   const bars = [
@@ -78,8 +79,9 @@ function guessed(grant, next, { now, ttl, followed }) {
   if (late) bars.push({ kind: 'wrong', from: ended, to: late.at, token, text: millis(late.at - ended) });
   else if (ended > heard) {
     const overlap = next ? undefined : followed.get(token);
-    bars.push({ kind: 'unknown', from: ended, to: Math.min(next?.began ?? overlap ?? Infinity, remindedUntil(grant)), token, text: 'may still believe' });
-    if (overlap) bars.push({ kind: 'overlap', from: overlap, to: now, token, text: millis(now - overlap) });
+    const to = Math.min(next?.began ?? Infinity, remindedUntil(grant));
+    bars.push({ kind: 'unknown', from: ended, to, token, ...(overlap ? { text: '' } : { text: 'may still believe', short: '?' }) });
+    if (overlap) bars.push({ kind: 'overlap', from: overlap, to: Math.min(to, heldUntil), token, text: 'overlap?' });
   }
   return bars.filter(Boolean);
 }
@@ -90,7 +92,7 @@ function merged(bars, least) {
   for (const bar of bars) {
     const last = all.at(-1);
     const short = last && bar.to - bar.from < least && bar.from - last.to < least && (last.many || last.to - last.from < least);
-    if (short && bar.kind === last.kind) Object.assign(last, { to: bar.to, many: (last.many ?? 1) + 1, text: `${(last.many ?? 1) + 1}×` });
+    if (short && bar.kind === last.kind) Object.assign(last, { to: bar.to, many: (last.many ?? 1) + 1, text: `${(last.many ?? 1) + 1}×`, short: '' });
     else all.push({ ...bar });
   }
   return all;
@@ -102,7 +104,7 @@ export function leadersOf({ leaders, ahead }) {
     const from = Date.parse(at);
     const next = leaders[i + 1] ? Date.parse(leaders[i + 1].at) : Infinity;
     const to = Math.max(from, Math.min(next, (gone ?? Infinity) + ahead));
-    return { kind: 'leads', from, to, index, text: `${node}, term ${term}` };
+    return { kind: 'leads', from, to, index, text: `${node}, term ${term}`, short: node };
   });
 }
 
@@ -111,30 +113,24 @@ export function knownSince({ grants, since }) {
   return grants.length < most ? since : grants.find((g) => g.ended !== null)?.ended ?? since;
 }
 
-// troublesOf returns rows of bars for what was wrong between two times, so that no two in a row
-// overlap, nor their texts, of which each letter is as wide as some time. If there are more than a
-// few at once, the others are bars without a text.
-export function troublesOf({ troubles, ahead }, { from, to, letter }) {
-  const rows = [];
+// troublesOf returns what was wrong between two times as rows, {label, bars}: one for each kind of
+// trouble, however often it came. Of too many kinds the latest share a row.
+export function troublesOf({ troubles, ahead }, { from, to }) {
+  const rows = new Map();
   const seen = troubles.map((t) => ({ kind: 'trouble', key: `${t.key} ${t.from}`, from: t.from + ahead, to: t.to === null ? Infinity : t.to + ahead, text: textOf(t) }))
     .filter((b) => b.to >= from && b.from <= to).sort((a, b) => a.from - b.from);
   for (const bar of seen) {
-    const row = rows.find(({ last }) => Math.max(last.to, last.from + letter * (last.text.length + 2)) <= bar.from);
-    if (row) {
-      row.bars.push(bar);
-      row.last = bar;
-    } else if (rows.length < maxRows) {
-      rows.push({ bars: [bar], last: bar });
-    } else {
-      rows.at(-1).bars.push({ ...bar, text: '' });
-    }
+    const label = rows.has(bar.text) || rows.size < maxRows ? bar.text : 'other faults';
+    if (!rows.has(label)) rows.set(label, []);
+    rows.get(label).push(bar);
   }
-  return rows.map((row) => row.bars);
+  return [...rows].sort(byFirst).map(([label, bars]) => ({ label, bars }));
 }
 
-function textOf({ key, node, fault }) {
+function textOf({ node, fault, atMost }) {
   if (fault) return `${node}: ${faultWords(fault)}`;
-  return node ? `${node} does not answer` : key && 'nobody leads';
+  if (node) return `${node} does not answer`;
+  return atMost ? 'no sign of a leader' : 'nobody leads';
 }
 
 // momentsOf lists what happened to the leases in the lanes, to a leader and to the nodes, in order,

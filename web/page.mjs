@@ -35,8 +35,10 @@ function dispatch(message) {
   if (clusterId && clusterId !== state.clusterId) {
     picked = described = 0;
     $('entry').replaceChildren(entryHint);
+    for (const id of ['rows', 'result', 'events', 'register', 'written']) fill($(id), []);
     feed.begin();
   }
+  if (clusterId !== state.clusterId) feed.listed = false;
   if (drawn) return;
   drawn = true;
   requestAnimationFrame(() => {
@@ -109,7 +111,7 @@ let told = {}; // the story that stands in the document
 
 function drawStory() {
   const prefix = $('prefix').value;
-  if (state.index === 0 || told.story === state.story && told.prefix === prefix) return;
+  if (state.index === 0 && state.story.length === 0 || told.story === state.story && told.prefix === prefix) return;
   told = { story: state.story, prefix };
   fill($('events'), view.story(state, prefix));
 }

@@ -101,5 +101,10 @@ export function followTroubles(troubles, on, now) {
   if (on.length === open.size && on.every((t) => open.has(t.key))) return troubles;
   const ended = troubles.map((t) => (t.to === null && !keys.has(t.key) ? { ...t, to: Math.min(now, t.until ?? now) } : t));
   const begun = on.filter((t) => !open.has(t.key)).map((t) => ({ ...t, to: null }));
-  return [...ended.filter((t) => t.to === null || t.to - t.from >= shortest), ...begun].slice(-mostOthers);
+  return withTroubles(ended.filter((t) => t.to === null || t.to - t.from >= shortest), begun);
+}
+
+// withTroubles adds some. One that had only seemed to be over takes the place of its first part.
+export function withTroubles(troubles, more) {
+  return [...troubles.filter((t) => !more.some((m) => m.key === t.key && m.from === t.from)), ...more].slice(-mostOthers);
 }

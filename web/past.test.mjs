@@ -34,18 +34,19 @@ const refused = { kind: 'refused', index: 7, register: 'r', token: 4, why: 'toke
 test('of a holder that is stopped nobody knows what it believes', () => {
   const [alice, bob] = draw(paused).leases[0].clients;
   assert.deepEqual(barsOf(alice.truth), [['truth', 10, 14]]);
-  assert.deepEqual(barsOf(alice.belief), [['belief', 10, 12], ['silent', 12, 14], ['unknown', 14, 14], ['overlap', 14, 17]]);
-  assert.equal(alice.belief.at(-1).text, '3,000 ms', 'so far, for bob has the lease');
+  assert.deepEqual(barsOf(alice.belief), [['belief', 10, 12], ['silent', 12, 14], ['unknown', 14, 74], ['overlap', 14, 17]]);
+  assert.equal(alice.belief.at(-1).text, 'overlap?', 'nothing was measured');
   assert.deepEqual(barsOf(bob.truth), [['truth', 14, Infinity]]);
   assert.equal(stateAt(draw(paused).leases[0], zero + 15_000), 'By the log bob holds a. alice may still believe in token 4: the log cannot know.');
 });
 
-test('that a holder may still believe is counted while another has the lease, and for a minute', () => {
+test('that a holder may still believe is an overlap while another has the lease, and for a minute', () => {
   const last = (state, more) => barsOf(draw(state, more).leases[0].clients[0].belief).at(-1);
   const alone = run([status(0), entries(10, [granted(4, 'alice')]), entries(14, [expired(5, 4, 'alice')]), tick(17)]);
   assert.deepEqual(last(alone), ['unknown', 14, 74]);
   assert.deepEqual(last(run([tick(40)], paused), { from: zero + 30_000 }), ['overlap', 14, 40], 'its end is not in sight');
-  assert.deepEqual(last(run([tick(75)], paused)), ['unknown', 14, 74]);
+  assert.deepEqual(last(run([tick(200)], paused)), ['overlap', 14, 74]);
+  assert.deepEqual(last(run([entries(20, [expired(7, 6, 'bob')]), tick(40)], paused)), ['overlap', 14, 20], 'nobody has the lease any more');
   assert.deepEqual(last(run([entries(19, [granted(6, 'bob')])], alone)), ['overlap', 19, 19], 'it begins when another has the lease');
   const again = run([entries(20, [{ ...expired(7, 6, 'bob'), kind: 'released' }, granted(7, 'alice')])], paused);
   assert.deepEqual(barsOf(draw(again).leases[0].clients[0].belief)[2], ['unknown', 14, 20]);
@@ -110,26 +111,32 @@ test('grants too short to be seen are drawn as one', () => {
   assert.deepEqual(client.truth.map((b) => b.text), ['3×']);
 });
 
-test('faults and silent nodes are bands, and those at the same time have a row each', () => {
+test('faults and silent nodes are bands, and each kind has a row', () => {
   const fault = { id: 'f1', fault: 'delay', delay_ms: 300, duration_ms: 10_000, remaining_ms: 9000 };
   const state = run([status(5, { faults: [fault] }), tick(9), status(10, { faults: [] })]);
-  const rows = troublesOf(state, { from: zero, to: zero + 60_000, letter: 0 }).map((row) => row.map((b) => [b.text, Math.round((b.from - zero) / 1000), Math.round((b.to - zero) / 1000)]));
-  assert.deepEqual(rows, [[['n1: sends 300 ms late to all others', 4, 10]], [['n1 does not answer', 5, 10]], [['nobody leads', 9, 10]]]);
+  const rows = troublesOf(state, { from: zero, to: zero + 60_000 }).map((row) => row.bars.map((b) => [b.text, Math.round((b.from - zero) / 1000), Math.round((b.to - zero) / 1000)]));
+  assert.deepEqual(rows, [[['n1 does not answer', 5, 10]], [['n1: sends 300 ms late to all others', 4, 10]], [['no sign of a leader', 5, 10]]]);
+});
+
+test('no band is without a label, however many there are', () => {
+  const rows = (kinds) => troublesOf({ ahead: 0, troubles: Array.from({ length: 60 }, (_, i) => ({ node: `n${i % kinds}`, from: i, to: i + 1 })) }, { from: 0, to: 100 });
+  assert.deepEqual(rows(2).map((row) => [row.label, row.bars.length]), [['n0 does not answer', 30], ['n1 does not answer', 30]]);
+  assert.deepEqual([rows(60).length, rows(60).at(-1).label], [11, 'other faults']);
 });
 
 test('the ribbon of a leader ends when nobody leads', () => {
   const won = (s, term) => entries(s, [{ kind: 'leader', node: 'n1', index: term + 2, term }]);
-  const ribbon = (...messages) => barsOf(leadersOf(run([status(1), won(1, 2), ...messages])));
+  const ribbon = (...messages) => barsOf(leadersOf(run([status(1), won(1, 2), status(3), ...messages])));
   const down = (s) => status(s, { role: 'follower', leader: null });
   assert.deepEqual(ribbon(down(3), tick(4)), [['leads', 1, 3]]);
   assert.deepEqual(ribbon(down(3), { type: 'wake', now: 5000 }, down(6)), [['leads', 1, 3]], 'also after a rest');
   assert.deepEqual(ribbon(down(3), status(7, { term: 3 }), won(8, 3)), [['leads', 1, 3], ['leads', 8, Infinity]]);
-  assert.deepEqual(ribbon(tick(5), status(6)), [['leads', 1, Infinity]], 'only the page did not hear it');
+  assert.deepEqual(ribbon(tick(7), status(8)), [['leads', 1, Infinity]], 'only the page did not hear it');
 });
 
 test('while the page rests it sees nothing, so a band ends when it last looked', () => {
   const state = run([status(1), tick(5), { type: 'wake', now: 60_000 }]);
-  assert.deepEqual(state.troubles.map((t) => [t.key, t.to]), [['silent n1', 5000]]);
+  assert.deepEqual(state.troubles.map((t) => [t.key, t.to]), [['leader', 5000], ['silent n1', 5000]]);
   assert.equal(followTroubles(state.troubles, [], 70_000), state.troubles, 'nothing has changed');
 });
 

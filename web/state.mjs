@@ -2,7 +2,7 @@
 // document, no clock, no network: each message says when it came, in milliseconds of the
 // browser's monotonic clock (now) and of its time of day (wall).
 
-import { followBeliefs, followClock, followGrants, followTroubles, withListed } from './past.mjs';
+import { followBeliefs, followClock, followGrants, followTroubles, withListed, withTroubles } from './past.mjs';
 
 const lateAfter = 1500;
 const silentAfter = 3000;
@@ -32,8 +32,9 @@ export const initial = {
   registers: new Set(), // names that events told of, the latest new one last
   leaders: [], // the events of the latest of them, oldest first; see also followTerm
   leader: null, // {id, term}
-  leaderless: null, // since when nobody leads
-  election: null, // the latest: {id, took, at}
+  led: null, // {term, at}: the last sign that a node led
+  leaderless: null, // while nobody leads: {from, atMost}, see vacancy
+  election: null, // the latest time without a leader: {from, to, atMost, sameTerm}
 };
 
 const handlers = { status, cluster, beat, lost, entries, list, log, gap, wake, belief, tick: (state) => state };
@@ -47,7 +48,7 @@ export function reduce(state, message) {
 
 // troublesOf lists what is wrong now: nobody leads, a node is silent, or a lab has begun a fault.
 function troublesOf({ nodes, leaderless, now }) {
-  const all = leaderless === null ? [] : [{ key: 'leader', from: leaderless }];
+  const all = leaderless === null ? [] : [{ key: 'leader', ...leaderless }];
   for (const node of Object.values(nodes)) {
     const { id, heard, asked } = node;
     if (heard > -Infinity && presence(node, now) === 'silent') all.push({ key: `silent ${id}`, node: id, from: heard });
@@ -72,8 +73,15 @@ function belief(state, message) {
 
 const stranger = 'other cluster'; // the role of a node that is in another one than the page shows
 
+// awaitedBy returns the first members that a forming node waits for. A status names them only in a
+// sentence: "…; waiting for n2 (ADDRESS), n3 (ADDRESS)".
+const awaitedBy = (node) => node.status?.waiting?.split('; waiting for ')[1]?.split(', ').map((one) => one.split(' ')[0]) ?? [];
+
+const isForming = (node, now) => presence(node, now) === 'answers' && awaitedBy(node).length > 0;
+
 // followCluster forgets all that it knows when more nodes are in another cluster. One that falls silent
-// counts no more; one that the page has not asked since it woke counts where it was.
+// counts no more; one that the page has not asked since it woke counts where it was. A cluster that is
+// forming has no id yet, and is shown only when no node is left in any other.
 function followCluster(state, { wall }) {
   const sizes = new Map([[state.clusterId, 0]]);
   for (const node of Object.values(state.nodes)) {
@@ -81,14 +89,16 @@ function followCluster(state, { wall }) {
     const gone = presence(node, state.now) === 'silent' && (node.lost || node.heard > -Infinity);
     if (id && !gone) sizes.set(id, (sizes.get(id) ?? 0) + 1);
   }
-  const [clusterId] = [...sizes].reduce((most, one) => (one[1] > most[1] ? one : most));
+  const [largest, size] = [...sizes].reduce((most, one) => (one[1] > most[1] ? one : most));
+  const clusterId = size === 0 && Object.values(state.nodes).some((n) => isForming(n, state.now)) ? '' : largest;
   if (clusterId === state.clusterId) return state;
   let next = { ...initial, now: state.now, clusterId };
   for (const { id, address, heard, lost, asked, epoch, status: body } of Object.values(state.nodes)) {
     if (body?.cluster_id === clusterId) next = status(next, { now: asked, body, date: epoch + asked });
     next = withNode(next, id, body?.cluster_id === clusterId ? { heard, lost } : { address });
   }
-  return state.clusterId ? note(next, 'cluster', `The nodes are in a new cluster, ${clusterId}: the old one is forgotten here`, wall) : next;
+  const news = clusterId ? `The nodes are in a new cluster, ${clusterId}` : 'A new cluster is forming';
+  return state.clusterId ? note(next, 'cluster', `${news}: the old one is forgotten here`, wall) : next;
 }
 
 // ---- Nodes ----
@@ -143,7 +153,7 @@ function lost(state, { id, refuses = false }) {
 
 // wake: the page did not listen for a while, and knows nothing of the nodes until they answer.
 function wake(state) {
-  let next = { ...state, leader: null, leaderless: null };
+  let next = { ...state, leader: null, led: null, leaderless: null, election: null };
   for (const id of Object.keys(state.nodes)) next = withNode(next, id, { heard: -Infinity, lost: false, shown: null });
   return next;
 }
@@ -169,11 +179,9 @@ const isThere = (state, node) => presence(node, state.now) === 'answers' && (nod
 // answering returns the nodes of the cluster that answer.
 export const answering = (state) => Object.values(state.nodes).filter((n) => isThere(state, n));
 
-// awaited returns the first members that a forming cluster waits for, as nodes to draw and not to ask. A
-// status names them only in a sentence: "…; waiting for n2 (ADDRESS), n3 (ADDRESS)".
+// awaited returns the first members that a forming cluster waits for, as nodes to draw and not to ask.
 export function awaited(state) {
-  const lists = answering(state).map((n) => n.status?.waiting?.split('; waiting for ')[1]).filter(Boolean);
-  const ids = new Set(lists.flatMap((all) => all.split(', ')).map((one) => one.split(' ')[0]));
+  const ids = new Set(answering(state).flatMap(awaitedBy));
   return [...ids].filter((id) => !state.nodes[id]).map((id) => ({ id, role: 'awaited', heard: -Infinity }));
 }
 
@@ -186,7 +194,8 @@ export function leaderOf(state) {
     .map((n) => ({ id: n.id, term: n.term }));
   const won = state.leaders.at(-1);
   const winner = state.nodes[won?.node];
-  if (winner?.term < won?.term && winner.status?.applied_index < won.index && !winner.lost && presence(winner, state.now) !== 'silent') {
+  const behind = winner?.term < won?.term && winner.status?.applied_index < won.index;
+  if (behind && winner.status.cluster_id === state.clusterId && !winner.lost && presence(winner, state.now) !== 'silent') {
     claims.push({ id: won.node, term: won.term }); // its entry came before its next answer
   }
   for (const n of answering(state)) {
@@ -199,20 +208,44 @@ export function leaderOf(state) {
   return claims.reduce((best, claim) => (best && best.term >= claim.term ? best : claim), null);
 }
 
-function followLeader(state, { now, wall }) {
+// lastSign returns when the leader was last known to lead: by its own word, or by what a follower heard.
+function lastSign({ nodes, leader, led }) {
+  const signs = Object.values(nodes).filter((n) => n.term === leader.term && n.role !== stranger).map(({ id, role, heard, asked, status: said }) => {
+    if (id === leader.id) return role === 'leader' ? heard : -Infinity;
+    return said?.leader?.id === leader.id && said.last_contact_ms >= 0 ? asked - said.last_contact_ms : -Infinity;
+  });
+  return Math.max(led.at, ...signs);
+}
+
+// vacancy returns since when nobody leads, at the moment when the page learns that the leader is gone.
+// One that dies breaks its connections at once. Of one that is frozen, cut off or has stepped down only the
+// last sign is known, so the time from then on is an upper bound.
+function vacancy({ nodes, leader, led, election, now }) {
+  if (!leader || (nodes[leader.id]?.lost && now - led.at < lateAfter)) return { from: now, atMost: false };
+  const woke = election?.sameTerm && led.at - election.to < lateAfter; // and only believed for a moment that it still led
+  return { from: woke ? election.from : led.at, atMost: true };
+}
+
+const lengthOf = ({ from, to, atMost }) => `${atMost ? 'at most ' : ''}${seconds(to - from)}`;
+
+function followLeader(before, { now, wall }) {
+  const state = before.leader ? { ...before, led: { ...before.led, at: lastSign(before) } } : before;
   const found = leaderOf(state);
   if (!found) {
     const heard = Object.values(state.nodes).some((n) => n.heard > -Infinity);
     if (state.leaderless !== null || !heard) return state;
-    return { ...state, leader: null, leaderless: now };
+    return { ...state, leader: null, leaderless: vacancy(state) };
   }
   if (state.leader?.id === found.id && state.leader.term === found.term) return state;
-  const next = { ...state, leader: found, leaderless: null };
-  if (state.leaderless === null) return next;
-  const took = now - state.leaderless;
-  if (took < shortest) return next;
-  const text = `${found.id} leads; this page saw no leader for ${seconds(took)}`;
-  return { ...note(next, 'leader', text, wall), election: { id: found.id, took, at: now } };
+  const next = { ...state, leader: found, led: { term: found.term, at: now }, leaderless: null, election: null };
+  const { from, atMost } = state.leaderless ?? vacancy(state);
+  if (now - from < shortest) return next;
+  next.election = { from, to: now, atMost, sameTerm: state.led?.term === found.term };
+  if (state.leader) { // the election was over before the page missed the old leader
+    next.troubles = withTroubles(state.troubles, [{ key: 'leader', from, to: now, atMost }]);
+    next.leaders = state.leaders.map((won) => (won.term === state.leader.term ? { ...won, gone: from } : won));
+  }
+  return note(next, 'leader', `${found.id} leads; nobody led for ${lengthOf(next.election)}`, wall);
 }
 
 // followTerm notes in the event of the latest leader since when it is gone: the log has no entry for that.
@@ -220,7 +253,7 @@ function followLeader(state, { now, wall }) {
 function followTerm(state) {
   const won = state.leaders.at(-1);
   if (!won) return state;
-  const gone = state.leader?.term === won.term ? null : won.gone ?? state.leaderless;
+  const gone = state.leader?.term === won.term ? null : won.gone ?? state.leaderless?.from ?? null;
   return gone === won.gone ? state : { ...state, leaders: state.leaders.with(-1, { ...won, gone }) };
 }
 
@@ -258,9 +291,11 @@ function list(state, { now, index, prefix, after, upTo, leases }) {
     if (covered && !listed.has(name) && lease.state !== 'free' && lease.index <= index) table.delete(name);
   }
   for (const lease of leases) {
-    if ((table.get(lease.name)?.index ?? 0) > index) continue;
+    const old = table.get(lease.name);
+    if (old?.index > index) continue;
+    const last = lease.last ?? (old?.token === lease.token ? old?.last : undefined); // the cluster forgets old ends
     const ends = lease.remaining_ms === undefined ? null : now + lease.remaining_ms;
-    table.set(lease.name, { ...lease, index, ends });
+    table.set(lease.name, { ...lease, index, ends, last });
   }
   return { ...state, leases: table, grants: withListed(state.grants, leases) };
 }
@@ -422,6 +457,8 @@ export function headline(state) {
   const all = voters(state);
   if (all.length === 0) return { tone: 'warn', title: 'Asking the node…', text: '' };
   if (all.every((n) => n.heard === -Infinity && !n.lost)) return { tone: 'warn', title: 'Asking the nodes…', text: '' };
+  const forming = !state.clusterId && all.find((n) => isForming(n, state.now));
+  if (forming) return { tone: 'warn', title: 'The cluster is forming.', text: whyOutside(forming).join(' ') };
   const refusing = all.filter((n) => n.refuses);
   if (refusing.length >= all.length / 2) {
     const text = `The node that it came from is no member any more. Open that of another: ${refusing.map((n) => n.address).join(' or ')}`;
@@ -431,7 +468,11 @@ export function headline(state) {
   const outside = Object.values(state.nodes).filter((n) => presence(n, state.now) === 'answers').flatMap(whyOutside);
   const answer = `${there} of ${count(all.length, 'node')} ${there === 1 ? 'answers' : 'answer'}.`;
   const leader = leaderOf(state);
-  if (there === 0 && !leader) return { tone: 'bad', title: 'No node answers.', text: 'What stands below is the last that was known.' };
+  if (there === 0 && !leader) {
+    const others = [...outside, ...refusing.map((n) => `${n.id} runs, but lets this page read nothing. Open its own: ${n.address}.`)];
+    const title = others.length > 0 ? 'No node of this cluster answers.' : 'No node answers.';
+    return { tone: 'bad', title, text: [...others, 'What stands below is the last that was known.'].join(' ') };
+  }
   if (!leader && !state.clusterId && outside.length > 0) return { tone: 'warn', title: 'This node is in no cluster yet.', text: outside.join(' ') };
   if (!leader && there <= all.length / 2) {
     const away = all.filter((n) => !isThere(state, n));
@@ -439,7 +480,7 @@ export function headline(state) {
     return { tone: 'bad', title: `NO QUORUM: ${answer}`, text };
   }
   if (!leader) {
-    return { tone: 'bad', title: `Nobody leads, for ${seconds(state.now - state.leaderless)} now.`, text: [answer, 'An election is under way.', ...outside].join(' '), spoken: 'Nobody leads.' };
+    return { tone: 'bad', title: `Nobody leads, for ${seconds(state.now - state.leaderless.from)} now.`, text: [answer, 'An election is under way.', ...outside].join(' '), spoken: 'Nobody leads.' };
   }
   const led = ledFor(state, leader);
   const since = led === null ? '' : `, for ${seconds(led)} now`;
@@ -448,7 +489,7 @@ export function headline(state) {
   const spoken = [`${leader.id} leads.`, ...parts].join(' ');
   const numbers = state.nodes[leader.id]?.status ?? answering(state)[0]?.status;
   if (numbers) parts.push(`${count(numbers.leases, 'lease')}, ${numbers.waiters.toLocaleString('en')} waiting.`);
-  if (state.election && state.now - state.election.at < 30_000) parts.push(`Nobody led for ${seconds(state.election.took)}.`);
+  if (state.election && state.now - state.election.to < 30_000) parts.push(`Nobody led for ${lengthOf(state.election)}.`);
   return { tone, title: `${leader.id} leads${since} (term ${leader.term}).`, text: parts.join(' '), spoken };
 }
 

@@ -43,6 +43,23 @@ test('while nobody leads a stopwatch runs, and its result stays', () => {
   assert.match(headline(elected).text, /^2 of 3 nodes answer\. .* Nobody led for 1\.2 s\.$/);
 });
 
+const bands = (state) => state.troubles.filter((t) => t.key === 'leader').map((t) => [t.from, t.to]);
+
+test('a frozen leader is missed from its last sign on, also if the next is elected before it seems silent', () => {
+  const won = (now, node, term) => ({ type: 'entries', now, entries: [entry({ kind: 'leader', node, index: 10 + term, term })] });
+  const state = run([won(0, 'n1', 2), status(1000, 'n3', 'n1', { last_contact_ms: 400 }), won(1800, 'n2', 3)], healthy);
+  assert.match(headline(state).text, /Nobody led for at most 1\.2 s\.$/);
+  assert.deepEqual(bands(state), [[600, 1800]]);
+  assert.deepEqual(state.leaders.map((e) => e.gone), [600, null]);
+  assert.doesNotMatch(headline(run([won(1850, 'n3', 4)], state)).text, /Nobody led/, 'that was another election');
+});
+
+test('a leader that wakes and steps down has not led in between', () => {
+  const state = run([{ type: 'tick', now: 3000 }, status(5000, 'n1', 'n1'), status(5200, 'n1', null), status(6000, 'n2', 'n2', { term: 3 })], healthy);
+  assert.match(headline(state).text, /Nobody led for at most 6\.0 s\.$/);
+  assert.deepEqual(bands(state), [[0, 6000]]);
+});
+
 test('the first entry of a new leader names it before it answers', () => {
   const won = { type: 'entries', now: 900, entries: [entry({ kind: 'leader', node: 'n2', index: 11, term: 3 })] };
   assert.deepEqual(leaderOf(run([{ type: 'lost', now: 100, id: 'n1' }, won], healthy)), { id: 'n2', term: 3 });
@@ -129,6 +146,17 @@ test('a new cluster under the old addresses: nothing of the old one is left', ()
   assert.equal(headline(whole).text, '3 of 3 nodes answer. 0 leases, 0 waiting.');
 });
 
+test('a wiped node that waits for the others is a forming cluster, unless the old one is still there', () => {
+  const empty = { cluster_id: '', role: 'starting', term: 0, applied_index: 0, peers: [] };
+  const forming = (now) => status(now, 'n1', null, { ...empty, waiting: 'it forms; waiting for n2 (a:2), n3 (a:3)' });
+  const won = { type: 'entries', now: 30, entries: [entry({ kind: 'leader', node: 'n1', index: 13 })] };
+  const state = run([won, forming(5000)], stopped);
+  assert.deepEqual([headline(state).title, state.leases.size], ['The cluster is forming.', 0]);
+  const beside = run([won, forming(100)], healthy);
+  assert.deepEqual([beside.clusterId, leaderOf(beside)], ['c1', null]);
+  assert.match(headline(run([{ type: 'lost', now: 5000, id: 'n1', refuses: true }], stopped)).text, /^n1 runs, .* 127\.0\.0\.1:8001/);
+});
+
 test('nodes that go to a new cluster one by one take the page along when they are more', () => {
   const first = run([wiped(100, 'n3', { term: 9 })], healthy);
   assert.equal(first.clusterId, 'c1');
@@ -193,6 +221,13 @@ test('a hand-over is one entry: one grant ends and the next begins', () => {
   const { holder, token, waiters, last } = state.leases.get('a');
   assert.deepEqual([holder, token, waiters, last.how, last.holder], ['bob', 13, 0, 'released', 'alice']);
   assert.equal(state.queues.size, 0);
+});
+
+test('the previous holder stays when the cluster forgets it, but not for a later grant', () => {
+  const list = (index, token, last) => ({ type: 'list', now: 50, index, prefix: '', after: '', upTo: '', leases: [{ name: 'a', state: 'held', token, last }] });
+  const seen = run([list(12, 12, { how: 'expired', holder: 'alice' })], healthy);
+  assert.equal(run([list(5000, 12)], seen).leases.get('a').last?.holder, 'alice');
+  assert.equal(run([list(5000, 40)], seen).leases.get('a').last, undefined);
 });
 
 test('how a free lease ended is known after a reload, too', () => {

@@ -5,7 +5,7 @@ import { fill, html } from './dom.mjs';
 import { knownSince, lanesOf, leadersOf, momentsOf, stateAt, troublesOf } from './lanes.mjs';
 import { kept } from './past.mjs';
 
-const steps = [1, 2, 5, 10, 30, 60, 120, 300].map((s) => 1000 * s); // between the times on the axis
+const steps = [1, 2, 5, 10, 20, 30, 60, 120, 300].map((s) => 1000 * s); // between the times on the axis
 const clock = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 const pause = 200; // between two drawings
 const calm = 5000; // for how long lanes stay, however much happens
@@ -45,7 +45,7 @@ class Strip {
     new ResizeObserver(() => this.redraw()).observe($('lanes'));
   }
 
-  get labels() { return matchMedia('(max-width: 820px)').matches ? 0 : 168; } // as in the style
+  get labels() { return matchMedia('(max-width: 820px)').matches ? 48 : 184; } // as in the style
 
   get scale() { return Math.max(100, $('lanes').clientWidth - this.labels - margin) / this.span; }
 
@@ -170,14 +170,14 @@ class Strip {
     for (const { name } of leases) this.shown.add(name);
     this.leases = leases;
     const leaders = [{ kind: 'forgotten', from: -Infinity, to: knownSince(state), text: 'not known' }, ...leadersOf(state)];
-    const troubles = troublesOf(state, { from, to, letter: letter / this.scale });
+    const troubles = troublesOf(state, { from, to });
     fill($('past'), [
-      html('div', { class: 'behind' }, ...this.behind([...troubles.flat(), ...leaders], from, to)),
+      html('div', { class: 'behind' }, ...this.behind([...troubles.flatMap((row) => row.bars), ...leaders], from, to)),
       html('div', { class: 'labels' }, html('b')),
       html('div', { class: 'future' }, 'now'),
       this.row('axis', '', this.ticks(from, to)),
       this.row('leaders', 'leader', this.bars(leaders, from, to)),
-      ...troubles.map((row, i) => this.row('troubles', i ? '' : 'faults', this.bars(row, from, to))),
+      ...troubles.map(({ label, bars }) => this.row('troubles', label, this.bars(bars, from, to))),
       ...leases.flatMap((lease) => this.lease(lease, from, to)),
     ]);
     $('to-now').hidden = this.live;
@@ -194,7 +194,7 @@ class Strip {
     return [
       html('h3', { 'data-key': `lease ${name}`, title: name }, html('span', {}, name)),
       ...clients.map(({ holder, truth, belief }) => html('div', { 'data-key': `${name} ${holder}`, 'data-lease': name, class: 'lane client' },
-        html('b', { title: holder }, html('span', {}, holder), html('small', {}, 'log'), html('small', {}, 'belief')),
+        html('b', { title: holder }, html('span', { dir: 'auto' }, holder), html('small', {}, 'log'), html('small', {}, 'belief')),
         html('span', {}, ...this.bars(truth, from, to)),
         html('span', {}, ...this.bars(belief, from, to)))),
     ];
@@ -207,14 +207,19 @@ class Strip {
     return `left: ${left}px; width: ${Math.max(2, right - left)}px`;
   }
 
-  // bars leaves out the texts of grants and beliefs that are too short for them.
   bars(all, from, to) {
     return all.filter((b) => b.to >= from && b.from <= to).map((b) => {
-      const style = this.place(b, from, to);
-      const over = b.kind === 'trouble' ? widthOf(b.text) - (to - b.from) * this.scale : 0; // what would be cut off on the right
-      return html('i', { 'data-key': `${b.kind} ${b.token ?? b.index ?? b.key}`, 'data-index': b.token ?? b.index, class: b.kind, style },
-        (this.fits(b.text, b.from, b.to) || b.kind === 'wrong' || b.kind === 'overlap' || b.kind === 'trouble') && html('span', { style: over > 0 && `margin-left: -${Math.ceil(over)}px` }, b.text));
+      const text = this.textOf(b);
+      return html('i', { 'data-key': `${b.kind} ${b.token ?? b.index ?? b.key}`, 'data-index': b.token ?? b.index, class: b.kind, title: b.text, style: this.place(b, from, to) },
+        text && html('span', {}, text));
     });
+  }
+
+  // textOf returns the longest text that a bar has room for, if any.
+  textOf({ kind, text, short, from, to }) {
+    if (kind === 'trouble') return null; // its row has it
+    if (kind === 'wrong' || kind === 'overlap') return text; // it stands beside the bar
+    return [text, short].find((one) => one && this.fits(one, from, to));
   }
 
   behind(bands, from, to) {
@@ -232,13 +237,14 @@ class Strip {
 
   // ticks leaves out the times that would be cut off at either end.
   ticks(from, to) {
-    const step = steps.find((s) => s * this.scale > 80) ?? steps.at(-1);
+    const step = steps.find((s) => s * this.scale > widthOf('00:00:00')) ?? steps.at(-1);
     const first = Math.ceil(from / step) * step;
     return Array.from({ length: Math.ceil((to - first) / step) + 1 }, (_, i) => first + i * step)
       .map((at) => html('time', { style: `left: ${Math.round(this.x(at))}px` }, this.fits('00:00:00', at, to) && clock.format(at)));
   }
 
   tell() {
+    $('moment').classList.toggle('pinned', Boolean(this.chosen));
     if (!this.chosen) {
       fill($('moment'), [html('p', { class: 'hint' }, 'Above, who held a lease by the log; below, what the client believed. Press a moment to read what happened, and why.')]);
       return;

@@ -83,6 +83,8 @@ function commands(node, is) {
 
 // ---- Leases ----
 
+const lettersInLine = 16; // of a holder: a longer one gets two lines
+
 let order = { leases: null, prefix: null, names: [] };
 
 // namesOf returns the names with a prefix in order. The server sorts them as JavaScript does.
@@ -107,31 +109,40 @@ export function rows(state, names, from, to, mine, current, kept) {
 }
 
 function row(state, lease, mine, isCurrent) {
-  const { name, holder, token, last } = lease;
+  const { name, holder, token, value, last } = lease;
   const tabindex = isCurrent ? 0 : -1;
   const queue = state.queues.get(name) ?? [];
   const waiting = queue.length === lease.waiters ? `${queue.length > 1 ? `${queue.length}: ` : ''}${queue.map((w) => w.holder).join(', ')}` : `${lease.waiters} waiting`;
-  const cell = (label, text, kind, more = '') => html('span', { role: 'cell', 'data-label': label, class: kind, title: text + more }, text, more && html('small', {}, more));
+  const cell = (label, text, kind) => html('span', { role: 'cell', 'data-label': label, class: kind, title: text }, text);
   const ttl = left(state, lease);
   const act = (verb, kind) => html('button', { type: 'button', tabindex, class: kind, 'data-do': verb, 'data-name': name, 'data-token': token, 'data-holder': holder }, verb);
   const own = mine.has(`${state.clusterId} ${name} ${token}`);
   return html('div', { role: 'row', tabindex, class: `row ${lease.state}`, 'data-key': name, 'data-lease-token': token },
-    cell('Lease', name, 'name', lease.value && ` = ${lease.value}`),
-    cell('Holder', holder ?? lease.state, 'holder'),
+    html('span', { role: 'cell', class: 'name', title: value ? `${name} = ${value}` : name },
+      html('span', {}, name), value ? [html('small', {}, ' = '), html('small', { dir: 'auto' }, value)] : []),
+    html('span', { role: 'cell', class: holder?.length > lettersInLine ? 'holder long' : 'holder', dir: 'auto', title: holder }, holder ?? lease.state),
     cell('Token', token ? `${token}` : '', 'number'),
     html('span', { role: 'cell', 'data-label': 'Left of TTL', class: 'ttl', title: ttl.at(-1) }, ...ttl),
     cell('Queue', lease.waiters ? waiting : '', 'wraps'),
     cell('Since', lease.state === 'held' && lease.granted_at ? clock.format(new Date(lease.granted_at)) : '', 'number'),
     cell('Renewed', lease.state === 'held' ? `${lease.renewals}×` : '', 'number'),
-    html('span', { role: 'cell', class: 'wraps', title: last && `${last.how} (${last.holder}): ${last.why}` }, last ? `${last.how} (${last.holder})` : ''),
+    previous(last),
     html('span', { role: 'cell', class: 'actions' },
       own && act('renew'), own && act('release'), lease.state === 'held' && act('revoke')));
 }
 
+// previous draws how the grant before ended. No node can tell a first holder from one whose forerunner it has forgotten.
+function previous(last) {
+  const cell = { role: 'cell', 'data-label': 'Previous' };
+  if (!last) return html('span', { ...cell, class: 'wraps hint', title: 'There was none, or the cluster no longer knows: it keeps only the latest ends' }, 'none known');
+  return html('span', { ...cell, class: 'wraps', title: `${last.how} (${last.holder}): ${last.why}` }, `${last.how} (`, html('bdi', {}, last.holder), ')');
+}
+
 // left draws what is left of the TTL, or of a lock delay. Without a leader nothing runs out.
 function left(state, lease) {
-  if (lease.ends === null || lease.state === 'free') return [];
+  if (lease.state === 'free') return [];
   if (!leaderOf(state)) return ['stopped'];
+  if (lease.ends === null) return [];
   const ms = Math.max(0, lease.ends - state.now);
   const share = ms / (lease.state === 'cooling' ? lease.lock_delay_ms : lease.ttl_ms);
   return [

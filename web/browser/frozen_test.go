@@ -10,7 +10,7 @@ import (
 func TestFrozenLeader(t *testing.T) {
 	c := startCluster(t, 3)
 	old := c.leader(t)
-	p := open(t, c.url(old)+"/#open=leases")
+	p := open(t, c.url(old)+"/#open=leases,time")
 	p.waitForText(t, "#headline", "3 of 3 nodes answer.")
 
 	p.mayFail(c.url(old))
@@ -19,6 +19,8 @@ func TestFrozenLeader(t *testing.T) {
 	}
 	eval[bool](t, p, "document.getElementById('prefix').dispatchEvent(new Event('input'))") // it lists the leases anew
 	p.waitFor(t, "((title) => title.includes(' leads') && !title.startsWith(%s))(document.querySelector('#headline h1').textContent)", old.id)
+	p.waitForText(t, "#headline", "Nobody led for at most")
+	p.waitForText(t, ".troubles", "no sign of a leader")
 	p.submit(t, "acquire", map[string]string{"name": "jobs/after", "holder": "alice"})
 	p.waitForText(t, "#rows .ttl", " s")
 }

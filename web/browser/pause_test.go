@@ -27,7 +27,7 @@ func TestPause(t *testing.T) {
 	p.waitForText(t, ".client", "alice")
 	bob.waitFor(t, `"event":"held"`)
 	p.waitForText(t, ".client", "bob")
-	p.waitFor(t, `/^[\d,]+ ms$/.test(document.querySelector('.client .overlap')?.innerText)`)
+	p.waitForText(t, ".client .overlap", "overlap?")
 	alice.signal(t, syscall.SIGCONT)
 	alice.waitFor(t, `"event":"refused"`)
 	p.waitFor(t, `/^[\d,]+ ms$/.test(document.querySelector('.client .wrong')?.innerText)`)

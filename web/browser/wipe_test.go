@@ -8,8 +8,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// A page that stays open while its cluster is wiped shows the new one: its leader, leases, log
-// and events, and nothing of the old one. Its workers begin again.
+// A page that stays open while its cluster is wiped shows the new one as it forms, then its leader,
+// leases, log and events, and nothing of the old one. Its workers begin again.
 func TestWipe(t *testing.T) {
 	c := startCluster(t, 3)
 	c.acquire(t, "ghost/a", "gh")
@@ -27,7 +27,12 @@ func TestWipe(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.start(t)
+	c.nodes[0].start(t)
+	p.waitForText(t, "#headline", "The cluster is forming.")
+	p.waitFor(t, "!document.body.innerText.includes('ghost')")
+	for _, n := range c.nodes[1:] {
+		n.start(t)
+	}
 	p.waitForText(t, "#headline", c.leader(t).id+" leads")
 	p.waitForText(t, "#headline", "3 of 3 nodes answer.")
 	p.waitFor(t, "!document.body.innerText.includes('ghost')")
