@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -47,8 +48,8 @@ func TestRead_CutOffInDataLikeFrames_Opens(t *testing.T) {
 	for shift := range 8 {
 		d, want := filled(t)
 		tail, begin := crashedAfter(t, d, strings.Repeat("y", shift)+strings.Repeat(commit+string(write), 6))
-		for cut := written(tail) - 8; cut > begin; cut -= 8 {
-			copy(tail[cut:], strings.Repeat(filler, 8))
+		for cut := written(tail) - 1; cut > begin; cut-- {
+			tail[cut] = filler[0]
 			if got, err := readWith(d, tail); err != nil || got != want {
 				t.Fatalf("shifted by %d, cut after %d bytes: %v\ngot  %s\nwant %s", shift, cut-begin, err, got, want)
 			}
@@ -89,4 +90,30 @@ func TestRead_WrongLengthAfterCrash_Refuses(t *testing.T) {
 			t.Errorf("it opens with a length of %d more, and zeros after it", more)
 		}
 	}
+}
+
+// By its last byte the checksum of a commit may pass for a length, or for one that was cut off.
+func TestRead_WrongBitAfterCrash_Refuses(t *testing.T) {
+	for _, last := range []byte{0, filler[0]} {
+		d, tail, begin := crashedAfterCommitEndingIn(t, last)
+		for bit, end := 8*begin, 8*written(tail); bit < end; bit++ {
+			tail[bit/8] ^= 1 << (bit % 8)
+			if _, err := readWith(d, tail); err == nil {
+				t.Errorf("it opens with bit %d wrong in %x", bit-8*begin, tail[begin:end/8])
+			}
+			tail[bit/8] ^= 1 << (bit % 8)
+		}
+	}
+}
+
+func crashedAfterCommitEndingIn(t *testing.T, last byte) (d *disk, tail []byte, begin int) {
+	t.Helper()
+	for i := range 5000 {
+		d, _ = filled(t)
+		if tail, begin = crashedAfter(t, d, strconv.Itoa(i)); tail[written(tail)-1] == last {
+			return d, tail, begin
+		}
+	}
+	t.Fatalf("no commit ends in %#x", last)
+	return nil, nil, 0
 }

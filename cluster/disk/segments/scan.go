@@ -1,6 +1,7 @@
 package segments
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -47,8 +48,10 @@ func (m image) scan() (contents, error) {
 		switch {
 		case m.unwritten(at, at+frameSize):
 			return committed, m.afterCommit(committed.end, lastEntry)
+		case m.endsInFrame(committed.end, at):
+			return committed, errInterrupted
 		case kind == commitFrame:
-			if crc32.Checksum(data[committed.end:at], castagnoli) != value {
+			if !m.hasChecksum(committed.end, at) {
 				if !m.unwritten(at+frameSize, len(data)) {
 					return committed, damaged(committed.end) // writes follow, so this one was complete
 				}
@@ -91,10 +94,30 @@ func (m image) afterCommit(from, lastEntry int) error {
 		rest = m.data[min(behind, to):to]
 	}
 	endsWithCommit := len(rest) >= frameSize && uint32At(rest, len(rest)-frameSize) == commitFrame
-	if hasWrite(rest) || endsWithCommit && !m.lacksSector(from, to) {
+	wrongKind := to-from > frameSize && m.hasChecksum(from, to-frameSize) // of a commit
+	if hasWrite(rest) || wrongKind || endsWithCommit && !m.lacksSector(from, to) {
 		return damaged(from)
 	}
 	return errInterrupted
+}
+
+// endsInFrame reports whether the write that began at from was cut off within the 8 bytes of a
+// frame. A power cut cannot do that, but a limit on the size of files can.
+func (m image) endsInFrame(from, frame int) bool {
+	part := m.data[frame : frame+frameSize]
+	for len(part) > 1 && part[len(part)-1] == filler {
+		part = part[:len(part)-1]
+	}
+	if len(part) == frameSize || !m.unwritten(frame+frameSize, len(m.data)) || m.hasChecksum(from, frame) {
+		return false
+	}
+	commit := binary.LittleEndian.AppendUint32([]byte{commitFrame, 0, 0, 0}, checksum(m.data[from:frame]))
+	return part[0] == entryFrame || part[0] == indexFrame || bytes.HasPrefix(commit, part)
+}
+
+// hasChecksum reports whether a frame has the checksum of the write that began at from.
+func (m image) hasChecksum(from, frame int) bool {
+	return checksum(m.data[from:frame]) == uint32At(m.data, frame+4)
 }
 
 // hasWrite reports whether a whole write lies anywhere in data: a commit, and another with the
@@ -105,7 +128,7 @@ func hasWrite(data []byte) bool {
 		if uint32At(data, at) != commitFrame {
 			continue
 		}
-		if begin >= 0 && begin < at && crc32.Checksum(data[begin:at], castagnoli) == uint32At(data, at+4) {
+		if begin >= 0 && begin < at && checksum(data[begin:at]) == uint32At(data, at+4) {
 			return true
 		}
 		begin = at + frameSize
@@ -128,6 +151,8 @@ func (m image) lacksSector(from, to int) bool {
 func damaged(from int) error { return fmt.Errorf("bytes from %d on are not what they should be", from) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
 func aligned(n int) int { return (n + frameSize - 1) / frameSize * frameSize }
 
