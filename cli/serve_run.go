@@ -58,7 +58,7 @@ func (p *program) serve(ctx context.Context, f serveFlags) error {
 		return err
 	}
 	api, err := httpapi.New(httpapi.Config{
-		Backend: node, MinTTL: f.minTTL, MaxTTL: f.maxTTL, MaxConnections: transport.MaxClients(),
+		Backend: node, Founders: cfg.Founders, MinTTL: f.minTTL, MaxTTL: f.maxTTL, MaxConnections: transport.MaxClients(),
 		TLS: files.certs != nil, Keys: files.keys, Warning: exposure, Lab: injector, Meter: counted, Logger: logger.Named("http"),
 	})
 	if err != nil {

@@ -14,7 +14,7 @@ func TestWipe(t *testing.T) {
 	c := startCluster(t, 3)
 	c.acquire(t, "ghost/a", "gh")
 	c.acquire(t, "ghost/b", "gh")
-	p := open(t, c.url(c.nodes[0])+"/#open=cluster,log,leases,workers,story")
+	p := open(t, c.url(c.nodes[1])+"/#open=cluster,log,leases,workers,story")
 	p.waitForText(t, "#rows .name", "ghost/a")
 	eval[chromedp.Void](t, p, "document.getElementById('add-worker').click()")
 	p.waitForText(t, "#crew", "alice believes that it holds the lease")
