@@ -66,7 +66,7 @@ func TestCluster_FiftyLeaderCrashes(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		const ttl = 6 * time.Second
 		g := mustAcquire(t, c.Leader(), acquire("job", "h", "1", ttl))
-		real := realTime()
+		elapsed := realTime()
 		var slowest time.Duration
 		crashes := 50
 		renewed := time.Now()
@@ -85,7 +85,7 @@ func TestCluster_FiftyLeaderCrashes(t *testing.T) {
 				t.Fatalf("the token is %d, want %d", got, g.Token)
 			}
 		}
-		t.Logf("the slowest of %d failovers took %v of virtual time; each took %v of real time", crashes, slowest, real()/time.Duration(crashes))
+		t.Logf("the slowest of %d failovers took %v of virtual time; each took %v of real time", crashes, slowest, elapsed()/time.Duration(crashes))
 		if bound := cluster.DefaultConfig().FailoverBound(); slowest > bound {
 			t.Errorf("a failover took %v, the bound is %v", slowest, bound)
 		}

@@ -52,13 +52,13 @@ func (d *document) faults(t testing.TB) (all []string) {
 }
 
 // differ says what is in one list and not in the other.
-func differ(what string, described, real []string) (faults []string) {
+func differ(what string, described, actual []string) (faults []string) {
 	for _, x := range described {
-		if !slices.Contains(real, x) {
+		if !slices.Contains(actual, x) {
 			faults = append(faults, fmt.Sprintf("%s: %q is described and does not exist", what, x))
 		}
 	}
-	for _, x := range real {
+	for _, x := range actual {
 		if !slices.Contains(described, x) {
 			faults = append(faults, fmt.Sprintf("%s: %q exists and is not described", what, x))
 		}
@@ -72,15 +72,15 @@ func keyOf(rt route) string {
 }
 
 func routeFaults(_ testing.TB, d *document) []string {
-	var real []string
+	var actual []string
 	for _, rt := range routes {
-		real = append(real, keyOf(rt)+" "+rt.role.String())
+		actual = append(actual, keyOf(rt)+" "+rt.role.String())
 	}
 	var described []string
 	for name, o := range d.operations {
 		described = append(described, name+" "+o.role)
 	}
-	return differ("calls", described, real)
+	return differ("calls", described, actual)
 }
 
 // boundsOf the schemas of numbers and texts, by the names of fields and
@@ -163,19 +163,19 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 		if o == nil {
 			continue
 		}
-		real := []string{"query " + via}
+		actual := []string{"query " + via}
 		for _, name := range rt.query {
-			real = append(real, "query "+name)
+			actual = append(actual, "query "+name)
 		}
 		var required []string
 		if _, rest, inPath := strings.Cut(rt.pattern, "{"); inPath && rest != "$}" {
 			name, _, _ := strings.Cut(rest, ".")
-			real, required = append(real, "path "+name), append(required, "path "+name)
+			actual, required = append(actual, "path "+name), append(required, "path "+name)
 		}
 		if rt.pattern == "/v1/events" {
-			real = append(real, "header Last-Event-ID")
+			actual = append(actual, "header Last-Event-ID")
 		}
-		faults = append(faults, differ(keyOf(rt)+": parameters", slices.Collect(maps.Keys(o.parameters)), real)...)
+		faults = append(faults, differ(keyOf(rt)+": parameters", slices.Collect(maps.Keys(o.parameters)), actual)...)
 		faults = append(faults, differ(keyOf(rt)+": required parameters", o.required, required)...)
 		for name, schema := range o.parameters {
 			_, name, _ := strings.Cut(name, " ")
@@ -272,17 +272,17 @@ func bodyFaults(d *document, where string, schema map[string]any, known strictjs
 // codeFaults compares the codes, and the statuses they come with, with the table
 // in problem.go and with the constants that fill its empty places.
 func codeFaults(t testing.TB, d *document) (faults []string) {
-	real := make(map[string]bool)
+	actual := make(map[string]bool)
 	for _, r := range table {
 		if r.code != "" {
-			real[fmt.Sprint(r.status, " ", r.code)] = true
+			actual[fmt.Sprint(r.status, " ", r.code)] = true
 		}
 	}
 	for _, code := range constants(t, "../cluster", "Reason") {
-		real["503 "+code] = true
+		actual["503 "+code] = true
 	}
 	for _, code := range limitCodes(t) {
-		real["429 "+code] = true
+		actual["429 "+code] = true
 	}
 	var codes, listed []string
 	for _, code := range d.codes() {
@@ -297,7 +297,7 @@ func codeFaults(t testing.TB, d *document) (faults []string) {
 			faults = append(faults, fmt.Sprintf("the code %v has no description", code["const"]))
 		}
 	}
-	faults = append(faults, differ("codes", d.codes(), slices.Collect(maps.Keys(real)))...)
+	faults = append(faults, differ("codes", d.codes(), slices.Collect(maps.Keys(actual)))...)
 	return append(faults, differ("list of codes", listed, codes)...)
 }
 

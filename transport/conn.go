@@ -137,7 +137,7 @@ func (c *conn) Close() error {
 }
 
 // withContext runs f, which reads from and writes to c, and closes c under it when
-// ctx ends. If that happened the error is the cause of ctx, whatever f came to:
+// ctx ends. If that happened the error is the cause of ctx, whatever f returned:
 // the connection is gone. A deadline on c is neither needed nor left behind.
 func withContext(ctx context.Context, c net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { c.Close() })

@@ -140,7 +140,7 @@ func onceEach(t *testing.T, results []result) {
 	}
 }
 
-// TestRun_Table ensures that a run prints what both ways came to.
+// TestRun_Table ensures that a run prints the result of both ways.
 func TestRun_Table(t *testing.T) {
 	o, err := parse([]string{"-batches", "3", "-pause-every", "0"}, io.Discard)
 	if err != nil {

@@ -20,7 +20,7 @@ type RenewMany struct {
 	Index   uint64        `json:"index"` // of the one entry that renewed them
 }
 
-// RenewResult is what one renewal came to. One that was refused says why, in the
+// RenewResult is the result of one renewal. One that was refused says why, in the
 // words of the problem that POST /v1/renew would have answered.
 type RenewResult struct {
 	Name            string `json:"name"`

@@ -68,7 +68,7 @@ const (
 	NotChecked Status = "not checked"
 )
 
-// Result is what the check of one property came to.
+// Result is the result of the check of one property.
 type Result struct {
 	Property
 	Status Status `json:"status"`

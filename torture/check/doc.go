@@ -2,7 +2,7 @@
 // while faults were injected? It knows about time, so it also tells whether a lease
 // ended too early or too late.
 //
-//	              ┌─ Merge ── log ── replay ──▶ what each entry came to, and
+//	              ┌─ Merge ── log ── replay ──▶ the result of each entry, and
 //	              │                            what each lease was at each index
 //	history ──────┤                              │            │
 //	              │                              ▼            ▼

@@ -302,10 +302,10 @@ func grantEarly(h *history.History) bool {
 			ended := slices.ContainsFunc(h.Operations, func(o history.Operation) bool {
 				return (o.Kind == history.Release || o.Kind == history.Revoke || o.TTL != 0 && o.Kind == history.Renew) && o.Token == before.Answer.Token
 			})
-			ghost := slices.ContainsFunc(h.Operations, func(o history.Operation) bool {
+			unknown := slices.ContainsFunc(h.Operations, func(o history.Operation) bool {
 				return o.Kind == history.Acquire && o.Attempt() == next.Attempt() && o.ID != next.ID
 			})
-			if ended || ghost || next.Reclaim || before.Answer.Token > next.Answer.Token || before.Wait > 0 {
+			if ended || unknown || next.Reclaim || before.Answer.Token > next.Answer.Token || before.Wait > 0 {
 				continue
 			}
 			next.Call, next.Return = before.Return+time.Millisecond, before.Call+before.TTL/2

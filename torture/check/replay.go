@@ -10,7 +10,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// step is one entry of the log with what it came to when it was replayed.
+// step is one entry of the log with its result when it was replayed.
 type step struct {
 	entry  history.Entry
 	result lease.Result // zero for Raft's own entries
@@ -18,7 +18,7 @@ type step struct {
 }
 
 // replay is the log applied to an empty table, or to the one it starts from.
-// It says what each entry came to and what each lease and register was at each
+// It gives the result of each entry and what each lease and register was at each
 // index.
 type replay struct {
 	start     *lease.Table // a second copy of the state before the first step, nil if empty
