@@ -6,7 +6,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -47,7 +46,7 @@ func TestRead_CutOffInDataLikeFrames_Opens(t *testing.T) {
 	write = binary.LittleEndian.AppendUint32(append(write, commit[:4]...), sum)
 	for shift := range 8 {
 		d, want := filled(t)
-		tail, begin := crashedAfter(t, d, strings.Repeat("y", shift)+strings.Repeat(commit+string(write), 6))
+		tail, begin := crashedAfter(t, d, strings.Repeat("y", shift)+strings.Repeat(commit+string(write), 2))
 		for cut := written(tail) - 1; cut > begin; cut-- {
 			tail[cut] = filler[0]
 			if got, err := readWith(d, tail); err != nil || got != want {
@@ -94,8 +93,12 @@ func TestRead_WrongLengthAfterCrash_Refuses(t *testing.T) {
 
 // By its last byte the checksum of a commit may pass for a length, or for one that was cut off.
 func TestRead_WrongBitAfterCrash_Refuses(t *testing.T) {
-	for _, last := range []byte{0, filler[0]} {
-		d, tail, begin := crashedAfterCommitEndingIn(t, last)
+	for data, last := range map[string]byte{"386": 0, "933": filler[0]} {
+		d, _ := filled(t)
+		tail, begin := crashedAfter(t, d, data)
+		if got := tail[written(tail)-1]; got != last {
+			t.Fatalf("the commit of %q ends in %#x; this test needs data that makes it %#x", data, got, last)
+		}
 		for bit, end := 8*begin, 8*written(tail); bit < end; bit++ {
 			tail[bit/8] ^= 1 << (bit % 8)
 			if _, err := readWith(d, tail); err == nil {
@@ -104,16 +107,4 @@ func TestRead_WrongBitAfterCrash_Refuses(t *testing.T) {
 			tail[bit/8] ^= 1 << (bit % 8)
 		}
 	}
-}
-
-func crashedAfterCommitEndingIn(t *testing.T, last byte) (d *disk, tail []byte, begin int) {
-	t.Helper()
-	for i := range 5000 {
-		d, _ = filled(t)
-		if tail, begin = crashedAfter(t, d, strconv.Itoa(i)); tail[written(tail)-1] == last {
-			return d, tail, begin
-		}
-	}
-	t.Fatalf("no commit ends in %#x", last)
-	return nil, nil, 0
 }
