@@ -25,28 +25,42 @@ export function startRegisters(feed) {
   const $ = (id) => document.getElementById(id);
   const { name } = $('write').elements;
   let chosen = false; // by the user; until then it is the register that was written to for the first time last
+  let shown = ''; // the register that all below the form is about
+
+  function followName() {
+    if (shown === name.value) return;
+    shown = name.value;
+    for (const id of ['written', 'unread', 'register']) fill($(id), []);
+  }
 
   async function read() {
     const known = [...feed.state().registers];
     if (!chosen) name.value = known.at(-1) ?? name.value;
+    followName();
     const asked = name.value;
     if (!$('registers').open || !asked || document.hidden) return;
     fill($('known'), known.sort().map((one) => html('option', { value: one })));
-    const answer = await feed.askLeader(pathOf(asked)).catch(() => null);
-    if (answer?.ok && asked === name.value) fill($('register'), contents(answer.body));
+    const answer = await feed.askLeader(pathOf(asked)).catch(() => ({ body: { detail: 'The leader did not answer.' } }));
+    if (asked !== name.value) return;
+    if (answer.ok) fill($('register'), contents(answer.body));
+    const lack = $('register').hasChildNodes() ? 'Below is what was read last' : 'Not read';
+    $('unread').textContent = answer.ok ? '' : `${lack}: ${answer.body.detail}`;
   }
 
   $('write').addEventListener('submit', async (event) => {
     event.preventDefault();
     chosen = true;
-    const { value, token } = Object.fromEntries(new FormData(event.target));
-    const answer = await feed.askLeader(pathOf(name.value), { method: 'PUT', body: { value, ...(token && { token: Number(token) }) } })
+    followName();
+    const { name: asked, value, token } = Object.fromEntries(new FormData(event.target));
+    const answer = await feed.askLeader(pathOf(asked), { method: 'PUT', body: { value, ...(token && { token: Number(token) }) } })
       .catch(() => ({ body: { detail: 'The connection broke. Below stands whether it was written.' } }));
-    $('written').textContent = answer.ok ? 'Written.' : answer.body.detail;
+    const outcome = answer.ok ? 'Written.' : answer.body.detail;
+    $('written').textContent = asked === name.value ? outcome : `${asked}: ${outcome}`;
     $('written').className = answer.ok ? '' : 'bad';
     read();
   });
   $('write').addEventListener('input', () => { chosen = true; });
+  name.addEventListener('input', followName);
   name.addEventListener('change', read);
   $('registers').addEventListener('toggle', read);
   setInterval(read, 2000);

@@ -19,4 +19,9 @@ func TestRegisters_TheOneInUse(t *testing.T) {
 	write("another", "by bob")
 	write("mine", "by carol")
 	p.waitForText(t, "#register", "by carol")
+
+	// Nothing of one register stays under the name of another.
+	p.submit(t, "write", map[string]string{"name": "my report"})
+	p.waitFor(t, "document.getElementById('register').innerText === ''")
+	p.waitForText(t, "#unread", "Not read: ")
 }
