@@ -18,7 +18,15 @@ function contents(read) {
   ];
 }
 
-const pathOf = (name) => `/v1/registers/${name.split('/').map(encodeURIComponent).join('/')}`;
+// askRegister leaves it to the leader to judge a name, but for one that would not arrive as it is:
+// browsers make r of a/../r, however the dots are encoded.
+export async function askRegister(feed, name, options) {
+  const segments = name.split('/');
+  if (segments.some((one) => ['', '.', '..'].includes(one))) {
+    return { ok: false, body: { detail: 'A name is segments joined by single slashes, none of them empty, “.” or “..”. Nothing was sent.' } };
+  }
+  return feed.askLeader(`/v1/registers/${segments.map(encodeURIComponent).join('/')}`, options);
+}
 
 // startRegisters makes the panel work. While it is open it reads the register every 2 s.
 export function startRegisters(feed) {
@@ -40,7 +48,7 @@ export function startRegisters(feed) {
     const asked = name.value;
     if (!$('registers').open || !asked || document.hidden) return;
     fill($('known'), known.sort().map((one) => html('option', { value: one })));
-    const answer = await feed.askLeader(pathOf(asked)).catch(() => ({ body: { detail: 'The leader did not answer.' } }));
+    const answer = await askRegister(feed, asked).catch(() => ({ body: { detail: 'The leader did not answer.' } }));
     if (asked !== name.value) return;
     if (answer.ok) fill($('register'), contents(answer.body));
     const lack = $('register').hasChildNodes() ? 'Below is what was read last' : 'Not read';
@@ -52,7 +60,7 @@ export function startRegisters(feed) {
     chosen = true;
     followName();
     const { name: asked, value, token } = Object.fromEntries(new FormData(event.target));
-    const answer = await feed.askLeader(pathOf(asked), { method: 'PUT', body: { value, ...(token && { token: Number(token) }) } })
+    const answer = await askRegister(feed, asked, { method: 'PUT', body: { value, ...(token && { token: Number(token) }) } })
       .catch(() => ({ body: { detail: 'The connection broke. Below stands whether it was written.' } }));
     const outcome = answer.ok ? 'Written.' : answer.body.detail;
     $('written').textContent = asked === name.value ? outcome : `${asked}: ${outcome}`;

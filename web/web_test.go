@@ -16,7 +16,7 @@ func TestModules(t *testing.T) {
 	if err != nil {
 		t.Skip("the modules of the page were not tested: there is no Node.js (20 or later) here")
 	}
-	if out, err := exec.CommandContext(t.Context(), node, "--test", "feed.test.mjs", "past.test.mjs", "state.test.mjs").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), node, "--test", "feed.test.mjs", "panels.test.mjs", "past.test.mjs", "state.test.mjs").CombinedOutput(); err != nil {
 		t.Errorf("node --test: %v\n%s", err, out)
 	}
 }

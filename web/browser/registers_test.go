@@ -24,4 +24,6 @@ func TestRegisters_TheOneInUse(t *testing.T) {
 	p.submit(t, "write", map[string]string{"name": "my report"})
 	p.waitFor(t, "document.getElementById('register').innerText === ''")
 	p.waitForText(t, "#unread", "Not read: ")
+	p.submit(t, "write", map[string]string{"name": "a/../mine"})
+	p.waitForText(t, "#written", "Nothing was sent.")
 }
