@@ -3,7 +3,7 @@
 import { fill, html } from './dom.mjs';
 import { startFaults } from './faults.mjs';
 import { Feed, isHere, key } from './feed.mjs';
-import { entryText, grantText, lastIndex, legend, log, logLength } from './log.mjs';
+import { entryText, grantText, lastIndex, legend, log, logLength, unheard } from './log.mjs';
 import { startRegisters } from './registers.mjs';
 import { headline, initial, reduce } from './state.mjs';
 import { startTime } from './time.mjs';
@@ -83,8 +83,9 @@ let described = 0; // the entry whose text stands below the log, and stays when 
 let logged = {}; // what the log in the document was drawn from
 
 function drawLog() {
-  if (logged.nodes !== state.nodes || logged.picked !== picked) fill($('entries'), log(state, picked));
-  logged = { nodes: state.nodes, picked };
+  const away = unheard(state).join();
+  if (logged.nodes !== state.nodes || logged.away !== away || logged.picked !== picked) fill($('entries'), log(state, picked));
+  logged = { nodes: state.nodes, away, picked };
   if (!picked || described === picked) return;
   const text = entryText(state, picked) ?? grantText(state, picked);
   if (text) described = picked;

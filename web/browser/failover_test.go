@@ -55,8 +55,11 @@ func TestFailover(t *testing.T) {
 	p.submit(t, "acquire", map[string]string{"name": "jobs/after", "holder": "alice"})
 	p.waitForText(t, "#result", "alice holds jobs/after")
 	p.waitForText(t, "#rows .holder", "alice")
+	p.waitForText(t, ".log[data-key="+old.id+"] small", "as last seen")
+	p.waitForText(t, ".log[data-key="+old.id+"] i:last-child", "?")
 	old.start(t)
 	p.waitForText(t, "#headline", "3 of 3 nodes answer.")
+	p.waitFor(t, "!document.querySelector('.log small')")
 }
 
 // The page says whom a cluster of five awaits, what it can bear, and what to do when that was too much.
