@@ -26,7 +26,7 @@ const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 // Feed asks while the page can be seen. Its callbacks: state() returns the latest state,
 // dispatch(message) changes it, window() says which leases are on the screen, logs() whether the
-// log is, and locked() is called when a node wants another key.
+// log is, lanes() names the leases in the panel of time, and locked() is called when a node wants another key.
 export class Feed {
   constructor(callbacks) {
     Object.assign(this, callbacks);
@@ -290,6 +290,7 @@ export class Feed {
       try {
         if (!this.listed) this.listed = await this.listAll(signal);
         else if (leaderOf(this.state())) await this.listPart({ ...this.window(), signal });
+        await this.learnTTL(signal);
       } catch (error) {
         if (signal.aborted) return;
       }
@@ -300,6 +301,14 @@ export class Feed {
       }
       if (!this.listed) await pause(200);
     }
+  }
+
+  // learnTTL lists one lease whose lane cannot tell yet when its holder is silent: it is not among
+  // the rows on the screen, or nobody has led since it was granted.
+  async learnTTL(signal) {
+    const { leases } = this.state();
+    const name = this.lanes().find((one) => leases.get(one)?.state === 'held' && !leases.get(one).ttl_ms);
+    if (name) await this.listPart({ prefix: name, after: '', limit: 1, signal });
   }
 
   async listAll(signal) {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Feed } from './feed.mjs';
+import { initial } from './state.mjs';
 
 test('a page reaches all nodes under the address of its own, which browsers may write shorter', () => {
   const reaches = (address, url) => {
@@ -35,4 +36,15 @@ test('nodes are asked again together, whenever each has answered', async (t) => 
     await feed.rest('n1', 1000, new AbortController().signal);
     assert.equal(now, 6000);
   }
+});
+
+test('the TTL of a lease in a lane is asked for, also while nobody leads', async () => {
+  globalThis.location = new URL('http://127.0.0.1:8001/');
+  const leases = new Map([['a', { state: 'held', ttl_ms: 4000 }], ['b', { state: 'free' }], ['c', { state: 'held' }]]);
+  const state = { ...initial, leases, nodes: { n1: { id: 'n1', role: 'follower', heard: 0 } } };
+  const asked = [];
+  const feed = new Feed({ state: () => state, lanes: () => ['a', 'b', 'c'], ask: (id, path) => asked.push(path) });
+  feed.listed = true;
+  await feed.keepLeases(AbortSignal.timeout(1));
+  assert.deepEqual(asked, ['/v1/leases?prefix=c&after=&limit=1&consistency=stale']);
 });

@@ -6,6 +6,7 @@ import { most } from './past.mjs';
 
 const maxLanes = 12;
 const maxRows = 10; // of troubles
+const assumedTTL = 10_000; // until a node has told the real one
 const mayBelieve = 60_000; // how long after an expiry the page reminds that its holder may not know
 
 export const millis = (ms) => `${Math.round(ms).toLocaleString('en')} ms`;
@@ -37,7 +38,7 @@ export function lanesOf(state, { prefix, from, to, least, shown }) {
   let room = maxLanes;
   for (const { name, clients } of [...leases.values()].sort((a, b) => b.rank - a.rank)) {
     if (clients.size > room && chosen.length > 0) break;
-    const about = { beliefs, now, least, ttl: state.leases.get(name)?.ttl_ms ?? Infinity, followed, heldUntil: latest.get(name).ended ?? now };
+    const about = { beliefs, now, least, ttl: state.leases.get(name)?.ttl_ms ?? assumedTTL, followed, heldUntil: latest.get(name).ended ?? now };
     chosen.push({ name, clients: [...clients].slice(-room).sort(byFirst).map(([holder, own]) => lane(holder, own, about)) });
     room -= clients.size;
   }

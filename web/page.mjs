@@ -26,6 +26,7 @@ const feed = new Feed({
     return { prefix: $('prefix').value, after: names[from - 1] ?? '', limit: Math.max(20, to - from) };
   },
   logs: () => $('log').open,
+  lanes: () => ($('time').open ? time.leases.map((lease) => lease.name) : []),
   locked: () => askForKey(key.get() ? 'They do not know the one that was given.' : 'One that may read is enough to look.'),
 });
 
@@ -49,7 +50,7 @@ function dispatch(message) {
 
 const drawFaults = startFaults(feed);
 const drawWorkers = startWorkers(feed);
-const drawTime = startTime((index) => pick(index));
+const time = startTime((index) => pick(index));
 
 // ---- Drawing ----
 
@@ -74,7 +75,7 @@ function draw() {
   drawFaults(state);
   if ($('log').open) drawLog();
   drawWorkers(state);
-  if ($('time').open) drawTime(state, $('prefix').value);
+  if ($('time').open) time.draw(state, $('prefix').value);
   if ($('story').open) drawStory();
   warn();
 }

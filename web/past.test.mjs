@@ -147,3 +147,8 @@ test('the greatest difference of the clocks counts, until one is set', () => {
   assert.equal(followClock(4000, 3000, 2500), 500, 'the clock was set back');
   assert.equal(followClock(4000, NaN, 2500), 4000, 'no date');
 });
+
+test('a holder falls silent also if no node has told its TTL', () => {
+  const state = run([status(0), entries(10, [granted(4, 'alice')]), tick(16)]);
+  assert.deepEqual(barsOf(draw(state).leases[0].clients[0].belief).at(-1), ['silent', 10, Infinity]);
+});

@@ -258,9 +258,8 @@ class Strip {
   }
 }
 
-// startTime makes the panel work, and returns the function that draws it. pick(index) is called
+// startTime makes the panel work, and returns its strip to draw. pick(index) is called
 // with the entry of a chosen moment.
 export function startTime(pick) {
-  const strip = new Strip(pick);
-  return (state, prefix) => strip.draw(state, prefix);
+  return new Strip(pick);
 }
