@@ -32,7 +32,7 @@ export const initial = {
   registers: new Set(), // names that events told of, the latest new one last
   leaders: [], // the events of the latest of them, oldest first; see also followTerm
   leader: null, // {id, term}
-  led: null, // {term, at}: the last sign that a node led
+  led: null, // {term, first, at}: the first and the last sign that a node led
   leaderless: null, // while nobody leads: {from, atMost}, see vacancy
   election: null, // the latest time without a leader: {from, to, atMost, sameTerm}
 };
@@ -237,7 +237,7 @@ function followLeader(before, { now, wall }) {
     return { ...state, leader: null, leaderless: vacancy(state) };
   }
   if (state.leader?.id === found.id && state.leader.term === found.term) return state;
-  const next = { ...state, leader: found, led: { term: found.term, at: now }, leaderless: null, election: null };
+  const next = { ...state, leader: found, led: { term: found.term, first: now, at: now }, leaderless: null, election: null };
   const { from, atMost } = state.leaderless ?? vacancy(state);
   if (now - from < shortest) return next;
   next.election = { from, to: now, atMost, sameTerm: state.led?.term === found.term };
@@ -513,7 +513,8 @@ function trouble(state, leader) {
   const found = [];
   const there = answering(state).filter((n) => n.status);
   for (const n of there) {
-    if (n.role === 'leader' && n.id !== leader.id) found.push(`${n.id} still believes that it leads (term ${n.term}).`);
+    const heardSince = n.heard > state.led.first + shortest; // what it said before another led was no mistake
+    if (n.role === 'leader' && n.id !== leader.id && heardSince) found.push(`${n.id} still believes that it leads (term ${n.term}).`);
     const other = there.find((o) => o.id > n.id && o.status.applied_index === n.status.applied_index && o.status.state_hash !== n.status.state_hash);
     if (other) found.push(`${n.id} and ${other.id} have DIFFERENT STATES at index ${n.status.applied_index}.`);
   }

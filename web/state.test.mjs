@@ -104,7 +104,9 @@ test('a page whose node was removed takes the others for alive', () => {
 test('of two leaders the one with the higher term is right, and the other is named', () => {
   const state = run([status(10, 'n2', 'n2', { term: 3 })], healthy);
   assert.equal(leaderOf(state).id, 'n2');
-  assert.match(headline(state).text, /n1 still believes that it leads \(term 2\)/);
+  assert.doesNotMatch(headline(state).text, /still believes/, 'its status is only older');
+  assert.doesNotMatch(headline(run([status(30, 'n1', 'n1')], state)).text, /still believes/, 'that was on its way');
+  assert.match(headline(run([status(1000, 'n1', 'n1')], state)).text, /n1 still believes that it leads \(term 2\)/);
 });
 
 test('different states at the same index are told', () => {
