@@ -115,6 +115,8 @@ function drawStory() {
   const prefix = $('prefix').value;
   if (state.index === 0 && state.story.length === 0 || told.story === state.story && told.prefix === prefix) return;
   told = { story: state.story, prefix };
+  $('filtered').hidden = !prefix;
+  $('filtered').querySelector('code').textContent = prefix;
   fill($('events'), view.story(state, prefix));
 }
 
@@ -295,6 +297,11 @@ $('prefix').addEventListener('input', () => {
   $('rows').scrollTop = 0;
   feed.listed = false;
   remember();
+});
+$('show-all').addEventListener('click', () => {
+  $('events').focus(); // the button goes
+  $('prefix').value = '';
+  $('prefix').dispatchEvent(new Event('input'));
 });
 $('rows').addEventListener('scroll', () => drawn || drawLeases([...$('rows').children])); // with news, this frame draws them anyway
 document.addEventListener('visibilitychange', () => (document.hidden ? feed.stop() : feed.start()));

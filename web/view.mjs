@@ -2,6 +2,7 @@
 
 import { html, svg } from './dom.mjs';
 import { linkFault } from './faults.mjs';
+import { grantOf } from './past.mjs';
 import { awaited, hasCommands, leaderOf, presence, seconds } from './state.mjs';
 
 export const rowHeight = () => (matchMedia('(max-width: 820px)').matches ? 144 : 40);
@@ -157,8 +158,10 @@ function left(state, lease) {
 
 const clock = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 
+// story tells of the nodes, of names with a prefix, and of what was written with the tokens of such leases.
 export function story(state, prefix) {
-  const told = state.story.filter((e) => (e.name ?? e.register ?? '').startsWith(prefix) || !(e.name || e.register));
+  const told = state.story.filter(({ name, register, token }) =>
+    !(name || register) || (name ?? register).startsWith(prefix) || (register && grantOf(state.grants, token)?.name.startsWith(prefix)));
   if (told.length === 0) return [html('li', { class: 'empty' }, 'Nothing that this page knows of.')];
   return told.slice(-100).reverse().map((e) => html('li', { class: e.kind },
     html('time', { datetime: e.at }, e.at && clock.format(new Date(e.at))),

@@ -54,6 +54,14 @@ func TestPause(t *testing.T) {
 	p.press(t, kb.Enter)
 	p.waitFor(t, "document.getElementById('to-now').hidden")
 	p.waitForText(t, ".client", "bob")
+
+	// The story says that it is filtered, and has the write although the register has another name.
+	eval[bool](t, p, "document.getElementById('story').open = true")
+	p.waitForText(t, "#events", "was refused for pages")
+	p.waitForText(t, "#filtered", "jobs/count")
+	p.tabTo(t, "#show-all")
+	p.press(t, kb.Enter)
+	p.waitFor(t, "document.getElementById('filtered').hidden && !location.hash.includes('prefix')")
 }
 
 // holder is a process that holds jobs/count.
