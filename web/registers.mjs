@@ -8,14 +8,27 @@ const verdicts = {
   not_live: ({ lease }) => `refused: the token was no live one of ${lease}`,
 };
 
-function contents(read) {
+// folded returns the writes with one line for those that repeat each other, the latest first.
+function folded(writes) {
+  const lines = [];
+  for (const write of writes) {
+    if (['token', 'verdict', 'lease'].every((field) => lines[0]?.[field] === write[field])) lines[0].times++;
+    else lines.unshift({ ...write, times: 1 });
+  }
+  return lines;
+}
+
+// contents draws a register. It remembers only a few writes, so its latest refusal comes from the story.
+function contents(read, refusal) {
   if (read.writes.length === 0) return [html('p', { class: 'empty' }, 'Nobody has written to it yet.')];
   return [
     html('p', {}, 'Value: ', html('b', {}, read.value || '(empty)'), `. Highest token: ${read.highest_token}.`),
-    html('ol', { class: 'writes', tabindex: 0 }, ...read.writes.toReversed().map((w) => html('li', { 'data-key': `${w.index}` },
+    html('ol', { class: 'writes', tabindex: 0 }, ...folded(read.writes).map((w) => html('li', { 'data-key': `${w.index}` },
       html('span', {}, w.token ? `token ${w.token}` : 'no token'),
-      html('span', { class: w.verdict === 'accepted' ? '' : 'bad' }, verdicts[w.verdict]?.(w) ?? w.verdict)))),
-  ];
+      html('span', { class: w.verdict === 'accepted' ? '' : 'bad' }, verdicts[w.verdict]?.(w) ?? w.verdict,
+        w.times > 1 && html('small', {}, ` ${w.times} times`))))),
+    refusal?.index < read.writes[0].index && html('p', { class: 'bad' }, `Refused before these ${read.writes.length} writes, at entry ${refusal.index}: ${refusal.why}`),
+  ].filter(Boolean);
 }
 
 // askRegister leaves it to the leader to judge a name, but for one that would not arrive as it is:
@@ -50,7 +63,8 @@ export function startRegisters(feed) {
     fill($('known'), known.sort().map((one) => html('option', { value: one })));
     const answer = await askRegister(feed, asked).catch(() => ({ body: { detail: 'The leader did not answer.' } }));
     if (asked !== name.value) return;
-    if (answer.ok) fill($('register'), contents(answer.body));
+    const refusal = feed.state().story.findLast((line) => line.register === asked && line.kind === 'refused');
+    if (answer.ok) fill($('register'), contents(answer.body, refusal));
     const lack = $('register').hasChildNodes() ? 'Below is what was read last' : 'Not read';
     $('unread').textContent = answer.ok ? '' : `${lack}: ${answer.body.detail}`;
   }

@@ -20,6 +20,17 @@ func TestRegisters_TheOneInUse(t *testing.T) {
 	write("mine", "by carol")
 	p.waitForText(t, "#register", "by carol")
 
+	// A refusal stays in sight when the register has forgotten it.
+	p.submit(t, "write", map[string]string{"token": "2"})
+	p.waitForText(t, "#register", "Highest token: 2")
+	p.submit(t, "write", map[string]string{"token": "1"})
+	p.waitForText(t, "#register", "refused")
+	for range 16 {
+		write("mine", "again")
+	}
+	p.waitForText(t, "#register", "16 times")
+	p.waitForText(t, "#register", "Refused before these 16 writes")
+
 	// Nothing of one register stays under the name of another.
 	p.submit(t, "write", map[string]string{"name": "my report"})
 	p.waitFor(t, "document.getElementById('register').innerText === ''")
