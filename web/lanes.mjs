@@ -5,6 +5,7 @@ import { faultWords } from './faults.mjs';
 import { most } from './past.mjs';
 
 const maxLanes = 12;
+const calm = { changes: 24, within: 5000 }; // the most grants that may begin or end for an eye to follow
 const maxRows = 10; // of troubles
 const assumedTTL = 10_000; // until a node has told the real one
 const mayBelieve = 60_000; // how long after an expiry the page reminds that its holder may not know
@@ -13,12 +14,13 @@ export const millis = (ms) => `${Math.round(ms).toLocaleString('en')} ms`;
 
 // lanesOf returns the leases that changed hands last, as {name, clients: [{holder, truth, belief}]},
 // with a bar for each grant and for each belief in one, and how many leases it leaves out. Those
-// with a wrong belief come before others, then those in shown, so that lanes stay in sight. What is
-// shorter than least is drawn as one with its neighbours.
+// with a wrong belief come before others, then, if much happens, those in shown, so that lanes stay
+// in sight. What is shorter than least is drawn as one with its neighbours.
 export function lanesOf(state, { prefix, from, to, least, shown }) {
   const now = state.now + state.ahead;
   const beliefs = new Map(state.beliefs.map((b) => [b.token, { from: b.from + state.ahead, to: b.to === null ? null : b.to + state.ahead }]));
   const leases = new Map();
+  const busy = isBusy(state.grants.filter((g) => g.name.startsWith(prefix)));
   const latest = new Map(); // grants by name
   const followed = new Map(); // by the token of a grant whose holder may not know of its end: when the next one began
   for (const grant of state.grants) {
@@ -32,7 +34,7 @@ export function lanesOf(state, { prefix, from, to, least, shown }) {
     if (!lease.clients.has(grant.holder)) lease.clients.set(grant.holder, []);
     lease.clients.get(grant.holder).push(grant);
     const wrong = grant.ended !== null && last > grant.ended;
-    lease.rank = Math.max(lease.rank, (wrong ? 4e15 : 0) + (shown.has(grant.name) ? 2e15 : 0) + (grant.began ?? 0));
+    lease.rank = Math.max(lease.rank, (wrong ? 4e15 : 0) + (busy && shown.has(grant.name) ? 2e15 : 0) + changedAt(grant));
   }
   const chosen = [];
   let room = maxLanes;
@@ -43,6 +45,14 @@ export function lanesOf(state, { prefix, from, to, least, shown }) {
     room -= clients.size;
   }
   return { leases: chosen.sort(byName), hidden: leases.size - chosen.length };
+}
+
+const changedAt = ({ began, ended }) => ended ?? began ?? 0;
+
+// isBusy counts back from the latest change and not from now, so that lanes do not change when nothing happens.
+function isBusy(grants) {
+  const last = grants.reduce((at, g) => Math.max(at, changedAt(g)), 0);
+  return grants.filter((g) => changedAt(g) > last - calm.within).length > calm.changes;
 }
 
 const byFirst = ([a], [b]) => (a < b ? -1 : 1);

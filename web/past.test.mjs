@@ -152,3 +152,14 @@ test('a holder falls silent also if no node has told its TTL', () => {
   const state = run([status(0), entries(10, [granted(4, 'alice')]), tick(16)]);
   assert.deepEqual(barsOf(draw(state).leases[0].clients[0].belief).at(-1), ['silent', 10, Infinity]);
 });
+
+test('lanes change with an event and not later, and a lease that has just expired has one', () => {
+  const names = (state, shown) => draw(state, { shown: new Set(shown) }).leases.map((l) => l.name);
+  const all = Array.from({ length: 18 }, (_, i) => `l${10 + i}`);
+  const held = run([status(0), ...all.map((name, i) => entries(1 + i / 100, [granted(10 + i, 'h', name)]))]);
+  assert.deepEqual(names(held, all.slice(0, 12)), all.slice(-12));
+  const over = run([entries(4, [expired(30, 10, 'h', 'l10')])], held);
+  const want = ['l10', ...all.slice(-11)];
+  assert.deepEqual(names(over, all.slice(-12)), want);
+  assert.deepEqual(names(run([tick(30)], over), want), want);
+});

@@ -8,7 +8,6 @@ import { kept } from './past.mjs';
 const steps = [1, 2, 5, 10, 20, 30, 60, 120, 300].map((s) => 1000 * s); // between the times on the axis
 const clock = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
 const pause = 200; // between two drawings
-const calm = 5000; // for how long lanes stay, however much happens
 const glides = 30_000; // the longest span that moves by more than a pixel between two drawings
 const letter = 7; // about the width of one
 const margin = 80; // on the right of now, for texts
@@ -29,8 +28,6 @@ class Strip {
   scrolled = 0; // where the strip was put last,
   width = 0; // and how much of it was in sight
   chosen = null; // {at, name, entry}: see choose
-  shown = new Set(); // names of leases that keep their lanes
-  shownUntil = 0;
   drawn = 0; // when
   leases = [];
 
@@ -153,7 +150,7 @@ class Strip {
   }
 
   draw(state, prefix) {
-    if (state.clusterId !== this.state?.clusterId) Object.assign(this, { chosen: null, live: true, shownUntil: 0 });
+    if (state.clusterId !== this.state?.clusterId) Object.assign(this, { chosen: null, live: true, leases: [] });
     Object.assign(this, { state, prefix });
     if (state.ahead === null || !$('time').open) return;
     this.put();
@@ -161,13 +158,9 @@ class Strip {
     const now = performance.now();
     if (now - this.drawn < pause) return;
     this.drawn = now;
-    if (now > this.shownUntil) {
-      this.shown.clear();
-      this.shownUntil = now + calm;
-    }
+    const shown = new Set(this.leases.map((lease) => lease.name));
     const [from, to] = [this.from, this.from + this.span + margin / this.scale];
-    const { leases, hidden } = lanesOf(state, { prefix, from, to, least: 3 / this.scale, shown: this.shown });
-    for (const { name } of leases) this.shown.add(name);
+    const { leases, hidden } = lanesOf(state, { prefix, from, to, least: 3 / this.scale, shown });
     this.leases = leases;
     const leaders = [{ kind: 'forgotten', from: -Infinity, to: knownSince(state), text: 'not known' }, ...leadersOf(state)];
     const troubles = troublesOf(state, { from, to });
