@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { askRegister } from './registers.mjs';
+import { reasonOf } from './workers.mjs';
 
 test('a request goes to the register that was named, or nowhere', async () => {
   const feed = { askLeader: (path) => ({ sent: decodeURIComponent(new URL(path, 'http://n1').pathname) }) };
@@ -12,4 +13,9 @@ test('a request goes to the register that was named, or nowhere', async () => {
   for (const name of ['a/r', '...', '.a/b..', 'r?x', 'r#x', 'a/%2e%2e/r', 'a\\..\\r']) {
     assert.equal((await askRegister(feed, name)).sent, `/v1/registers/${name}`);
   }
+});
+
+test('a worker tells a reason without its full stop and its advice', () => {
+  assert.equal(reasonOf({ detail: 'Nobody leads at the moment. Try again when a node does.' }), 'Nobody leads at the moment');
+  assert.equal(reasonOf({ detail: 'it ended 1.5 s ago.' }), 'it ended 1.5 s ago');
 });

@@ -13,6 +13,9 @@ const span = 60_000; // of the time that is drawn
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
+// reasonOf returns why a request failed, as a part of a sentence and without advice for people.
+export const reasonOf = ({ detail }) => detail.split(/\.(?: |$)/)[0];
+
 class Worker {
   token = null; // of the grant that it believes in
   says = 'begins';
@@ -26,6 +29,9 @@ class Worker {
     this.name = name;
     this.feed = feed;
   }
+
+  // repeats: its latest write failed for the reason that it already gives.
+  get repeats() { return !this.wrote.ok && this.says.endsWith(this.wrote.reason); }
 
   freeze() {
     this.thawed = new Promise((resolve) => { this.thaw = resolve; });
@@ -68,13 +74,13 @@ class Worker {
     if (this.leaving.signal.aborted) return;
     if (ok || (status >= 400 && status < 500)) this.request = null;
     if (ok) this.believe(body.token);
-    else this.says = `has no lease: ${body.detail}`;
+    else this.says = `has no lease, and will ask again: ${reasonOf(body)}`;
   }
 
   async write() {
     const token = this.sendsToken ? { token: this.token } : {};
     const { ok, body } = await this.ask(`/v1/registers/${subject}`, { value: `${this.name} was here`, ...token }, 'PUT');
-    this.wrote = { ok, text: ok ? `wrote ${this.sendsToken ? `with token ${this.token}` : 'without a token'}` : `its write failed: ${body.detail}` };
+    this.wrote = { ok, reason: ok ? null : reasonOf(body), text: ok ? `wrote ${this.sendsToken ? `with token ${this.token}` : 'without a token'}` : `its write failed: ${reasonOf(body)}` };
   }
 
   async renew() {
@@ -163,7 +169,7 @@ export function startWorkers(feed) {
     fill($('crew'), [...workers.values()].map((w) => html('li', { 'data-key': w.name, class: w.thaw ? 'frozen' : '' },
       html('div', {}, html('b', {}, w.name), w.thaw ? ` is frozen, and ${w.says}. ` : ` ${w.says}. `,
         ...wrong(w).map((b) => `It believed in token ${b.token} for ${millis(b.to - b.from)} after its end. `),
-        w.wrote && html('span', { class: w.wrote.ok ? '' : 'bad' }, `Latest: ${w.wrote.text}`)),
+        w.wrote && !w.repeats && html('span', { class: w.wrote.ok ? '' : 'bad' }, `Latest: ${w.wrote.text}`)),
       draw(lane(w), state.now + state.ahead),
       html('p', {}, w.thaw ? button(w, 'wake', 'Wake') : button(w, 'freeze', 'Freeze'),
         button(w, 'tokens', w.sendsToken ? 'Write without tokens' : 'Write with tokens'), button(w, 'leave', 'Leave')))));
