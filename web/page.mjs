@@ -106,7 +106,8 @@ function drawLeases(kept = []) {
   const seen = visible();
   const { names, from, to } = seen;
   $('cut-off').hidden = !feed.cutOff;
-  if (names.length > 0 || feed.listed) fill($('rows'), view.rows(state, names, from, to, mine, names[reached(seen)], kept));
+  if (names.length > 0) fill($('rows'), view.rows(state, names, from, to, mine, names[reached(seen)], kept));
+  else if (feed.listed) fill($('rows'), view.noRows($('prefix').value));
 }
 
 let told = {}; // the story that stands in the document

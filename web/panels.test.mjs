@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { askRegister } from './registers.mjs';
+import { exampleName } from './view.mjs';
 import { reasonOf } from './workers.mjs';
 
 test('a request goes to the register that was named, or nowhere', async () => {
@@ -18,4 +19,10 @@ test('a request goes to the register that was named, or nowhere', async () => {
 test('a worker tells a reason without its full stop and its advice', () => {
   assert.equal(reasonOf({ detail: 'Nobody leads at the moment. Try again when a node does.' }), 'Nobody leads at the moment');
   assert.equal(reasonOf({ detail: 'it ended 1.5 s ago.' }), 'it ended 1.5 s ago');
+});
+
+test('an empty panel suggests a lease that its filter lets through', () => {
+  for (const [prefix, want] of [['', 'jobs/a'], ['jo', 'jobs/a'], ['zz', 'zz'], ['zz/', 'zz/a'], ['..', '..a'], ['a//', null], ['a; b', null]]) {
+    assert.equal(exampleName(prefix), want, prefix);
+  }
 });

@@ -4,6 +4,7 @@
 import { fill, html } from './dom.mjs';
 import { knownSince, lanesOf, leadersOf, momentsOf, stateAt, troublesOf } from './lanes.mjs';
 import { kept } from './past.mjs';
+import { suggestion } from './view.mjs';
 
 const steps = [1, 2, 5, 10, 20, 30, 60, 120, 300].map((s) => 1000 * s); // between the times on the axis
 const clock = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
@@ -176,6 +177,7 @@ class Strip {
     $('to-now').hidden = this.live;
     $('more-lanes').textContent = hidden ? `${hidden.toLocaleString('en')} more leases were held in this time. To see others, filter the leases by name.` : '';
     $('no-lanes').hidden = leases.length > 0;
+    fill($('no-lanes'), suggestion('Nobody held such a lease in this time. To see one: ', 'hold', prefix));
     this.tell();
   }
 

@@ -96,12 +96,26 @@ export function namesOf({ leases }, prefix) {
   return order.names;
 }
 
+// exampleName returns a name that the filter lets through, or null if there is none. The rule is lease.CheckName's.
+export function exampleName(prefix) {
+  const isName = (name) => name.length <= 255 && name.split('/').every((one) => /^(?!\.\.?$)[\w.:@=+-]+$/.test(one));
+  return ['jobs/a', prefix, `${prefix}a`].find((name) => name.startsWith(prefix) && isName(name)) ?? null;
+}
+
+// suggestion draws a text, and a command for a lease that would be in sight.
+export function suggestion(text, command, prefix) {
+  const name = exampleName(prefix);
+  if (!name) return [html('span', {}, 'No lease here. No name can begin like that. Empty the filter of the leases to see all.')];
+  return [html('span', {}, text), html('code', {}, `leasehold ${command} ${name.startsWith('-') ? '-- ' : ''}${name}`)];
+}
+
+export const noRows = (prefix) => [html('p', { class: 'empty' }, suggestion('No lease here. Acquire one above, or with: ', 'acquire --holder alice', prefix))];
+
 // rows draws the leases from one row to another, in a space as high as all of them. The Tab key
 // reaches only the row of the lease current. Rows in kept are up to date, and are not made again.
 export function rows(state, names, from, to, mine, current, kept) {
   const old = (name) => kept.find((r) => r.dataset.key === name && (r.tabIndex === 0) === (name === current));
   const height = rowHeight();
-  if (names.length === 0) return [html('p', { class: 'empty' }, 'No lease here. Acquire one above, or with: ', html('code', {}, 'leasehold acquire --holder alice jobs/a'))];
   return [
     html('div', { style: `height: ${from * height}px` }),
     ...names.slice(from, to).map((name) => old(name) ?? row(state, state.leases.get(name), mine, name === current)),

@@ -18,7 +18,7 @@ func TestPause(t *testing.T) {
 	c := startCluster(t, 3)
 	leader := c.leader(t)
 	p := open(t, c.url(leader)+"/#open=time&prefix=jobs/count")
-	p.waitForText(t, "#no-lanes", "leasehold hold")
+	p.waitForText(t, "#no-lanes", "leasehold hold jobs/count")
 
 	alice := hold(t, leader, "alice", "--work", "3s")
 	alice.waitFor(t, `"event":"read"`) // and now it works, for long enough to be stopped before it writes
