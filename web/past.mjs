@@ -10,7 +10,7 @@ export const kept = 15 * 60_000;
 export const most = 20_000; // grants
 const mostOthers = 400; // beliefs, and troubles
 const shortest = 100; // a trouble that this page can tell from its own delay
-const farOff = 1500; // more than what a date in whole seconds can be off
+export const farOff = 1500; // more than what a date in whole seconds can be off
 
 // followClock returns by how much the log's time of day is ahead of the browser's clock, after an
 // answer of the leader with its date. That takes a moment to come, and knows no parts of a second:

@@ -2,7 +2,7 @@
 // document, no clock, no network: each message says when it came, in milliseconds of the
 // browser's monotonic clock (now) and of its time of day (wall).
 
-import { followBeliefs, followClock, followGrants, followTroubles, withListed, withTroubles } from './past.mjs';
+import { farOff, followBeliefs, followClock, followGrants, followTroubles, withListed, withTroubles } from './past.mjs';
 
 const lateAfter = 1500;
 const silentAfter = 3000;
@@ -401,9 +401,11 @@ const repeats = (line, event) => ['kind', 'holder', 'token', 'cause'].every((fie
 // register, as writes with one token do, takes the place of that line, which counts them.
 function withEvents(story, events) {
   if (events.length === 0) return story;
-  const lines = [...story];
+  const lines = story.slice(0, story.findLastIndex((line) => !line.noted) + 1);
+  const notes = story.slice(lines.length); // events may be older than what the page has noted meanwhile
   const latest = new Map(lines.map((line, i) => [subjectOf(line), i]));
   for (const event of events) {
+    while (notes.length > 0 && !(Date.parse(notes[0].at) > Date.parse(event.at))) lines.push(notes.shift());
     const subject = subjectOf(event);
     const old = latest.get(subject);
     const again = subject && repeats(lines[old], event);
@@ -412,16 +414,19 @@ function withEvents(story, events) {
     if (again) lines[old] = null;
   }
   const kept = new Map();
-  return lines.filter(Boolean).reverse().filter((line) => {
+  return [...lines, ...notes].filter(Boolean).reverse().filter((line) => {
     const subject = subjectOf(line);
     kept.set(subject, (kept.get(subject) ?? 0) + 1);
     return !subject || kept.get(subject) <= linesOfOne;
   }).slice(0, storyLength).reverse();
 }
 
+// note adds what the page saw itself. It goes by the log's time of day if the browser's is far from that.
 function note(state, kind, text, wall) {
-  const at = Number.isFinite(wall) ? new Date(wall).toISOString() : '';
-  return { ...state, story: [...state.story, { kind, text, at, index: state.index }].slice(-storyLength) };
+  const byLog = state.now + state.ahead;
+  const time = state.ahead !== null && Math.abs(wall - byLog) > farOff ? byLog : wall;
+  const at = Number.isFinite(time) ? new Date(time).toISOString() : '';
+  return { ...state, story: [...state.story, { kind, text, at, index: state.index, noted: true }].slice(-storyLength) };
 }
 
 function sentenceOf(e) {

@@ -297,3 +297,12 @@ test('events arrive in pieces, and an entry counts when it is whole', () => {
   assert.equal(whole(read[1].data), undefined);
   assert.equal(whole(read[2].data).length, 2);
 });
+
+test('what the page notes itself stands among the events by its time, also if its clock is wrong', () => {
+  const won = entry({ kind: 'leader', node: 'n3', index: 3, at: '2026-01-01T00:00:04Z' });
+  const later = entry({ ...granted[0], at: '2026-01-01T00:00:06Z' });
+  for (const wall of ['2026-01-01T00:00:05Z', '2026-01-01T01:00:05Z'].map(Date.parse)) {
+    const { story } = run([{ ...wiped(5000, 'n1'), wall }, { type: 'entries', now: 6000, entries: [won, later] }], stopped);
+    assert.deepEqual(story.map((e) => e.kind), ['leader', 'cluster', 'granted']);
+  }
+});
