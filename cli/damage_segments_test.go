@@ -59,7 +59,8 @@ func TestServe_TornWrite_Serves(t *testing.T) {
 	path := u.copy(t)
 	inSegment(func(b []byte) []byte {
 		b = slices.Clone(b)
-		copy(b[endOfLog(b):], "\x01\x00\x00\x00\xff\x00\x00\x00the first half of an entry")
+		const header = 32
+		copy(b[endOfLog(b):], b[header:header+40]) // the first part of an entry
 		return b
 	})(t, path)
 	if info, err := os.Stat(filepath.Join(path, segment(t, path))); err != nil || info.Size() == 0 {
