@@ -319,7 +319,8 @@ func TestFault_ClientHangsUp(t *testing.T) {
 		}
 		if delayed {
 			x.fault(leader, "delay", "--delay", "50ms", "--peers", "clients", "--for", "5m")
-			start := time.Now() // before it is sent, for the delay begins there
+			x.said(leader, "FAULT begins: id=f1") // after its answer
+			start := time.Now()                   // before it is sent, for the delay begins there
 			say("GET /livez HTTP/1.1\r\nHost: n1\r\n\r\n")
 			if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.Contains(line, "200") || time.Since(start) < 100*time.Millisecond {
 				t.Fatalf("%q, %v after %v, want 200 after 100 ms", line, err, time.Since(start))
