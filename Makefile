@@ -38,13 +38,13 @@ test-packages test-examples check-others: export GORACE += atexit_sleep_ms=0
 # Collecting garbage less often takes a quarter off their work, for some hundred MB.
 test-packages check-shortened: export GOGC ?= 800
 
-# The simulation goes first, or it would run alone at the end.
 test-packages:
-	go test -short $(RACE) -timeout 20m ./torture/sim $$(go list -e ./... | grep -vxF "$$(go list $(WAITING))")
+	go test -short $(RACE) -timeout 20m $$(go list -e ./... | grep -vxF "$$(go list $(WAITING) ./torture/sim)")
 
-# Real processes take three times as long with the race detector; make check has it for them.
+# Real processes and the simulation take several times as long with the race detector; make check
+# has it for them.
 test-processes:
-	go test -short -timeout 20m $(WAITING)
+	go test -short -timeout 20m $(WAITING) ./torture/sim
 
 test-examples:
 	go -C examples test -short $(RACE) -timeout 20m ./...
@@ -53,12 +53,13 @@ test-examples:
 SHORTENED = grep -rE --include='*_test.go' --exclude-dir=examples '^func Test|testing[.]Short|rapid[.]Check' . | \
 	awk -F: '$$2 ~ /^func Test/ { name = substr($$2, 6, index($$2, "(") - 6); next } name { print name, $$1; name = "" }'
 
-check: ## run the tests that make test shortens as long as they are: more seeds, mutants, torture; processes with the race detector; httpapi under TLS; the page in Chromium
+check: ## run the tests that make test shortens as long as they are: more seeds, mutants, torture; processes and the simulation with the race detector; httpapi under TLS; the page in Chromium
 	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others
 
 check-shortened:
 	go test -timeout 20m -run "^($$($(SHORTENED) | cut -d ' ' -f 1 | paste -s -d '|' -))$$" \
 	$$($(SHORTENED) | cut -d ' ' -f 2 | xargs -n 1 dirname | sort -u)
+	go test -short $(RACE) -timeout 20m ./torture/sim
 
 check-others:
 	go test -short $(RACE) -timeout 20m ./cli ./torture
