@@ -35,10 +35,10 @@ type servers struct {
 	newLeader chan struct{}
 
 	// cluster is the id of the cluster that is asked, empty while unknown. clusterIDs has the
-	// id that each server gave last. searched: a search has asked them all.
+	// id that each server gave last.
 	cluster    string
 	clusterIDs map[string]string
-	searched   bool
+	searched   bool           // a search has asked them all
 	sizes      map[string]int // of the clusters in nodes, as far as a search has shown it
 }
 
@@ -146,9 +146,8 @@ func (s *servers) failed(server string) {
 //
 // Ours is the cluster that more of the given servers name than any other. Of two with as many
 // it is the larger one, for a node that was set up anew is alone, and else the one that
-// answered first. After a search it takes most of the servers to change it.
-// Then they are the majority of that cluster, and ours can have none: it was
-// created anew.
+// answered first. After a search it takes most of the servers to change it. Then they are the
+// majority of that cluster, and ours can have none: it was created anew.
 func (s *servers) sameCluster(server, cluster string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

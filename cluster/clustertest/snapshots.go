@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshots is a raft.SnapshotStore in memory. Unlike Raft's own it keeps the old
-// snapshot until the new one is complete, and never replaces it by an earlier one, as a folder does.
+// snapshots is a raft.SnapshotStore in memory. Like a folder, and unlike Raft's own, it keeps a
+// snapshot until a later one is complete.
 type snapshots struct {
 	mu     sync.Mutex // guards what follows
 	begun  int

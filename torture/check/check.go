@@ -68,7 +68,7 @@ const (
 	NotChecked Status = "not checked"
 )
 
-// Result is the result of the check of one property.
+// Result says whether one property holds.
 type Result struct {
 	Property
 	Status Status `json:"status"`

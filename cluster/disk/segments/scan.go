@@ -102,7 +102,8 @@ func (m image) afterCommit(from, lastEntry int) error {
 }
 
 // endsInFrame reports whether the write that began at from was cut off within the 8 bytes of a
-// frame. A power cut cannot do that, but a limit on the size of files can.
+// frame. A power cut cannot do that, but a limit on the size of files can. The price: a last commit
+// whose final bytes were damaged into filler looks the same.
 func (m image) endsInFrame(from, frame int) bool {
 	part := m.data[frame : frame+frameSize]
 	for len(part) > 1 && part[len(part)-1] == filler {
