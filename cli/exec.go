@@ -181,7 +181,7 @@ func resultError(r supervise.Result, release error) error {
 	case errors.Is(release, client.ErrLost):
 		return asCommand(fmt.Errorf("the command has ended, but: %w", release))
 	case release != nil:
-		return asCommand(fmt.Errorf("the command has ended, but its lease could not be released and ends by its TTL at the latest: %w", release))
+		return asCommand(fmt.Errorf("the command has ended, but no server has confirmed the release; its lease ends by its TTL at the latest: %w", release))
 	case r.Code != 0:
 		return asCommand(nil)
 	}
