@@ -98,22 +98,36 @@ func (x *terminal) types(keys string) {
 	}
 }
 
+// interrupts types a key once the program waits for its command. The command may show something
+// before that, when neither a shell nor Python is ready for a signal.
+func (x *terminal) interrupts(key string) {
+	x.t.Helper()
+	x.await("the program waits", func() bool { return stateOf(x.cmd.Process.Pid) == "S" })
+	x.types(key)
+}
+
+func (x *terminal) await(what string, done func() bool) {
+	x.t.Helper()
+	for late := time.After(testTimeout); !done(); {
+		select {
+		case <-late:
+			x.t.Fatalf("timed out waiting until %s", what)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
 // until waits until something new is shown that matches a pattern.
 func (x *terminal) until(pattern string) {
 	x.t.Helper()
 	is := regexp.MustCompile(pattern)
-	late := time.After(testTimeout)
-	for {
-		if at := is.FindStringIndex(x.shown.String()[x.seen:]); at != nil {
+	x.await(fmt.Sprintf("%q is shown", pattern), func() bool {
+		at := is.FindStringIndex(x.shown.String()[x.seen:])
+		if at != nil {
 			x.seen += at[1]
-			return
 		}
-		select {
-		case <-late:
-			x.t.Fatalf("%q is not shown, but:\n%s", pattern, x.shown.String())
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+		return at != nil
+	})
 }
 
 // jobStops waits until every process of the shell's job is stopped. The shell waits for
@@ -126,13 +140,7 @@ func (x *terminal) jobStops() {
 		group, _ := unix.Getpgid(pid)
 		return session == shell && group != shell && stateOf(pid) != "T"
 	}
-	for late := time.After(testTimeout); slices.ContainsFunc(proctree.Descendants(shell), running); {
-		select {
-		case <-late:
-			x.t.Fatal("the job goes on")
-		case <-time.After(time.Millisecond):
-		}
-	}
+	x.await("the job is stopped", func() bool { return !slices.ContainsFunc(proctree.Descendants(shell), running) })
 }
 
 // status waits for the end of the program.
@@ -181,14 +189,14 @@ func TestTerminal_ScriptIsInterrupted(t *testing.T) {
 		command := with + "sh -c 'echo up; exec sleep 100'; "
 		x := sit(t, env, "bash", "-c", command+"echo next")
 		x.until("up")
-		x.types(controlC)
+		x.interrupts(controlC)
 		if status := x.status(); !status.Signaled() || status.Signal() != syscall.SIGINT || strings.Contains(x.shown.String(), "next") {
 			t.Errorf("Control-C: the script ended with %x", status)
 		}
 
 		x = sit(t, env, "bash", "-c", "trap 'echo trapped; exit 3' INT; "+command+"echo next")
 		x.until("up")
-		x.types(controlC)
+		x.interrupts(controlC)
 		x.until("trapped")
 		if status := x.status(); status.ExitStatus() != 3 {
 			t.Errorf("Control-C with a trap: the script ended with %x", status)
@@ -196,7 +204,7 @@ func TestTerminal_ScriptIsInterrupted(t *testing.T) {
 
 		x = sit(t, env, "bash", "-c", command+"echo next $?")
 		x.until("up")
-		x.types(controlBackslash)
+		x.interrupts(controlBackslash)
 		x.until("next 131")
 	})
 }
@@ -219,7 +227,7 @@ except KeyboardInterrupt:
 	eachWay(t, func(t *testing.T, env []string, with string) {
 		x := sit(t, env, "python3", "-c", program, "exec "+with+"sh -c 'echo up; exec sleep 100'")
 		x.until("up")
-		x.types(controlC)
+		x.interrupts(controlC)
 		x.until("interrupted")
 	})
 }
@@ -271,7 +279,7 @@ func TestTerminal_JobControl(t *testing.T) {
 		x.until("next 4")
 		x.types(with + "sh -c 'echo \"u\"p; exec sleep 100'\n")
 		x.until("up")
-		x.types(controlC)
+		x.interrupts(controlC)
 		x.until("prompt> ")
 		x.types("exit 5\n")
 		if status := x.status(); status.ExitStatus() != 5 {
@@ -327,7 +335,7 @@ func TestTerminal_OtherCommands(t *testing.T) {
 					waiters(1)
 				}
 				x.until(shows)
-				x.types(key)
+				x.interrupts(key)
 				return x
 			}
 			x := end("; echo next", controlC)
