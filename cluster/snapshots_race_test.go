@@ -16,20 +16,26 @@ import (
 )
 
 // A follower is still writing a snapshot of its own when it installs a newer one from the leader.
-// The newer one counts, although the older one is complete last.
+// The newer one counts, whether the older one is slow to begin or to end.
 func TestCluster_InstallSnapshot_OvertakesOwnSnapshot(t *testing.T) {
-	t.Run("memory", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, "") }) })
-	t.Run("folder", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, t.TempDir()) }) })
+	for _, step := range []string{"Create", "Close"} {
+		t.Run(step+"/memory", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, step, "") }) })
+		t.Run(step+"/folder", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { overtakeSnapshot(t, step, t.TempDir()) }) })
+	}
 }
 
-func overtakeSnapshot(t *testing.T, folders string) {
+func overtakeSnapshot(t *testing.T, slowStep, folders string) {
 	var delay atomic.Int64
 	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 		cfg.SnapshotThreshold, cfg.TrailingLogs = 1<<20, 4 // snapshots are taken below
 		if folders != "" {
 			cfg.Disk = &disk.Folder{Path: filepath.Join(folders, cfg.ID), Logger: cfg.Logger}
 		}
-		cfg.Disk = slowSnapshotDisk{cfg.Disk, &delay}
+		cfg.Disk = slowSnapshotDisk{cfg.Disk, func(step string) {
+			if step == slowStep {
+				time.Sleep(time.Duration(delay.Swap(0)))
+			}
+		}}
 	}})
 	leader, follower := c.Leader(), c.Follower()
 	fill := func() {
@@ -52,8 +58,9 @@ func overtakeSnapshot(t *testing.T, folders string) {
 	}
 	newer := leader.Status().SnapshotIndex
 	c.Heal()
-	c.Until("it has installed the leader's", func() bool { return follower.Status().SnapshotIndex == newer })
+	c.Until("it has received the leader's", func() bool { return follower.Status().SnapshotIndex == newer })
 	_ = own.Error() // only waits
+	synctest.Wait() // for an installation that waited for it
 	if got := follower.Status(); got.SnapshotIndex != newer || got.LastIndex < newer {
 		t.Errorf("its snapshot ends at %d and its log at %d, want %d", got.SnapshotIndex, got.LastIndex, newer)
 	}
@@ -65,26 +72,37 @@ func overtakeSnapshot(t *testing.T, folders string) {
 	c.Until("it starts again", hasAll)
 }
 
-// slowSnapshotDisk is a disk on which the next snapshot takes delay to begin.
+// slowSnapshotDisk is a disk that calls pause before it creates or closes a snapshot.
 type slowSnapshotDisk struct {
 	cluster.Disk
-	delay *atomic.Int64
+	pause func(step string)
 }
 
 func (d slowSnapshotDisk) Open() (*cluster.Stores, error) {
 	s, err := d.Disk.Open()
 	if err == nil {
-		s.Snapshots = slowSnapshots{s.Snapshots, d.delay}
+		s.Snapshots = slowSnapshots{s.Snapshots, d.pause}
 	}
 	return s, err
 }
 
 type slowSnapshots struct {
 	raft.SnapshotStore
-	delay *atomic.Int64
+	pause func(step string)
 }
 
 func (s slowSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	time.Sleep(time.Duration(s.delay.Swap(0)))
-	return s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
+	s.pause("Create")
+	sink, err := s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
+	return slowSink{sink, s.pause}, err
+}
+
+type slowSink struct {
+	raft.SnapshotSink
+	pause func(step string)
+}
+
+func (s slowSink) Close() error {
+	s.pause("Close")
+	return s.SnapshotSink.Close()
 }

@@ -33,6 +33,11 @@ type Machine struct {
 
 	events *eventLog
 
+	// snapshotLock is held by Restore, and by a [snapshot] from Persist to Release. It is a
+	// channel because simulated time stands still while a goroutine waits for a mutex.
+	snapshotLock chan struct{}
+	restores     int // written on Raft's FSM goroutine, with snapshotLock held
+
 	failed error // of Raft's FSM goroutine alone
 }
 
@@ -40,7 +45,7 @@ var _ raft.FSM = (*Machine)(nil)
 
 // New returns a machine with an empty state.
 func New(cfg Config) *Machine {
-	return &Machine{cfg: cfg, table: new(lease.Table), events: newEventLog()}
+	return &Machine{cfg: cfg, table: new(lease.Table), events: newEventLog(), snapshotLock: make(chan struct{}, 1)}
 }
 
 // Apply implements raft.FSM. The response is a lease.Result, or an error if this
@@ -79,7 +84,7 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.failed != nil {
 		return nil, m.failed
 	}
-	return &snapshot{m.State()}, nil
+	return &snapshot{machine: m, state: m.State(), restores: m.restores}, nil
 }
 
 // Restore implements raft.FSM.
@@ -92,6 +97,10 @@ func (m *Machine) Restore(in io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	m.snapshotLock <- struct{}{}
+	m.restores++
+	<-m.snapshotLock
+
 	m.mu.Lock()
 	m.table = table
 	m.recent.add(table)
@@ -139,16 +148,3 @@ func (r *recentStates) hashAt(index uint64) (hash uint64, ok bool) {
 	}
 	return state.Hash(), true
 }
-
-// snapshot implements raft.FSMSnapshot.
-type snapshot struct{ state *lease.Snapshot }
-
-func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	if err := WriteSnapshot(sink, s.state); err != nil {
-		sink.Cancel()
-		return err
-	}
-	return sink.Close()
-}
-
-func (s *snapshot) Release() {}

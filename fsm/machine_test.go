@@ -145,36 +145,3 @@ func TestMachine_Restore(t *testing.T) {
 		t.Errorf("the hash at 2 is %x, %v, want %x", hash, known, want.Hash)
 	}
 }
-
-// A snapshot that cannot be written is cancelled, so that it is never taken for
-// a whole one.
-func TestSnapshot_Persist_FullDisk_Cancels(t *testing.T) {
-	m := fsm.New(fsm.Config{Fail: noFailure(t)})
-	m.Apply(entry(1, lease.Lead{Node: "n1"}))
-	taken, _ := m.Snapshot()
-	full := &sink{room: -1}
-	if err := taken.Persist(full); !errors.Is(err, errFull) || !full.cancelled || full.closed {
-		t.Errorf("persist: %v, cancelled %v, closed %v", err, full.cancelled, full.closed)
-	}
-}
-
-// sink is a raft.SnapshotSink in memory.
-type sink struct {
-	bytes.Buffer
-	room              int // negative: the disk is full
-	closed, cancelled bool
-}
-
-var _ raft.SnapshotSink = (*sink)(nil)
-
-var errFull = errors.New("the disk is full")
-
-func (s *sink) Write(b []byte) (int, error) {
-	if s.room < 0 {
-		return 0, errFull
-	}
-	return s.Buffer.Write(b)
-}
-func (s *sink) Close() error  { s.closed = true; return nil }
-func (s *sink) Cancel() error { s.cancelled = true; return nil }
-func (s *sink) ID() string    { return "sink" }

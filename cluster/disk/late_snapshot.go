@@ -70,17 +70,3 @@ func (s *snapshotSink) ReadFrom(in io.Reader) (int64, error) {
 	}
 	return io.Copy(s.SnapshotSink, in)
 }
-
-var errSuperseded = errors.New("a newer snapshot was installed meanwhile")
-
-// Close fails if a snapshot from the leader has overtaken this one. Raft takes the one that is
-// complete last for the newest, and would believe that its log ends earlier than it does.
-func (s *snapshotSink) Close() error {
-	if err := s.SnapshotSink.Close(); err != nil {
-		return err
-	}
-	if kept, _ := s.store.List(); len(kept) > 0 && kept[0].Index > s.index {
-		return errSuperseded
-	}
-	return nil
-}
