@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -132,13 +133,15 @@ func silent(t *testing.T) string {
 // stopLeader stops the leader.
 func stopLeader(t *testing.T, nodes []*server) {
 	t.Helper()
-	for _, n := range nodes {
-		if r := run(t, n.address, "status", "--json"); strings.Contains(r.stdout, `"role":"leader"`) {
-			n.stop(t)
-			return
-		}
-	}
-	t.Fatal("nobody leads")
+	leader := -1
+	nodes[0].until(t, "a node leads", func() bool {
+		leader = slices.IndexFunc(nodes, func(n *server) bool {
+			status, err := n.api(t).Status(t.Context(), n.address)
+			return err == nil && status.Role == "leader"
+		})
+		return leader >= 0
+	})
+	nodes[leader].stop(t)
 }
 
 func revoke(t *testing.T, servers, name, token string) {
