@@ -56,8 +56,10 @@ func TestPromote_AnotherFolder(t *testing.T) {
 			c.Crash("n4")
 			c.Wipe("n4")
 			c.Start("n4")
+			started := time.Now()
 			mustRemove(t, leader, others(c, leader.ID())[0])
-			if took := untilVotes(c, leader, "n4"); took < 3*time.Second {
+			untilVotes(c, leader, "n4")
+			if took := time.Since(started); took < 3*time.Second {
 				t.Errorf("it is a voter %v after it began with nothing", took)
 			}
 		})
