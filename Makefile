@@ -61,8 +61,9 @@ check-shortened:
 	$$($(SHORTENED) | cut -d ' ' -f 2 | xargs -n 1 dirname | sort -u)
 	go test -short $(RACE) -timeout 20m ./torture/sim
 
+# With the race detector a process is costly to start. More tests at once would starve their nodes.
 check-others:
-	go test -short $(RACE) -timeout 20m ./cli ./torture
+	go test -short $(RACE) -parallel 4 -timeout 20m ./cli ./torture
 	go -C examples test -timeout 20m ./batch-sync
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .

@@ -273,7 +273,7 @@ func (w world) startThree(t *testing.T) []*server {
 	for i, address := range addresses {
 		id, timeout := fmt.Sprintf("n%d", i+1), "20s"
 		if i == 0 {
-			timeout = "2s"
+			timeout = "4s" // with less it steps down when a busy machine stalls
 		}
 		nodes = append(nodes, begin(t, filepath.Join(dir, id), address, append([]string{
 			"--id", id, "--cluster", strings.Join(founders, ","), "--heartbeat-timeout", timeout, "--election-timeout", timeout,

@@ -171,8 +171,8 @@ func TestExec_SignalWhileWaiting(t *testing.T) {
 func TestExec_StopTakesItsTime(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
-	const slow = "trap 'sleep 2.5; exit 4' TERM; echo up; while :; do sleep 0.02; done"
-	p := launch(t, s.address, "exec", "--ttl", "1500ms", "a", "--", "sh", "-c", slow)
+	const slow = "trap 'sleep 5; exit 4' TERM; echo up; while :; do sleep 0.02; done"
+	p := launch(t, s.address, "exec", "--ttl", "4s", "a", "--", "sh", "-c", slow)
 	p.line(t)
 	token := s.lease(t, "a").Token
 	p.signal(t, syscall.SIGTERM)

@@ -154,7 +154,7 @@ func leaseView(name string, l *lease.Lease) wire.Lease {
 	return wire.Lease{
 		Name: name, State: "held", Holder: g.Holder, Token: g.Token, TTLMillis: g.TTL.Milliseconds(),
 		RemainingMillis: new(int64(7200)), Value: g.Value, Renewals: g.Renewals,
-		GrantedAt: time.Now().Add(-90 * time.Second).Format(time.RFC3339),
+		GrantedAt: time.Now().Add(-90 * time.Minute).Format(time.RFC3339),
 		RenewedAt: time.Now().Add(-10 * time.Second).Format(time.RFC3339),
 	}
 }

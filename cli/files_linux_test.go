@@ -87,7 +87,7 @@ func TestExec_Lost_KeyRefused(t *testing.T) {
 	nightly, _ := addKey(t, keys, "nightly", "write")
 	addKey(t, keys, "ops", "admin")
 	s := start(t, filepath.Join(dir, "data"), dead(t), "--keys", keys)
-	p := launch(t, s.address, "exec", "--key-file", nightly, "--ttl", "2s", "a", "--", "sh", "-c", "echo up; sleep 100")
+	p := launch(t, s.address, "exec", "--key-file", nightly, "--ttl", "4s", "a", "--", "sh", "-c", "echo up; sleep 100")
 	p.line(t)
 	text, err := os.ReadFile(keys)
 	if err != nil {

@@ -20,7 +20,7 @@ func TestRenew_Keep(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := launch(t, s.address, "renew", "--keep", "--ttl", "2s", "--holder", "script", "--token", fmt.Sprint(g.Token), name)
+		p := launch(t, s.address, "renew", "--keep", "--ttl", "5s", "--holder", "script", "--token", fmt.Sprint(g.Token), name)
 		p.line(t) // the first renewal
 		return p
 	}

@@ -29,7 +29,7 @@ func TestRun_AcquireRenewReleaseGet(t *testing.T) {
 		{"acquire --holder w1 --request-id r1 jobs/a", 0, "replayed    yes", ""},
 		{"acquire jobs/a --holder w2", 75, "", "leasehold: held: token is live\nretry after: 1.5s\n"},
 		{"get jobs/a", 0, "remaining  7.2s", ""},
-		{"get jobs/a", 0, "granted    1m30s ago", ""},
+		{"get jobs/a", 0, "granted    1h30m ago", ""},
 		{"renew --holder w1 --token 1 jobs/a", 0, "token       1\n", ""},
 		{"renew --holder w2 --token 1 jobs/a", 1, "", "leasehold: not_holder: "},
 		{"renew --holder w1 --token 9 jobs/a", 123, "", "leasehold: lease_lost: "},

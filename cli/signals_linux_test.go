@@ -75,7 +75,9 @@ func TestExec_GroupSignalAtAnyMoment(t *testing.T) {
 	if testing.Short() {
 		rounds /= 4
 	}
-	started, usual := 0, 40*time.Millisecond // about what it takes until the command runs
+	begun := time.Now()
+	launch(t, s.address, "exec", "--ttl", "1h", "a", "--", "true").code(t)
+	started, usual := 0, time.Since(begun)/2 // about what it takes until the command runs
 	for round := range rounds {
 		sig := supervise.StopSignals[round%len(supervise.StopSignals)]
 		command := []string{"exec", "elect"}[rand.N(2)]
@@ -88,10 +90,10 @@ func TestExec_GroupSignalAtAnyMoment(t *testing.T) {
 			t.Errorf("%v: exit code %d", sig, code)
 		}
 		if p.allGone(t, soon()) == "" {
-			usual += usual / 8
+			usual += usual / 3
 		} else {
 			started++
-			usual -= usual / 8
+			usual -= usual / 4
 		}
 		if l := s.lease(t, "a"); l.State != "free" || l.Waiters != 0 {
 			t.Errorf("%v: the lease is %+v", sig, l)

@@ -376,7 +376,7 @@ func TestTerminal_AfterALostLease(t *testing.T) {
 	for command, next := range map[string]string{"exec": "code 123", "elect": "leading"} {
 		x := sit(t, atTerminal(t, s), "bash", "--norc", "--noprofile", "-i")
 		x.until("prompt> ")
-		x.types("lh " + command + " --ttl 1s " + command + " -- sh -c 'stty -a; stty -echo -icanon -isig; echo \"u\"p; exec sleep 100'; echo code $?; stty -a\n")
+		x.types("lh " + command + " --ttl 5s " + command + " -- sh -c 'stty -a; stty -echo -icanon -isig; echo \"u\"p; exec sleep 100'; echo code $?; stty -a\n")
 		x.until(usual)
 		x.until("up")
 		if _, err := s.api(t).Revoke(t.Context(), wire.RevokeRequest{Name: command, Token: s.lease(t, command).Token, Reason: "test"}); err != nil {

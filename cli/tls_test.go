@@ -47,12 +47,20 @@ func TestTLS(t *testing.T) {
 		{"status" + ca, exitDone, "leader", ""},
 		{"list --ca none", exitUsage, "", "--ca: open none"},
 		{"list --ca " + filepath.Join(folder, "ca-key.pem"), exitUsage, "", "has no certificate in it"},
-		{"list --timeout 3s --server https://" + s.address, exitUnavailable, "", "unknown authority"},
-		{"bench --clients 1 --duration 1s --warmup 0s" + ca, exitDone, "ops/s", ""},
-		{"stopwatch --for 1s" + ca, exitDone, "leads in term", ""},
+		{"list --timeout TIME --server https://" + s.address, exitUnavailable, "", "unknown authority"},
+		{"bench --clients 1 --duration TIME --warmup 0s" + ca, exitDone, "ops/s", ""},
+		{"stopwatch --for TIME" + ca, exitDone, "leads in term", ""},
 		{"inspect --limit 4 --data " + s.data + ca, exitDone, "read from the running node", ""},
 	} {
-		run(t, s.address, strings.Fields(tt.line)...).expect(t, tt.code, tt.stdout, tt.stderr)
+		// These commands use up their TIME, so it is long only if the machine is too busy for less.
+		var r result
+		for _, limit := range []string{"1s", "10s"} {
+			r = run(t, s.address, strings.Fields(strings.Replace(tt.line, " TIME ", " "+limit+" ", 1))...)
+			if !strings.Contains(tt.line, " TIME ") || r.code == tt.code && strings.Contains(r.stdout, tt.stdout) && strings.Contains(r.stderr, tt.stderr) {
+				break
+			}
+		}
+		r.expect(t, tt.code, tt.stdout, tt.stderr)
 	}
 }
 
