@@ -60,8 +60,7 @@ func TestBench_CountsOperationsAndCleansUp(t *testing.T) {
 func TestBench_Text(t *testing.T) {
 	t.Parallel()
 	server := handle(t, newFakeNode().ServeHTTP)
-	r := run(t, server, "bench", "--duration", "300ms", "--warmup", "0s", "--clients", "1")
-	r.expect(t, exitDone, "errors      none\n", "")
+	r := expectLine(t, server, "bench --duration TIME --warmup 0s --clients 1", exitDone, "errors      none\n", "")
 	r.expect(t, exitDone, "ops/s ", "")
 }
 

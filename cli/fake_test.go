@@ -54,6 +54,22 @@ func (r result) expect(t *testing.T, code int, stdout, stderr string) {
 	}
 }
 
+// expectLine runs a command line and checks its result. TIME in it stands for a duration that the
+// command uses up: a second, and ten if a busy machine got nothing done in that.
+func expectLine(t *testing.T, server, line string, code int, stdout, stderr string) result {
+	t.Helper()
+	runFor := func(d string) result {
+		return run(t, server, strings.Fields(strings.Replace(line, " TIME", " "+d, 1))...)
+	}
+	r := runFor("1s")
+	expected := r.code == code && strings.Contains(r.stdout, stdout) && strings.Contains(r.stderr, stderr)
+	if !expected && strings.Contains(line, " TIME") {
+		r = runFor("10s")
+	}
+	r.expect(t, code, stdout, stderr)
+	return r
+}
+
 // handle starts a server that answers as a test says. On a busy machine a client may also ask
 // it who leads, and for the members.
 func handle(t *testing.T, f http.HandlerFunc) string {

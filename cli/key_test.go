@@ -40,11 +40,11 @@ func TestKeys(t *testing.T) {
 		{"revoke --token 4 --reason x --key-file " + nightly + " jobs/a", exitError, "", "and this call needs admin\n"},
 		{"revoke --token 4 --reason x --key-file " + ops + " jobs/a", exitDone, "revoked", ""},
 		{"renew --holder w1 --token 4 --key-file " + nightly + " jobs/a", exitLost, "", "x (by ops)"},
-		{"bench --clients 1 --duration 1s --warmup 0s --key-file " + ops, exitDone, "ops/s", ""},
-		{"stopwatch --for 1s --key-file " + ops, exitDone, "leads in term", ""},
+		{"bench --clients 1 --duration TIME --warmup 0s --key-file " + ops, exitDone, "ops/s", ""},
+		{"stopwatch --for TIME --key-file " + ops, exitDone, "leads in term", ""},
 		{"inspect --limit 4 --data " + s.data + " --key-file " + nightly, exitDone, "read from the running node", ""},
 	} {
-		run(t, s.address, strings.Fields(tt.line)...).expect(t, tt.code, tt.stdout, tt.stderr)
+		expectLine(t, s.address, tt.line, tt.code, tt.stdout, tt.stderr)
 	}
 	_, random, _ := strings.Cut(secret, ".")
 	if log := s.stderr.String(); strings.Contains(log, random) || !strings.Contains(log, "admin: call=revoke key=ops from=127.0.0.1 name=jobs/a") {

@@ -52,15 +52,7 @@ func TestTLS(t *testing.T) {
 		{"stopwatch --for TIME" + ca, exitDone, "leads in term", ""},
 		{"inspect --limit 4 --data " + s.data + ca, exitDone, "read from the running node", ""},
 	} {
-		// These commands use up their TIME, so it is long only if the machine is too busy for less.
-		var r result
-		for _, limit := range []string{"1s", "10s"} {
-			r = run(t, s.address, strings.Fields(strings.Replace(tt.line, " TIME ", " "+limit+" ", 1))...)
-			if !strings.Contains(tt.line, " TIME ") || r.code == tt.code && strings.Contains(r.stdout, tt.stdout) && strings.Contains(r.stderr, tt.stderr) {
-				break
-			}
-		}
-		r.expect(t, tt.code, tt.stdout, tt.stderr)
+		expectLine(t, s.address, tt.line, tt.code, tt.stdout, tt.stderr)
 	}
 }
 
