@@ -32,27 +32,34 @@ func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	return &snapshotSink{sink, s, index, term}, nil
 }
 
-// isLate reports whether this node has the last entry of a snapshot, and entries after it. If
-// there are none after it, the leader may have sent the snapshot again because the answer was
-// lost, and may install it.
+// isLate reports whether this node has a newer snapshot, or its log has the last entry of this one
+// or goes on from it. If it has this snapshot and an empty log, the leader may have sent it again
+// because the answer was lost, and may install it.
+//
+// The log may be compacted meanwhile, so it is read first: what is gone from it is in a snapshot
+// by then.
 func (s *snapshotStore) isLate(index, term uint64) (bool, error) {
-	kept, err := s.List() // newest first
-	if err != nil || len(kept) > 0 && kept[0].Index > index {
-		return err == nil, err
-	}
-	if len(kept) == 0 || kept[0].Index != index { // else the log may begin after it
-		var last raft.Log
-		if err := s.log.GetLog(index, &last); err != nil || last.Term != term {
-			return false, nil // the log ends before the snapshot, or differs from it
-		}
+	var last raft.Log
+	switch err := s.log.GetLog(index, &last); {
+	case err == nil && last.Term == term:
+		return true, nil
+	case err != nil && !errors.Is(err, raft.ErrLogNotFound):
+		return false, err
 	}
 	end, err := s.log.LastIndex()
-	return end >= index, err
+	if err != nil {
+		return false, err
+	}
+	kept, err := s.List() // newest first
+	if err != nil || len(kept) == 0 {
+		return false, err
+	}
+	return kept[0].Index > index || kept[0].Index == index && end >= index, nil
 }
 
 // snapshotSink tells a snapshot from the leader, which Raft copies from a reader, from
 // one of this node's own state, which writes itself. Raft copies on the goroutine that also
-// changes the log, so nothing can happen between the check of the log and what follows.
+// appends to the log, so no entry can come between the check and the installation.
 type snapshotSink struct {
 	raft.SnapshotSink
 	store       *snapshotStore
