@@ -30,10 +30,14 @@ func (n *Node) submitBatches() {
 	for {
 		select {
 		case p := <-n.queue:
-			select {
-			case <-n.submit(n.takeBatch(p)):
-			case <-n.closing.Done(): // Raft may have stopped without an answer
-				return
+			for rest := n.takeBatch(p); len(rest) > 0; {
+				var batch []*proposal
+				batch, rest = splitAtReclaim(rest)
+				select {
+				case <-n.submit(batch):
+				case <-n.closing.Done(): // Raft may have stopped without an answer
+					return
+				}
 			}
 		case <-n.closing.Done():
 			return
@@ -133,7 +137,7 @@ func (n *Node) applyAll(batch []*proposal) []raft.ApplyFuture {
 	entries := make([][]byte, len(batch))
 	for i, p := range batch {
 		if p.command != nil {
-			entries[i] = fsm.EncodeCommand(p.command)
+			entries[i] = fsm.EncodeCommand(n.commandForLog(p))
 		}
 	}
 	futures := make([]raft.ApplyFuture, len(batch))

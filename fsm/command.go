@@ -68,7 +68,7 @@ func EncodeCommand(c lease.Command) []byte {
 		w.str(c.Name, c.Holder, c.RequestID)
 		w.num(millis(c.TTL), millis(c.Wait), millis(c.LockDelay))
 		w.str(c.Value)
-		w.flag(c.Reclaim)
+		w.flag(c.Reclaim && c.ReclaimToken == 0) // an unresolved token must not become a reclaim of any grant
 	case lease.Renew:
 		head(kindRenew)
 		w.str(c.Name, c.Holder)

@@ -42,7 +42,7 @@ func TestServer_Writes(t *testing.T) {
 	const granted = `{"name":"jobs/a","holder":"h","token":12,"ttl_ms":10000,"remaining_ms":4500,"value":"v",` +
 		`"request_id":"r1","replayed":false,"cluster_id":"c1","term":3,"index":20}`
 
-	checkAnswer(t, s, "POST", "/v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1","value":"v","reclaim":true}`, granted, "20")
+	checkAnswer(t, s, "POST", "/v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1","value":"v","reclaim":true,"reclaim_token":9}`, granted, "20")
 	checkAnswer(t, s, "POST", "/v1/acquire?via=n2&request_id=r1", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1"}`, granted, "20")
 	checkAnswer(t, s, "POST", "/v1/renew", `{"name":"jobs/a","holder":"h","token":12}`, granted, "20")
 	b.outcome.Result.Lease, b.outcome.Result.Ended = nil, &lease.Ended{Index: 20}
@@ -52,7 +52,7 @@ func TestServer_Writes(t *testing.T) {
 	checkAnswer(t, s, "POST", "/v1/release", `{"name":"jobs/a","holder":"h","token":12}`, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
 
 	want := []any{
-		lease.Acquire{Name: "jobs/a", Holder: "h", TTL: 10 * time.Second, RequestID: "r1", Value: "v", Reclaim: true},
+		lease.Acquire{Name: "jobs/a", Holder: "h", TTL: 10 * time.Second, RequestID: "r1", Value: "v", Reclaim: true, ReclaimToken: 9},
 		lease.Acquire{Name: "jobs/a", Holder: "h", TTL: 10 * time.Second, RequestID: "r1"},
 		lease.Renew{Name: "jobs/a", Holder: "h", Token: 12},
 		lease.Release{Name: "jobs/a", Holder: "h", Token: 12},

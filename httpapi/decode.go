@@ -25,7 +25,7 @@ var (
 )
 
 var (
-	acquireFields = strictjson.Fields{Names: []string{"name", "holder", "ttl_ms", "wait_ms", "request_id", "value", "lock_delay_ms", "reclaim"}, Required: 3}
+	acquireFields = strictjson.Fields{Names: []string{"name", "holder", "ttl_ms", "wait_ms", "request_id", "value", "lock_delay_ms", "reclaim", "reclaim_token"}, Required: 3}
 	renewFields   = strictjson.Fields{Names: []string{"name", "holder", "token", "ttl_ms", "value"}, Required: 3}
 	releaseFields = strictjson.Fields{Names: []string{"name", "holder", "token"}, Required: 3}
 )
@@ -51,6 +51,8 @@ func decodeAcquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
 			a.Value, err = checkedString(r, lease.CheckValue)
 		case "reclaim":
 			a.Reclaim, err = r.Bool()
+		case "reclaim_token":
+			a.ReclaimToken, err = r.Uint(anyToken)
 		}
 		return err
 	})

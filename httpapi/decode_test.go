@@ -32,7 +32,7 @@ func FuzzDecode(f *testing.F) {
 		if judge(t, body, errA, &wa) {
 			want := lease.Acquire{
 				Name: wa.Name, Holder: wa.Holder, RequestID: wa.RequestID,
-				TTL: time.Duration(wa.TTLMillis) * time.Millisecond, Value: wa.Value, Reclaim: wa.Reclaim,
+				TTL: time.Duration(wa.TTLMillis) * time.Millisecond, Value: wa.Value, Reclaim: wa.Reclaim, ReclaimToken: wa.ReclaimToken,
 			}
 			if a != want || a.TTL < 100*time.Millisecond || a.TTL > 24*time.Hour || lease.CheckName(a.Name) != nil || lease.CheckHolder(a.Holder) != nil {
 				t.Errorf("%q: got %+v, want %+v", body, a, want)

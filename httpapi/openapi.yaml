@@ -1369,7 +1369,11 @@ components:
           type: boolean
           default: false
           description: >-
-            If the same holder holds the lease by another request, that grant ends and a new one begins, ahead of the queue. For a process that was restarted under its old name.
+            If the same holder holds the lease by another request, that grant ends and a new one begins, ahead of the queue. For a process that was restarted under its old name. Without `reclaim_token` it acts like a revoke of whichever grant the holder has when the request arrives.
+        reclaim_token:
+          $ref: '#/components/schemas/Token'
+          description: >-
+            Limits `reclaim`, which must be true, to the grant of this token. If that grant is not live, the request is an ordinary acquire.
     RenewRequest:
       type: object
       additionalProperties: false

@@ -129,7 +129,7 @@ func calls(n int) string {
 // bodiesOf makes bodies that differ in one field from one with all of them, and
 // from one with the required ones.
 func bodiesOf(f strictjson.Fields, kind faults.Kind) (bodies []string) {
-	good := map[string]string{"id": `"n2"`, "to": `"n2"`, "name": `"jobs/a"`, "lease": `"jobs/a"`, "holder": `"h"`, "request_id": `"r"`, "value": `"v"`, "reason": `"r"`, "level": `"debug"`, "reclaim": `true`, "renewals": renewals(2), "calls": calls(2)}
+	good := map[string]string{"id": `"n2"`, "to": `"n2"`, "name": `"jobs/a"`, "lease": `"jobs/a"`, "holder": `"h"`, "request_id": `"r"`, "value": `"v"`, "reason": `"r"`, "level": `"debug"`, "reclaim": `true`, "reclaim_token": `7`, "renewals": renewals(2), "calls": calls(2)}
 	maps.Copy(good, map[string]string{"fault": fmt.Sprintf("%q", kind), "peers": `["n2"]`, "direction": `"in"`, "path": `"/v1/acquire"`, "shift_ms": `-1000`})
 	values := []string{
 		`null`, `true`, `false`, `[]`, `{}`, `""`, `"a"`, `"a b"`, `" "`, `"é"`, `"a/b"`, `"a//b"`, `"/a"`, `"a/"`, `"."`, `".."`, `"..."`, `"a/../b"`, `"..a"`, `"a.."`,

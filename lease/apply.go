@@ -55,7 +55,15 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 }
 
 func (c Acquire) reclaims(l *Lease) bool {
-	return c.Reclaim && l.State() == Held && l.Grant.Holder == c.Holder
+	return c.Reclaim && l.State() == Held && l.Grant.Holder == c.Holder &&
+		(c.ReclaimToken == 0 || c.ReclaimToken == l.Grant.Token)
+}
+
+// ResolveReclaim returns an acquire without a ReclaimToken that has the same effect as c,
+// provided that the lease does not change before the acquire is applied.
+func (t *Table) ResolveReclaim(c Acquire) Acquire {
+	c.Reclaim, c.ReclaimToken = c.reclaims(t.Get(c.Name)), 0
+	return c
 }
 
 // Adds reports whether an acquire that was applied now would add a lease to the table, or

@@ -55,6 +55,10 @@ type Acquire struct {
 	// Reclaim takes the lease over from an older grant of the same holder: for
 	// a process restarted under a stable name.
 	Reclaim bool
+	// ReclaimToken, if it is not 0, limits Reclaim to the grant of that token. If that grant is
+	// not live, the command is an ordinary acquire. The field is not stored in the log: the
+	// leader calls [Table.ResolveReclaim] first.
+	ReclaimToken uint64
 }
 
 // Bounds of an [Acquire].
@@ -66,6 +70,9 @@ const (
 // Check returns the first field of an Acquire that is out of the bounds that hold for every
 // node. The error is a *[FieldError]. What gets into the log must keep them.
 func (c Acquire) Check() error {
+	if c.ReclaimToken != 0 && !c.Reclaim {
+		return &FieldError{"reclaim", "must be true if reclaim_token is given"}
+	}
 	return cmp.Or(CheckName(c.Name), CheckHolder(c.Holder), CheckRequestID(c.RequestID), CheckValue(c.Value),
 		checkDuration("wait_ms", c.Wait, MaxWait), checkDuration("lock_delay_ms", c.LockDelay, MaxLockDelay))
 }

@@ -59,6 +59,8 @@ func TestAcquire_Check(t *testing.T) {
 		{"holder", func(c *lease.Acquire) { c.Holder = "" }, "holder"},
 		{"request id", func(c *lease.Acquire) { c.RequestID = "a/b" }, "request_id"},
 		{"value", func(c *lease.Acquire) { c.Value = "\xff" }, "value"},
+		{"reclaim token", func(c *lease.Acquire) { c.Reclaim, c.ReclaimToken = true, 7 }, ""},
+		{"reclaim token alone", func(c *lease.Acquire) { c.ReclaimToken = 7 }, "reclaim"},
 		{"wait too long", func(c *lease.Acquire) { c.Wait = 10*time.Minute + time.Millisecond }, "wait_ms"},
 		{"negative wait", func(c *lease.Acquire) { c.Wait = -time.Millisecond }, "wait_ms"},
 		{"wait of a part of a millisecond", func(c *lease.Acquire) { c.Wait = time.Second + time.Microsecond }, "wait_ms"},

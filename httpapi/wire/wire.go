@@ -14,6 +14,9 @@ type AcquireRequest struct {
 	Value     string `json:"value,omitempty"`
 	Reclaim   bool   `json:"reclaim,omitempty"`
 
+	// ReclaimToken limits Reclaim to the grant of that token. If that grant is not live, the
+	// request is an ordinary acquire.
+	ReclaimToken uint64 `json:"reclaim_token,omitempty"`
 	// WaitMillis is how long to wait in the queue, 0 for not at all.
 	WaitMillis int64 `json:"wait_ms,omitempty"`
 	// LockDelayMillis keeps the lease closed after the grant has expired or was
