@@ -44,6 +44,7 @@ type Keeper struct {
 	waits     map[requestKey]*wait
 	deadlines deadlineHeap // those that are watched
 	inFlight  int          // proposals without an outcome
+	hold      expiryHold
 	takeover
 }
 

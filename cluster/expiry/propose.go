@@ -75,6 +75,10 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 			heap.Fix(&k.deadlines, 0)
 			continue
 		}
+		if k.hold.covers(d, now) {
+			d.retryFrom = now + ProposalRetry
+			continue
+		}
 		heap.Pop(&k.deadlines)
 		if d.renewals > 0 {
 			d.heldBack = true
@@ -98,7 +102,7 @@ func (k *Keeper) ProposeIfDue(name string) {
 		<-a.sent
 		return
 	}
-	if d == nil || d.at > now || d.renewals > 0 {
+	if d == nil || d.at > now || d.renewals > 0 || k.hold.covers(d, now) {
 		k.mu.Unlock()
 		return
 	}
