@@ -25,7 +25,7 @@ const (
 	segmentsDir   = "log"
 	snapshotsDir  = "snapshots"
 	snapshotsKept = 2
-	// segmentSize: a log that is compacted has two or three segments.
+	// segmentSize is the size of a segment in bytes. Compaction frees space in whole segments.
 	segmentSize = 1 << 20
 )
 

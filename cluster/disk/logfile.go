@@ -64,6 +64,12 @@ func (f *Folder) openLogFile() (*raftboltdb.BoltStore, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be opened: %w", logFile, lockError(err))
 	}
+	// The previous process may have been killed before it flushed its last transaction, and Raft
+	// acknowledges the entries and the vote that it finds without storing them again.
+	if err := bolt.Sync(); err != nil {
+		bolt.Close()
+		return nil, fmt.Errorf("flush %s: %w", logFile, cause(err))
+	}
 	return bolt, nil
 }
 

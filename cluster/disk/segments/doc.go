@@ -15,5 +15,6 @@
 //	damage                          anything else: the log does not open
 //
 // It also completes the change from one segment to the next, should the process have ended
-// within it (list.go).
+// within it (list.go), and flushes the entries that it finds. However long the log is, only a few
+// of its files are open (descriptors.go).
 package segments

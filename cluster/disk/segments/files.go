@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
@@ -97,16 +98,25 @@ func (l *list) image(info types.SegmentInfo) (m image, err error) {
 	return m, err
 }
 
-// erase overwrites a segment from a place on, where an interrupted write has left something.
-func (l *list) erase(info types.SegmentInfo, from int) error {
+// flushTail makes the tail durable as [list.check] found it, and erases an interrupted write.
+//
+// The last complete write may exist only in the page cache, because the previous process was killed
+// before its flush or the flush failed. Raft acknowledges the entries that it finds without storing
+// them again. A flush alone is not enough: after a failed flush, Linux considers the pages clean. So
+// the same bytes are written again first. All earlier writes were flushed before that write began.
+func (l *list) flushTail(info types.SegmentInfo, tail contents, interrupted bool) error {
 	m, err := l.image(info)
 	if err != nil {
 		return err
+	}
+	data := m.data[tail.lastWrite:tail.end]
+	if interrupted {
+		data = slices.Concat(data, m.blank(tail.end))
 	}
 	file, err := l.Files.OpenWriter(l.Dir, segment.FileName(info))
 	if err != nil {
 		return err
 	}
-	_, err = file.WriteAt(m.blank(from), int64(from))
+	_, err = file.WriteAt(data, int64(tail.lastWrite))
 	return errors.Join(err, file.Sync(), file.Close())
 }

@@ -33,7 +33,8 @@ type Log struct {
 	failed atomic.Bool // a write has
 }
 
-// Open opens a log, or begins it. It first finishes what a crash has interrupted.
+// Open opens a log, or begins it. It first finishes what a crash has interrupted. Every entry of
+// the returned log is durable.
 func Open(c Config) (*Log, error) {
 	l := &list{Config: c}
 	s, err := l.Load(c.Dir)
@@ -51,7 +52,7 @@ func Open(c Config) (*Log, error) {
 	if err := l.endsAt(0); err != nil { // from now on only the segments know
 		return nil, err
 	}
-	log, err := l.open(created{c.Files})
+	log, err := l.open(created{&fewOpen{VFS: c.Files}})
 	if err != nil {
 		return nil, err
 	}
@@ -76,22 +77,25 @@ func Read(c Config) (*Log, error) {
 	if _, _, err := l.check(s); err != nil {
 		return nil, err
 	}
-	return l.open(unchanged{c.Files})
+	return l.open(unchanged{&fewOpen{VFS: c.Files}})
 }
 
 // repair checks all segments, and finishes what a crash has interrupted.
 func (l *list) repair(s types.PersistentState) error {
 	tail, interrupted, err := l.check(s)
-	if err == nil && interrupted {
-		err = l.erase(s.Segments[len(s.Segments)-1], tail.end)
-		if err == nil && l.Discarded != nil {
-			l.Discarded(l.tailFile(), tail.end)
-		}
+	if err != nil {
+		return err
 	}
-	if err == nil && tail.index > 0 {
-		err = l.next(s, tail)
+	if err := l.flushTail(s.Segments[len(s.Segments)-1], tail, interrupted); err != nil {
+		return err
 	}
-	return err
+	if interrupted && l.Discarded != nil {
+		l.Discarded(l.tailFile(), tail.end)
+	}
+	if tail.index > 0 {
+		return l.next(s, tail)
+	}
+	return nil
 }
 
 func (l *list) open(files types.VFS) (*Log, error) {

@@ -33,9 +33,10 @@ var errInterrupted = errors.New("its last write was interrupted")
 
 // contents is what a segment holds up to its last commit.
 type contents struct {
-	end     int // behind that commit
-	entries int
-	index   int // where the index begins, 0 if there is none
+	lastWrite int // where the write begins that ends with that commit
+	end       int // behind that commit
+	entries   int
+	index     int // where the index begins, 0 if there is none
 }
 
 // scan reads a segment and compares all checksums. With errInterrupted the contents are valid.
@@ -57,7 +58,7 @@ func (m image) scan() (contents, error) {
 				}
 				return committed, m.afterCommit(committed.end, lastEntry)
 			}
-			read.end = at + frameSize
+			read.lastWrite, read.end = committed.end, at+frameSize
 			committed = read
 			at = read.end
 			continue

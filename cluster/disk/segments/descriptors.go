@@ -1,0 +1,138 @@
+package segments
+
+import (
+	"io/fs"
+	"slices"
+	"sync"
+
+	"github.com/hashicorp/raft-wal/types"
+)
+
+// maxOpenSealed is how many sealed segments of a log are open at a time. Readers go through the
+// log in order, so one segment each for the followers and the state machine is enough.
+const maxOpenSealed = 8
+
+// fewOpen bounds the file descriptors of a log. Raft-wal keeps every segment open until it deletes
+// the segment, and the log grows without a limit between two snapshots. The files that fewOpen
+// returns hold a descriptor only in the states tail and cached:
+//
+//	tail ──(next tail is opened)──▶ idle ◀──(read; evicted)──▶ cached
+//	  └───────────────▶ closed ◀─────┴───────────────────────────┘
+//
+// Raft-wal opens only tails for writing, and it has flushed a tail before it opens the next one.
+// So a write and its flush always use the same descriptor.
+//
+// Reads run concurrently with each other, with writes and with every transition. A descriptor is
+// closed only under the lock that its readers hold. The tail has a lock of its own, so a slow read
+// of a sealed segment does not delay an append. No goroutine holds both locks.
+type fewOpen struct {
+	types.VFS
+	tail *tailFile // raft-wal opens one tail at a time, so this needs no lock
+
+	mu     sync.Mutex    // guards cached and the state of every sealedFile; held during their reads
+	cached []*sealedFile // least recently read first
+}
+
+// OpenReader returns an idle file. If the file is missing, its first read fails.
+func (f *fewOpen) OpenReader(dir, name string) (types.ReadableFile, error) {
+	return &sealedFile{files: f, dir: dir, name: name}, nil
+}
+
+// OpenWriter opens the next tail and releases the descriptor of the previous tail.
+func (f *fewOpen) OpenWriter(dir, name string) (types.WritableFile, error) {
+	file, err := f.VFS.OpenWriter(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	if f.tail != nil {
+		_ = f.tail.retire() // it was flushed, so a failed close loses nothing
+	}
+	f.tail = &tailFile{WritableFile: file, sealed: &sealedFile{files: f, dir: dir, name: name}}
+	return f.tail, nil
+}
+
+// sealedFile is a segment that is opened when it is read.
+type sealedFile struct {
+	files     *fewOpen
+	dir, name string
+	file      types.ReadableFile // nil unless the segment is cached
+	closed    bool
+}
+
+func (s *sealedFile) ReadAt(p []byte, at int64) (int, error) {
+	f := s.files
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if s.closed {
+		return 0, fs.ErrClosed
+	}
+	if s.file == nil {
+		if len(f.cached) == maxOpenSealed {
+			_ = f.cached[0].evictLocked() // it was only read
+		}
+		file, err := f.VFS.OpenReader(s.dir, s.name)
+		if err != nil {
+			return 0, err
+		}
+		s.file = file
+	}
+	s.unlistLocked()
+	f.cached = append(f.cached, s)
+	return s.file.ReadAt(p, at)
+}
+
+func (s *sealedFile) Close() error {
+	s.files.mu.Lock()
+	defer s.files.mu.Unlock()
+	s.closed = true
+	return s.evictLocked()
+}
+
+func (s *sealedFile) evictLocked() error {
+	if s.file == nil {
+		return nil
+	}
+	file := s.file
+	s.file = nil
+	s.unlistLocked()
+	return file.Close()
+}
+
+func (s *sealedFile) unlistLocked() {
+	s.files.cached = slices.DeleteFunc(s.files.cached, func(other *sealedFile) bool { return other == s })
+}
+
+// tailFile is a segment that was opened for writing. Raft-wal continues to read from it after
+// sealing it, and those reads go to sealed.
+type tailFile struct {
+	types.WritableFile
+	sealed *sealedFile
+
+	mu      sync.RWMutex // guards retired; held during reads of WritableFile
+	retired bool         // WritableFile is closed
+}
+
+func (t *tailFile) ReadAt(p []byte, at int64) (int, error) {
+	t.mu.RLock()
+	if t.retired {
+		t.mu.RUnlock()
+		return t.sealed.ReadAt(p, at)
+	}
+	defer t.mu.RUnlock()
+	return t.WritableFile.ReadAt(p, at)
+}
+
+func (t *tailFile) Close() error {
+	_ = t.sealed.Close() // it was only read
+	return t.retire()
+}
+
+func (t *tailFile) retire() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.retired {
+		return nil
+	}
+	t.retired = true
+	return t.WritableFile.Close()
+}
