@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -97,6 +98,27 @@ func TestItems_Claim_TTL(t *testing.T) {
 		if got := db.number(t, left); got > 90_000 || got < 60_000 {
 			t.Errorf("%d ms are left of 90 s", got)
 		}
+	})
+}
+
+func TestItems_LongestTTL_KeepsTheClaim(t *testing.T) {
+	onEach(t, func(t *testing.T, db database) {
+		items := batches(t, db, 1)
+		stillClaimed := func(after string) {
+			t.Helper()
+			if got, err := items.Claim(t.Context(), db, "b", hour, 1); err != nil || len(got) != 0 {
+				t.Fatalf("after %s, another owner claimed %v, %v", after, got, err)
+			}
+		}
+		got, err := items.Claim(t.Context(), db, "a", math.MaxInt64, 1)
+		if err != nil || len(got) != 1 {
+			t.Fatalf("claimed %v, %v", got, err)
+		}
+		stillClaimed("Claim")
+		if _, err := items.Extend(t.Context(), db, got[0], math.MaxInt64); err != nil {
+			t.Fatal(err)
+		}
+		stillClaimed("Extend")
 	})
 }
 

@@ -33,24 +33,45 @@ func (d Dialect) validate() error {
 	return nil
 }
 
-// FenceTable returns the statement that creates the table of marks, if it is not
-// there. It belongs to where the tables of the data are created. A mark must never
-// be deleted while somebody may hold a token of its resource: the next token would
-// be taken for the first.
+// FenceTable returns the statement that creates the default table of marks, "fence", if it does
+// not exist. Run it where the tables of the data are created. A mark must never be deleted while
+// anyone may hold a token for its resource, because the next token would be accepted as the first.
 //
-// Two sessions of PostgreSQL that create it for the first time in the same moment
-// may get an error in one of them.
+// PostgreSQL resolves the name through each session's search_path. If the writers of a resource
+// may have different paths, set [Fence.Table] and use [Fence.CreateTable] instead.
+//
+// If two PostgreSQL sessions create the table concurrently, one of them may get an error.
 func (d Dialect) FenceTable() string {
+	create := d.createMarks(defaultMarks)
+	if d == SQLite {
+		return create
+	}
+	// The default search_path begins with the role's own schema, and IF NOT EXISTS looks only
+	// there. A new table in that schema would hide a shared table that the role was granted.
+	// Any other schema at the front of the path was chosen deliberately, for example per tenant.
+	return `DO $$ BEGIN
+IF current_schema() = current_user AND has_table_privilege(to_regclass('` + defaultMarks + `'), 'UPDATE') THEN
+  RETURN;
+END IF;
+` + create + `;
+END $$`
+}
+
+// defaultMarks is the name of the table of marks unless [Fence.Table] is set.
+const defaultMarks = "fence"
+
+// createMarks returns the statement that creates a table of marks. The name is inserted as it is.
+func (d Dialect) createMarks(table string) string {
 	integer, instant := "bigint", "timestamptz"
 	if d == SQLite {
 		integer, instant = "integer", "text"
 	}
-	return fmt.Sprintf(`CREATE TABLE IF NOT EXISTS fence (
+	return fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %s (
   resource   text PRIMARY KEY NOT NULL,
   token      %s NOT NULL CHECK (token >= 0), -- the highest that was accepted
   cluster_id text NOT NULL DEFAULT '',           -- that the token is from, '' if nobody said
   updated_at %s NOT NULL                -- for people to read, never compared
-)`, integer, instant)
+)`, table, integer, instant)
 }
 
 // arg is the place of an argument. SQLite takes $1 for a name, and counts names in

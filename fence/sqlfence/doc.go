@@ -22,7 +22,7 @@
 // Three nouns:
 //
 //   - a [Fence] checks tokens of leases against the table of marks
-//     ([Dialect.FenceTable] creates it);
+//     ([Fence.CreateTable] creates it);
 //   - an [Item] is a row of a table of work that somebody has claimed ([Items]),
 //     with a fence of its own, for work that needs no lease at all;
 //   - a [Dialect] says which database it is.
@@ -57,4 +57,7 @@
 //
 // [InTx] runs a transaction again after ErrRetry. The same errors can come from
 // the caller's own statements and from COMMIT; [Retryable] knows them there too.
+//
+// SQLite can roll back a whole transaction when one statement fails, and then runs the
+// following statements unfenced. Return at the first error, or use [Dialect.Strict].
 package sqlfence

@@ -36,6 +36,27 @@ type Fence struct {
 	// named for a resource is pinned: from then on others are refused, and tokens
 	// that come without one too. "" compares only where nothing is pinned yet.
 	ClusterID string
+	// Table is the table of marks, as "table" or "schema.table". Empty means "fence". All writers
+	// of a resource must use the same table, so on PostgreSQL include the schema: without it, the
+	// table depends on the session's search_path.
+	Table string
+}
+
+// CreateTable returns the statement that creates f.Table if it does not exist. If f.Table is
+// empty, the statement is [Dialect.FenceTable], whose notes apply in either case.
+func (f Fence) CreateTable() string {
+	if f.Table == "" {
+		return f.Dialect.FenceTable()
+	}
+	return f.Dialect.createMarks(f.table())
+}
+
+// table returns the name of the table of marks as it appears in statements.
+func (f Fence) table() string {
+	if f.Table == "" {
+		return defaultMarks
+	}
+	return f.Dialect.quote(f.Table)
 }
 
 // Check admits a token that is no lower than the highest that the resource has
@@ -61,7 +82,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 		return &RangeError{Resource: resource, Token: token}
 	}
 	var accepted int64
-	err := tx.QueryRowContext(ctx, f.Dialect.raise(), resource, int64(token), f.ClusterID).Scan(&accepted)
+	err := tx.QueryRowContext(ctx, f.raise(), resource, int64(token), f.ClusterID).Scan(&accepted)
 	if errors.Is(err, sql.ErrNoRows) {
 		return f.refusal(ctx, tx, resource, token)
 	}
@@ -73,13 +94,14 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 // there: only an update makes a transaction of a higher isolation level, which
 // began earlier, fail when it comes to the same row. On a conflict PostgreSQL
 // locks the row before it looks at the condition, in its latest version.
-func (d Dialect) raise() string {
-	return fmt.Sprintf(`INSERT INTO fence AS mark (resource, token, cluster_id, updated_at)
+func (f Fence) raise() string {
+	d := f.Dialect
+	return fmt.Sprintf(`INSERT INTO %s AS mark (resource, token, cluster_id, updated_at)
 VALUES (%s, %s, %s, %s)
 ON CONFLICT (resource) DO UPDATE
 SET token = excluded.token, cluster_id = excluded.cluster_id, updated_at = excluded.updated_at
 WHERE mark.token <= excluded.token AND mark.cluster_id IN ('', excluded.cluster_id)
-RETURNING token`, d.arg(1), d.arg(2), d.arg(3), d.now())
+RETURNING token`, f.table(), d.arg(1), d.arg(2), d.arg(3), d.now())
 }
 
 // refusal tells why a token was not accepted. The row is locked by the statement
@@ -87,7 +109,7 @@ RETURNING token`, d.arg(1), d.arg(2), d.arg(3), d.now())
 func (f Fence) refusal(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
 	var highest int64
 	var pinned string
-	query := "SELECT token, cluster_id FROM fence WHERE resource = " + f.Dialect.arg(1)
+	query := "SELECT token, cluster_id FROM " + f.table() + " WHERE resource = " + f.Dialect.arg(1)
 	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
 	switch {
 	case err != nil:

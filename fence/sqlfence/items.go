@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 )
 
@@ -18,17 +19,25 @@ type Items[K any] struct {
 	Dialect Dialect
 	Table   string // with the columns of [Dialect.ItemColumns]; "schema.table" is possible
 	Key     string // the column that names a row, unique
+	// RandomFences makes the fences of each row start at a random number instead of 1. Set it in
+	// every worker if a new row can get the key of a deleted row, as it does with SQLite's integer
+	// PRIMARY KEY. Without it, claims of the two rows differ only by their owners.
+	RandomFences bool
 }
 
 // Item is a row that was claimed.
 type Item[K any] struct {
 	Key K
-	// Fence is the number of the claim: 1 for the first one of this row. It is
-	// not a token of a lease, and cannot be compared with one.
+	// Fence is the number of the claim: 1 for the first claim of this row, unless
+	// [Items.RandomFences] is set. It is not a lease token and cannot be compared with one.
 	Fence int64
 	// Until is when to stop. It is counted from before the claim was sent, on this
 	// machine's monotonic clock, and so comes before the database gives the row to another.
 	Until time.Time
+
+	// owner distinguishes this claim from a claim with the same fence on a later row with the
+	// same key. It is null, and not compared, in an Item that the caller has built or decoded.
+	owner sql.NullString
 }
 
 // ErrItemLost: the item has been claimed by another, completed, or given back.
@@ -73,6 +82,13 @@ var (
 	_ Querier = (*sql.Tx)(nil)
 )
 
+// A random fence is above any fence that was counted from 1, and far enough below 2^53 to stay
+// exact in JSON.
+const (
+	minRandomFence   int64 = 1 << 32
+	randomFenceRange int64 = 1 << 52
+)
+
 // Claim takes up to limit rows that are neither completed nor claimed by somebody
 // whose time has not run out, for ttl by the clock of the database. None is no
 // error. Give it the database and not a transaction: others see the claim when
@@ -85,14 +101,18 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 		return nil, fmt.Errorf("sqlfence: cannot claim %d items for %v, the least is 1 for 1ms", limit, ttl)
 	}
 	until := time.Now().Add(ttl)
-	rows, err := q.QueryContext(ctx, t.claim(), owner, millis(ttl), limit)
+	args := []any{owner, millis(ttl), limit}
+	if t.RandomFences {
+		args = append(args, minRandomFence+rand.Int64N(randomFenceRange))
+	}
+	rows, err := q.QueryContext(ctx, t.claim(), args...)
 	if err != nil {
 		return nil, retry(err)
 	}
 	defer rows.Close()
 	var items []Item[K]
 	for rows.Next() {
-		item := Item[K]{Until: until}
+		item := Item[K]{Until: until, owner: sql.NullString{String: owner, Valid: true}}
 		if err := rows.Scan(&item.Key, &item.Fence); err != nil {
 			return nil, retry(err)
 		}
@@ -112,7 +132,7 @@ func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.
 		return Item[K]{}, fmt.Errorf("sqlfence: cannot claim for %v, the least is 1ms", ttl)
 	}
 	until := time.Now().Add(ttl)
-	if err := t.change(ctx, q, item, "lease_until = "+t.Dialect.after(3), millis(ttl)); err != nil {
+	if err := t.change(ctx, q, item, "lease_until = "+t.Dialect.after(4), millis(ttl)); err != nil {
 		return Item[K]{}, err
 	}
 	item.Until = until
@@ -120,7 +140,8 @@ func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.
 }
 
 // millis rounds up: the database must not give a row to another before [Item.Until].
-func millis(ttl time.Duration) int64 { return (ttl + time.Millisecond - 1).Milliseconds() }
+// The ttl is positive. Subtracting first avoids an overflow for the longest durations.
+func millis(ttl time.Duration) int64 { return (ttl - 1).Milliseconds() + 1 }
 
 // Complete marks an item as done if its claim is still the latest one, even if its
 // time is over. Give it the transaction that writes the result: then there is
@@ -143,7 +164,7 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	if err := t.validate(); err != nil {
 		return err
 	}
-	result, err := q.ExecContext(ctx, t.set(set), append([]any{item.Key, item.Fence}, args...)...)
+	result, err := q.ExecContext(ctx, t.set(set), append([]any{item.Key, item.Fence, item.owner}, args...)...)
 	if err != nil {
 		return retry(err)
 	}
@@ -155,6 +176,10 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	err = q.QueryRowContext(ctx, t.selectState(), item.Key).Scan(&e.Now, &e.Owner, &e.Done)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
 		return retry(err)
+	}
+	if e.Now == item.Fence && item.owner.Valid && e.Owner != item.owner.String {
+		// This is a later row with the same key. Its state would read as the result of this claim.
+		e.Now, e.Owner, e.Done = 0, "", false
 	}
 	return e
 }

@@ -52,7 +52,7 @@ func (d Dialect) over() string {
 	return d.instant()
 }
 
-// claim: the arguments are owner, milliseconds and limit.
+// claim: the arguments are owner, milliseconds, limit and, with RandomFences, the first fence.
 //
 // PostgreSQL passes over rows that another claim or completion has locked, so
 // claims do not wait for each other. The rows are chosen in a WITH, which runs once;
@@ -63,7 +63,11 @@ func (t Items[K]) claim() string {
 	due := fmt.Sprintf(`SELECT %[1]s FROM %[2]s
   WHERE done_at IS NULL AND (lease_until IS NULL OR lease_until <= %[3]s)
   ORDER BY %[1]s LIMIT %[4]s`, key, table, d.over(), d.arg(3))
-	set := fmt.Sprintf("owner = %s, lease_until = %s, fence = item.fence + 1", d.arg(1), d.after(2))
+	next := "item.fence + 1"
+	if t.RandomFences {
+		next = fmt.Sprintf("CASE WHEN item.fence < %d THEN CAST(%s AS bigint) ELSE %s END", minRandomFence, d.arg(4), next)
+	}
+	set := fmt.Sprintf("owner = %s, lease_until = %s, fence = %s", d.arg(1), d.after(2), next)
 	if d == SQLite {
 		return fmt.Sprintf(`UPDATE %[2]s AS item SET %[4]s
 WHERE %[1]s IN (%[3]s)
@@ -75,12 +79,13 @@ FROM due WHERE item.%[1]s = due.%[1]s
 RETURNING item.%[1]s, item.fence`, key, table, due, set)
 }
 
-// set: the first arguments are key and fence. A row that was given back is not
-// claimed by anybody.
+// set: the first arguments are key, fence and owner; a null owner matches any. A row that was
+// given back is not claimed by anybody.
 func (t Items[K]) set(change string) string {
+	d := t.Dialect
 	return fmt.Sprintf(`UPDATE %s SET %s
-WHERE %s = %s AND fence = %s AND done_at IS NULL AND lease_until IS NOT NULL`,
-		t.Dialect.quote(t.Table), change, t.Dialect.quote(t.Key), t.Dialect.arg(1), t.Dialect.arg(2))
+WHERE %s = %s AND fence = %s AND owner = COALESCE(%s, owner) AND done_at IS NULL AND lease_until IS NOT NULL`,
+		d.quote(t.Table), change, d.quote(t.Key), d.arg(1), d.arg(2), d.arg(3))
 }
 
 // selectState: the argument is the key.

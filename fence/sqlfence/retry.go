@@ -58,6 +58,7 @@ const (
 // InTx runs do in a transaction and commits, or rolls back if do fails. While the
 // outcome is [Retryable] it runs do again, in a new transaction, until ctx ends.
 // So do may run several times, and must do nothing outside of its transaction.
+// On SQLite, do must return at the first error of a statement or use [Dialect.Strict].
 //
 // Errors: those of do and of the database. One of a commit whose connection broke
 // leaves open whether the transaction has happened.
