@@ -55,6 +55,7 @@ SHORTENED = grep -rE --include='*_test.go' --exclude-dir=examples '^func Test|te
 
 check: ## run the tests that make test shortens as long as they are: more seeds, mutants, torture; processes and the simulation with the race detector; httpapi under TLS; the page in Chromium
 	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others
+	go test -count=1 -run TestUpgrade ./torture -upgrade
 
 check-shortened:
 	go test -timeout 20m -run "^($$($(SHORTENED) | cut -d ' ' -f 1 | paste -s -d '|' -))$$" \
