@@ -30,6 +30,8 @@ const apiPage = "../docs/API.md"
 var varying = map[string]*regexp.Regexp{
 	"cluster_id":          regexp.MustCompile(`"(cluster_id)":"[0-9a-f]{16}"`),
 	"X-Leasehold-Cluster": regexp.MustCompile(`(?m)^(X-Leasehold-Cluster): [0-9a-f]{16}$`),
+	"life_id":             regexp.MustCompile(`"(life_id)":"[0-9a-f]{16}"`),
+	"X-Leasehold-Life":    regexp.MustCompile(`(?m)^(X-Leasehold-Life): [0-9a-f]{16}$`),
 	"state_hash":          regexp.MustCompile(`"(state_hash)":"[0-9a-f]{16}"`),
 	"version":             regexp.MustCompile(`"(version)":"[^"]+"`),
 	"go":                  regexp.MustCompile(`"(go)":"go[^"]+"`),

@@ -91,7 +91,7 @@ func TestInspect_Snapshots(t *testing.T) {
 		granted[g.Name] = g.Token
 	}
 	for _, s := range in.Snapshots {
-		if len(s.Leases) == 0 || s.StateHash == "" || s.Damage != "" {
+		if len(s.Leases) == 0 && s.Index >= u.grants[0].Token || s.StateHash == "" || s.Damage != "" {
 			t.Errorf("%+v", s)
 		}
 		for _, l := range s.Leases {

@@ -182,6 +182,26 @@ func TestRun_Status_TwoLeaders_HaveARemark(t *testing.T) {
 	}
 }
 
+// Nodes of different lives of one cluster make the command fail. A node of an earlier version
+// reports no life, and does not.
+func TestRun_Status_TwoLives_Fail(t *testing.T) {
+	t.Parallel()
+	node := func(id, life string, term uint64) string {
+		var address string
+		address = strings.TrimPrefix(handle(t, func(w http.ResponseWriter, _ *http.Request) {
+			answer(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: "c1", LifeID: life})
+		}), "http://")
+		return address
+	}
+	n1, n2, earlier := node("n1", "a", 3), node("n2", "b", 4), node("n3", "", 3)
+	r := run(t, n1+","+n2, "status")
+	r.expect(t, exitError, "n2", "n1 at "+n1+" (life a) and n2 at "+n2+" (life b) are different lives")
+	if strings.Contains(r.stdout, "replaced") {
+		t.Errorf("a leader of another life is called replaced:\n%s", r.stdout)
+	}
+	run(t, n1+","+earlier, "status").expect(t, exitDone, "n3", "")
+}
+
 // A node that is silent, as a frozen one, does not keep the others from being
 // shown; the wait is announced, and its length told.
 func TestRun_Status_SilentNode(t *testing.T) {

@@ -222,6 +222,7 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s is the data folder of %s now, a cluster of one. Its tokens begin after %d.\n", to.Path, to.Node.ID, begin)
+	_, err = fmt.Fprintf(p.stdout, "%s is the data folder of %s now, a cluster of one. Its tokens begin after %d.\n"+
+		"Restore on this node only; the others join it on empty data directories, with --join.\n", to.Path, to.Node.ID, begin)
 	return err
 }

@@ -18,7 +18,8 @@ func (p *program) statusCommand() *urfave.Command {
 		Usage:     "show every node as it sees itself",
 		UsageText: "leasehold status [--server HOST:PORT,…]",
 		Description: "Asks the given nodes and the members they know of. A node that does not answer has a row too.\n" +
-			"Nodes that have applied the same index have the same hash. Exits 0 if any node answers.",
+			"Nodes that have applied the same index have the same hash. Exits 0 if any node responds, but 1 if\n" +
+			"the nodes belong to different lives of one cluster, as after a restore on more than one node.",
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.status(c, a) },
 	}
@@ -43,10 +44,29 @@ func (p *program) status(c *urfave.Context, a *access) error {
 	}
 	for _, n := range nodes {
 		if n.err == nil {
-			return nil
+			return checkOneLife(nodes)
 		}
 	}
 	return noneAnswered(c.Context, nodes)
+}
+
+// checkOneLife returns an error if two nodes belong to different lives of the same cluster.
+func checkOneLife(nodes []node) error {
+	first := make(map[string]node) // by cluster ID
+	for _, n := range nodes {
+		if n.err != nil || n.status.LifeID == "" {
+			continue
+		}
+		other, seen := first[n.status.ClusterID]
+		if !seen {
+			first[n.status.ClusterID] = n
+		} else if other.status.LifeID != n.status.LifeID {
+			return fmt.Errorf("%s at %s (life %s) and %s at %s (life %s) are different lives of one cluster, and can grant the same lease twice; "+
+				"keep the life that was restored last, and let the other nodes join it on empty data directories",
+				other.ID, other.Address, other.status.LifeID, n.ID, n.Address, n.status.LifeID)
+		}
+	}
+	return nil
 }
 
 func (p *program) printNodes(nodes []node) error {
@@ -124,7 +144,9 @@ func replacedLeaders(nodes []node) (remarks []string) {
 	}
 	slices.SortStableFunc(leaders, func(a, b node) int { return cmp.Compare(b.status.Term, a.status.Term) })
 	for _, old := range leaders {
-		latest := leaders[slices.IndexFunc(leaders, func(n node) bool { return n.status.ClusterID == old.status.ClusterID })]
+		latest := leaders[slices.IndexFunc(leaders, func(n node) bool {
+			return n.status.ClusterID == old.status.ClusterID && (n.status.LifeID == old.status.LifeID || n.status.LifeID == "" || old.status.LifeID == "")
+		})]
 		if old.status.Term < latest.status.Term {
 			remarks = append(remarks, fmt.Sprintf("%s was replaced by %s, which leads in term %d, and has not heard of it yet; it can grant nothing",
 				old.ID, latest.ID, latest.status.Term))

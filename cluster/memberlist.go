@@ -29,6 +29,7 @@ type MemberStatus struct {
 // Members of the cluster.
 type Members struct {
 	ClusterID string
+	LifeID    string // changes with each restore; empty while ClusterID is
 	Leader    Peer
 	Voters    int
 	Majority  int // of the voters, without which nothing is granted
@@ -38,6 +39,7 @@ type Members struct {
 // Members is the latest configuration in this node's log, in the order of the ids.
 func (n *Node) Members() Members {
 	m := Members{ClusterID: n.clusterID(), Leader: n.knownLeader()}
+	m.LifeID = lifeID(n.identity().Founders, m.ClusterID)
 	leads := n.started() && n.raft.State() == raft.Leader
 	for _, member := range membersOf(n.servers()) {
 		s := MemberStatus{Member: member, Behind: -1}

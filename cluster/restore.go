@@ -120,18 +120,5 @@ func startAnew(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 	return e
 }
 
-// shareFounder reports whether nodes with these founders can be of one cluster. A restored
-// cluster has the cluster id of the old one, but its founder has a new folder. Nodes of the old
-// cluster that still run must not connect to the new one: their leader would take its members
-// for its own, and undo what it has granted.
-func shareFounder(a, b map[string]string) bool {
-	for id, incarnation := range a {
-		if b[id] == incarnation {
-			return true
-		}
-	}
-	return false
-}
-
 // exact is a time of the log, for people who compare clocks.
 func exact(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

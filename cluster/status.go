@@ -27,6 +27,7 @@ type Status struct {
 	Term          uint64
 	Leader        Peer
 	ClusterID     string
+	LifeID        string // changes with each restore; empty while ClusterID is
 	LastIndex     uint64 // of the log
 	CommitIndex   uint64
 	AppliedIndex  uint64 // of the state machine
@@ -61,6 +62,7 @@ func (n *Node) Status() Status {
 		s.Leases, s.Waiters, s.Registers = t.Len(), t.Waiters(), t.Registers()
 		s.ClusterID = t.ClusterID()
 	})
+	s.LifeID = lifeID(n.identity().Founders, s.ClusterID)
 	if n.started() {
 		s.Role = roleOf(n.raft.State())
 		s.Term, s.LastIndex, s.CommitIndex = n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()

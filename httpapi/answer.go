@@ -115,8 +115,8 @@ func (s *Server) setHeader(h http.Header, contentType string, at position) {
 		h["Date"] = []string{s.lab.WallTime().UTC().Format(http.TimeFormat)}
 	}
 	h["X-Leasehold-Node"] = s.nodeValue
-	if id := s.clusterID(); id != nil {
-		h[clusterHeader] = id
+	if ids := s.clusterIDs(); ids != nil {
+		h[clusterHeader], h[lifeHeader] = ids.cluster, ids.life
 	}
 	h["X-Leasehold-Term"] = []string{strconv.FormatUint(at.term, 10)}
 	h["X-Leasehold-Index"] = []string{strconv.FormatUint(at.index, 10)}

@@ -12,6 +12,10 @@ import (
 // servers has a node of another cluster must not be served by it.
 const clusterHeader = "X-Leasehold-Cluster"
 
+// lifeHeader names the life of the node's cluster in a response. A restore keeps the cluster ID
+// and starts a new life.
+const lifeHeader = "X-Leasehold-Life"
+
 // otherClusterError: the request is for another cluster.
 type otherClusterError struct{ own, requested string }
 
@@ -19,18 +23,24 @@ func (e *otherClusterError) Error() string {
 	return fmt.Sprintf("this node is of cluster %s, the request is for cluster %s", e.own, e.requested)
 }
 
-// clusterID returns the value of the header, nil as long as the node has no cluster. It
-// never changes after that.
-func (s *Server) clusterID() []string {
-	if id := s.clusterValue.Load(); id != nil {
-		return *id
+// clusterIDs are the values of clusterHeader and lifeHeader.
+type clusterIDs struct{ cluster, life []string }
+
+// clusterIDs returns nil as long as the node has no cluster. The result never changes after that.
+func (s *Server) clusterIDs() *clusterIDs {
+	if ids := s.clusterValue.Load(); ids != nil {
+		return ids
 	}
-	id := s.backend.Members().ClusterID
-	if id == "" {
+	m := s.backend.Members()
+	if m.ClusterID == "" {
 		return nil
 	}
-	s.clusterValue.Store(&[]string{id})
-	return *s.clusterValue.Load()
+	ids := &clusterIDs{cluster: []string{m.ClusterID}}
+	if m.LifeID != "" {
+		ids.life = []string{m.LifeID}
+	}
+	s.clusterValue.Store(ids)
+	return ids
 }
 
 // checkCluster refuses a request that is for another cluster.
@@ -39,8 +49,8 @@ func (s *Server) checkCluster(r *http.Request) error {
 	if requested == "" {
 		return nil
 	}
-	if own := s.clusterID(); own != nil && own[0] != requested {
-		return &otherClusterError{own[0], utf8text.Clip(requested)}
+	if own := s.clusterIDs(); own != nil && own.cluster[0] != requested {
+		return &otherClusterError{own.cluster[0], utf8text.Clip(requested)}
 	}
 	return nil
 }

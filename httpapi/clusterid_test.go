@@ -21,12 +21,15 @@ func TestServer_OtherCluster(t *testing.T) {
 		{"", "c2", 200}, // it has none yet, and its backend refuses what needs one
 	} {
 		b := newFake()
-		b.members = cluster.Members{ClusterID: tc.own}
+		b.members = cluster.Members{ClusterID: tc.own, LifeID: strings.ToUpper(tc.own)}
 		r := httptest.NewRequest("POST", "/v1/acquire", strings.NewReader(acquireBody))
 		r.Header.Set(clusterHeader, tc.asked)
 		w := recorded(newServer(t, b), r)
 		if w.Code != tc.status || w.Header().Get(clusterHeader) != tc.own || (len(b.calls) == 0) != (tc.status == 421) {
 			t.Errorf("%+v: got %d of cluster %q, the backend was asked %d times", tc, w.Code, w.Header().Get(clusterHeader), len(b.calls))
+		}
+		if got := w.Header().Get(lifeHeader); got != b.members.LifeID {
+			t.Errorf("%+v: the response names the life %q", tc, got)
 		}
 		if tc.status == 421 {
 			if p := problemIn(t, w); p.Code != "other_cluster" || !strings.Contains(p.Detail, "cluster c1") || !strings.Contains(p.Detail, "cluster c2") {

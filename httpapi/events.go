@@ -172,8 +172,8 @@ func (sub *subscription) heartbeat(to []byte, page fsm.EventPage) []byte {
 	beat := wire.Heartbeat{
 		Index: page.Applied.Index, Since: sub.sent, Term: term, Leader: nodeOf(leader), Node: sub.server.nodeID,
 	}
-	if id := sub.server.clusterID(); id != nil {
-		beat.ClusterID = id[0]
+	if ids := sub.server.clusterIDs(); ids != nil {
+		beat.ClusterID = ids.cluster[0]
 	}
 	to = append(strconv.AppendUint(append(to, ":\rid: "...), sub.sent, 10), '\n')
 	return appendFrame(to, "", heartbeatEvent, beat)

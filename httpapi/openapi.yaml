@@ -110,6 +110,7 @@ paths:
           headers: &place
             X-Leasehold-Node: {$ref: '#/components/headers/Node'}
             X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
+            X-Leasehold-Life: {$ref: '#/components/headers/Life'}
             X-Leasehold-Term: {$ref: '#/components/headers/Term'}
             X-Leasehold-Index: {$ref: '#/components/headers/Index'}
           content:
@@ -451,7 +452,7 @@ paths:
                 leader:
                   value:
                     {"id":"n1","address":"127.0.0.1:8001","role":"leader","term":2,"leader":{"id":"n1","address":"127.0.0.1:8001"},
-                     "cluster_id":"1274c674029de746","last_index":28,"commit_index":28,"applied_index":28,"snapshot_index":0,
+                     "cluster_id":"1274c674029de746","life_id":"1274c674029de746","last_index":28,"commit_index":28,"applied_index":28,"snapshot_index":0,
                      "state_hash":"5a4e0056b8ae9cc2","last_contact_ms":0,"peers":[{"id":"n2","address":"127.0.0.1:8002","reachable":true,
                      "last_heard_ms":44},{"id":"n3","address":"127.0.0.1:8003","reachable":true,"last_heard_ms":44}],"leases":1,"waiters":0,
                      "registers":1,"version":"dev","uptime_ms":8231,"lab":false}
@@ -839,6 +840,9 @@ components:
     Cluster:
       description: The cluster of that node. Absent until it has one.
       schema: {type: string}
+    Life:
+      description: The `life_id` of that node. Absent until it has a cluster.
+      schema: {type: string}
     Term:
       required: true
       description: The Raft term of the entry at X-Leasehold-Index.
@@ -891,6 +895,7 @@ components:
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
+        X-Leasehold-Life: {$ref: '#/components/headers/Life'}
         X-Leasehold-Term: {$ref: '#/components/headers/Term'}
         X-Leasehold-Index: {$ref: '#/components/headers/Index'}
         Location: {$ref: '#/components/headers/Location'}
@@ -947,6 +952,7 @@ components:
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
+        X-Leasehold-Life: {$ref: '#/components/headers/Life'}
         X-Leasehold-Term: {$ref: '#/components/headers/Term'}
         X-Leasehold-Index: {$ref: '#/components/headers/Index'}
         WWW-Authenticate: {schema: {const: Bearer}}
@@ -991,6 +997,7 @@ components:
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
+        X-Leasehold-Life: {$ref: '#/components/headers/Life'}
         X-Leasehold-Term: {$ref: '#/components/headers/Term'}
         X-Leasehold-Index: {$ref: '#/components/headers/Index'}
         Allow: {$ref: '#/components/headers/Allow'}
@@ -1030,6 +1037,7 @@ components:
       headers: &placeAndRetry
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
+        X-Leasehold-Life: {$ref: '#/components/headers/Life'}
         X-Leasehold-Term: {$ref: '#/components/headers/Term'}
         X-Leasehold-Index: {$ref: '#/components/headers/Index'}
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
@@ -1798,6 +1806,7 @@ components:
         term: {$ref: '#/components/schemas/Index'}
         leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while none is known.}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
+        life_id: {type: string, description: 'Shared by all nodes of a cluster. A restore keeps `cluster_id` and starts a new life. Absent until the node has a cluster.'}
         last_index: {$ref: '#/components/schemas/Index', description: Of its log.}
         commit_index: {$ref: '#/components/schemas/Index', description: Up to which it knows the log to be safe.}
         applied_index: {$ref: '#/components/schemas/Index', description: Up to which it has applied the log.}

@@ -436,7 +436,7 @@ func playBugs(t *testing.T) []answered {
 	x := &scene{t: t}
 	broken := newServer(t, brokenNode{})
 	broken.log = hclog.NewNullLogger() // the stacks are of no interest
-	broken.clusterValue.Store(&[]string{"c1"})
+	broken.clusterValue.Store(&clusterIDs{cluster: []string{"c1"}})
 	for call, body := range everyCall() {
 		if slices.Contains([]string{"GET /livez", "GET /openapi.yaml"}, call) {
 			continue // they do not ask the node

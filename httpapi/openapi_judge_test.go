@@ -108,7 +108,7 @@ func (r *reply) judgeHeader(h http.Header) (faults []string) {
 				value = n
 			}
 		}
-		if h.Get(name) == "" && name == clusterHeader {
+		if h.Get(name) == "" && (name == clusterHeader || name == lifeHeader) {
 			continue // the node has no cluster
 		}
 		if h.Get(name) == "" {

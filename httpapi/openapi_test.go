@@ -325,7 +325,7 @@ func (d *document) eachReply(do func(where string, status int, r *reply)) {
 // replyFaults checks what every reply of a status must have.
 func replyFaults(t testing.TB, d *document) (faults []string) {
 	d.eachReply(func(where string, status int, r *reply) {
-		want := []string{"X-Leasehold-Node", clusterHeader, "X-Leasehold-Term", "X-Leasehold-Index"}
+		want := []string{"X-Leasehold-Node", clusterHeader, lifeHeader, "X-Leasehold-Term", "X-Leasehold-Index"}
 		switch {
 		case status == 307:
 			want = append(want, "Location")

@@ -126,7 +126,7 @@ func requestOf(v cluster.RequestView) wire.Request {
 func statusOf(st cluster.Status) wire.Status {
 	w := wire.Status{
 		ID: st.ID, Address: st.Address, Role: string(st.Role), Term: st.Term,
-		Leader: nodeOf(st.Leader), ClusterID: st.ClusterID,
+		Leader: nodeOf(st.Leader), ClusterID: st.ClusterID, LifeID: st.LifeID,
 		LastIndex: st.LastIndex, CommitIndex: st.CommitIndex,
 		AppliedIndex: st.AppliedIndex, SnapshotIndex: st.SnapshotIndex,
 		StateHash:         fmt.Sprintf("%016x", st.StateHash),

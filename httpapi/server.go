@@ -156,11 +156,11 @@ type Server struct {
 	streams streams
 	level   logLevel
 
-	founders     []cluster.Peer           // stand in for the members while none are known
-	nodeValue    []string                 // of the header X-Leasehold-Node, made once
-	clusterValue atomic.Pointer[[]string] // of clusterHeader, nil until the node has a cluster
-	renewing     renewing                 // those that name what they follow; see checkUnrenewed
-	stopping     context.Context          // ends when Shutdown or Close begins, and ends the streams
+	founders     []cluster.Peer             // stand in for the members while none are known
+	nodeValue    []string                   // of the header X-Leasehold-Node, made once
+	clusterValue atomic.Pointer[clusterIDs] // nil until the node has a cluster
+	renewing     renewing                   // those that name what they follow; see checkUnrenewed
+	stopping     context.Context            // ends when Shutdown or Close begins, and ends the streams
 	stop         context.CancelFunc
 }
 

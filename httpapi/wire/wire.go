@@ -142,6 +142,7 @@ type Status struct {
 	Term              uint64       `json:"term"`
 	Leader            *Node        `json:"leader"` // null while none is known
 	ClusterID         string       `json:"cluster_id"`
+	LifeID            string       `json:"life_id,omitempty"` // changes with each restore
 	LastIndex         uint64       `json:"last_index"`
 	CommitIndex       uint64       `json:"commit_index"`
 	AppliedIndex      uint64       `json:"applied_index"`
