@@ -20,6 +20,8 @@ func (n *Node) claimIdentity(formed bool) error {
 		return fmt.Errorf("the data is that of node %s, this is node %s", id.ID, n.cfg.ID)
 	case id.RemovedAt != 0:
 		return &RemovedError{id.ID, id.RemovedAt}
+	case id.DivergedAt != 0:
+		return &DivergedError{id.ID, id.DivergedAt}
 	case id.Formed && !formed:
 		return errors.New("this node has taken part in a cluster, but its log is empty; starting so could undo what the cluster has promised")
 	}
@@ -67,6 +69,7 @@ func (n *Node) hello() transport.Hello {
 	}
 	h.MemberSince = memberSince(id)
 	if n.started() {
+		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
 		// The term is read last: whoever asks relies on its being no older than the rest.
 		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
 	}

@@ -156,7 +156,7 @@ func (l *leadership) propose(c lease.Command, done func(applied bool)) {
 // retry at once.
 func (n *Node) serve(ctx context.Context) (*leadership, error) {
 	l := n.leading.Load()
-	if l == nil {
+	if l == nil || n.withdrawal.reason() != nil {
 		return nil, n.notServingError()
 	}
 	select {

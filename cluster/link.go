@@ -80,12 +80,16 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		case <-ctx.Done():
 			return
 		}
+		err := l.connect(ctx, p.node.transport) // may take seconds, so it comes before the samples below
 		p.mu.Lock()
 		r := p.running // read before the question is sent, so the answer counts for it
 		p.mu.Unlock()
 		committed := p.node.raft.CommitIndex()
 
-		hello, err := l.ask(ctx, p.node.transport)
+		var hello transport.Hello
+		if err == nil {
+			hello, err = l.ask(ctx)
+		}
 		if err == nil {
 			p.mu.Lock()
 			l.contact = l.contact.next(hello, committed)
@@ -113,15 +117,18 @@ func (l *link) failed(n *Node, err error) {
 	}
 }
 
-// ask asks the peer once. It connects if there is no connection.
-func (l *link) ask(ctx context.Context, t *transport.Transport) (hello transport.Hello, err error) {
+// connect opens the connection to the peer, unless it is open.
+func (l *link) connect(ctx context.Context, t *transport.Transport) (err error) {
+	if l.probe == nil {
+		l.probe, err = connectProbe(ctx, func(ctx context.Context) (*transport.Probe, error) { return t.Probe(ctx, l.peer.Address) })
+	}
+	return err
+}
+
+// ask sends one probe on the open connection.
+func (l *link) ask(ctx context.Context) (hello transport.Hello, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if l.probe == nil {
-		if l.probe, err = t.Probe(ctx, l.peer.Address); err != nil {
-			return hello, err
-		}
-	}
 	hello, err = l.probe.Ask(ctx)
 	if err == nil && hello.ID != l.peer.ID {
 		err = fmt.Errorf("%s answers as %s", l.peer.Address, hello.ID)

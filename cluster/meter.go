@@ -38,6 +38,7 @@ type Gauges struct {
 	Behind                            uint64 // entries that the leader had a moment ago, and this node has not applied
 	Voters, Reachable                 int    // by this node's knowledge, itself among them
 	Clients, Nodes                    int    // connections
+	DivergedPeers                     int    // members whose state differed from this node's at the latest comparison
 }
 
 // Gauges returns the present measurements.
@@ -51,6 +52,7 @@ func (n *Node) Gauges() Gauges {
 	if !n.started() {
 		return g
 	}
+	g.DivergedPeers = int(n.watchdog.divergence.differing.Load())
 	g.Term = n.raft.CurrentTerm()
 	// Raft's own entries never reach the state machine.
 	if applied := n.raft.AppliedIndex(); isApplied(applied, g.Applied, n.stores.Log) {

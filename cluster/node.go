@@ -37,6 +37,8 @@ type Node struct {
 	raft          *raft.Raft    // set before ready is closed
 	ready         chan struct{} // closed when Raft runs
 	peers         *peers
+	watchdog      *watchdog
+	withdrawal    withdrawal
 	committed     committedConfig
 	changing      chan struct{} // of capacity 1: held by whoever changes the members
 	saving        chan struct{} // of capacity 1: held by whoever saves the identity, which mu must not be

@@ -52,6 +52,7 @@ func Open(cfg Config) (*Node, error) {
 	n.tasks.Go(func() { n.machine.AnnounceEvents(n.closing.Done()) })
 	n.watchDisk()
 	n.peers = newPeers(n)
+	n.watchdog, n.withdrawal.node = newWatchdog(n), n
 	if err := n.openOrFail(); err != nil {
 		return nil, err
 	}
@@ -149,7 +150,7 @@ func (n *Node) startRaft() error {
 	changes := make(chan bool, 1)
 	cfg := n.raftConfig()
 	cfg.NotifyCh = changes
-	r, err := raft.NewRaft(cfg, &stateMachine{n.machine, n}, replicatedLog{n.stores.Log, n}, n.stores.Stable, n.stores.Snapshots, n.raftTransport)
+	r, err := raft.NewRaft(cfg, &stateMachine{n.machine, n}, replicatedLog{n.stores.Log, n}, n.stores.Stable, n.stores.Snapshots, withdrawingTransport{n.raftTransport, &n.withdrawal})
 	if err != nil {
 		return fmt.Errorf("the log and state cannot be loaded: %w", err)
 	}
@@ -158,6 +159,7 @@ func (n *Node) startRaft() error {
 	close(n.ready)
 	n.tasks.Go(func() { n.followLeadership(changes) })
 	n.tasks.Go(func() { n.peers.run(n.closing) })
+	n.tasks.Go(func() { n.watchdog.run(n.closing) })
 	n.tasks.Go(n.keepClusterID)
 	n.tasks.Go(func() {
 		if !n.identity().Formed {

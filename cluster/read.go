@@ -100,6 +100,9 @@ func (n *Node) read(ctx context.Context, c Consistency, f func(*lease.Table, *le
 // readWith is read with the choice between confirm and confirmAll.
 func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leadership, context.Context) error, f func(*lease.Table, *leadership)) (Read, error) {
 	read := Read{Consistency: c}
+	if _, diverged := n.withdrawal.reason().(*DivergedError); diverged {
+		return read, n.notServingError()
+	}
 	var l *leadership
 	if c == Linearizable {
 		ctx, cancel := withAnswerTimeout(ctx)

@@ -1,16 +1,17 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
 )
 
-// Ready returns nil if this node leads, or knows a leader and has applied what
-// that had a moment ago.
+// Ready returns nil if this node leads, or if its leader responds and this node has applied the
+// entries that the leader had a moment ago.
 func (n *Node) Ready() error {
-	if err := n.Err(); err != nil {
+	if err := cmp.Or(n.Err(), n.withdrawal.reason()); err != nil {
 		return err
 	}
 	if !n.started() {
@@ -24,6 +25,8 @@ func (n *Node) Ready() error {
 		return errors.New("this node has been elected and is taking over")
 	case leader.ID == "":
 		return n.noQuorum()
+	case !n.peers.contact(leader.ID).isReachable():
+		return fmt.Errorf("the leader, %s, does not respond at %s", leader.ID, leader.Address)
 	}
 	// A follower cannot tell by itself how far it is behind. So it compares its state with
 	// the last index that the leader had a moment ago, which even under load it should have

@@ -13,6 +13,9 @@ func (n *Node) notServingError() error {
 	if leader := n.knownLeader(); leader.ID != "" && leader.ID != n.cfg.ID {
 		return &NotLeader{leader}
 	}
+	if cause := n.withdrawal.reason(); cause != nil {
+		return &Unavailable{NoLeader, cause.Error()}
+	}
 	if err := n.noQuorum(); err.Reason == NoQuorum {
 		return err
 	}

@@ -10,6 +10,10 @@ groups:
         expr: (sum(leasehold_leader) or vector(0)) == 0
         for: 15s
         annotations: {summary: "Nothing is granted, renewed or expired: no node leads"}
+      # A diverged node exits before it can be scraped, so its peers report it.
+      - alert: LeaseholdStateDiverged
+        expr: leasehold_diverged_peers > 0
+        annotations: {summary: "The state of {{ $value }} other members differs from the state of {{ $labels.instance }}; its log names them"}
       - alert: LeaseholdOneFailureLeft
         expr: leasehold_voters > 2 and leasehold_voters_reachable <= floor(leasehold_voters / 2) + 1 and leasehold_leader == 1
         for: 5m

@@ -29,7 +29,7 @@ type Machine struct {
 	// mu guards the table: Raft's FSM goroutine writes, everybody reads.
 	mu     sync.RWMutex
 	table  *lease.Table
-	recent recentStates
+	hashes pastHashes
 
 	events *eventLog
 
@@ -68,7 +68,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 
 	m.mu.Lock()
 	r := m.table.Apply(e, c)
-	m.recent.add(m.table)
+	m.hashes.add(m.table)
 	m.mu.Unlock()
 
 	m.events.add(r)
@@ -103,7 +103,7 @@ func (m *Machine) Restore(in io.ReadCloser) error {
 
 	m.mu.Lock()
 	m.table = table
-	m.recent.add(table)
+	m.hashes.add(table)
 	m.mu.Unlock()
 	m.events.reset(table.Applied())
 	if m.cfg.Restored != nil {
@@ -125,26 +125,4 @@ func (m *Machine) State() *lease.Snapshot {
 	m.mu.Lock() // sharing the tree marks it, which is a write
 	defer m.mu.Unlock()
 	return m.table.Snapshot()
-}
-
-// HashAt returns the state hash after the entry of that index, if this node
-// applied it recently.
-func (m *Machine) HashAt(index uint64) (hash uint64, ok bool) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.recent.hashAt(index)
-}
-
-// recentStates holds what the state was like after each of the latest entries, so that
-// nodes can be compared at an index that all of them have passed.
-type recentStates [1024]lease.Summary
-
-func (r *recentStates) add(t *lease.Table) { r[t.Applied().Index%uint64(len(r))] = t.Summary() }
-
-func (r *recentStates) hashAt(index uint64) (hash uint64, ok bool) {
-	state := r[index%uint64(len(r))]
-	if index == 0 || state.Applied().Index != index {
-		return 0, false
-	}
-	return state.Hash(), true
 }

@@ -13,7 +13,7 @@ type gauges struct {
 	leases, connections           *prometheus.GaugeVec
 	waiters, registers, streams   prometheus.Gauge
 	leader, term, applied, behind prometheus.Gauge
-	voters, reachable             prometheus.Gauge
+	voters, reachable, diverged   prometheus.Gauge
 }
 
 func newGauges(r *prometheus.Registry) gauges {
@@ -33,6 +33,7 @@ func newGauges(r *prometheus.Registry) gauges {
 		behind:      one("behind_entries", "Entries that the leader had a moment ago and this node has not applied."),
 		voters:      one("voters", "Members that count for a majority."),
 		reachable:   one("voters_reachable", "Voters that answer this node, itself among them."),
+		diverged:    one("diverged_peers", "Members whose state differed from the state of this node at the latest comparison."),
 		connections: by("kind", "connections", "Open connections with clients and with other nodes."),
 		streams:     one("streams", "Clients that follow the events."),
 	}
@@ -53,6 +54,7 @@ func (x *gauges) set(g cluster.Gauges, streams int) {
 	x.behind.Set(float64(g.Behind))
 	x.voters.Set(float64(g.Voters))
 	x.reachable.Set(float64(g.Reachable))
+	x.diverged.Set(float64(g.DivergedPeers))
 	x.connections.WithLabelValues("client").Set(float64(g.Clients))
 	x.connections.WithLabelValues("node").Set(float64(g.Nodes))
 	x.streams.Set(float64(streams))

@@ -26,4 +26,14 @@ type Hello struct {
 	Running   bool   `json:"running,omitempty"`
 	Term      uint64 `json:"term,omitempty"`
 	LastIndex uint64 `json:"last_index,omitempty"`
+	// Marks are recent hashes of the node's state. Older versions send none.
+	Marks []Mark `json:"marks,omitempty"`
+	// Unreachable lists the IDs of the members that do not respond to the node's probes.
+	Unreachable []string `json:"unreachable,omitempty"`
+}
+
+// Mark is the hash of a node's state after the log entry at Index.
+type Mark struct {
+	Index uint64 `json:"index"`
+	Hash  uint64 `json:"hash"`
 }

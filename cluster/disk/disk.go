@@ -59,4 +59,6 @@ type Identity struct {
 	JoinedAt uint64 `json:"joined_at,omitempty"`
 	// RemovedAt is the index of a later configuration without it; 0 if it was not removed.
 	RemovedAt uint64 `json:"removed_at,omitempty"`
+	// DivergedAt is an index at which the node's state differed from that of a majority, or 0.
+	DivergedAt uint64 `json:"diverged_at,omitempty"`
 }

@@ -10,6 +10,7 @@ tests:
       - {series: 'leasehold_leader{instance="n1"}', values: 1x80}
       - {series: 'leasehold_leader{instance="n2"}', values: 0x80}
       - {series: 'leasehold_voters{instance="n1"}', values: 3x80}
+      - {series: 'leasehold_diverged_peers{instance="n1"}', values: 0x80}
       - {series: 'leasehold_voters_reachable{instance="n1"}', values: 3x80}
       - {series: 'leasehold_leader_changes_total{instance="n1"}', values: 1x80}
       - {series: 'leasehold_behind_entries{instance="n2"}', values: 9000x80}
@@ -31,6 +32,7 @@ tests:
       - {series: 'leasehold_leader{instance="n1"}', values: 1x80}
       - {series: 'leasehold_voters{instance="n1"}', values: 3x80}
       - {series: 'leasehold_voters_reachable{instance="n1"}', values: 2x80}
+      - {series: 'leasehold_diverged_peers{instance="n1"}', values: 0x79 1}
       - {series: 'leasehold_leader_changes_total{instance="n1"}', values: 0+1x80}
       - {series: 'leasehold_behind_entries{instance="n2"}', values: 10001x80}
       - {series: 'leasehold_requests_total{instance="n1",call="put-registers",code="stale_token"}', values: 0x75 1x5}
@@ -47,6 +49,7 @@ tests:
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="LeaseholdNodeDown"}', value: 1}
+          - {labels: '{alertname="LeaseholdStateDiverged"}', value: 1}
           - {labels: '{alertname="LeaseholdOneFailureLeft"}', value: 1}
           - {labels: '{alertname="LeaseholdLeaderChanges"}', value: 1}
           - {labels: '{alertname="LeaseholdSlowDisk"}', value: 1}

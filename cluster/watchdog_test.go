@@ -1,0 +1,132 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/transport"
+)
+
+// port controls the incoming connections of n1. The connections that n1 opens are not affected.
+type port struct {
+	mu     sync.Mutex // guards the fields below
+	closed bool
+	lookup time.Duration // the time that it takes to resolve the name of n1
+	conns  []net.Conn
+}
+
+func (p *port) options() clustertest.Options {
+	return clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.Network = portNetwork{cfg.Network, p} }}
+}
+
+// set changes the port and breaks the existing connections to it.
+func (p *port) set(closed bool, lookup time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed, p.lookup = closed, lookup
+	for _, c := range p.conns {
+		c.Close()
+	}
+	p.conns = nil
+}
+
+type portNetwork struct {
+	transport.Network
+	port *port
+}
+
+func (n portNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if address != clustertest.AddressOf("n1") {
+		return n.Network.Dial(ctx, address)
+	}
+	n.port.mu.Lock()
+	closed, lookup := n.port.closed, n.port.lookup
+	n.port.mu.Unlock()
+	if closed {
+		return nil, errors.New("connection refused")
+	}
+	select {
+	case <-time.After(lookup):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	c, err := n.Network.Dial(ctx, address)
+	if err == nil {
+		n.port.mu.Lock()
+		defer n.port.mu.Unlock()
+		n.port.conns = append(n.port.conns, c)
+	}
+	return c, err
+}
+
+// mustKeepLeading fails the test unless the node still serves in the same term after a minute.
+func mustKeepLeading(t *testing.T, leader *cluster.Node) {
+	t.Helper()
+	term := leader.Status().Term
+	time.Sleep(time.Minute)
+	if s := leader.Status(); s.Role != cluster.Leader || s.Term != term || leader.Ready() != nil {
+		t.Errorf("the leader of term %d is now %s in term %d: %v", term, s.Role, s.Term, leader.Ready())
+	}
+}
+
+func TestLeader_BehindAClosedPort_StepsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p port
+		c := clustertest.New(t, 3, p.options())
+		n1 := transfer(t, c, "n1")
+		g := mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
+		c.Until("n2 is ready", func() bool { return c.Node("n2").Ready() == nil })
+		p.set(true, 0)
+		begun := time.Now()
+		time.Sleep(time.Second)
+		if err := c.Node("n2").Ready(); err == nil || !strings.Contains(err.Error(), "does not respond") {
+			t.Errorf("the readiness of a follower is %v", err)
+		}
+		next := c.Leader("n2", "n3")
+		if took := time.Since(begun); took > 12*time.Second+cluster.DefaultConfig().FailoverBound() {
+			t.Errorf("another node served after %v", took)
+		}
+		mustRenew(t, next, "job", g)
+		mustKeepLeading(t, next)
+		if err := n1.Ready(); err == nil || !strings.Contains(err.Error(), "can reach n1") {
+			t.Errorf("the readiness of n1 is %v", err)
+		}
+
+		p.set(false, 0)
+		c.Until("n1 is ready again", func() bool { return n1.Ready() == nil })
+		mustRenew(t, transfer(t, c, "n1"), "job", g)
+	})
+}
+
+// No other node could lead, and clients may still be able to reach the leader.
+func TestLeader_BehindAClosedPort_StaysIfNobodyCanTakeOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p port
+		c := clustertest.New(t, 3, p.options())
+		n1 := transfer(t, c, "n1")
+		c.Crash("n3")
+		p.set(true, 0)
+		mustKeepLeading(t, n1)
+		p.set(false, 0)
+	})
+}
+
+func TestLeader_SlowNameServer_KeepsLeading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p port
+		c := clustertest.New(t, 3, p.options())
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		p.set(false, 5*time.Second)
+		mustKeepLeading(t, n1)
+		p.set(false, 0)
+	})
+}
