@@ -54,22 +54,12 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 	if err == nil && out.Result.Waiter != nil {
 		out, err = l.awaitTurn(ctx, conn)
 	}
-	switch {
-	case err == nil:
-		out.Answered = func(written bool) {
-			if written {
-				conn.Close(expiry.Delivered)
-			} else {
-				conn.Close(expiry.HungUp)
-			}
-		}
-		return out, nil
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)
-	default:
+	} else {
 		conn.Close(expiry.MayReturn)
 	}
-	return Outcome{}, err
+	return out, err
 }
 
 // acquireOrQueue proposes an acquire that waits. The outcome has a waiter unless it was granted at

@@ -102,8 +102,8 @@ func (l *leadership) run() {
 
 // observe passes the entries of this term to the keeper, on Raft's FSM goroutine. The keeper begins
 // with the state at the first of them. Entries of a later term may come before this node has
-// noticed that it no longer leads. They are left out, since only the leader of a grant's own
-// term answers it or releases it for a client that is gone.
+// noticed that it no longer leads. They are left out, since the deadlines of that term are
+// kept by its own leader.
 func (l *leadership) observe(r lease.Result) {
 	if r.Entry.Term != l.term {
 		return

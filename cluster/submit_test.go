@@ -16,7 +16,7 @@ func TestNode_CommitDelay_EndsWithNextProposal(t *testing.T) {
 		n := clustertest.New(t, 3, clustertest.Options{}).Leader()
 		g := mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
 		began := time.Now()
-		w := startWaiting(n, waitFor("l", "b", time.Hour, time.Minute), true)
+		w := startWaiting(n, waitFor("l", "b", time.Hour, time.Minute))
 		synctest.Wait()
 		if last := n.Status().LastIndex; last != g.Token {
 			t.Errorf("the log ends at %d, want %d: the acquire had a commit of its own", last, g.Token)
@@ -32,7 +32,7 @@ func TestNode_CommitDelay_EndsWithNextProposal(t *testing.T) {
 func TestNode_CommitDelay_NotForFreeLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(t, 3, clustertest.Options{}).Leader()
-		startWaiting(n, waitFor("l", "a", time.Hour, time.Minute), true).granted(t)
+		startWaiting(n, waitFor("l", "a", time.Hour, time.Minute)).granted(t)
 	})
 }
 
@@ -42,7 +42,7 @@ func TestNode_CommitDelay_IsBounded(t *testing.T) {
 		n := clustertest.New(t, 3, clustertest.Options{}).Leader()
 		mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
 		for i := range 3 {
-			defer startWaiting(n, waitFor("l", fmt.Sprint("w", i), time.Hour, time.Minute), true).hangUp()
+			defer startWaiting(n, waitFor("l", fmt.Sprint("w", i), time.Hour, time.Minute)).hangUp()
 			time.Sleep(700 * time.Microsecond)
 		}
 		if got := fmt.Sprint(queueOf(n, "l")); got != "[w0 w1 w2]" {

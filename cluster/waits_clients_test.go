@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,102 +51,35 @@ func TestNode_Wait_ClientGone(t *testing.T) {
 	})
 }
 
-// Whenever its client hangs up around the grant, no lease stays held by a client
-// that was gone before it was answered.
-func TestNode_Wait_ClientGone_AroundTheGrant(t *testing.T) {
+// A client that disconnects around the time of its grant loses its position or keeps the grant.
+// No grant ends.
+func TestNode_Wait_Disconnect_NeverEndsAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n := c.Leader()
 		c.DelayAll(time.Millisecond)
-		rounds, answered := 300, 0
-		for i := range rounds {
+		abandoned, keptUnseen := 0, 0
+		for i := range 40 {
 			name := fmt.Sprint("l/", i)
 			a := mustAcquire(t, n, acquire(name, "a", "r", time.Hour))
 			b := wait(n, waitFor(name, "b", time.Hour, time.Minute))
-			var both sync.WaitGroup
-			both.Go(func() {
-				time.Sleep(rand.N(6 * time.Millisecond))
-				mustRelease(t, n, name, a)
-			})
-			both.Go(func() {
-				time.Sleep(rand.N(12 * time.Millisecond))
-				b.hangUp()
-			})
-			both.Wait()
+			time.AfterFunc(time.Duration(i)*200*time.Microsecond, b.hangUp)
+			time.Sleep(3 * time.Millisecond)
+			mustRelease(t, n, name, a)
 			<-b.done
 			time.Sleep(20 * time.Millisecond)
-			gone := b.err != nil || b.out.Result.Lease == nil
-			held := holderOf(n, name) == "b"
-			if gone && held {
-				t.Fatalf("round %d: b was not answered (%v) and holds the lease", i, b.err)
+			view, _, err := n.Lease(ctx, name, cluster.Linearizable)
+			switch {
+			case err != nil || view.Last.Token != a.Token:
+				t.Fatalf("round %d: the last grant to end is %+v (%v), want token %d", i, view.Last, err, a.Token)
+			case view.Lease == nil:
+				abandoned++
+			case b.err != nil:
+				keptUnseen++
 			}
-			if !gone {
-				answered++
-			}
 		}
-		if answered == 0 || answered == rounds {
-			t.Errorf("%d of %d were answered; the race did not happen", answered, rounds)
-		}
-	})
-}
-
-// A grant that its only connection could not deliver is released at once; one
-// that another connection of the same request has got is not.
-func TestNode_Wait_GrantNotDelivered(t *testing.T) {
-	for _, second := range []bool{false, true} {
-		t.Run(fmt.Sprint("second connection ", second), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := clustertest.New(t, 3, clustertest.Options{})
-				n := c.Leader()
-				a := mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
-				ask := waitFor("l", "b", time.Hour, time.Minute)
-				one := startWaiting(n, ask, false)
-				time.Sleep(20 * time.Millisecond)
-				two := one
-				if second {
-					two = startWaiting(n, ask, false)
-					time.Sleep(20 * time.Millisecond)
-				}
-				mustRelease(t, n, "l", a)
-				one.granted(t)
-				two.granted(t)
-				one.out.Answered(false)
-				if second {
-					two.out.Answered(true)
-				}
-				time.Sleep(20 * time.Millisecond)
-				want := ""
-				if second {
-					want = "b"
-				}
-				if h := holderOf(n, "l"); h != want {
-					t.Errorf("the lease is held by %q, want %q", h, want)
-				}
-			})
-		})
-	}
-}
-
-// A client that comes back before its grant was taken gets it, and the connection
-// that was half dead does not take it away again.
-func TestNode_Wait_BackBeforeTheGrantWasTaken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, clustertest.Options{})
-		n := c.Leader()
-		a := mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
-		ask := waitFor("l", "b", time.Hour, time.Minute)
-		one := startWaiting(n, ask, false)
-		time.Sleep(20 * time.Millisecond)
-		mustRelease(t, n, "l", a)
-		g := one.granted(t)
-		two := wait(n, ask)
-		if again := two.granted(t); again.Token != g.Token || !two.out.Result.Replayed {
-			t.Errorf("the second connection got token %d, want %d again", again.Token, g.Token)
-		}
-		one.out.Answered(false)
-		time.Sleep(time.Minute)
-		if h := holderOf(n, "l"); h != "b" {
-			t.Errorf("the lease is held by %q, want b", h)
+		if abandoned == 0 || keptUnseen == 0 {
+			t.Errorf("%d requests were abandoned and %d granted without a response; the race did not happen", abandoned, keptUnseen)
 		}
 	})
 }

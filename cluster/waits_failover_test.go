@@ -3,16 +3,13 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/lease"
 )
 
 // Whoever waits on a node that loses leadership is told at once who leads now,
@@ -80,80 +77,27 @@ func TestCluster_Wait_LeaderChange(t *testing.T) {
 	}
 }
 
-// A grant to a waiter that has not come back yet is kept for it for as long as
-// its place would have been.
-func TestCluster_Wait_GrantedBeforeItIsBack(t *testing.T) {
-	for _, comes := range []bool{true, false} {
-		t.Run(fmt.Sprint("comes back ", comes), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := clustertest.New(t, 3, clustertest.Options{})
-				old := c.Leader()
-				a := mustAcquire(t, old, acquire("l", "a", "r", time.Hour))
-				b := wait(old, waitFor("l", "b", time.Hour, time.Minute))
-				c.Crash(old.ID())
-				n := c.Leader()
-				mustRelease(t, n, "l", a)
-				time.Sleep(3 * time.Second)
-				if h := holderOf(n, "l"); h != "b" {
-					t.Fatalf("the lease is held by %q, want b", h)
-				}
-				want := ""
-				if comes {
-					wait(n, b.Acquire).granted(t)
-					want = "b"
-				}
-				time.Sleep(3 * time.Second)
-				if h := holderOf(n, "l"); h != want {
-					t.Errorf("after the grace the lease is held by %q, want %q", h, want)
-				}
-			})
-		})
-	}
-}
-
-// A client that has found out about its grant, by asking for it without waiting or
-// by renewing it, keeps it: a grant that was answered with 200 is not given back,
-// although no connection that waited was ever answered.
-func TestCluster_Wait_TakenOtherwise(t *testing.T) {
-	for _, how := range []string{"asked", "renewed"} {
-		for _, gone := range []string{"failover", "hung up"} {
-			t.Run(how+" after "+gone, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					c := clustertest.New(t, 3, clustertest.Options{})
-					n := c.Leader()
-					a := mustAcquire(t, n, acquire("l", "a", "r", time.Hour))
-					b := startWaiting(n, waitFor("l", "b", time.Hour, time.Minute), false)
-					time.Sleep(20 * time.Millisecond)
-					next := startWaiting(n, waitFor("l", "next", time.Hour, time.Minute), true)
-					time.Sleep(20 * time.Millisecond)
-					if gone == "failover" {
-						c.Crash(n.ID())
-						n = c.Leader()
-						next = wait(n, next.Acquire)
-					}
-					mustRelease(t, n, "l", a)
-					synctest.Wait()
-					again := b.Acquire
-					again.Wait = 0
-					if how == "asked" {
-						mustAcquire(t, n, again)
-					} else {
-						mustRenew(t, n, "l", &lease.Grant{Holder: "b", Token: token(n, "l")})
-					}
-					if gone == "hung up" {
-						<-b.done
-						b.out.Answered(false)
-					}
-					time.Sleep(10 * time.Second)
-					if h := holderOf(n, "l"); h != "b" {
-						t.Errorf("the lease is held by %q although b was told that it holds it", h)
-					}
-					next.waits(t)
-					next.hangUp()
-				})
-			})
+// A waiter that is granted after a failover may learn of its grant from a read, and never return
+// to the queue. The grant lasts for its TTL, and no longer.
+func TestCluster_Wait_GrantFoundByReadingLastsItsTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		old := c.Leader()
+		a := mustAcquire(t, old, acquire("l", "a", "r", time.Hour))
+		b := wait(old, waitFor("l", "b", time.Minute, time.Minute))
+		c.Crash(old.ID())
+		n := c.Leader()
+		mustRelease(t, n, "l", a)
+		time.Sleep(b.TTL - time.Second)
+		if h := holderOf(n, "l"); h != "b" {
+			t.Fatalf("before the TTL has passed the lease is held by %q, want b", h)
 		}
-	}
+		wait(n, b.Acquire).granted(t)
+		time.Sleep(2 * time.Second)
+		if h := holderOf(n, "l"); h != "" {
+			t.Errorf("after the TTL the lease is held by %q", h)
+		}
+	})
 }
 
 // A node that starts again sees each grant of its log once more. Those that ended long
@@ -185,53 +129,6 @@ func TestNode_Wait_EndedBeforeTheRestart(t *testing.T) {
 			if e.Kind == "abandon" {
 				t.Errorf("entry %d is %+v", e.Index, e.Command)
 			}
-		}
-	})
-}
-
-// Whatever a client that hangs up does on another connection meanwhile: after it
-// was told that it holds the lease, nobody takes it away.
-func TestCluster_Wait_TakenOtherwise_AroundTheGrant(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, clustertest.Options{})
-		n := c.Leader()
-		c.DelayAll(time.Millisecond)
-		told, givenBack := 0, 0
-		for i := range 300 {
-			name := fmt.Sprint("l/", i)
-			a := mustAcquire(t, n, acquire(name, "a", "r", time.Hour))
-			b := wait(n, waitFor(name, "b", time.Hour, time.Minute))
-			var all sync.WaitGroup
-			all.Go(func() {
-				time.Sleep(rand.N(4 * time.Millisecond))
-				mustRelease(t, n, name, a)
-			})
-			all.Go(func() {
-				time.Sleep(rand.N(8 * time.Millisecond))
-				b.hangUp()
-			})
-			var err error
-			all.Go(func() {
-				time.Sleep(rand.N(12 * time.Millisecond))
-				again := b.Acquire
-				again.Wait = 0
-				_, err = n.Acquire(ctx, again)
-			})
-			all.Wait()
-			<-b.done
-			time.Sleep(20 * time.Millisecond)
-			switch h := holderOf(n, name); {
-			case err == nil:
-				told++
-				if h != "b" {
-					t.Fatalf("round %d: b was told that it holds the lease, and %q holds it", i, h)
-				}
-			case h == "":
-				givenBack++
-			}
-		}
-		if told < 30 || givenBack < 30 {
-			t.Errorf("%d were told and %d given back; the race did not happen", told, givenBack)
 		}
 	})
 }

@@ -28,24 +28,20 @@ type waiting struct {
 // wait starts an acquire that waits and returns once nothing more happens in the
 // bubble, so that it is in the queue if it is to get there.
 func wait(n *cluster.Node, c lease.Acquire) *waiting {
-	w := startWaiting(n, c, true)
+	w := startWaiting(n, c)
 	synctest.Wait()
 	time.Sleep(10 * time.Millisecond)
 	return w
 }
 
-// startWaiting starts an acquire and answers its client if that is there, unless
-// the test does so itself.
-func startWaiting(n *cluster.Node, c lease.Acquire, answer bool) *waiting {
+// startWaiting starts an acquire and returns immediately.
+func startWaiting(n *cluster.Node, c lease.Acquire) *waiting {
 	w := &waiting{Acquire: c, done: make(chan struct{})}
 	var ctx context.Context
 	ctx, w.hangUp = context.WithCancel(context.Background())
 	go func() {
 		defer close(w.done)
 		w.out, w.err = n.Acquire(ctx, c)
-		if w.err == nil && w.out.Answered != nil && answer {
-			w.out.Answered(ctx.Err() == nil)
-		}
 	}()
 	return w
 }
@@ -323,9 +319,6 @@ func persist(t *testing.T, c *clustertest.Cluster, ask lease.Acquire) *lease.Gra
 			out, err := n.Acquire(ctx, ask)
 			switch {
 			case err == nil:
-				if out.Answered != nil {
-					out.Answered(true)
-				}
 				return out.Result.Lease.Grant
 			case errors.Is(err, lease.ErrRequestEnded):
 				// The leader died with the answer, and the grant ran out meanwhile.

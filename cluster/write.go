@@ -13,14 +13,15 @@ import (
 // Outcome is the result of a write.
 type Outcome struct {
 	Result lease.Result
-	// Remaining is how long the lease now in Result.Lease has left on the
-	// leader's lease clock, within 0 and its TTL.
+	// Remaining is how long the grant or lock delay in Result.Lease has left on the leader's
+	// lease clock. It is 0 if a later entry has ended it.
 	Remaining time.Duration
 	ClusterID string
 	// Waited is how long the request stood in the queue, 0 if it did not.
 	Waited time.Duration
-	// Answered, if it is not nil, must be called once. Written reports whether the
-	// outcome was written to the client; if the client was gone, its grant is released.
+	// Answered is always nil.
+	//
+	// Deprecated: A grant lasts whether or not its response reaches the client.
 	Answered func(written bool)
 }
 

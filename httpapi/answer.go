@@ -20,8 +20,8 @@ type answer struct {
 
 	contentType string // of text, or of the stream
 
-	// answered, if set, is called with whether the client can have received the answer.
-	answered func(written bool)
+	// after, if set, is called once the response has been flushed, or has failed.
+	after func()
 }
 
 // position is the log position of the state, or of the entry, that an answer was made
@@ -36,8 +36,6 @@ func (s *Server) writeAnswer(w http.ResponseWriter, c *call, a answer) {
 		s.count(c, "ok", nil)
 		s.writeStream(w, c.r, a)
 		return
-	case a.answered != nil:
-		s.writeIfConnected(w, c, a)
 	case a.state != nil:
 		if err := s.writeState(w, c.r, a.state, a.at); err != nil {
 			s.log.Debug("could not send a snapshot", "client", c.r.RemoteAddr, "error", err)
@@ -48,32 +46,11 @@ func (s *Server) writeAnswer(w http.ResponseWriter, c *call, a answer) {
 	default:
 		s.writeJSON(w, http.StatusOK, "application/json", a.body, a.at)
 	}
+	if a.after != nil {
+		_ = http.NewResponseController(w).Flush() // the call takes effect even if its client is gone
+		a.after()
+	}
 	s.count(c, "ok", nil)
-}
-
-// writeIfConnected writes an answer that takes effect only if the client receives it.
-// Once sent it cannot be taken back, so the connection itself checks for a hang-up
-// right before it sends.
-func (s *Server) writeIfConnected(w http.ResponseWriter, c *call, a answer) {
-	written := false
-	defer func() { a.answered(written) }()
-	conn, hasConn := c.r.Context().Value(connKey{}).(*clientConn)
-	if hasConn {
-		defer conn.refuseAfterHangUp()()
-	}
-	if c.r.Context().Err() != nil {
-		panic(http.ErrAbortHandler)
-	}
-	s.writeJSON(w, http.StatusOK, "application/json", a.body, a.at)
-	// A flush hands all of it to the kernel, or fails because the client's side is
-	// closed. A client nearby that closed it between the check and the sending has reset
-	// the connection by now. A later reset means nothing: the client may have read the
-	// answer first, and some proxies reset their side once they have passed the answer on.
-	// A live holder would then lose its lease.
-	written = http.NewResponseController(w).Flush() == nil && !(hasConn && conn.isReset())
-	if !written {
-		panic(http.ErrAbortHandler)
-	}
 }
 
 func (s *Server) writeJSON(w http.ResponseWriter, status int, contentType string, body any, at position) {

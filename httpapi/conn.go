@@ -5,8 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -14,14 +12,11 @@ import (
 // connKey is where the context of a request has its connection, a *clientConn.
 type connKey struct{}
 
-// clientConn is the connection of a client. It can check for a hang-up right before it
-// sends.
+// clientConn is the connection of a client. It can check whether the client has disconnected.
 type clientConn struct {
 	net.Conn
-	raw         syscall.RawConn // nil for a connection that is no socket
-	checkHangUp atomic.Bool     // before each write
-	encrypted   bool
-	grants      sync.Map // tokens by name; see kubeRelease
+	raw       syscall.RawConn // nil for a connection that is not a socket
+	encrypted bool
 }
 
 var errHungUp = errors.New("the client has hung up")
@@ -44,38 +39,13 @@ func (l clientListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Write sends p. After refuseAfterHangUp it fails, and sends nothing, if the client has
-// hung up.
-func (c *clientConn) Write(p []byte) (int, error) {
-	if c.checkHangUp.Load() && c.hasHungUp() {
-		return 0, errHungUp
-	}
-	return c.Conn.Write(p)
-}
-
 // hasHungUp reports whether the client has closed its direction of the connection.
 func (c *clientConn) hasHungUp() bool {
 	if c.raw == nil {
 		memory, ok := c.Conn.(interface{ HungUp() bool })
 		return ok && memory.HungUp()
 	}
-	hungUp, _ := clientState(c.raw)
-	return hungUp
-}
-
-// isReset reports whether the client has closed both directions.
-func (c *clientConn) isReset() bool {
-	if c.raw == nil {
-		return false
-	}
-	_, reset := clientState(c.raw)
-	return reset
-}
-
-// refuseAfterHangUp makes Write fail after a hang-up until restore is called.
-func (c *clientConn) refuseAfterHangUp() (restore func()) {
-	c.checkHangUp.Store(true)
-	return func() { c.checkHangUp.Store(false) }
+	return socketHungUp(c.raw)
 }
 
 // hangUpCheckPeriod is how often the connection of a waiting client is checked. Usually

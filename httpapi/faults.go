@@ -50,7 +50,7 @@ func (s *Server) beginFault(c *call) (answer, error) {
 	}
 	if f.Touches(faults.Clients, faults.Out) {
 		// The fault would hold back this answer too, so that is sent first.
-		return answer{body: faultOf(a), answered: func(bool) { s.lab.Start(a) }}, nil
+		return answer{body: faultOf(a), after: func() { s.lab.Start(a) }}, nil
 	}
 	s.lab.Start(a)
 	return answer{body: faultOf(a)}, nil
@@ -107,8 +107,8 @@ func (s *Server) dropReply(c *call, a answer, err error) {
 	if s.lab.Empty() || !carriedOut(err) || strings.HasPrefix(path, faultsPath) || !s.lab.DropsReply(path, writes) {
 		return
 	}
-	if a.answered != nil {
-		a.answered(true)
+	if a.after != nil {
+		a.after()
 	}
 	panic(http.ErrAbortHandler)
 }

@@ -4,18 +4,13 @@ package httpapi
 
 import "syscall"
 
-// clientState reports whether the client has closed its direction of a connection
-// (hungUp), or both (reset). It asks the kernel, which knows before Go does. Bytes that
-// nobody has read yet hide it here.
-func clientState(conn syscall.RawConn) (hungUp, reset bool) {
+// socketHungUp reports whether the client has closed its direction of a connection. It asks the
+// kernel, which knows before Go does. On these systems unread bytes hide the end of the stream.
+func socketHungUp(conn syscall.RawConn) (hungUp bool) {
 	err := conn.Control(func(fd uintptr) {
 		var one [1]byte
 		n, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
-		reset = err == syscall.ECONNRESET
-		hungUp = reset || err == nil && n == 0
+		hungUp = err == syscall.ECONNRESET || err == nil && n == 0
 	})
-	if err != nil { // it was closed on our side
-		return true, true
-	}
-	return hungUp, reset
+	return hungUp || err != nil // an error means that it was closed on our side
 }

@@ -132,11 +132,7 @@ func (s *Server) kubeCreate(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	g := out.Result.Lease.Grant
-	c.rememberGrant(name, g.Token)
-	a := kubeAnswer(c, kube.Of(name, g), out.Result.Entry)
-	a.answered = out.Answered
-	return a, nil
+	return kubeAnswer(c, kube.Of(name, out.Result.Lease.Grant), out.Result.Entry), nil
 }
 
 // kubeTTL returns the duration of a Lease, if it is one that is granted.
@@ -179,35 +175,24 @@ func (s *Server) kubeUpdate(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	c.rememberGrant(name, token)
 	return kubeAnswer(c, kube.Of(name, out.Result.Lease.Grant), out.Result.Entry), nil
 }
 
-// kubeRelease ends a grant, if it is that of the client. An elector that is cancelled after a
-// pause sends back the Lease that it finds, without a holder, and that may be its successor's.
-// Only the connection tells: a grant that was not made or renewed on it is shortened, which a
-// living holder makes good with its next renewal.
+// kubeRelease responds to a PUT without a holder with the Lease as it is, and changes nothing.
+//
+// An elector that is cancelled reads the Lease and sends it back without a holder, even if the
+// Lease is its successor's by then. Nothing in that request identifies the sender, and neither
+// does the connection, which a proxy may share between clients. So the grant lasts until its TTL
+// has passed. The status is 200 because an elector would retry after a conflict.
 func (s *Server) kubeRelease(c *call, name string, token uint64) (answer, error) {
-	ctx := context.WithoutCancel(c.r.Context()) // an elector that ends may not wait for the answer
-	g, at, err := s.kubeRead(ctx, name)
-	if errors.Is(err, errNotFound) || err == nil && g.Token != token { // it is over: an error would be repeated
+	g, at, err := s.kubeRead(c.r.Context(), name)
+	if errors.Is(err, errNotFound) || err == nil && g.Token != token {
 		return kubeAnswer(c, kube.Ended(lease.Event{Name: name, Token: token, Index: at.Index}), at), nil
 	}
 	if err != nil {
 		return answer{}, err
 	}
-	var out cluster.Outcome
-	if c.madeGrant(name, token) {
-		out, err = s.backend.Release(ctx, lease.Release{Name: name, Holder: g.Holder, Token: token})
-	} else {
-		shorter := max(g.TTL/3, time.Duration(s.ttl.Min)*time.Millisecond)
-		out, err = s.backend.Renew(ctx, lease.Renew{Name: name, Holder: g.Holder, Token: token, TTL: shorter})
-	}
-	if err != nil && !errors.Is(err, lease.ErrLost) { // it ended in between
-		return answer{}, err // the client repeats it
-	}
-	c.forgetGrant(name, token)
-	return kubeAnswer(c, kube.Ended(lease.Event{Name: name, Token: token, Index: out.Result.Entry.Index}), out.Result.Entry), nil
+	return kubeAnswer(c, kube.Of(name, g), at), nil
 }
 
 // kubeDelete is for operators. The same elector may be granted the lease again, with a new
@@ -244,29 +229,6 @@ func (s *Server) kubeDelete(c *call) (answer, error) {
 		return answer{}, &revokeError{err}
 	}
 	return answer{body: l, at: positionOf(at)}, nil
-}
-
-// rememberGrant notes that the grant was made or renewed on this connection.
-func (c *call) rememberGrant(name string, token uint64) {
-	if conn, ok := c.r.Context().Value(connKey{}).(*clientConn); ok {
-		conn.grants.Store(name, token)
-	}
-}
-
-// madeGrant reports whether it was.
-func (c *call) madeGrant(name string, token uint64) bool {
-	conn, ok := c.r.Context().Value(connKey{}).(*clientConn)
-	if !ok {
-		return false
-	}
-	made, _ := conn.grants.Load(name)
-	return made == token
-}
-
-func (c *call) forgetGrant(name string, token uint64) {
-	if conn, ok := c.r.Context().Value(connKey{}).(*clientConn); ok {
-		conn.grants.CompareAndDelete(name, token)
-	}
 }
 
 // writeKubeStatus answers with an error as electors expect it: what they wanted to renew is

@@ -1,10 +1,8 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,15 +18,13 @@ import (
 
 // elector speaks with one node as a program with client-go does.
 type elector struct {
-	t    *testing.T
-	s    *Server
-	id   string
-	conn *clientConn
-	ctx  context.Context // of its requests
+	t  *testing.T
+	s  *Server
+	id string
 }
 
 func newElector(t *testing.T, s *Server, id string) *elector {
-	return &elector{t, s, id, &clientConn{}, t.Context()}
+	return &elector{t, s, id}
 }
 
 const leasesOfA = "/apis/coordination.k8s.io/v1/namespaces/a/leases"
@@ -37,7 +33,7 @@ func (e *elector) ask(method, path, body string, status int) kube.Lease {
 	e.t.Helper()
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	w := httptest.NewRecorder()
-	e.s.ServeHTTP(w, r.WithContext(context.WithValue(e.ctx, connKey{}, e.conn)))
+	e.s.ServeHTTP(w, r.WithContext(e.t.Context()))
 	if w.Code != status {
 		e.t.Fatalf("%s: %s %s: got %d %s, want %d", e.id, method, path, w.Code, w.Body, status)
 	}
@@ -63,8 +59,8 @@ func (e *elector) read(status int) kube.Lease {
 	return e.ask("GET", leasesOfA+"/b?timeout=5s", "", status)
 }
 
-// Electors take turns: one is granted the lease by a POST, keeps it by PUT, and gives it
-// back. Each has a higher token than the one before.
+// Electors take turns: one is granted the lease by a POST, keeps it by PUT, and lets it
+// expire. Each has a higher token than the one before.
 func TestKube_ElectorsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
@@ -77,7 +73,7 @@ func TestKube_ElectorsTakeTurns(t *testing.T) {
 			t.Errorf("a renewal made %+v of %+v", renewed, l)
 		}
 		second.update(second.read(200), "second", 409)
-		first.update(first.read(200), "", 200)
+		time.Sleep(16 * time.Second)
 		next := second.create(200)
 		if next.Metadata.UID <= l.Metadata.UID || next.Metadata.Annotations[kube.TokenKey] != next.Metadata.UID {
 			t.Errorf("token %s comes after %s, annotations %v", next.Metadata.UID, l.Metadata.UID, next.Metadata.Annotations)
@@ -90,7 +86,7 @@ func TestKube_ElectorsTakeTurns(t *testing.T) {
 }
 
 // An elector that was paused and is cancelled sends back the Lease of its successor without a
-// holder. The successor keeps it.
+// holder. The successor keeps its grant for the full duration, even without renewing it.
 func TestKube_LateRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := clustertest.New(t, 1, clustertest.Options{}).Leader()
@@ -99,53 +95,13 @@ func TestKube_LateRelease(t *testing.T) {
 		paused.create(200)
 		time.Sleep(16 * time.Second)
 		l := successor.create(200)
-		paused.update(paused.read(200), "", 200)
-		time.Sleep(2 * time.Second)
-		successor.update(l, "successor", 200)
+		if got := paused.update(paused.read(200), "", 200); got.Metadata.ResourceVersion != l.Metadata.ResourceVersion {
+			t.Errorf("the release changed %+v to %+v", l, got)
+		}
 		time.Sleep(14 * time.Second)
 		view, _, err := node.Lease(t.Context(), "a/b", cluster.Linearizable)
 		if err != nil || view.Lease.State() != lease.Held || view.Lease.Grant.Holder != "successor" {
 			t.Errorf("the lease of the successor is %+v, %v", view.Lease, err)
-		}
-	})
-}
-
-// An elector that gives its lease back while no leader can take that, and repeats it, gives it
-// back for good, rather than to have it end some time later.
-func TestKube_ReleaseRepeated(t *testing.T) {
-	b := newFake()
-	e := newElector(t, newServer(t, b), "h")
-	l := e.create(200)
-	b.before = func(context.Context) {
-		b.err = &cluster.Unavailable{Reason: cluster.NoLeader, Detail: "an election is under way"}
-	}
-	e.update(l, "", 503)
-	b.before, b.err = nil, nil
-	e.update(l, "", 200)
-	if last := b.calls[len(b.calls)-1]; last != (lease.Release{Name: "a/b", Holder: "h", Token: fakeGrant.Token}) {
-		t.Errorf("the backend was asked for %+v", last)
-	}
-}
-
-// goneConn is a connection whose client has hung up.
-type goneConn struct{ net.Conn }
-
-func (goneConn) HungUp() bool { return true }
-
-// An elector that ends right after it has sent its release gives the lease back all the same.
-func TestKube_ReleaseOfElectorThatLeft(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		node := clustertest.New(t, 3, clustertest.Options{}).Leader()
-		e := newElector(t, newServer(t, node), "e")
-		l := e.create(200)
-		e.conn.Conn = goneConn{}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		e.ctx = ctx
-		e.update(l, "", 200)
-		view, _, err := node.Lease(t.Context(), "a/b", cluster.Linearizable)
-		if err != nil || view.Lease.State() != lease.Free {
-			t.Errorf("the lease is %+v, %v", view.Lease, err)
 		}
 	})
 }

@@ -35,7 +35,7 @@ func (s *Server) acquire(c *call) (answer, error) {
 		return answer{}, &acquireError{cmd.RequestID, err}
 	}
 	c.waited = out.Waited
-	return answer{body: grantOf(out), at: positionOf(out.Result.Entry), answered: out.Answered}, nil
+	return answer{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
 }
 
 // requestID returns the request id of an acquire, from the body or from the query, where

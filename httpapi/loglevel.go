@@ -67,7 +67,7 @@ func (s *Server) setLogLevel(c *call) (answer, error) {
 	return answer{
 		body: wire.LogLevel{Node: s.nodeID, Level: r.Level, ForMillis: r.ForMillis, Then: s.level.then(s.log).String()},
 		// Afterwards, for a level might hide the line that says who has set it.
-		answered: func(bool) {
+		after: func() {
 			s.level.set(s.log, hclog.LevelFromString(r.Level), time.Duration(r.ForMillis)*time.Millisecond)
 		},
 	}, nil

@@ -43,7 +43,7 @@ paths:
       summary: Ask for a lease.
       description: >-
         The lease is granted if it is free and nobody waits for it. With `wait_ms` the request queues otherwise, and stays open until it is
-        granted or the wait is over; to close the connection gives the place up. To repeat a request with the same `request_id` is safe: it gets the
+        granted or the wait is over; closing the connection gives up the position in the queue, never a grant. To repeat a request with the same `request_id` is safe: it gets the
         same grant again (`replayed`), the place it has, or is told that its grant is over.
       parameters:
         - $ref: '#/components/parameters/Via'

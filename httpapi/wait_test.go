@@ -2,11 +2,8 @@ package httpapi
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"net/http/httptest"
 	"runtime"
 	"strings"
@@ -114,78 +111,6 @@ func TestServer_Queued_NoLeader(t *testing.T) {
 	}
 	if !strings.Contains(p.Detail, "keeps its place") || strings.Contains(p.Detail, "nothing happened") {
 		t.Errorf("it says %q", p.Detail)
-	}
-}
-
-// The backend hears whether a waited grant can have reached its client.
-func TestServer_Acquire_Answered(t *testing.T) { overTCP(t, checkAnswered) }
-
-func checkAnswered(t *testing.T, l net.Listener, dial func() net.Conn) {
-	told := make(chan bool, 1)
-	b := newFake()
-	b.outcome.Answered = func(written bool) { told <- written }
-	s := newServer(t, b)
-	served := make(chan error, 1)
-	go func() { served <- s.Serve(l) }()
-	t.Cleanup(func() {
-		s.Close()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
-	ask := func() net.Conn {
-		conn := dial()
-		fmt.Fprintf(conn, "POST /v1/acquire HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%s", len(waitBody), waitBody)
-		return conn
-	}
-
-	conn := ask()
-	defer conn.Close()
-	answer := make([]byte, 12)
-	if _, err := io.ReadFull(conn, answer); err != nil || string(answer) != "HTTP/1.1 200" {
-		t.Fatalf("got %q, %v", answer, err)
-	}
-	if !<-told {
-		t.Error("the answer was read, but the backend was told that the client is gone")
-	}
-
-	// This one closes its direction while it waits, and would still read.
-	waits, goOn := make(chan struct{}), make(chan struct{})
-	b.before = func(context.Context) { close(waits); <-goOn }
-	gone := ask()
-	defer gone.Close()
-	<-waits
-	hangUp(t, gone)
-	close(goOn)
-	if <-told {
-		t.Error("the client had hung up, but the backend was told that it was answered")
-	}
-	if left, err := io.ReadAll(gone); len(left) > 0 {
-		t.Errorf("who hung up was sent %q, %v", left, err)
-	}
-}
-
-// Without a connection to look at, the context says whether the client is gone.
-func TestServer_Acquire_Answered_ContextEnded(t *testing.T) {
-	var told []bool
-	b := newFake()
-	b.outcome.Answered = func(written bool) { told = append(told, written) }
-	ctx, cancel := context.WithCancel(t.Context())
-	b.before = func(context.Context) { cancel() }
-	r, err := http.NewRequestWithContext(ctx, "POST", "/v1/acquire", strings.NewReader(waitBody))
-	if err != nil {
-		t.Fatal(err)
-	}
-	func() {
-		defer func() {
-			if err, _ := recover().(error); !errors.Is(err, http.ErrAbortHandler) {
-				t.Errorf("the connection was not dropped: %v", err)
-			}
-		}()
-		recorded(newServer(t, b), r)
-	}()
-	if len(told) != 1 || told[0] {
-		t.Errorf("the backend was told %v", told)
 	}
 }
 

@@ -17,8 +17,7 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	if l.HeldBy(c.Holder, c.RequestID) {
 		r.Replayed = true
 		if c.Wait == 0 && !l.Grant.Taken {
-			// This entry is answered with the grant. With a wait only the leader knows
-			// whether the answer reaches the client.
+			// Taken is part of the state hash, so all versions must set it alike.
 			g := *l.Grant
 			g.Taken = true
 			r.Lease = &Lease{Name: c.Name, Grant: &g, Waiters: l.Waiters}
@@ -176,6 +175,7 @@ func (c Abandon) apply(t *Table, e Entry) Result {
 	r := Result{Name: c.Name, Lease: l}
 	w := t.waiters.find(request{c.Name, c.Holder, c.RequestID})
 	if l.HeldBy(c.Holder, c.RequestID) && l.Grant.Place == c.Place && !l.Grant.Taken && c.Reason != WaitOver {
+		// Only entries of earlier versions get here.
 		return t.grantNext(e, t.end(e, r, Released, string(c.Reason)), l.Waiters)
 	}
 	if w == nil || w.Place != c.Place {

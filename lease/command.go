@@ -128,9 +128,12 @@ type Reopen struct {
 	Token uint64
 }
 
-// Abandon removes a waiter, whose client no longer waits, from its queue. If the waiter
-// was granted meanwhile, and its client is gone and has not received the grant, the grant
-// is released.
+// Abandon removes a waiter, whose client no longer waits, from its queue.
+//
+// Leaders propose it with the reason [WaitOver] only, and then it never ends a grant. Logs of
+// earlier versions contain the other reasons. With one of those it also releases a grant that the
+// waiter has received in the meantime, unless the grant is marked as Taken. That rule must stay,
+// so that such logs replay to the same state.
 type Abandon struct {
 	Name, Holder, RequestID string
 	// Place is the index of the entry that queued the waiter. A request that was
@@ -143,7 +146,7 @@ type Abandon struct {
 // Reason why a waiter was abandoned, as the end of a sentence.
 type Reason string
 
-// The reasons of an [Abandon].
+// The reasons of an [Abandon]. ClientGone and NotBack occur only in entries of earlier versions.
 const (
 	WaitOver   Reason = "its wait was over"
 	ClientGone Reason = "its client closed the connection"

@@ -30,9 +30,9 @@ type Grant struct {
 	// Place is the index of the entry that queued the request, or Token if it did
 	// not wait.
 	Place uint64
-	// Taken reports whether the client is known to have received the grant. That holds
-	// from the start unless the request waited; then from the first renewal, or the first
-	// repetition without a wait. Until then an [Abandon] may release it.
+	// Taken protects the grant from an [Abandon] written by an earlier version, and has no other
+	// use. It is set from the start unless the request waited; otherwise by the first renewal,
+	// or by the first retry without a wait.
 	Taken bool
 
 	// GrantedAt and RenewedAt are wall-clock milliseconds of the entries Token

@@ -53,7 +53,7 @@ func (k *Keeper) Connect(ctx context.Context, c lease.Acquire) (*Conn, error) {
 // waitForConns makes the request wait until the latest time of its connections.
 func (w *wait) waitForConns() {
 	last := slices.MaxFunc(w.conns, func(a, b *Conn) int { return cmp.Compare(a.until, b.until) })
-	w.abandonAt(last.until, lease.WaitOver)
+	w.deadline.at = last.until
 }
 
 // AcquireDone records that the Acquire entry of this connection is no longer in flight.
@@ -82,12 +82,12 @@ func (c *Conn) IsOnly() bool {
 type End string
 
 const (
-	Delivered End = "delivered"  // the client has got the grant
-	HungUp    End = "hung up"    // the client has given up
-	MayReturn End = "may return" // it was not answered with a grant, and may ask again
+	HungUp    End = "hung up"    // the client has disconnected
+	MayReturn End = "may return" // the client has received a response, and may retry
 )
 
-// Close takes the connection off its request. Call it once.
+// Close takes the connection off its request. If the request is still queued and has no other
+// connection, how decides when it is abandoned. Call Close once.
 func (c *Conn) Close(how End) {
 	k, w := c.keeper, c.wait
 	now := k.clock.Now()
@@ -96,14 +96,12 @@ func (c *Conn) Close(how End) {
 	i := slices.Index(w.conns, c)
 	w.conns = slices.Delete(w.conns, i, i+1)
 	switch {
-	case how == Delivered:
-		w.state = over
 	case len(w.conns) > 0:
 		w.waitForConns()
 	case how == HungUp:
-		w.abandonAt(now, lease.ClientGone)
+		w.deadline.at = now
 	default:
-		w.abandonAt(now+WaitGrace, lease.NotBack)
+		w.deadline.at = now + WaitGrace
 	}
 	k.scheduleLocked(w)
 }

@@ -13,8 +13,7 @@ import (
 //
 //	a grant that is not renewed      Expire    its TTL after the last renewal
 //	a lock delay                     Reopen    the delay after the grant's end
-//	a waiter whose client is gone, or whose wait is over, and
-//	a grant whose client was gone    Abandon   see wait.go
+//	a waiter that nobody waits for   Abandon   see wait.go
 //
 // All of them count from when the entry that started them was applied here.
 //
@@ -40,6 +39,7 @@ type Keeper struct {
 
 	mu        sync.Mutex // guards what follows
 	term      uint64     // 0 until it has begun
+	observed  uint64     // index of the last entry that the deadlines reflect
 	leases    map[string]*deadline
 	waits     map[requestKey]*wait
 	deadlines deadlineHeap // those that are watched
@@ -72,6 +72,7 @@ func (k *Keeper) Observe(r lease.Result) {
 	if k.term == 0 {
 		return // Begin has not been called: the entry is from before this leadership
 	}
+	k.observed = r.Entry.Index
 	k.observeLocked(r, now)
 	for _, one := range r.Each {
 		k.observeLocked(one, now)
@@ -106,12 +107,7 @@ func (k *Keeper) armLocked(l *lease.Lease, now time.Duration) {
 	} else if d.version >= version {
 		return
 	}
-	d.version, d.cooling = version, l.Grant == nil
-	if d.cooling {
-		d.token = l.Cooldown.Token
-	} else {
-		d.token = l.Grant.Token
-	}
+	d.version, d.cooling, d.token = version, l.Grant == nil, tokenOf(l)
 	d.at = addTime(now, lasts)
 	d.attempt, d.heldBack = nil, false // an attempt that is under way was at the old one
 	k.watchLocked(d)
@@ -123,6 +119,14 @@ func timerOf(l *lease.Lease) (version uint64, lasts time.Duration) {
 		return l.Grant.Renewal, l.Grant.TTL
 	}
 	return l.Cooldown.Since, l.Cooldown.Delay
+}
+
+// tokenOf returns the token of a grant, or of the grant that a lock delay follows.
+func tokenOf(l *lease.Lease) uint64 {
+	if l.Grant != nil {
+		return l.Grant.Token
+	}
+	return l.Cooldown.Token
 }
 
 func (k *Keeper) removeLocked(d *deadline) {
@@ -156,8 +160,9 @@ func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	}
 }
 
-// Remaining returns how long a grant or a lock delay has left, from 0 to its full time. One that
-// Observe has not seen yet has just begun.
+// Remaining returns how long a grant or a lock delay has left, from 0 to its full time. Later
+// entries may have been applied since l was taken from the table, and Remaining takes them into
+// account: it returns 0 for a grant that has ended.
 func (k *Keeper) Remaining(l *lease.Lease) time.Duration {
 	now := k.clock.Now()
 	k.mu.Lock()
@@ -182,9 +187,12 @@ func (k *Keeper) remainingLocked(l *lease.Lease, now time.Duration) time.Duratio
 		return 0
 	}
 	version, full := timerOf(l)
+	if version > k.observed {
+		return full // Observe is about to start it
+	}
 	d := k.deadlineLocked(l.Name)
-	if d == nil || d.version != version {
-		return full
+	if d == nil || d.cooling != (l.Grant == nil) || d.token != tokenOf(l) {
+		return 0 // it has ended
 	}
 	return min(max(d.at-now, 0), full)
 }

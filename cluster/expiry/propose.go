@@ -152,7 +152,7 @@ func (k *Keeper) attemptDoneLocked(a *attempt, applied bool) {
 	d := a.deadline
 	switch {
 	case d.wait != nil:
-		k.abandonDoneLocked(d.wait, a.command.(lease.Abandon), applied)
+		k.abandonDoneLocked(d.wait, applied)
 	case k.leases[d.name] != d: // the lease has ended
 	case applied: // the table refused it, and Observe has set no newer deadline
 		k.removeLocked(d)

@@ -36,6 +36,7 @@ func (k *Keeper) Begin(term uint64, state *lease.Snapshot) {
 		return // the first entry is there twice
 	}
 	k.term, k.begun, k.inherited, k.ended = term, now, state, make(map[string]struct{})
+	k.observed = state.Applied.Index
 	for w := range state.AllWaiters() {
 		k.awaitReturnLocked(w, now)
 	}

@@ -6,41 +6,36 @@ import (
 	"leasehold/lease"
 )
 
-// A request that waits is two things: a waiter in the replicated queue, and one or more
-// connections of its client to the leader. A wait joins the two during one leadership. Its state
-// follows the entries that are applied:
+// A waiting request is two things: a waiter in the replicated queue, and one or more connections
+// from its client to the leader. A wait joins the two during one leadership. Its state follows
+// the entries that are applied:
 //
-//	        ┌──────────────── granted at once ───────────────┐
-//	        │                                                ▼
-//	─▶ proposed ─▶ queued ──────── the lease is free ──────▶ granted ──▶ over: delivered
-//	                 │                                       │
-//	   nobody waits  │                                       │ its client was gone
-//	   any more      ▼                                       ▼ before it was answered
-//	              Abandon ──▶ over                        Abandon ──▶ over
+//	─▶ proposed ──▶ queued ──── nobody waits any more: Abandon ────▶ over
+//	      │           │                                               ▲
+//	      └───────────┴───────────────── granted ─────────────────────┘
 //
-// Nobody waits any more if its wait time is over, if the client has closed the last connection,
+// Nobody waits any more if the wait time has passed, if the client has closed the last connection,
 // or if the request is from before this leadership and no connection has come for it within
 // WaitGrace.
 //
+// A wait gives up a position in the queue, never a grant. The leader cannot know whether a client
+// has learned of its grant, because proxies, reads and events report grants too. A grant whose
+// client is gone therefore lasts until its TTL has passed, like the grant of a crashed holder.
+//
 // Races, and who wins:
 //
-//   - The request is granted while the Abandon is in flight. If the reason is that the wait
-//     time is over, the table refuses the Abandon, and the request is answered with the grant.
-//     For any other reason the client is gone, and the Abandon releases the grant.
+//   - The request is granted while the Abandon is in flight. The table refuses the Abandon, and
+//     any remaining connection receives the grant.
 //   - The client returns while an Abandon is in flight. Connect waits for the outcome, and the
-//     request starts afresh. If it joined at once, it could lose the place or the grant that
-//     its client was told of. For the same reason a request is not abandoned while an Acquire
-//     of it is in flight.
-//   - The client returns before a grant was delivered. It is answered with that grant, which is
-//     released only if the last connection ends without an answer.
-//   - The client renews such a grant, or asks for it without waiting. The table sees that, and
-//     the keeper does not: the grant counts as delivered from that entry on, and an Abandon
-//     later in the log does nothing.
-//   - A request has two connections, of which one may be half-open. Both are answered, and it
-//     waits until the later of their deadlines.
-//   - Leadership is lost. The place stays in the queue, and the client asks the next leader with
-//     the same request id. A grant stays, too, until its TTL is over: a leader releases only
-//     grants of its own term, since it cannot know whether an earlier one was delivered.
+//     request starts afresh. If it joined immediately, it would lose the position that it has
+//     just asked for. For the same reason a request is not abandoned while one of its Acquire
+//     entries is in flight.
+//   - The client returns after the grant. The keeper has forgotten the request, and the table
+//     replays the grant.
+//   - A request has two connections, of which one may be half-open. Both receive the outcome, and
+//     the request waits until the later of their deadlines.
+//   - Leadership is lost. The position stays in the queue, and the client retries at the next
+//     leader with the same request ID.
 
 // WaitGrace is how long a place is kept for a client that may come back.
 const WaitGrace = 5 * time.Second
@@ -51,13 +46,12 @@ type requestKey struct{ name, holder, id string }
 type wait struct {
 	request  requestKey
 	state    state
-	place    uint64 // once it is queued or granted; what an Abandon names
+	place    uint64 // once it is queued; what an Abandon names
 	conns    []*Conn
 	acquires int // entries in flight
 
-	// deadline is when to propose an Abandon with that reason, unless the request is over.
+	// deadline is when to propose an Abandon, unless the request is over.
 	deadline deadline
-	reason   lease.Reason
 
 	// done is closed when the request was granted or abandoned. From then on result is that
 	// of the entry which did so, and can be read without the lock.
@@ -71,8 +65,7 @@ type state string
 const (
 	proposed state = "proposed" // its Acquire has not been applied yet
 	queued   state = "queued"   // it has a place in the queue
-	granted  state = "granted"  // its client has not been answered yet
-	over     state = "over"     // delivered, abandoned, or its grant has ended
+	over     state = "over"     // it was granted or abandoned
 )
 
 func (k *Keeper) newWaitLocked(r requestKey) *wait {
@@ -82,12 +75,11 @@ func (k *Keeper) newWaitLocked(r requestKey) *wait {
 	return w
 }
 
-// abandonAt sets when and why to abandon the request; scheduleLocked makes it so.
-func (w *wait) abandonAt(at time.Duration, reason lease.Reason) { w.deadline.at, w.reason = at, reason }
-
+// abandonCommand always gives the reason WaitOver, even if the client has disconnected. With any
+// other reason the table of every version would end a grant that was made in the meantime.
 func (w *wait) abandonCommand() lease.Command {
 	r := w.request
-	return lease.Abandon{Name: r.name, Holder: r.holder, RequestID: r.id, Place: w.place, Reason: w.reason}
+	return lease.Abandon{Name: r.name, Holder: r.holder, RequestID: r.id, Place: w.place, Reason: lease.WaitOver}
 }
 
 // awaitReturnLocked abandons a waiter without a connection unless its client comes back within
@@ -95,7 +87,7 @@ func (w *wait) abandonCommand() lease.Command {
 func (k *Keeper) awaitReturnLocked(waiter *lease.Waiter, now time.Duration) {
 	w := k.newWaitLocked(requestKey{waiter.Name, waiter.Holder, waiter.RequestID})
 	w.state, w.place = queued, waiter.Place
-	w.abandonAt(now+WaitGrace, lease.NotBack)
+	w.deadline.at = now + WaitGrace
 	k.scheduleLocked(w)
 }
 
@@ -103,8 +95,7 @@ func (k *Keeper) awaitReturnLocked(waiter *lease.Waiter, now time.Duration) {
 func (k *Keeper) observeWaitsLocked(r lease.Result, now time.Duration) {
 	for _, ev := range r.Events {
 		switch ev.Kind {
-		case lease.KindQueued, lease.KindGranted, lease.KindAbandoned,
-			lease.KindReleased, lease.KindExpired, lease.KindRevoked, lease.KindReclaimed:
+		case lease.KindQueued, lease.KindGranted, lease.KindAbandoned:
 		default: // most entries are renewals, and this is Raft's FSM goroutine
 			continue
 		}
@@ -117,22 +108,12 @@ func (k *Keeper) observeWaitsLocked(r lease.Result, now time.Duration) {
 			continue
 		case ev.Kind == lease.KindQueued:
 			w.state, w.place = queued, ev.Place
-		case ev.Kind == lease.KindGranted:
-			w.place = r.Lease.Grant.Place
-			w.resolve(granted, r)
-		case ev.Kind == lease.KindAbandoned:
-			w.resolve(over, r)
-		case w.state == granted: // its grant has ended
-			w.state = over
+		default: // granted or abandoned
+			w.state, w.result = over, r
+			close(w.done)
 		}
 		k.scheduleLocked(w)
 	}
-}
-
-// resolve records the entry that granted or abandoned the request.
-func (w *wait) resolve(s state, r lease.Result) {
-	w.state, w.result = s, r
-	close(w.done)
 }
 
 // scheduleLocked begins or ends to watch the deadline of a request, by the state of the request.
@@ -145,19 +126,17 @@ func (k *Keeper) scheduleLocked(w *wait) {
 		if k.waits[w.request] == w {
 			delete(k.waits, w.request)
 		}
-	case inFlight, w.state == proposed, w.state == granted && len(w.conns) > 0:
-		k.unwatchLocked(&w.deadline) // an outcome, or the answer to the client, comes first
+	case inFlight, w.state == proposed:
+		k.unwatchLocked(&w.deadline) // the outcome of an entry comes first
 	default:
 		k.watchLocked(&w.deadline)
 	}
 }
 
-// abandonDoneLocked is called when the outcome of an Abandon is known.
-func (k *Keeper) abandonDoneLocked(w *wait, c lease.Abandon, applied bool) {
-	// An Abandon with the reason WaitOver does not end a grant that was made before it. After
-	// any other there is nothing left to abandon: if the table refused it, the client has
-	// received its grant.
-	if applied && (w.state != granted || c.Reason != lease.WaitOver) {
+// abandonDoneLocked is called when the outcome of an Abandon is known. Once it is applied there is
+// nothing left to abandon, even if the table refused it.
+func (k *Keeper) abandonDoneLocked(w *wait, applied bool) {
+	if applied {
 		w.state = over
 	}
 	k.scheduleLocked(w)

@@ -9,55 +9,68 @@ import (
 	"leasehold/lease"
 )
 
-// An Abandon that has been decided may reach Raft's queue late, when the request was
-// granted in the meantime. Its client, which is back, is answered only when the outcome
-// of that is known: never with a grant that is about to be given back.
+// queueAndDisconnect queues a request behind a grant and closes its connection. The Abandon is in
+// flight for 100 ms.
+func (b *harness) queueAndDisconnect() (ahead *lease.Grant, ask lease.Acquire) {
+	ahead = b.acquire("l", time.Hour)
+	ask = lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
+	conn, err := b.keeper.Connect(b.t.Context(), ask)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.apply(ask)
+	conn.AcquireDone()
+	b.delay = 100 * time.Millisecond
+	conn.Close(HungUp)
+	synctest.Wait()
+	return ahead, ask
+}
+
+func TestKeeper_Wait_LateAbandonLeavesTheGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t)
+		a, _ := b.queueAndDisconnect()
+		b.apply(lease.Release{Name: "l", Holder: "h", Token: a.Token})
+		time.Sleep(time.Minute)
+		b.idle()
+		if held := b.get("l"); !held.HeldBy("b", "q") || len(b.others) != 1 {
+			t.Errorf("after %d Abandon entries the lease is %+v, want one entry, and b to hold it", len(b.others), held)
+		}
+	})
+}
+
+// A client that returns while its Abandon is in flight must not lose its new position to it.
 func TestKeeper_Wait_BackWhileAnAbandonIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
-		a := b.acquire("l", time.Hour)
-		ask := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
-		one, err := b.keeper.Connect(t.Context(), ask)
+		_, ask := b.queueAndDisconnect()
+		soon, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if _, err := b.keeper.Connect(soon, ask); err == nil {
+			t.Fatal("the connection joined while an Abandon was in flight")
+		}
+		conn, err := b.keeper.Connect(t.Context(), ask)
 		if err != nil {
 			t.Fatal(err)
 		}
 		b.apply(ask)
-		one.AcquireDone()
-		b.delay = 100 * time.Millisecond
-		one.Close(HungUp) // its connection breaks
-		synctest.Wait()
-		b.apply(lease.Release{Name: "l", Holder: "h", Token: a.Token}) // its turn comes
-		if held := b.get("l"); !held.HeldBy("b", "q") {
-			t.Fatalf("the lease is %+v, want it granted to b before the Abandon", held)
+		conn.AcquireDone()
+		time.Sleep(time.Second)
+		if waiters := b.get("l").Waiters; waiters != 1 {
+			t.Errorf("%d requests are queued, want 1", waiters)
 		}
-
-		soon, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer cancel()
-		if _, err := b.keeper.Connect(soon, ask); err == nil {
-			t.Error("it is attached while an Abandon is on its way")
-		}
-		two, err := b.keeper.Connect(t.Context(), ask)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b.held("l") {
-			t.Error("it is attached before the Abandon was applied")
-		}
-		if r := b.apply(ask); r.Err == nil {
-			t.Errorf("the request, whose grant was given back, came to %+v", r.Lease)
-		}
-		two.AcquireDone()
-		two.Close(MayReturn)
+		conn.Close(HungUp)
+		time.Sleep(time.Second)
 		b.idle()
 	})
 }
 
-// Nothing is given up as long as an Acquire of the request is on its way: it could come
-// behind the Abandon, and hold the lease for a client that is gone.
+// A request is not abandoned while one of its Acquire entries is in flight. That entry could
+// follow the Abandon, and queue the request again for a client that is gone.
 func TestKeeper_Wait_NoAbandonBeforeAnAcquire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t)
-		a := b.acquire("l", time.Hour)
+		b.acquire("l", time.Hour)
 		ask := lease.Acquire{Name: "l", Holder: "b", RequestID: "q", TTL: time.Hour, Wait: time.Minute}
 		one, _ := b.keeper.Connect(t.Context(), ask)
 		two, _ := b.keeper.Connect(t.Context(), ask)
@@ -66,12 +79,11 @@ func TestKeeper_Wait_NoAbandonBeforeAnAcquire(t *testing.T) {
 		one.Close(HungUp)
 		two.Close(HungUp)
 		time.Sleep(time.Second)
-		b.apply(lease.Release{Name: "l", Holder: "h", Token: a.Token})
 		b.apply(ask) // the entry of the second connection
 		two.AcquireDone()
 		time.Sleep(time.Second)
-		if held := b.get("l"); held != nil {
-			t.Errorf("%+v is held for a client that is gone", held.Grant)
+		if waiters := b.get("l").Waiters; waiters != 0 {
+			t.Errorf("%d requests are queued for a client that is gone", waiters)
 		}
 		b.idle()
 	})

@@ -48,7 +48,7 @@ func run(kubeconfig, name string) error {
 			LeaseMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
 			Client:    clients.CoordinationV1(), LockConfig: resourcelock.ResourceLockConfig{Identity: me},
 		},
-		LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second, ReleaseOnCancel: true,
+		LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(ctx context.Context) { lead(ctx, leases, name, me) },
 			OnStoppedLeading: func() { fmt.Println(me, "has stopped") },

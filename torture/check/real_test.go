@@ -248,9 +248,6 @@ func (r *realClient) ask(ctx context.Context, n *cluster.Node, id string, o *his
 			o.Answer.Token, o.Answer.Holder, o.Answer.RemainingMillis = g.Grant.Token, g.Grant.Holder, new(out.Remaining.Milliseconds())
 		}
 	}
-	if out.Answered != nil {
-		out.Answered(true)
-	}
 	return err
 }
 
