@@ -9,7 +9,7 @@ STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 # still run, without it.
 RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
 
-.PHONY: help build dist test check sim fuzz mutants cluster stop demo lab labs bench torture lint fmt clean \
+.PHONY: help build dist test check sim swarm fuzz mutants cluster stop demo lab labs bench torture lint fmt clean \
 	test-packages test-processes test-examples check-shortened check-others
 
 help: ## list these commands
@@ -78,6 +78,9 @@ sim: ## simulate clusters of 3 and 5 nodes under faults, SEEDS=2000; tells how l
 	@half=$$(( ($(SEEDS) + 1) / 2 )); \
 	run() { (cd torture/sim && GOMAXPROCS=1 GOGC=800 ../../bin/sim.test -test.run 'TestSim$$' -test.v -test.timeout 0 -seed "$$1" -seeds $$half); }; \
 	run 1 & first=$$!; failed=0; run $$((half + 1)) || failed=1; wait $$first || failed=1; exit $$failed
+
+swarm: ## search many small clusters for violations of Raft's invariants and of liveness, SEEDS=2000
+	go test ./torture/internal/swarm -run 'TestSearch$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
 
 cluster: build ## start a cluster on this machine (NODES=3 or 5), see scripts/cluster.sh help
 	scripts/cluster.sh start $(NODES)

@@ -81,11 +81,15 @@ var arrows = map[string][]string{
 	// The work is done by clients, to a cluster of any kind. The simulation brings all
 	// of it together, for tests, and no arrow leads to it.
 	"torture/work":          {"client", "torture/history"},
-	"torture/sim":           {"cluster/clustertest", "httpapi", "torture/work", "torture/check"},
+	"torture/sim":           {"cluster/clustertest", "httpapi", "torture/work", "torture/check", "torture/internal/oracle"},
 	"torture/sets":          {"faults"},
 	"torture/mutants":       {},
 	"torture/mutants/build": {"torture/mutants"},
 	"torture":               {"torture/check", "torture/work", "torture/sets", "picture"},
+
+	// Raft's invariants, checked from outside a node, and the search for violations of them.
+	"torture/internal/oracle": {"cluster"},
+	"torture/internal/swarm":  {"cluster/clustertest", "torture/internal/oracle"},
 
 	"scripts":       {}, // tests alone
 	"scripts/lint":  {},

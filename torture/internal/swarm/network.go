@@ -1,0 +1,217 @@
+package swarm
+
+import (
+	"context"
+	"net"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/torture/internal/oracle"
+	"leasehold/transport"
+)
+
+// links are the faults of the network. They are counted, because steps overlap.
+type links struct {
+	cuts    map[[2]string]int // by the addresses from and to
+	closed  map[string]int    // addresses whose port a firewall has closed
+	aliases map[string]*machine
+}
+
+func newLinks() links {
+	return links{cuts: map[[2]string]int{}, closed: map[string]int{}, aliases: map[string]*machine{}}
+}
+
+// canCall reports whether a request from one address reaches another, and its response returns.
+func (l links) canCall(from, to string) bool {
+	return from == to || l.cuts[[2]string{from, to}]+l.cuts[[2]string{to, from}]+l.closed[to] == 0
+}
+
+// connected reports whether each of two addresses can call the other.
+func (l links) connected(a, b string) bool { return l.canCall(a, b) && l.canCall(b, a) }
+
+// resolve returns where a dial of an address arrives. An old address may still lead to a machine
+// that has moved, as a DNS name or a port mapping does, until another machine takes it.
+func (w *world) resolve(address string) string {
+	if m := w.links.aliases[address]; m != nil && w.machineAt(address) == nil {
+		return m.address
+	}
+	return address
+}
+
+// network is the network as one process has it.
+type network struct {
+	transport.Network
+	p *process
+}
+
+func (n network) Listen(address string) (l net.Listener, err error) {
+	err = n.p.ifAlive(func() error {
+		l, err = n.Network.Listen(address)
+		return err
+	})
+	return l, err
+}
+
+func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
+	w := n.p.world
+	var to string
+	w.locked(func() { to = w.resolve(address) })
+	below, err := n.Network.Dial(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.links.closed[to] > 0 {
+		below.Close()
+		return nil, &net.OpError{Op: "dial", Net: "memory", Err: syscall.ECONNREFUSED}
+	}
+	c := &conn{Conn: below, p: n.p, to: to, peer: w.machineAt(to), wire: n.p.oracle.Dialed(address)}
+	n.p.conns = append(n.p.conns, c)
+	return c, nil
+}
+
+// conn is a connection that a process has dialed. Its requests are checked, and raise events.
+//
+// While a step holds the connection, what the process writes stays in the network. It arrives when
+// the step ends, even if the process has given up and closed the connection by then.
+type conn struct {
+	net.Conn
+	p    *process
+	to   string
+	peer *machine
+	wire *oracle.Conn
+
+	snapshot bool // the next write is the first of a snapshot's data; only the writer uses it
+
+	// The fields below are guarded by world.mu.
+	isRaft  bool
+	held    bool
+	backlog []byte
+	closed  bool
+}
+
+// A write of more than a packet takes time, as on a link of 100 MB/s.
+const (
+	packet  = 1500
+	perByte = 10 * time.Nanosecond
+)
+
+func (c *conn) Write(b []byte) (int, error) {
+	if c.snapshot {
+		c.snapshot = false
+		n, err := c.write(b[:len(b)/2])
+		if err != nil {
+			return n, err
+		}
+		c.raise(WithinSnapshot)
+		time.Sleep(c.p.world.plan.Latency)
+		rest, err := c.write(b[n:])
+		return n + rest, err
+	}
+	var event Event
+	if err := c.p.ifAlive(func() error { event = c.sends(c.wire.Sent(b)); return nil }); err != nil {
+		return 0, err
+	}
+	if event != "" {
+		c.snapshot = event == SendsSnapshot
+		c.raise(event)
+	}
+	return c.write(b)
+}
+
+func (c *conn) raise(e Event) { c.p.world.event(e, cause{c.p.machine, c.peer, c}) }
+
+func (c *conn) write(b []byte) (int, error) {
+	if len(b) > packet {
+		time.Sleep(time.Duration(len(b)) * perByte)
+	}
+	held := false
+	c.p.world.locked(func() {
+		if held = c.held && !c.closed; held {
+			c.backlog = append(c.backlog, b...)
+		}
+	})
+	if held {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+// sends returns the event that a request is, if any.
+func (c *conn) sends(request any) (e Event) {
+	w := c.p.world
+	switch r := request.(type) {
+	case nil:
+		return ""
+	case oracle.Join:
+		return SendsJoin
+	case *raft.AppendEntriesRequest:
+		if len(r.Entries) > 0 {
+			e = SendsEntries
+			w.checkProgress(c, r.Term, r.PrevLogEntry)
+			w.verbosef("%s sends %s entries %d to %d in term %d, commit index %d", c.p.machine.id, c.to, r.PrevLogEntry+1, r.PrevLogEntry+uint64(len(r.Entries)), r.Term, r.LeaderCommitIndex)
+		}
+		if r.Term > c.p.ledTerm {
+			e, c.p.ledTerm = BeginsToLead, r.Term
+			w.logf("%s leads in term %d", c.p.machine.id, r.Term)
+		} else if slices.ContainsFunc(r.Entries, isConfiguration) {
+			e = SendsMembers
+		}
+	case *raft.InstallSnapshotRequest:
+		e = SendsSnapshot
+		w.checkProgress(c, r.Term, r.LastLogIndex)
+		w.verbosef("%s sends %s the snapshot at %d in term %d", c.p.machine.id, c.to, r.LastLogIndex, r.Term)
+	case *raft.RequestVoteRequest:
+		e = SendsVote
+	case *raft.RequestPreVoteRequest:
+		e = SendsPreVote
+	case *raft.TimeoutNowRequest:
+		e = SendsTimeoutNow
+	}
+	c.isRaft = true
+	return e
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.wire.Received(b[:n])
+	}
+	return n, err
+}
+
+func (c *conn) Close() error {
+	c.p.world.mu.Lock()
+	defer c.p.world.mu.Unlock()
+	c.closed = true
+	c.p.conns = slices.DeleteFunc(c.p.conns, func(other *conn) bool { return other == c })
+	if c.held {
+		return c.Conn.SetDeadline(time.Now()) // ends reads and writes; release closes it
+	}
+	return c.Conn.Close()
+}
+
+// release delivers the backlog of a held connection. The caller does not hold world.mu.
+func (c *conn) release() {
+	for {
+		var backlog []byte
+		c.p.world.locked(func() {
+			backlog, c.backlog = c.backlog, nil
+			if c.held = len(backlog) > 0; c.held {
+				_ = c.Conn.SetWriteDeadline(time.Now().Add(time.Second)) // fails only if it was reset
+			} else if c.closed {
+				c.Conn.Close()
+			}
+		})
+		if len(backlog) == 0 {
+			return
+		}
+		if _, err := c.Conn.Write(backlog); err != nil {
+			c.Conn.Close() // bytes are missing, so nothing may follow them
+		}
+	}
+}

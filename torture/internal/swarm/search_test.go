@@ -1,0 +1,215 @@
+package swarm
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"leasehold/torture/internal/oracle"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed of the search, or the seed to replay or shrink")
+	seeds     = flag.Int("seeds", 0, "search this many seeds; 0 means as many as fit into -for, or a short run")
+	duration  = flag.Duration("for", 0, "begin no further run after this time")
+	workers   = flag.Int("workers", 1, "search in this many processes")
+	keepGoing = flag.Bool("keep-going", false, "continue the search after a violation")
+	only      = flag.String("oracle", "", "consider only the violations that this oracle reports")
+	replay    = flag.Bool("replay", false, "run the plan until a violation appears, and print the trace")
+	shrink    = flag.Bool("shrink", false, "look for a simpler plan with the same violation")
+	planFile  = flag.String("plan", "", "replay or shrink the plan in this `FILE` instead of the plan of -seed")
+	attempts  = flag.Int("attempts", 20, "run a plan this many times before concluding that it passes")
+	verbose   = flag.Bool("trace", false, "add the logs of the nodes and their requests to the trace of a replay")
+)
+
+// The number of seeds of a search without flags, with and without -short.
+const (
+	shortSeeds   = 10
+	defaultSeeds = 300
+)
+
+const command = "go test ./torture/internal/swarm -v"
+
+func TestSearch(t *testing.T) {
+	count := *seeds
+	switch {
+	case *replay || *shrink:
+		t.Skip("-replay and -shrink run a single plan")
+	case count > 0 || *duration > 0:
+	case !oracle.Enforced:
+		t.Skip("needs -seeds or -for")
+	case testing.Short():
+		count = shortSeeds
+	default:
+		count = defaultSeeds
+	}
+	s := summary{begun: time.Now(), failed: map[oracle.Name][]uint64{}, actions: map[Action]int{}, events: map[Event]int{}}
+	next := *firstSeed
+	for r := range search(t, *workers, func() (uint64, bool) {
+		next++
+		return next - 1, (count == 0 || next-*firstSeed <= uint64(count)) && (*duration == 0 || time.Since(s.begun) < *duration)
+	}) {
+		s.add(t, r)
+		if t.Failed() && !*keepGoing {
+			break
+		}
+	}
+	s.print(t)
+}
+
+// summary adds up the results of a search.
+type summary struct {
+	begun             time.Time
+	seeds, grants     int
+	duration, claimed time.Duration
+	failed            map[oracle.Name][]uint64 // seeds
+	actions           map[Action]int
+	events            map[Event]int
+}
+
+// add prints the first violation of each oracle with its trace, and the next few in one line.
+func (s *summary) add(t *testing.T, r result) {
+	s.seeds, s.grants, s.duration, s.claimed = s.seeds+1, s.grants+r.Grants, s.duration+r.Duration, s.claimed+r.Claimed
+	for action, n := range r.Actions {
+		s.actions[action] += n
+	}
+	for event, n := range r.Events {
+		s.events[event] += n
+	}
+	for _, v := range r.Violations {
+		if *only != "" && string(v.Oracle) != *only {
+			continue
+		}
+		s.failed[v.Oracle] = append(s.failed[v.Oracle], r.Seed)
+		if n := len(s.failed[v.Oracle]); n == 1 {
+			t.Errorf("seed %d violates %v\n%s\n%s\nTo replay: %s -run Replay -replay -seed %d -oracle %s -trace\nTo shrink: %[5]s -run Shrink -shrink -seed %[6]d -oracle %[7]s",
+				r.Seed, v, Generate(r.Seed).Setting(), strings.Join(r.Trace, "\n"), command, r.Seed, v.Oracle)
+		} else if n <= listedSeeds {
+			t.Errorf("seed %d violates %v", r.Seed, v)
+		}
+	}
+	if s.seeds%1000 == 0 {
+		t.Logf("%d seeds in %v", s.seeds, time.Since(s.begun).Round(time.Second))
+	}
+}
+
+// listedSeeds is how many failing seeds are printed for each oracle.
+const listedSeeds = 10
+
+func (s *summary) print(t *testing.T) {
+	t.Logf("actions: %v", s.actions)
+	t.Logf("events: %v", s.events)
+	t.Logf("%d seeds in %v: %v of virtual time, liveness required during %v, %d grants; %d oracles violated",
+		s.seeds, time.Since(s.begun).Round(time.Second), s.duration.Round(time.Second), s.claimed.Round(time.Second), s.grants, len(s.failed))
+	for _, name := range slices.Sorted(maps.Keys(s.failed)) {
+		failed := slices.Sorted(slices.Values(s.failed[name]))
+		t.Logf("%-18s %5d seeds: %v", name, len(failed), failed[:min(len(failed), listedSeeds)])
+	}
+	if t.Failed() || s.seeds < defaultSeeds {
+		return
+	}
+	for _, action := range allActions() {
+		if s.actions[action] == 0 {
+			t.Errorf("inconclusive: the action %s never took effect", action)
+		}
+	}
+	for _, event := range events {
+		if s.events[event] == 0 {
+			t.Errorf("inconclusive: the event %s never occurred", event)
+		}
+	}
+}
+
+// chosenPlan returns the plan of -plan or -seed.
+func chosenPlan(t *testing.T) (p Plan) {
+	if *planFile == "" {
+		return Generate(*firstSeed)
+	}
+	text, err := os.ReadFile(*planFile)
+	if err == nil {
+		err = json.Unmarshal(text, &p)
+	}
+	if err != nil {
+		t.Fatalf("read the plan: %v", err)
+	}
+	for _, s := range p.Steps {
+		if actions[s.Do] == nil {
+			t.Fatalf("read the plan: unknown action %q", s.Do)
+		}
+	}
+	return p
+}
+
+// attempt runs a plan until the oracle reports a violation. It returns the last outcome, and the
+// number of runs.
+func attempt(t *testing.T, p Plan, name oracle.Name, verbose bool) (out Outcome, runs int) {
+	for runs == 0 || runs < *attempts && !out.Violates(name) {
+		out = runWatched(t, p, verbose)
+		runs++
+	}
+	return out, runs
+}
+
+func TestReplay(t *testing.T) {
+	if !*replay {
+		t.Skip("needs -replay")
+	}
+	p := chosenPlan(t)
+	out, runs := attempt(t, p, oracle.Name(*only), *verbose)
+	fmt.Printf("%v\n\n%s\n", p, strings.Join(out.Trace, "\n"))
+	if out.Violates(oracle.Name(*only)) {
+		t.Errorf("run %d violates %v", runs, out.Violations)
+	}
+}
+
+func TestShrink(t *testing.T) {
+	if !*shrink {
+		t.Skip("needs -shrink")
+	}
+	p, begun, name := chosenPlan(t), time.Now(), oracle.Name(*only)
+	out, runs := attempt(t, p, name, false)
+	if !out.Violates(name) {
+		t.Fatalf("no violation in %d runs; try more with -attempts", runs)
+	}
+	if name == "" {
+		name = out.Violations[0].Oracle
+	}
+	small := Shrink(p, func(q Plan) bool {
+		if *duration > 0 && time.Since(begun) > *duration {
+			return false
+		}
+		out, _ := attempt(t, q, name, false)
+		return out.Violates(name)
+	})
+	text, err := json.MarshalIndent(small, "", "\t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, err := os.MkdirTemp("", "leasehold-swarm-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "plan.json")
+	if err := os.WriteFile(file, text, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	t.Errorf("%d of %d steps are enough to violate %s:\n%v\nTo replay: %s -run Replay -replay -plan %s -oracle %s -trace",
+		len(small.Steps), len(p.Steps), name, small, command, file, name)
+}
+
+// TestProfile runs seeds in this process, for -cpuprofile.
+func TestProfile(t *testing.T) {
+	if flag.Lookup("test.cpuprofile").Value.String() == "" {
+		t.Skip("needs -cpuprofile")
+	}
+	for i := range uint64(max(*seeds, 1)) {
+		runWatched(t, Generate(*firstSeed+i), false)
+	}
+}
