@@ -67,7 +67,7 @@ func (n *Node) changeMembers(ctx context.Context, next func([]raft.Server) (memb
 		if err != nil || change == nil {
 			return at, err
 		}
-		if err := n.awaitChange(ctx, change(at)); err != nil {
+		if err := n.awaitChange(ctx, func() raft.Future { return change(at) }); err != nil {
 			return 0, err
 		}
 	}
@@ -75,26 +75,22 @@ func (n *Node) changeMembers(ctx context.Context, next func([]raft.Server) (memb
 
 // awaitChange returns nil once a change is committed, or was not made because the members
 // had changed meanwhile.
-func (n *Node) awaitChange(ctx context.Context, future raft.IndexFuture) error {
-	setShutdownCh(future, n.stopped)
-	done := make(chan error, 1)
-	go func() { done <- future.Error() }() // no task: while Raft stops it may end only with n.stopped
-	select {
-	case err := <-done:
-		if err != nil && strings.HasPrefix(err.Error(), "configuration changed since") { // Raft has no type for it
-			return nil
-		}
-		err = classify(err)
-		switch {
-		case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-			return n.transferring()
-		case errors.Is(err, errNothing):
-			return n.notServingError()
-		}
-		return err
-	case <-ctx.Done():
-		return &Unknown{context.Cause(ctx)}
+func (n *Node) awaitChange(ctx context.Context, change func() raft.Future) error {
+	err := n.shim.Await(ctx, change)
+	switch {
+	case err != nil && errors.Is(err, context.Cause(ctx)):
+		return &Unknown{err}
+	case err != nil && strings.HasPrefix(err.Error(), "configuration changed since"): // Raft has no type for it
+		return nil
 	}
+	err = classify(err)
+	switch {
+	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
+		return n.transferring()
+	case errors.Is(err, errNothing):
+		return n.notServingError()
+	}
+	return err
 }
 
 // NoMember: there is no member with that id. Nothing happened.

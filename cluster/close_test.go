@@ -216,12 +216,12 @@ func TestNode_VoteNotSaved_Stops(t *testing.T) {
 					t.Errorf("%v", err)
 				}
 				t.Log(err)
-				// Raft's queue takes this, and nobody will ever empty it.
+				// Nobody would ever take this from Raft's queue, so it must not get there.
 				outcome := n.Propose(lease.Release{Name: "x", Holder: "h", Token: 1})
 				synctest.Wait()
 				c.Close(id)
 				synctest.Wait()
-				if err, known := outcome(); !known || !asError(err, new(*cluster.Unknown)) {
+				if err, known := outcome(); !known || !errors.Is(err, raft.ErrNotLeader) {
 					t.Errorf("after the end of Raft a proposal came to %v (known: %v)", err, known)
 				}
 				full.Store(false)

@@ -17,7 +17,7 @@
 // Where to read, in this order:
 //
 //	a write       write.go, renew.go ─▶ leadership.go (serve) ─▶ propose.go ─▶ submit.go
-//	              ─▶ Raft ─▶ replication.go
+//	              ─▶ Raft, whose workarounds are in internal/raftfix
 //	an acquire    acquire.go; the rest is that of a write
 //	that waits    acquire.go ─▶ expiry/conn.go, expiry/wait.go, expiry/takeover.go
 //	an expiry     leadership.go (observe) ─▶ expiry/keeper.go ─▶ expiry/propose.go

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/internal/raftfix"
 	"leasehold/lease"
 )
 
@@ -40,11 +41,19 @@ func (n *Node) Snapshot() (s Snapshot, err error) {
 // Index of the last entry in the snapshot.
 func (s Snapshot) Index() uint64 { return s.meta.Index }
 
-// Send sends a snapshot as this node does while it leads in that term.
+// Send sends a snapshot as the leader of that term would, whether or not this node leads.
 func (n *Node) Send(s Snapshot, to *Node, term uint64) error {
-	id, address := raft.ServerID(to.ID()), raft.ServerAddress(to.cfg.Address)
-	self := n.raftTransport.EncodePeer(raft.ServerID(n.ID()), raft.ServerAddress(n.cfg.Address))
-	return n.raftTransport.InstallSnapshot(id, address, &raft.InstallSnapshotRequest{
+	return n.sendSnapshot(n.shim.NetworkTransport, raftfix.Route(raftID(to.identity()), raft.ServerAddress(to.cfg.Address)), s, to, term)
+}
+
+// SendThroughShim is Send with the checks that apply to the requests of this node's Raft.
+func (n *Node) SendThroughShim(s Snapshot, to *Node, term uint64) error {
+	return n.sendSnapshot(n.shim, raft.ServerAddress(to.cfg.Address), s, to, term)
+}
+
+func (n *Node) sendSnapshot(by raft.Transport, target raft.ServerAddress, s Snapshot, to *Node, term uint64) error {
+	self := []byte(n.cfg.Address)
+	return by.InstallSnapshot(raftID(to.identity()), target, &raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: self},
 		SnapshotVersion: s.meta.Version, Term: term, Leader: self,
 		LastLogIndex: s.meta.Index, LastLogTerm: s.meta.Term, Size: s.meta.Size,
@@ -72,8 +81,8 @@ func (n *Node) Propose(c lease.Command) (outcome func() (err error, known bool))
 
 // Heartbeat sends what a leader of that term sends all the time.
 func (n *Node) Heartbeat(to *Node, term uint64) error {
-	self := n.raftTransport.EncodePeer(raft.ServerID(n.ID()), raft.ServerAddress(n.cfg.Address))
-	return n.raftTransport.AppendEntries(raft.ServerID(to.ID()), raft.ServerAddress(to.cfg.Address), &raft.AppendEntriesRequest{
+	id, self := raftID(to.identity()), []byte(n.cfg.Address)
+	return n.shim.NetworkTransport.AppendEntries(id, raftfix.Route(id, raft.ServerAddress(to.cfg.Address)), &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: self},
 		Term:      term,
 	}, new(raft.AppendEntriesResponse))

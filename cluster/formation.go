@@ -190,7 +190,7 @@ func (n *Node) bootstrap(founders map[string]string) error {
 			Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address),
 		})
 	}
-	err := raft.BootstrapCluster(n.raftConfig(), n.stores.Log, n.stores.Stable, n.stores.Snapshots, n.raftTransport, first)
+	err := raft.BootstrapCluster(n.raftConfig(), n.stores.Log, n.stores.Stable, n.stores.Snapshots, n.shim, first)
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		// BootstrapCluster writes a term and then the configuration, and refuses if there
 		// is a term. An earlier attempt ended between the two (see hasFormed): finish it.

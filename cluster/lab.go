@@ -122,15 +122,29 @@ func (s *labSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	return s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
 }
 
-// shiftWallTime shifts the wall time of the entries that this node has just made as the leader.
-// These very entries then go to the log, the followers and the state machine, so all nodes have
-// the same time for an entry.
-func shiftWallTime(injector *lab.Injector, entries []*raft.Log) {
-	if shift := injector.WallShift(); shift != 0 {
-		for _, l := range entries {
-			l.AppendedAt = l.AppendedAt.Add(shift)
+// withWallShift returns a log that, in a lab, shifts the wall time of the entries that this node
+// appends as the leader. The same entries then go to the followers and the state machine, so all
+// nodes have the same time for an entry.
+func (n *Node) withWallShift(log raft.LogStore) raft.LogStore {
+	if n.cfg.Lab == nil {
+		return log
+	}
+	return wallShiftLog{log, n}
+}
+
+type wallShiftLog struct {
+	raft.LogStore
+	node *Node
+}
+
+func (l wallShiftLog) StoreLogs(entries []*raft.Log) error {
+	if n := l.node; n.started() && n.raft.State() == raft.Leader {
+		shift := n.cfg.Lab.WallShift()
+		for _, entry := range entries {
+			entry.AppendedAt = entry.AppendedAt.Add(shift)
 		}
 	}
+	return l.LogStore.StoreLogs(entries)
 }
 
 // keepExpiries saves, while that fault is on, the expiries that the keeper of a leadership

@@ -3,13 +3,29 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
+	"net"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"leasehold/transport"
 )
+
+// addressee returns the name and incarnation by which a dial asks for a member. Any other node
+// refuses the connection, so a response is never credited to a member because of its address.
+func (n *Node) addressee(member raft.ServerID) transport.Member {
+	name, incarnation, joined := strings.Cut(string(member), folderMark)
+	if !joined {
+		incarnation = n.identity().Founders[name]
+	}
+	return transport.Member{ID: name, Incarnation: incarnation}
+}
+
+// dialRaft connects to the Raft of a member.
+func (n *Node) dialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
+	return n.transport.DialRaft(ctx, n.addressee(member), string(address))
+}
 
 // link is the connection to one peer.
 type link struct {
@@ -80,7 +96,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		case <-ctx.Done():
 			return
 		}
-		err := l.connect(ctx, p.node.transport) // may take seconds, so it comes before the samples below
+		err := l.connect(ctx, p.node) // may take seconds, so it comes before the samples below
 		p.mu.Lock()
 		r := p.running // read before the question is sent, so the answer counts for it
 		p.mu.Unlock()
@@ -93,7 +109,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		if err == nil {
 			p.mu.Lock()
 			l.contact = l.contact.next(hello, committed)
-			p.countLocked(r, l.peer.ID, hello)
+			p.countLocked(r, l.member, hello)
 			p.mu.Unlock()
 		} else if ctx.Err() == nil {
 			l.failed(p.node, err)
@@ -118,9 +134,11 @@ func (l *link) failed(n *Node, err error) {
 }
 
 // connect opens the connection to the peer, unless it is open.
-func (l *link) connect(ctx context.Context, t *transport.Transport) (err error) {
+func (l *link) connect(ctx context.Context, n *Node) (err error) {
 	if l.probe == nil {
-		l.probe, err = connectProbe(ctx, func(ctx context.Context) (*transport.Probe, error) { return t.Probe(ctx, l.peer.Address) })
+		l.probe, err = connectProbe(ctx, func(ctx context.Context) (*transport.Probe, error) {
+			return n.transport.ProbeMember(ctx, n.addressee(l.member), l.peer.Address)
+		})
 	}
 	return err
 }
@@ -130,9 +148,6 @@ func (l *link) ask(ctx context.Context) (hello transport.Hello, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	hello, err = l.probe.Ask(ctx)
-	if err == nil && hello.ID != l.peer.ID {
-		err = fmt.Errorf("%s answers as %s", l.peer.Address, hello.ID)
-	}
 	if err != nil {
 		l.closeProbe()
 	}

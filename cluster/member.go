@@ -20,7 +20,7 @@ import (
 //
 // People read n2 and n4, and no configuration has two members with the same such name.
 //
-// A node that connects to a member also checks the folder of the one that answers (expects).
+// A node that connects to a member also checks the folder of the one that answers (link.go).
 // After a voter has moved, a node with an empty folder may listen at its old address. A candidate
 // that does not know of the move would take that node's vote for the voter's, and there could be
 // two leaders.
@@ -60,20 +60,6 @@ func (n *Node) matches(member raft.ServerID, h transport.Hello) bool {
 		folder = n.identity().Founders[name]
 	}
 	return h.ID == name && (h.Incarnation == folder || folder == "")
-}
-
-// expects refuses the node that answers at an address if a member is known there, and that
-// node is not this member.
-func (n *Node) expects(channel, address string, h transport.Hello) error {
-	if channel == transport.ChannelRaft && !n.started() {
-		return fmt.Errorf("%s does not know the members yet", n.cfg.ID)
-	}
-	for _, s := range n.servers() {
-		if string(s.Address) == address && !n.matches(s.ID, h) {
-			return fmt.Errorf("%s answers at %s, with another data folder than the member %s", h.ID, address, peerOf(s.ID, s.Address).ID)
-		}
-	}
-	return nil
 }
 
 // removedAt returns the index of a committed configuration without the node that has sent h, if

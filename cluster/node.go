@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/raftfix"
 	"leasehold/fsm"
 	"leasehold/lease"
 	"leasehold/transport"
@@ -24,28 +25,25 @@ type Node struct {
 	closing context.Context // ends when Close begins
 	close   context.CancelFunc
 	leaving context.Context // ends when waiting clients should ask another node
-	stopped chan struct{}   // closed when Raft has stopped
 	leave   context.CancelFunc
 	tasks   sync.WaitGroup // this node's own goroutines
 
-	stores        *disk.Guarded
-	heartbeats    heartbeats
-	election      election
-	transport     *transport.Transport
-	raftTransport *raftTransport
-	machine       *fsm.Machine
-	raft          *raft.Raft    // set before ready is closed
-	ready         chan struct{} // closed when Raft runs
-	peers         *peers
-	watchdog      *watchdog
-	withdrawal    withdrawal
-	committed     committedConfig
-	changing      chan struct{} // of capacity 1: held by whoever changes the members
-	saving        chan struct{} // of capacity 1: held by whoever saves the identity, which mu must not be
-	leading       atomic.Pointer[leadership]
-	lateExpiries  []lease.Command // see lab.go; written while this node does not lead
-	proposals     inFlight        // counts them until their outcome is known
-	queue         chan *proposal  // to Raft
+	stores       *disk.Guarded
+	transport    *transport.Transport
+	shim         *raftfix.Shim
+	machine      *fsm.Machine
+	raft         *raft.Raft    // set before ready is closed
+	ready        chan struct{} // closed when Raft runs
+	peers        *peers
+	watchdog     *watchdog
+	withdrawal   withdrawal
+	committed    committedConfig
+	changing     chan struct{} // of capacity 1: held by whoever changes the members
+	saving       chan struct{} // of capacity 1: held by whoever saves the identity, which mu must not be
+	leading      atomic.Pointer[leadership]
+	lateExpiries []lease.Command // see lab.go; written while this node does not lead
+	proposals    inFlight        // counts them until their outcome is known
+	queue        chan *proposal  // to Raft
 
 	saveClusterID chan struct{} // buffered 1: wakes keepClusterID
 

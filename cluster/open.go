@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/disk"
+	"leasehold/cluster/internal/raftfix"
 	"leasehold/fsm"
 	"leasehold/transport"
 )
@@ -32,7 +33,7 @@ func Open(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, opened: time.Now(), id: stores.Identity,
-		ready: make(chan struct{}), failed: make(chan struct{}), stopped: make(chan struct{}), waiting: "this node is starting",
+		ready: make(chan struct{}), failed: make(chan struct{}), waiting: "this node is starting",
 		changing: make(chan struct{}, 1), saving: make(chan struct{}, 1), saveClusterID: make(chan struct{}, 1), queue: make(chan *proposal, maxQueue),
 	}
 	if cfg.Lab != nil {
@@ -43,8 +44,12 @@ func Open(cfg Config) (*Node, error) {
 	if err := disk.Recover(stores); err != nil {
 		return nil, errors.Join(err, stores.Close())
 	}
-	n.election.node = n
-	n.stores, err = disk.Guard(stores, disk.Node{Fail: n.fail, TermBegins: n.termBegins, Voted: n.election.voteTook, Written: cfg.Meter.Written})
+	n.stores, err = disk.Guard(stores, disk.Node{
+		Fail: n.fail, Written: cfg.Meter.Written,
+		// The shim exists before the first term is saved.
+		TermBegins: func(term uint64) { n.shim.TermBegins(term) },
+		Voted:      func(took time.Duration) { n.shim.VoteTook(took) },
+	})
 	if err != nil {
 		return nil, errors.Join(err, stores.Close())
 	}
@@ -102,21 +107,16 @@ func (n *Node) open() error {
 	}
 	n.transport, err = transport.Open(transport.Config{
 		Address: n.cfg.Address, Bind: n.cfg.Bind, Network: n.cfg.Network, TLS: n.cfg.TLS,
-		Self: n.hello, Admit: n.admit, Expect: n.expects, Join: n.answerJoin, Lab: n.cfg.Lab, Logger: n.log.Named("transport"),
+		Self: n.hello, Admit: n.admit, Join: n.answerJoin, Lab: n.cfg.Lab, Logger: n.log.Named("transport"),
 	})
 	if err != nil {
 		return err
 	}
-	n.raftTransport = newRaftTransport(n, raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: n.transport.Raft(), MaxPool: 3, Timeout: rpcTimeout,
-		// No pipelining. After a follower has rejected entries (its disk was full, or a
-		// newer term has begun), the sender and the reader of Raft's pipeline may wait for
-		// each other for ever. That follower then gets heartbeats, but no entry any more,
-		// and Shutdown never returns. Without a pipeline each round of replication carries
-		// all that has gathered meanwhile, which is as fast.
-		MaxRPCsInFlight: 1,
-		Logger:          n.log.Named("raft-net"), MsgpackUseNewTimeFormat: true,
-	}))
+	n.shim = raftfix.New(raftfix.Config{
+		Listener: n.transport.Raft(), Dial: n.dialRaft, Hung: n.stores.Hung, Withdrawn: n.withdrawal.reason,
+		Logger:          n.log.Named("raft-net"),
+		ElectionTimeout: n.cfg.ElectionTimeout, MaxElectionTimeout: disk.WriteTimeout,
+	})
 	becomeMember := n.formOrJoin
 	if formed {
 		if err := n.checkSameCluster(n.closing); err != nil {
@@ -142,15 +142,11 @@ func (n *Node) open() error {
 	return nil
 }
 
-// rpcTimeout bounds one exchange between nodes. It is long enough for a slow disk and a full
-// batch: dead peers are noticed by their heartbeats.
-const rpcTimeout = 5 * time.Second
-
 func (n *Node) startRaft() error {
 	changes := make(chan bool, 1)
 	cfg := n.raftConfig()
 	cfg.NotifyCh = changes
-	r, err := raft.NewRaft(cfg, &stateMachine{n.machine, n}, replicatedLog{n.stores.Log, n}, n.stores.Stable, n.stores.Snapshots, withdrawingTransport{n.raftTransport, &n.withdrawal})
+	r, err := n.shim.Start(cfg, &stateMachine{n.machine, n}, n.withWallShift(n.stores.Log), n.stores.Stable, n.stores.Snapshots)
 	if err != nil {
 		return fmt.Errorf("the log and state cannot be loaded: %w", err)
 	}

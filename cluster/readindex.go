@@ -34,10 +34,10 @@ const roundTimeout = time.Second
 type round struct {
 	done    chan struct{}
 	err     error
-	term    uint64                 // that of the leader
-	missing int                    // answers, until it is a majority
-	voters  map[string]raft.Server // that have not answered yet, by the id of their Peer
-	timer   *time.Timer            // ends the round when too few answer
+	term    uint64                        // that of the leader
+	missing int                           // answers, until it is a majority
+	voters  map[raft.ServerID]raft.Server // that have not responded yet
+	timer   *time.Timer                   // ends the round when too few answer
 	// longest is the voter with the longest log among those that have answered.
 	longest   raft.Server
 	lastIndex uint64
@@ -96,15 +96,15 @@ func (p *peers) startRoundLocked() {
 		p.endRoundLocked(r, newerTerm(p.node.cfg.ID, own, r.term))
 		return
 	}
-	r.voters = make(map[string]raft.Server)
+	r.voters = make(map[raft.ServerID]raft.Server)
 	for _, s := range p.node.servers() {
 		if s.Suffrage == raft.Voter {
-			r.voters[peerOf(s.ID, s.Address).ID] = s
+			r.voters[s.ID] = s
 		}
 	}
 	r.missing = len(r.voters)/2 + 1
-	if _, isVoter := r.voters[p.node.cfg.ID]; isVoter {
-		delete(r.voters, p.node.cfg.ID)
+	if self := raftID(p.node.identity()); r.voters[self].ID == self {
+		delete(r.voters, self)
 		r.missing--
 	}
 	if r.missing == 0 {
@@ -127,7 +127,7 @@ func (p *peers) startRoundLocked() {
 
 // countLocked counts a peer's answer to a question that was asked during round r, which is
 // nil if there was none.
-func (p *peers) countLocked(r *round, id string, hello transport.Hello) {
+func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 	if r == nil || p.running != r {
 		return
 	}
@@ -136,7 +136,7 @@ func (p *peers) countLocked(r *round, id string, hello transport.Hello) {
 	case !isMissing || !hello.Running:
 		// The peer is no voter, was counted, or does not run Raft yet.
 	case hello.Term > r.term:
-		p.endRoundLocked(r, newerTerm(id, hello.Term, r.term))
+		p.endRoundLocked(r, newerTerm(hello.ID, hello.Term, r.term))
 	default:
 		delete(r.voters, id)
 		if hello.LastIndex >= r.lastIndex {

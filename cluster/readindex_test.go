@@ -17,7 +17,7 @@ func hello(term uint64) transport.Hello { return transport.Hello{Running: true, 
 func newRound() (*peers, *round) {
 	r := &round{
 		done: make(chan struct{}), term: 5, missing: 2,
-		voters: map[string]raft.Server{"n2": {}, "n3": {}, "n4": {}, "n5": {}},
+		voters: map[raft.ServerID]raft.Server{"n2": {}, "n3": {}, "n4": {}, "n5": {}},
 	}
 	return &peers{running: r}, r
 }
@@ -88,8 +88,8 @@ func TestRound_AnswerForAnOlderRound(t *testing.T) {
 	_, now := newRound()
 	p.running = now
 	for _, id := range []string{"n2", "n3", "n4", "n5"} {
-		p.countLocked(old, id, hello(5))
-		p.countLocked(old, id, hello(6))
+		p.countLocked(old, raft.ServerID(id), hello(5))
+		p.countLocked(old, raft.ServerID(id), hello(6))
 	}
 	if over, err := now.ended(); over || now.missing != 2 {
 		t.Errorf("over: %v, %v, %d answers missing, want nothing changed", over, err, now.missing)

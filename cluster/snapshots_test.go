@@ -60,8 +60,8 @@ func TestCluster_LateSnapshot(t *testing.T) {
 				c.Until("the follower has all", func() bool { return follower.Applied().Index == leader.Applied().Index })
 				before := follower.Status()
 
-				if err := leader.Send(late, follower, leader.Status().Term); err == nil {
-					t.Error("the late snapshot was taken")
+				if err := leader.Send(late, follower, leader.Status().Term); err != nil {
+					t.Errorf("the leader would send the late snapshot again: %v", err)
 				}
 				after := follower.Status()
 				if after.AppliedIndex < before.AppliedIndex || after.SnapshotIndex < before.SnapshotIndex {
@@ -151,7 +151,7 @@ func TestCluster_SnapshotOfADeposedLeader_LeavesTheNodeWhole(t *testing.T) {
 		c.Cut(leader.ID(), down) // or it would hear of the next term before
 		again := c.Start(down)
 		for range 4 { // connections from before the crash fail first
-			if old.Send(snapshot, again, term) == nil {
+			if old.SendThroughShim(snapshot, again, term) == nil {
 				break
 			}
 		}

@@ -41,24 +41,19 @@ func (n *Node) transferLeadership(ctx context.Context) error {
 	return err
 }
 
-// transferTo has Raft transfer leadership to a voter, which takes an election timeout at most. If
-// Raft's main goroutine ends before it looks at the request, because its disk hangs or the node
-// closes, Raft would never answer: this future has no channel that ends it then. So it gets
-// one here.
+// transferTo has Raft transfer leadership to a voter, which takes an election timeout at most. It
+// returns early if the node fails or closes.
 func (n *Node) transferTo(to raft.Server) error {
-	future := n.raft.LeadershipTransferToServer(to.ID, to.Address)
-	answered, over := make(chan struct{}), make(chan struct{})
-	defer close(answered)
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
 	go func() {
 		select {
 		case <-n.failed:
-		case <-n.closing.Done():
-		case <-answered:
+			cancel(raft.ErrRaftShutdown)
+		case <-ctx.Done():
 		}
-		close(over)
 	}()
-	setShutdownCh(future, over)
-	return future.Error()
+	return n.shim.Await(ctx, func() raft.Future { return n.raft.LeadershipTransferToServer(to.ID, to.Address) })
 }
 
 // Close stops the node and waits until all its goroutines have ended. Requests in flight
@@ -79,29 +74,18 @@ func (n *Node) closeAll() error {
 	}
 	cancel()
 	n.close()
-	var down raft.Future
-	if n.raftTransport != nil {
-		if n.started() {
-			down = n.raft.Shutdown()
-		}
-		n.raftTransport.Close()
-		n.raftTransport.CloseStreams()
+	if n.shim == nil { // the node did not get as far as listening
+		n.tasks.Wait()
+		return n.stores.Close()
 	}
-	var errs []error
-	if n.transport != nil {
-		errs = append(errs, n.transport.Close())
+	unplugged := errors.Join(n.shim.Close(), n.transport.Close())
+	stop := func() error {
+		n.tasks.Wait() // one of them may be starting Raft
+		return n.shim.Shutdown()
 	}
 	if err := n.stores.Hung(); err != nil {
-		return errors.Join(append(errs, err)...) // the goroutines that write would never end
+		go stop() // it ends only if the disk works again
+		return errors.Join(unplugged, err)
 	}
-	n.tasks.Wait()
-	if down == nil && n.started() { // Raft was started meanwhile
-		down = n.raft.Shutdown()
-	}
-	if down != nil {
-		errs = append(errs, down.Error())
-		n.raftTransport.replication.tasks.Wait()
-	}
-	close(n.stopped)
-	return errors.Join(append(errs, n.stores.Close())...)
+	return errors.Join(unplugged, stop(), n.stores.Close())
 }

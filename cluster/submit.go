@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -108,27 +109,36 @@ func (n *Node) appendQueued(batch []*proposal) []*proposal {
 
 // submit passes a batch to Raft. The channel is closed when every outcome is known.
 func (n *Node) submit(batch []*proposal) <-chan struct{} {
-	handed := time.Now()
-	futures := n.applyAll(batch)
 	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for i, p := range batch {
-			if futures[i] != nil {
-				p.await(futures[i])
-				if p.err == nil {
-					n.cfg.Meter.Proposed(handed.Sub(p.made), time.Since(handed))
-				}
-			} else {
-				p.finish(lease.Result{}, n.stillLeads(p.term))
-			}
+	if !n.shim.Go(func() { defer close(done); n.commit(batch) }) {
+		for _, p := range batch {
+			p.finish(lease.Result{}, fmt.Errorf("%w: %w", errNothing, raft.ErrRaftShutdown))
 			n.proposals.leave()
 		}
-	}()
+		close(done)
+	}
 	return done
 }
 
-// applyAll returns a future for each proposal, nil for one without a command or of another term.
+// commit passes a batch to Raft, and finishes each proposal when its outcome is known.
+func (n *Node) commit(batch []*proposal) {
+	handed := time.Now()
+	for i, future := range n.applyAll(batch) {
+		p := batch[i]
+		if future != nil {
+			p.await(future)
+			if p.err == nil {
+				n.cfg.Meter.Proposed(handed.Sub(p.made), time.Since(handed))
+			}
+		} else {
+			p.finish(lease.Result{}, n.stillLeads(p.term))
+		}
+		n.proposals.leave()
+	}
+}
+
+// applyAll returns a future for each proposal, nil for one without a command or of a term in
+// which this node no longer leads.
 //
 // Raft begins to write with what it finds, and the rest costs a second flush on every node. So
 // nothing is done between the first Apply and the last that can be done before or after. Apply
@@ -142,12 +152,9 @@ func (n *Node) applyAll(batch []*proposal) []raft.ApplyFuture {
 	}
 	futures := make([]raft.ApplyFuture, len(batch))
 	for i, p := range batch {
-		if p.command != nil && n.raft.CurrentTerm() == p.term {
+		if p.command != nil && n.stillLeads(p.term) == nil {
 			futures[i] = n.raft.Apply(entries[i], 0)
 		}
-	}
-	for _, future := range futures {
-		setShutdownCh(future, n.stopped)
 	}
 	return futures
 }

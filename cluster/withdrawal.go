@@ -1,17 +1,12 @@
 package cluster
 
-import (
-	"io"
-	"sync/atomic"
-
-	"github.com/hashicorp/raft"
-)
+import "sync/atomic"
 
 // withdrawal keeps a node from leading. The library has no call that makes a leader step down
 // without a successor, so a withdrawn node stops sending: its followers miss the heartbeats and
 // elect another leader, and its own Raft steps down for lack of a quorum. It requests no votes,
 // but it still votes and receives entries. To Raft this is a network that loses messages, which
-// is always safe.
+// is always safe. The shim drops the requests (raftfix.Config.Withdrawn).
 //
 // Only the watchdog's goroutine begins and ends a withdrawal.
 type withdrawal struct {
@@ -36,41 +31,3 @@ func (w *withdrawal) begin(cause error) {
 }
 
 func (w *withdrawal) end() { w.cause.Store(nil) }
-
-// withdrawingTransport drops the requests of leaders and candidates during a withdrawal.
-type withdrawingTransport struct {
-	*raftTransport
-	withdrawal *withdrawal
-}
-
-// AppendEntries implements raft.Transport.
-func (t withdrawingTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if err := t.withdrawal.reason(); err != nil {
-		return err
-	}
-	return t.raftTransport.AppendEntries(id, target, args, resp)
-}
-
-// InstallSnapshot implements raft.Transport.
-func (t withdrawingTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if err := t.withdrawal.reason(); err != nil {
-		return err
-	}
-	return t.raftTransport.InstallSnapshot(id, target, args, resp, data)
-}
-
-// RequestPreVote implements raft.WithPreVote.
-func (t withdrawingTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.withdrawal.reason(); err != nil {
-		return err
-	}
-	return t.raftTransport.RequestPreVote(id, target, args, resp)
-}
-
-// RequestVote implements raft.Transport.
-func (t withdrawingTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.withdrawal.reason(); err != nil {
-		return err
-	}
-	return t.raftTransport.RequestVote(id, target, args, resp)
-}

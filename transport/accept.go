@@ -164,7 +164,15 @@ func (t *Transport) admit(preamble frame) (channel string, from Hello, err error
 	if channel == ChannelRaft && t.raft.isClosed() {
 		return "", from, errors.New("Raft has stopped on this node")
 	}
-	return channel, from, t.cfg.Admit(channel, from)
+	// Admit comes first, because its reason matters more: the dialer may have been removed.
+	if err := t.cfg.Admit(channel, from); err != nil {
+		return "", from, err
+	}
+	to, err := preamble.addressee()
+	if err != nil {
+		return "", from, err
+	}
+	return channel, from, to.check(t.cfg.Self())
 }
 
 func (t *Transport) refuse(c *conn, reason error) error {

@@ -19,24 +19,46 @@ type raftLayer struct {
 
 var _ raft.StreamLayer = raftLayer{}
 
-// dialPause is how long a Raft dial rests before it tries a dead node again.
+// dialPause is how long a Raft dial waits before it retries.
 const dialPause = 50 * time.Millisecond
 
-// Dial connects to a node's Raft within timeout, 10 seconds if that is 0. It
-// uses all of that time: a node that is not there, or does not admit this one
-// yet, is tried again until then. Raft would rest longer after each quick
-// failure, up to ten seconds, and a node that comes back would be kept out of
-// the quorum for that long. After more than a minute away it still can be: a dozen such
-// dials have failed by then.
+// Member names the node that a connection is meant for. The zero Member stands for any node.
+type Member struct {
+	ID string `json:"id"`
+	// Incarnation is that of the member's data directory, or empty if the dialer does not know it.
+	Incarnation string `json:"incarnation,omitempty"`
+}
+
+// check returns an error unless h is the Hello of this member.
+func (m Member) check(h Hello) error {
+	switch {
+	case m.ID != "" && h.ID != m.ID:
+		return fmt.Errorf("the node at this address is %s, not %s", h.ID, m.ID)
+	case m.Incarnation != "" && h.Incarnation != m.Incarnation:
+		return fmt.Errorf("the node at this address is %s with a different data directory than the member %s", h.ID, m.ID)
+	}
+	return nil
+}
+
+// Dial is [Transport.DialRaft] to whichever node listens at address. A timeout of 0 means 10 seconds.
 func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = handshakeTimeout
 	}
-	ctx, cancel := context.WithTimeout(l.transport.ctx, timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	return l.transport.DialRaft(ctx, Member{}, string(address))
+}
+
+// DialRaft connects to the Raft of a member at address. It retries until ctx ends or the transport
+// closes, so a member that returns is reached immediately.
+func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (net.Conn, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
 	var reason error // of the latest try that did not merely run out of time
 	for {
-		c, _, err := l.transport.dial(ctx, string(address), kindRaft)
+		c, _, err := t.dialMember(ctx, to, address, kindRaft)
 		if err == nil {
 			return &idleTimeoutConn{conn: c}, nil
 		}
@@ -57,14 +79,20 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 // returns its answer to the preamble. The error is a *RefusedError if the node
 // does not admit this one.
 func (t *Transport) dial(ctx context.Context, address string, kind byte) (*conn, Hello, error) {
-	c, hello, err := t.tryDial(ctx, address, kind)
+	return t.dialMember(ctx, Member{}, address, kind)
+}
+
+// dialMember is dial, and fails if another node than the member listens at address. That node refuses
+// the connection. The dialer checks too, because older releases ignore whom a preamble names.
+func (t *Transport) dialMember(ctx context.Context, to Member, address string, kind byte) (*conn, Hello, error) {
+	c, hello, err := t.tryDial(ctx, to, address, kind)
 	if refused := (*RefusedError)(nil); err != nil && !errors.As(err, &refused) {
 		err = fmt.Errorf("cannot reach node at %s: %w", address, err)
 	}
 	return c, hello, err
 }
 
-func (t *Transport) tryDial(ctx context.Context, address string, kind byte) (*conn, Hello, error) {
+func (t *Transport) tryDial(ctx context.Context, to Member, address string, kind byte) (*conn, Hello, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
@@ -91,7 +119,7 @@ func (t *Transport) tryDial(ctx context.Context, address string, kind byte) (*co
 	}
 	var answer frame
 	err = withContext(ctx, c, func() (err error) {
-		answer, err = t.handshake(c, kind)
+		answer, err = t.handshake(c, to, kind)
 		return err
 	})
 	if err != nil {
@@ -99,6 +127,9 @@ func (t *Transport) tryDial(ctx context.Context, address string, kind byte) (*co
 		return nil, Hello{}, explainTLS(err)
 	}
 	hello, err := answer.answered(address)
+	if err == nil {
+		err = to.check(hello)
+	}
 	if err == nil && t.cfg.Expect != nil {
 		channel, _ := frame{kind: kind}.channel()
 		err = t.cfg.Expect(channel, address, hello)
@@ -115,8 +146,8 @@ func (t *Transport) tryDial(ctx context.Context, address string, kind byte) (*co
 }
 
 // handshake sends the preamble and reads the answer.
-func (t *Transport) handshake(c *conn, kind byte) (frame, error) {
-	preamble, err := newFrame(kind, t.cfg.Self())
+func (t *Transport) handshake(c *conn, to Member, kind byte) (frame, error) {
+	preamble, err := newFrame(kind, preambleBody{t.cfg.Self(), to})
 	if err != nil {
 		return frame{}, err
 	}

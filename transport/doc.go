@@ -33,8 +33,8 @@
 //	│ magic                     │ 1       │ see below     │ big-endian  │ JSON   │
 //	└───────────────────────────┴─────────┴───────────────┴─────────────┴────────┘
 //
-//	preamble  kind 1 raft, 2 probe,    body: the dialler's Hello
-//	               3 join
+//	preamble  kind 1 raft, 2 probe,    body: the dialler's Hello, and optionally
+//	               3 join                    "to": {"id": …, "incarnation": …}
 //	answer    kind 1 ok                body: the receiver's Hello
 //	          kind 2 refused           body: {"text": why, "from": Hello}
 //
@@ -43,6 +43,9 @@
 // bound every body to 64 KiB before anything is allocated. The form and the
 // place of the version are the same in every version, so that nodes which do
 // not understand each other can still say so.
+//
+// A preamble with "to" is meant for that [Member], and every other node refuses it. Addresses
+// change hands, so a response must never be credited to a member just because of its address.
 //
 // After an ok, a raft connection carries the bytes of raft.NetworkTransport. On
 // a probe connection the dialler sends questions of one byte, '?', and each is

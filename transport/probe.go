@@ -30,9 +30,14 @@ var errAsking = errors.New("the probe is being asked already")
 // Probe connects to the node at address, within ctx and 10 seconds at most. The
 // error is a *RefusedError if that node does not admit this one.
 func (t *Transport) Probe(ctx context.Context, address string) (*Probe, error) {
+	return t.ProbeMember(ctx, Member{}, address)
+}
+
+// ProbeMember is [Transport.Probe], and fails if another node than the member listens at address.
+func (t *Transport) ProbeMember(ctx context.Context, to Member, address string) (*Probe, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	c, hello, err := t.dial(ctx, address, kindProbe)
+	c, hello, err := t.dialMember(ctx, to, address, kindProbe)
 	if err != nil {
 		return nil, err
 	}

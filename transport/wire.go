@@ -128,6 +128,21 @@ func (f frame) hello() (Hello, error) {
 	return h, nil
 }
 
+// preambleBody is the body of a preamble: the dialer's Hello, and whom the dialer means to reach.
+type preambleBody struct {
+	Hello
+	To Member `json:"to,omitzero"`
+}
+
+// addressee returns the member that a preamble names.
+func (f frame) addressee() (Member, error) {
+	var body preambleBody
+	if err := json.Unmarshal(f.body, &body); err != nil {
+		return Member{}, fmt.Errorf("read the addressee of the preamble: %w", err)
+	}
+	return body.To, nil
+}
+
 // sender is the id in a preamble, empty if that cannot be read.
 func (f frame) sender() string {
 	h, _ := f.hello()

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/raftfix"
 )
 
 // Replay reads the state that a stopped node would start with: it calls readSnapshot with the
@@ -59,7 +61,7 @@ func replayLog(log raft.LogStore, index, term uint64, apply func(*raft.Log) erro
 	}
 	replaced := uint64(0)
 	if index > 0 {
-		if replaced, err = lastReplaced(log, index, term); err != nil {
+		if replaced, err = raftfix.LastReplaced(log, index, term); err != nil {
 			return err
 		}
 	}

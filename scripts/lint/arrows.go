@@ -67,9 +67,12 @@ var arrows = map[string][]string{
 	"fence/sqlfence": {"fence"},
 
 	// What a node keeps on disk, and what ends leases in time. Neither knows the node.
-	"cluster/disk":          {"cluster/disk/segments"},
+	"cluster/disk":          {"cluster/disk/segments", "cluster/internal/raftfix"},
 	"cluster/disk/segments": {},
 	"cluster/expiry":        {"lease", "faults/lab"},
+
+	// The workarounds for hashicorp/raft know nothing of leasehold.
+	"cluster/internal/raftfix": {},
 
 	// No arrow leads to it: it is for tests, and must not become part of the program.
 	"cluster/clustertest": {"cluster", "transport/memory"},

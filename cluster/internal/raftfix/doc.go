@@ -1,0 +1,20 @@
+// Package raftfix holds all workarounds for hashicorp/raft v1.8.0, which leasehold uses without
+// forking it. A [Shim] stands between the library and its network and log:
+//
+//	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk
+//	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ──▶ futures.go ──▶ callers
+//
+// The comment of each workaround says what the library does, what the Raft paper requires, and why
+// the workaround is safe. Three principles apply to all of them.
+//
+// The shim never speaks for Raft. Refusing, limiting or delaying a message is always safe, because
+// Raft tolerates a network that loses and delays messages. Only three workarounds do more, and they
+// deserve the closest reading: skipApplied, acceptCandidate and the response in installSnapshot.
+//
+// A check that depends on Raft's state runs on Raft's main goroutine, when Raft calls a store or
+// reads a snapshot. A message waits for that goroutine, so what was true when the message arrived
+// may be false when Raft acts on it. Other goroutines rely only on facts that stay true, such as
+// "this entry has been applied".
+//
+// A connection belongs to a member, not to an address (routes.go).
+package raftfix

@@ -1,0 +1,132 @@
+package raftfix
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A vote counts once it is on disk, so an election takes up to seven flushes in a row:
+//
+//	candidate  term · vote · candidate
+//	voter                              term · vote · candidate
+//	leader                                                     first entry
+//
+// The paper requires an election timeout well above the time of such an exchange (section 5.6). When
+// flushes are slow, two behaviors of the library keep a cluster without a leader:
+//
+//   - A candidate gives up after a fixed timeout and begins a new term while the votes are still in
+//     flight. So votes are timed, and the timeout grows to fit them until a leader is stable. It is
+//     not always that long, because a candidate also waits for it after a split vote.
+//   - A candidate grants pre-votes for its own term, which makes two candidates with one vote each.
+//     So it refuses them.
+//
+// Neither timeouts nor pre-votes affect safety.
+
+// stableAfter is how long a leader must be known before the election timeout is restored.
+const stableAfter = time.Second
+
+// election is what the shim knows about the latest election.
+type election struct {
+	mu         sync.Mutex // guards what follows, and changes of Raft's election timeout
+	termBegan  time.Time  // when this node heard of the latest term
+	candidacy  uint64     // the term in which this node is, or last was, a candidate
+	extended   bool       // the election timeout is longer than configured
+	leaderless time.Time  // when this node last knew no leader, while extended
+}
+
+// TermBegins must be called on Raft's main goroutine before a new term is saved.
+func (s *Shim) TermBegins(term uint64) {
+	s.awaitHeartbeats()
+	e := &s.election
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.termBegan = time.Now()
+	if s.role().state == raft.Candidate {
+		e.candidacy = term
+	}
+}
+
+// RequestPreVote implements raft.WithPreVote. Asking for pre-votes ends the previous candidacy.
+func (s *Shim) RequestPreVote(id raft.ServerID, address raft.ServerAddress, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
+	if err := s.checkSender(raft.Candidate, request.Term-1); err != nil {
+		return err
+	}
+	s.election.mu.Lock()
+	if s.election.candidacy < request.Term { // or the pre-vote has succeeded meanwhile
+		s.election.candidacy = 0
+	}
+	s.election.mu.Unlock()
+	return s.NetworkTransport.RequestPreVote(id, Route(id, address), request, response)
+}
+
+// refusesPreVote reports whether this node is itself a candidate in that term.
+func (s *Shim) refusesPreVote(term uint64) bool {
+	e := &s.election
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.candidacy == term && s.role().state == raft.Candidate
+}
+
+// RequestVote implements raft.Transport. It times the vote from the beginning of the term, without
+// the time in which the voter could not be reached.
+func (s *Shim) RequestVote(id raft.ServerID, address raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+	if err := s.checkSender(raft.Candidate, request.Term); err != nil {
+		return err
+	}
+	s.election.mu.Lock()
+	termBegan, called := s.election.termBegan, time.Now()
+	s.election.mu.Unlock()
+	err := s.NetworkTransport.RequestVote(id, Route(id, address), request, response)
+	if err == nil {
+		unreachable := max(s.routes.lastReached(id).Sub(called), 0)
+		s.VoteTook(time.Since(termBegan) - unreachable)
+	}
+	return err
+}
+
+// VoteTook adapts the election timeout to the duration of a vote that this node or another has just
+// cast. A vote does not count once a leader is known.
+func (s *Shim) VoteTook(took time.Duration) {
+	r := s.raft.Load()
+	if r == nil || knowsLeader(r) {
+		return
+	}
+	s.election.mu.Lock()
+	defer s.election.mu.Unlock()
+	s.election.leaderless = time.Now()
+	s.setElectionTimeoutLocked(max(s.cfg.ElectionTimeout, min(took*3/2, s.cfg.MaxElectionTimeout)))
+}
+
+// restoreElectionTimeout returns to the configured timeout under a stable leader, so that one slow
+// vote does not delay a later failover.
+func (s *Shim) restoreElectionTimeout() {
+	e := &s.election
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case !e.extended:
+	case !knowsLeader(s.raft.Load()):
+		e.leaderless = time.Now()
+	case time.Since(e.leaderless) >= stableAfter:
+		s.setElectionTimeoutLocked(s.cfg.ElectionTimeout)
+	}
+}
+
+func (s *Shim) setElectionTimeoutLocked(timeout time.Duration) {
+	r := s.raft.Load()
+	settings := r.ReloadableConfig()
+	settings.ElectionTimeout = timeout
+	if err := r.ReloadConfig(settings); err != nil {
+		s.cfg.Logger.Warn("cannot change the election timeout", "to", timeout, "error", err)
+	}
+	s.election.extended = timeout > s.cfg.ElectionTimeout
+}
+
+// knowsLeader reports whether a node leads or follows a leader. A candidate does neither, although
+// the library may still name the leader that has transferred leadership to it.
+func knowsLeader(r *raft.Raft) bool {
+	_, id := r.LeaderWithID()
+	return id != "" && r.State() != raft.Candidate
+}

@@ -1,0 +1,100 @@
+package raftfix
+
+import (
+	"errors"
+	"math"
+
+	"github.com/hashicorp/raft"
+)
+
+// logStore is the log as Raft sees it. Raft appends and truncates on its main goroutine, so the
+// state that StoreLogs and DeleteRange check cannot change before they act.
+type logStore struct {
+	raft.LogStore
+	shim *Shim
+}
+
+var _ raft.MonotonicLogStore = logStore{}
+
+var (
+	errApplied   = errors.New("a snapshot has overtaken these entries")
+	errCandidate = errors.New("this node is a candidate")
+)
+
+// IsMonotonic implements raft.MonotonicLogStore. It makes the library empty the log when it installs
+// a snapshot, as the paper requires (figure 13). Otherwise old entries stay before a gap, including
+// uncommitted ones. As a leader, this node would send them to a follower that is further behind,
+// which would apply them. [DropReplaced] finishes the job after a crash.
+func (logStore) IsMonotonic() bool { return true }
+
+// StoreLog implements raft.LogStore.
+func (l logStore) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// StoreLogs implements raft.LogStore. It refuses entries that a snapshot covers.
+//
+// When a snapshot has emptied the log, the library takes the entries of a delayed request for new
+// ones. It stores them and returns to the configuration that they contain, so it may count the wrong
+// majority. In the paper a follower appends only entries that it does not have. The library answers
+// the refusal by rejecting the request, and has changed nothing by then.
+func (l logStore) StoreLogs(entries []*raft.Log) error {
+	if r := l.shim.raft.Load(); r != nil && entries[0].Index <= r.AppliedIndex() {
+		return errApplied
+	}
+	if err := l.shim.checkNotCandidate(); err != nil {
+		return err
+	}
+	return l.LogStore.StoreLogs(entries)
+}
+
+// DeleteRange implements raft.LogStore. Truncating the end of the log can undo a configuration, so a
+// candidate refuses it. Compaction, which runs on another goroutine, deletes only applied entries.
+func (l logStore) DeleteRange(first, last uint64) error {
+	if r := l.shim.raft.Load(); r != nil && first > r.AppliedIndex() {
+		if err := l.shim.checkNotCandidate(); err != nil {
+			return err
+		}
+		if end, err := l.LastIndex(); err != nil || end < first {
+			return err // there are only the placeholders of GetLog
+		}
+	}
+	return l.LogStore.DeleteRange(first, last)
+}
+
+// checkNotCandidate keeps the configuration of a candidate from changing. It runs on Raft's main
+// goroutine.
+//
+// The library computes the majority once per election, before the pre-vote. It then remains a
+// candidate while it installs a snapshot of its own term, or, after a TimeoutNow, while it appends
+// entries. With more voters and the old majority, two votes of five could win. In the paper a
+// candidate that hears from a leader becomes a follower first (section 5.2). So a candidate refuses
+// every change to its log. The leader retries when the election has ended, and the next election
+// begins with the new configuration.
+func (s *Shim) checkNotCandidate() error {
+	if s.role().state == raft.Candidate {
+		return errCandidate
+	}
+	return nil
+}
+
+// GetLog implements raft.LogStore. It returns a placeholder for an entry that the library still
+// believes it has.
+//
+// When a snapshot replaces a longer log, the library empties the log but remembers its last index.
+// It then looks up each following entry for comparison, fails, and rejects the request, forever. In
+// the paper the log is simply gone. The placeholder has term 0 and so matches no entry of any leader:
+// the library treats it as a conflict, appends the leader's entries, and corrects its last index.
+//
+// A placeholder is never applied, because a follower commits only what has matched (limitCommit),
+// and never sent, because a leader gets none. Its type is one on which the library would panic.
+func (l logStore) GetLog(index uint64, entry *raft.Log) error {
+	err := l.LogStore.GetLog(index, entry)
+	if !errors.Is(err, raft.ErrLogNotFound) {
+		return err
+	}
+	r := l.shim.raft.Load()
+	if r == nil || r.State() != raft.Follower || index <= r.AppliedIndex() || index > r.LastIndex() {
+		return err
+	}
+	*entry = raft.Log{Index: index, Type: math.MaxUint8}
+	return nil
+}

@@ -1,0 +1,86 @@
+package raftfix
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+// Consumer implements raft.Transport.
+func (s *Shim) Consumer() <-chan raft.RPC { return s.rpcs }
+
+// receive passes the requests of other nodes to Raft until the shim closes.
+func (s *Shim) receive() {
+	for {
+		select {
+		case rpc := <-s.NetworkTransport.Consumer():
+			s.dispatch(rpc)
+		case <-s.closing.Done():
+			return
+		}
+	}
+}
+
+func (s *Shim) dispatch(rpc raft.RPC) {
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		limitCommit(request)
+		s.skipApplied(request)
+	case *raft.InstallSnapshotRequest:
+		s.tasks.Go(func() { s.installSnapshot(rpc, request) })
+		return
+	case *raft.RequestVoteRequest:
+		s.acceptCandidate(&request.RPCHeader)
+	case *raft.RequestPreVoteRequest:
+		if s.refusesPreVote(request.Term) {
+			rpc.Respond(&raft.RequestPreVoteResponse{Term: request.Term}, nil)
+			return
+		}
+		s.acceptCandidate(&request.RPCHeader)
+	}
+	s.deliver(rpc)
+}
+
+// deliver waits until Raft's main goroutine takes a request, or the shim closes.
+func (s *Shim) deliver(rpc raft.RPC) {
+	select {
+	case s.rpcs <- rpc:
+	case <-s.closing.Done():
+	}
+}
+
+// skipApplied makes Raft accept a request that begins in the part of the log that a snapshot has
+// replaced.
+//
+// The library looks for the preceding entry in its log alone, and rejects the request if the entry
+// is gone. The leader then goes further back, sends a snapshot that the follower does not need, and
+// starts over. In the paper a snapshot stands for the entries that it covers (section 7).
+//
+// So the request loses the entries that this node has applied, and with them the comparison of logs.
+// That comparison cannot fail: applied entries are committed, so every leader whose term Raft accepts
+// has them too (Leader Completeness). They stay applied while the request waits. If a snapshot
+// overtakes the remaining entries meanwhile, logStore.StoreLogs refuses them.
+func (s *Shim) skipApplied(request *raft.AppendEntriesRequest) {
+	previous, applied := request.PrevLogEntry, s.raft.Load().AppliedIndex()
+	if previous > applied || previous > 0 && !errors.Is(s.log.GetLog(previous, new(raft.Log)), raft.ErrLogNotFound) {
+		return
+	}
+	request.Entries = request.Entries[min(applied-previous, uint64(len(request.Entries))):]
+	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // as before entry 1: there is nothing to compare
+}
+
+// acceptCandidate makes Raft consider a candidate that is not a voter according to this node's log.
+//
+// The library refuses such a candidate. But this log may lack the configuration that made the
+// candidate a voter, and the candidate may need this vote for a majority. In the Raft thesis a server
+// votes without consulting its configuration (section 4.1): the comparison of logs makes a vote safe.
+// So the request gets the ID of some voter, which the library uses for nothing else. If the
+// configuration changes while the request waits, the worst outcome is a refusal.
+func (s *Shim) acceptCandidate(from *raft.RPCHeader) {
+	for _, server := range s.servers() {
+		if server.Suffrage == raft.Voter {
+			from.ID = []byte(server.ID)
+			return
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package raftfix
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// Config is what a [Shim] needs from its node. All fields are required.
+type Config struct {
+	// Listener yields the Raft connections of other nodes. Its Addr is the advertised address.
+	Listener net.Listener
+	// Dial connects to a member at an address, and never to another node that listens there. It
+	// retries until ctx ends.
+	Dial func(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error)
+	// Hung returns an error while a write to the disk hangs.
+	Hung func() error
+	// Withdrawn returns an error while the node must neither lead nor campaign. Its requests fail
+	// meanwhile, which is the only way to make the library step down without a successor.
+	Withdrawn func() error
+	// ElectionTimeout is the configured election timeout. Slow votes extend the timeout up to
+	// MaxElectionTimeout.
+	ElectionTimeout, MaxElectionTimeout time.Duration
+	Logger                              hclog.Logger
+}
+
+const (
+	// rpcTimeout bounds one dial and one exchange between nodes. It is long enough for a slow disk
+	// and a full batch; a dead peer is noticed by its heartbeats.
+	rpcTimeout = 5 * time.Second
+	// watchInterval is how often the shim looks for changes of members, term and leader.
+	watchInterval = 100 * time.Millisecond
+)
+
+// Shim is the raft.Transport of one node. It also starts and stops that node's Raft.
+type Shim struct {
+	*raft.NetworkTransport
+	cfg  Config
+	raft atomic.Pointer[raft.Raft] // nil until Start has created it
+	log  raft.LogStore             // without the workarounds; set before raft
+	rpcs chan raft.RPC             // to Raft's main goroutine
+
+	closing context.Context // ends when Close begins
+	close   context.CancelFunc
+	tasks   sync.WaitGroup // the shim's own goroutines
+
+	heartbeats sync.RWMutex // held for reading by each heartbeat that bypasses the main goroutine
+	routes     routes
+	election   election
+	confirmed  confirmations
+	futures    futures
+}
+
+var (
+	_ raft.Transport   = (*Shim)(nil)
+	_ raft.WithPreVote = (*Shim)(nil)
+)
+
+// New returns a shim that accepts connections. The caller must call [Shim.Shutdown].
+func New(cfg Config) *Shim {
+	s := &Shim{cfg: cfg, rpcs: make(chan raft.RPC)}
+	s.closing, s.close = context.WithCancel(context.Background())
+	s.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: streamLayer{cfg.Listener, s}, MaxPool: 3, Timeout: rpcTimeout,
+		// Pipelining is off, and it would bypass send.go. After a follower has rejected entries,
+		// the sender and the reader of the library's pipeline may wait for each other forever.
+		// Without a pipeline each request carries all entries that have accumulated, which is
+		// as fast.
+		MaxRPCsInFlight: 1,
+		Logger:          cfg.Logger, MsgpackUseNewTimeFormat: true,
+	})
+	return s
+}
+
+// Start is raft.NewRaft with the workarounds in place. It may be called once, and not
+// concurrently with [Shim.Shutdown].
+func (s *Shim) Start(cfg *raft.Config, fsm raft.FSM, log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+	s.log = log
+	r, err := raft.NewRaft(cfg, fsm, logStore{log, s}, stable, snapshots, s)
+	if err != nil {
+		return nil, err
+	}
+	s.raft.Store(r)
+	s.tasks.Go(s.receive)
+	s.tasks.Go(s.watch)
+	return r, nil
+}
+
+// Close stops all communication: it ends dials and calls, and delivers no more requests to Raft.
+// It does not wait. The caller closes the connections that the listener has yielded.
+func (s *Shim) Close() error {
+	s.close()
+	err := s.NetworkTransport.Close()
+	s.CloseStreams()
+	s.routes.abortIf(func(*connection) bool { return true })
+	return err
+}
+
+// Shutdown closes the shim, stops Raft, and waits for the goroutines of both. It blocks while the
+// disk hangs, and until the connections that the listener has yielded are closed.
+func (s *Shim) Shutdown() error {
+	err := s.Close()
+	s.drainFutures()
+	if r := s.raft.Load(); r != nil {
+		err = r.Shutdown().Error()
+	}
+	s.tasks.Wait()
+	return err
+}
+
+// watch follows the changes of which the library gives no notice.
+func (s *Shim) watch() {
+	tick := time.NewTicker(watchInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			s.abortObsolete()
+			s.restoreElectionTimeout()
+		case <-s.closing.Done():
+			return
+		}
+	}
+}
+
+// role is what a node is in one term.
+type role struct {
+	state raft.RaftState
+	term  uint64
+}
+
+// role returns the present role of this node, or the zero role before Raft runs. It reads the term
+// last, so a result of "leader in term T" for a term that had begun before the call is exact.
+func (s *Shim) role() role {
+	r := s.raft.Load()
+	if r == nil {
+		return role{}
+	}
+	state := r.State()
+	return role{state, r.CurrentTerm()}
+}
+
+// servers returns the latest configuration in this node's log. It allocates.
+func (s *Shim) servers() []raft.Server {
+	r := s.raft.Load()
+	if r == nil {
+		return nil
+	}
+	return r.GetConfiguration().Configuration().Servers
+}

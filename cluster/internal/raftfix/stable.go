@@ -1,0 +1,102 @@
+package raftfix
+
+import (
+	"bytes"
+	"runtime"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// The keys under which the library saves its term and its vote.
+const (
+	termKey     = "CurrentTerm"
+	voteTermKey = "LastVoteTerm"
+	voteKey     = "LastVoteCand"
+)
+
+// StableStore wraps the store of Raft's term and vote. It calls termBegins before it saves a new
+// term, and voted after it has saved a vote, with the time that term and vote took. Both run on
+// Raft's main goroutine; see [Shim.TermBegins] and [Shim.VoteTook].
+func StableStore(below raft.StableStore, termBegins func(term uint64), voted func(took time.Duration)) raft.StableStore {
+	return &stableStore{StableStore: below, termBegins: termBegins, voted: voted}
+}
+
+type stableStore struct {
+	raft.StableStore
+	termBegins func(term uint64)
+	voted      func(took time.Duration)
+
+	// Only Raft's main goroutine uses what follows.
+	voteTerm uint64        // term of the vote that is being cast
+	termTook time.Duration // time to save the latest term; 0 if that was before the start
+}
+
+// SetUint64 implements raft.StableStore.
+func (s *stableStore) SetUint64(key []byte, value uint64) error {
+	switch string(key) {
+	case termKey:
+		return s.setTerm(value)
+	case voteTermKey:
+		s.voteTerm = value // Set saves it
+		return nil
+	}
+	return s.StableStore.SetUint64(key, value)
+}
+
+// setTerm saves a term only if it is newer. The library also saves a term that has not changed, and
+// does so for a heartbeat on the goroutine that received it. In the paper the term only increases.
+func (s *stableStore) setTerm(term uint64) error {
+	current, err := s.GetUint64([]byte(termKey))
+	if err != nil && err.Error() != "not found" { // the library, too, compares the text
+		return err
+	}
+	switch {
+	case term == current:
+		return nil
+	case term < current:
+		// An election has overtaken a heartbeat. The heartbeat's goroutine ends here, before it
+		// changes the term that Raft has in memory. To the leader the heartbeat is lost.
+		runtime.Goexit()
+	}
+	s.termBegins(term)
+	began := time.Now()
+	defer func() { s.termTook = time.Since(began) }()
+	return s.StableStore.SetUint64([]byte(termKey), term)
+}
+
+// Set implements raft.StableStore. The library saves the term of a vote first and the candidate
+// second, whereas the paper saves a vote atomically. A crash between the two would leave an earlier
+// candidate with the new term, a vote that was never cast. So the term is saved last: without it
+// there is no vote.
+func (s *stableStore) Set(key, value []byte) error {
+	if string(key) != voteKey {
+		return s.StableStore.Set(key, value)
+	}
+	began := time.Now()
+	// Writing the same candidate again would waste a flush.
+	if saved, err := s.StableStore.Get(key); err != nil || !bytes.Equal(saved, value) {
+		if err := s.StableStore.Set(key, value); err != nil {
+			return err
+		}
+	}
+	if err := s.StableStore.SetUint64([]byte(voteTermKey), s.voteTerm); err != nil {
+		return err
+	}
+	s.voted(s.termTook + time.Since(began))
+	return nil
+}
+
+// Get implements raft.StableStore. It hides whom this node has voted for.
+//
+// The library saves the candidate's address, and repeats the vote, without comparing logs, for any
+// candidate at that address. In the paper a vote belongs to a server, and another member may have
+// taken over the address. So a vote is never repeated. That costs nothing, because a candidate asks
+// each voter once per term.
+func (s *stableStore) Get(key []byte) ([]byte, error) {
+	value, err := s.StableStore.Get(key)
+	if string(key) == voteKey && value != nil {
+		value = []byte("another candidate") // not an address
+	}
+	return value, err
+}
