@@ -3,6 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -13,6 +16,9 @@ import (
 
 // defaultTTL of a grant asked for on the command line.
 const defaultTTL = millis(10_000)
+
+// withdrawTimeout is how long an interrupted acquire tries to release a grant that it may have got.
+const withdrawTimeout = 2 * time.Second
 
 type acquireFlags struct {
 	*access
@@ -68,11 +74,21 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 	if f.wait > 0 {
 		p.exitOnClosedPipe()
 	}
-	grant, err := cl.Acquire(c.Context, wire.AcquireRequest{
+	request := wire.AcquireRequest{
 		Name: name, Holder: f.holder, TTLMillis: int64(f.ttl),
 		WaitMillis: int64(f.wait), LockDelayMillis: int64(f.lockDelay),
 		Value: f.value, RequestID: f.requestID, Reclaim: f.reclaim,
-	})
+	}
+	grant, err := cl.Acquire(c.Context, request)
+	if failure, ok := errors.AsType[*client.Error](err); ok && c.Context.Err() != nil && !c.IsSet("request-id") {
+		// Nobody else knows the request ID, so nobody will use its grant.
+		request.RequestID = failure.RequestID
+		ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
+		defer cancel()
+		if cl.Withdraw(ctx, request) == nil {
+			return fmt.Errorf("cancelled: %w", context.Cause(c.Context))
+		}
+	}
 	if err != nil {
 		return &repeatableError{err}
 	}

@@ -23,6 +23,9 @@ import (
 // A grant with Replayed set was made by an earlier try or call, and its TTL runs
 // from then. The TTL of one that was waited for runs from some time before the
 // answer: renew it once before trusting a deadline of your own.
+//
+// A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the
+// same request ID to get that grant, or release the grant with [API.Withdraw].
 func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
 	until := time.Now().Add(time.Duration(min(a.WaitMillis, lease.MaxWait.Milliseconds())) * time.Millisecond)
 	named := a.RequestID != ""
@@ -35,8 +38,8 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 		if named || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
 			return g, err
 		}
-		// It was granted while no server could tell us so, and taken back. We have
-		// never had that grant, so we still wait, as a request of another name.
+		// The grant ended before any server could report it. The caller never had it, so the
+		// wait continues under a new request ID.
 		a.WaitMillis = max(left.Milliseconds(), 1)
 	}
 }

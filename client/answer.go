@@ -56,8 +56,9 @@ const (
 // outcome is what came of a try. Without an answer, and after a refusal, there is an err.
 type outcome struct {
 	answer
-	verdict verdict
-	err     *Error
+	verdict    verdict
+	err        *Error
+	redirected bool // another server received the request first
 }
 
 // redirect returns the base URL of the server that a redirect points at, and the
@@ -80,9 +81,9 @@ func (a answer) redirect(from string) (server, target string, ok bool) {
 func (a answer) judge(server string, r request) outcome {
 	if a.status >= 200 && a.status <= 299 {
 		if r.fits != nil && !r.fits(&a) {
-			return outcome{a, notLeasehold, unexpected(server, a.status, excerpt(a.body))}
+			return outcome{answer: a, verdict: notLeasehold, err: unexpected(server, a.status, excerpt(a.body))}
 		}
-		return outcome{a, answered, nil}
+		return outcome{answer: a, verdict: answered}
 	}
 	e := &Error{Server: server}
 	known := json.Unmarshal(a.body, &e.Problem) == nil && e.Code != ""
@@ -93,20 +94,20 @@ func (a answer) judge(server string, r request) outcome {
 	switch {
 	case a.status == http.StatusTemporaryRedirect,
 		known && (a.status == http.StatusServiceUnavailable || a.status == http.StatusMisdirectedRequest):
-		return outcome{a, nothing, e}
+		return outcome{answer: a, verdict: nothing, err: e}
 	case known && e.Code == codeUnknown && r.writes():
-		return outcome{a, unknown, e}
+		return outcome{answer: a, verdict: unknown, err: e}
 	case known && a.status == http.StatusInternalServerError && r.writes():
 		// Something broke in the node, and nobody knows whether before the entry was on its way.
 		e.Code, e.Detail = codeUnknown, fmt.Sprintf("%s: %s; the request may or may not have taken effect", e.Code, e.Detail)
-		return outcome{a, unknown, e}
+		return outcome{answer: a, verdict: unknown, err: e}
 	case !known && (a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout):
 		// Something on the way to the server lost the request or its answer.
 		return lostAnswer(server, r, errors.New(e.Detail))
 	case !known:
-		return outcome{a, notLeasehold, e}
+		return outcome{answer: a, verdict: notLeasehold, err: e}
 	}
-	return outcome{a, answered, e}
+	return outcome{answer: a, verdict: answered, err: e}
 }
 
 // lostAnswer is the outcome of a request that was sent, and whose answer did not come.

@@ -18,11 +18,10 @@ import (
 // [ErrClosed], and others of the server as *[Error]. If ctx ends the error has its
 // cause.
 //
-// Without an error the lease is held. With one nothing is left of the request: a
-// try whose outcome is unknown, as when ctx ends, is followed up in the background,
-// where the request is asked for again under its id and what it got is given back.
-// If no server answers that for 5 s it is given up; a place in the queue then
-// lasts 5 s at most, a grant its TTL. [Client.Close] waits for it.
+// Without an error the lease is held. After an error no further attempt is sent. If one that
+// was sent may have been granted, the client looks the request up in the background for a few
+// seconds and releases its grant; [Client.Close] waits for the first lookups. A grant that
+// they miss lasts for its TTL.
 //
 // A lease that was waited for is confirmed by a renewal before it is returned: its
 // TTL runs from the grant, and nobody here knows when that was.
@@ -41,6 +40,9 @@ func (c *Client) Acquire(ctx context.Context, name string, o AcquireOptions) (*L
 	begun := time.Now()
 	for round := 0; ; round++ {
 		l, err := c.attempt(ctx, name, o, o.nextWait(ctx, begun))
+		if c.releasedLeftover(ctx, err) {
+			continue
+		}
 		if err == nil || !o.keepsWaiting(ctx, begun, err) {
 			return l, c.nameHolder(ctx, name, o, err)
 		}
@@ -56,7 +58,7 @@ type attempt struct {
 	request wire.AcquireRequest
 }
 
-// attempt asks once. On an error it sees to it that nothing is left.
+// attempt acquires under a new request ID. After an error it releases what that ID was granted.
 func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, wait time.Duration) (*Lease, error) {
 	a := &attempt{c, wire.AcquireRequest{
 		Name: name, Holder: c.holder, TTLMillis: o.ttl().Milliseconds(), RequestID: rand.Text(), Value: o.Value,
@@ -66,8 +68,14 @@ func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, wai
 		return nil, cancelled(ctx)
 	}
 	begun := time.Now()
-	g, err := a.ask(ctx)
+	g, err := c.api.acquire(ctx, a.request)
 	if err != nil {
+		if mayHaveLeftovers(err) {
+			c.abandon(a.request)
+		}
+		if ctx.Err() != nil {
+			err = cancelled(ctx)
+		}
 		return nil, err
 	}
 	l := newLease(c, ctx, g, o.ttl(), begun)
@@ -85,55 +93,12 @@ func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, wai
 	}
 	if err != nil {
 		l.end(err)
-		c.cleanUp(func(background context.Context) { _ = a.release(background, g.Token) })
+		c.cleanUp(func(background context.Context) {
+			_ = c.releaseGrant(background, wire.ReleaseRequest{Name: name, Holder: c.holder, Token: g.Token}, releaseTimeout)
+		})
 		return nil, err
 	}
 	return l, nil
-}
-
-// ask gets the grant. A request that waits ends with ctx: its connection is closed,
-// and the server gives its place up. One that does not wait is answered soon, so
-// it goes on without its caller, and what it gets is given back.
-func (a *attempt) ask(ctx context.Context) (wire.Grant, error) {
-	c := a.client
-	if a.request.WaitMillis > 0 {
-		g, err := c.api.acquire(ctx, a.request)
-		if mayHaveLeftovers(err) {
-			c.cleanUp(a.resolve)
-		}
-		if err != nil && ctx.Err() != nil {
-			err = cancelled(ctx)
-		}
-		return g, err
-	}
-	type answer struct {
-		grant wire.Grant
-		err   error
-	}
-	answered := make(chan answer)
-	c.cleanUp(func(background context.Context) {
-		g, err := c.api.acquire(background, a.request)
-		select {
-		case answered <- answer{g, err}:
-			if mayHaveLeftovers(err) {
-				a.resolve(background)
-			}
-			return
-		case <-ctx.Done():
-		}
-		switch {
-		case err == nil:
-			_ = a.release(background, g.Token)
-		case mayHaveLeftovers(err):
-			a.resolve(background)
-		}
-	})
-	select {
-	case got := <-answered:
-		return got.grant, got.err
-	case <-ctx.Done():
-		return wire.Grant{}, cancelled(ctx)
-	}
 }
 
 // confirm renews a grant whose deadline is not known, until it is confirmed or

@@ -19,6 +19,8 @@ type Client struct {
 	api     *API
 	holder  string
 	renewer *renewer
+	// abandoned has as its keys the IDs of the requests that are being withdrawn.
+	abandoned sync.Map
 
 	mu     sync.Mutex // guards closed, and that nothing is added to inFlight after it
 	closed bool

@@ -121,7 +121,7 @@ func (g *grants) answer(method, path string, body []byte) any {
 		_ = json.Unmarshal(body, &a)
 		if l := g.live(a.Name); l != nil {
 			if l.RequestID != a.RequestID || l.Holder != a.Holder {
-				return wire.Problem{Status: 409, Code: "held"}
+				return wire.Problem{Status: 409, Code: "held", Lease: &wire.Lease{Name: a.Name, Holder: l.Holder, Token: l.Token, RequestID: l.RequestID}}
 			}
 			return l.Grant
 		}
@@ -170,6 +170,15 @@ func (g *grants) answer(method, path string, body []byte) any {
 	}
 	if name, is := strings.CutPrefix(path, "/v1/registers/"); is && method == http.MethodPut {
 		return wire.Write{Name: name, Index: 1}
+	}
+	if id, is := strings.CutPrefix(path, "/v1/requests/"); is {
+		known := []wire.Request{}
+		for name, l := range g.held {
+			if l.RequestID == id && g.live(name) != nil {
+				known = append(known, wire.Request{Name: name, Holder: l.Holder, State: "granted", Token: l.Token})
+			}
+		}
+		return known
 	}
 	name := strings.TrimPrefix(path, "/v1/leases/")
 	l := wire.Lease{Name: name, State: "free"}

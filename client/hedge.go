@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -73,9 +74,10 @@ func (api *API) hedge(ctx context.Context, server string, r request, t *tries) o
 type hedge struct {
 	api      *API
 	request  request
-	asked    []string // servers, the first one first
-	running  int      // tries without an outcome
-	tries    *tries   // gets those outcomes that are no answers
+	asked    []string       // servers, the first one first
+	running  int            // tries without an outcome
+	tries    *tries         // gets those outcomes that are no answers
+	extra    sync.WaitGroup // the goroutines of all attempts but the first
 	outcomes chan outcome
 	searches chan found
 	result   chan outcome
@@ -85,7 +87,8 @@ type hedge struct {
 // answer, or the last outcome.
 func (h *hedge) run(ctx context.Context) outcome {
 	ctx, cancel := context.WithDeadline(ctx, h.request.deadline)
-	defer cancel() // of the tries that are no longer needed
+	defer h.extra.Wait() // no attempt outlives its call
+	defer cancel()
 	next, pause := time.NewTimer(0), searchPause
 	defer next.Stop()
 	for {
@@ -126,11 +129,11 @@ func (h *hedge) try(ctx context.Context, server string) {
 	}
 	h.asked = append(h.asked, server)
 	h.running++
-	go func() {
+	h.extra.Go(func() {
 		ctx, cancel := h.api.tryContext(ctx, h.request)
 		defer cancel()
 		h.outcomes <- h.api.try(ctx, server, h.request)
-	}()
+	})
 }
 
 func (h *hedge) search(ctx context.Context) {

@@ -8,92 +8,106 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// mayHaveLeftovers reports whether a request that failed may have left a grant or a place in
-// the queue, which outlives a 503. That can be so after a 200 of something that is no
-// leasehold server, which may have passed the request on, and after a refusal if another try
-// was not answered: it may arrive later, and be granted.
-func mayHaveLeftovers(err error) bool {
-	var e *Error
-	if !errors.As(err, &e) {
-		return false
-	}
-	return e.otherTryOpen || !e.unsent && (e.Status < 400 || e.Status >= 500)
+// An acquire that fails may leave a grant behind: its response was lost, or its caller gave
+// up just as the lease was granted. A server never takes such a grant back, because it cannot
+// know who has learned of it. So the client looks the request up and releases what it finds:
+//
+//	granted       release it by its token; the request is settled
+//	ended         the request is settled, since one request ID makes at most one grant
+//	queued        look again: the server drops the waiter soon, but may grant it first
+//	not known     look again: a copy of the request may still be in flight
+//
+// The cleanup only reads and releases. It never sends the acquire again, so it cannot create a
+// grant or end the grant of a later call. A grant made after the last lookup lasts for its TTL.
+var (
+	// firstLookups are the pauses before the lookups that are made even if the program is about to
+	// exit. Each is longer than a server needs to notice a closed connection.
+	firstLookups = []time.Duration{150 * time.Millisecond, 150 * time.Millisecond}
+	// laterLookups are the pauses before the lookups of a client that stays open. Together they
+	// outlast the time for which a new leader keeps the position of a disconnected waiter.
+	laterLookups = []time.Duration{500 * time.Millisecond, 2 * time.Second, 3 * time.Second}
+)
+
+// lookupTimeout bounds one lookup together with the release that follows it.
+const lookupTimeout = 5 * time.Second
+
+// Withdraw releases the grant, if there is one, of an [API.Acquire] that failed or was
+// cancelled. It needs the name, holder and request ID of that acquire, and takes about 300 ms
+// when a leader responds. After an error, a grant lasts for its TTL.
+//
+// Nobody may use the grant or repeat the request ID during or after the call. [Client.Acquire]
+// withdraws its own requests.
+func (api *API) Withdraw(ctx context.Context, a wire.AcquireRequest) error {
+	_, err := api.withdraw(ctx, ctx, a, firstLookups)
+	return err
 }
 
-// resolveTimeout is how long to wait for each answer when cleaning up after an attempt.
-// A server keeps the place of a client that may come back for as long. It does not
-// bound all of them together: an answer that is not waited for may be a grant, which
-// nobody would give back.
-const resolveTimeout = 5 * time.Second
+// withdraw looks a request up after each pause, until it is settled. When pausing ends, no
+// further lookup begins.
+func (api *API) withdraw(ctx, pausing context.Context, a wire.AcquireRequest, pauses []time.Duration) (settled bool, err error) {
+	for _, pause := range pauses {
+		if !sleep(pausing, pause) {
+			return false, cancelled(pausing)
+		}
+		if settled, err = api.releaseIfGranted(ctx, a); settled {
+			break
+		}
+	}
+	return settled, err
+}
 
-// cleanUp does something in the background that [Client.Close] waits for.
+func (api *API) releaseIfGranted(ctx context.Context, a wire.AcquireRequest) (settled bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	known, err := api.Requests(ctx, a.RequestID, a.Name)
+	for _, r := range known {
+		if r.Holder != a.Holder || r.Token == 0 {
+			continue
+		}
+		if r.State != "ended" {
+			_, err = api.Release(ctx, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: r.Token})
+		}
+		if err == nil || errors.Is(err, ErrLost) {
+			return true, nil
+		}
+	}
+	return false, err
+}
+
+// mayHaveLeftovers reports whether an acquire that failed may have left a grant or a position in
+// the queue. A position outlives a 503 or a redirect. A 200 from something other than leasehold
+// may hide a forwarded request, and a refusal says nothing about an attempt that is still open.
+func mayHaveLeftovers(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.otherTryOpen || !e.unsent && (e.Status < 400 || e.Status >= 500))
+}
+
+// cleanUp runs do in the background. [Client.Close] waits for it.
 func (c *Client) cleanUp(do func(ctx context.Context)) {
-	c.inFlight.Go(func() {
-		ctx, cancel := context.WithTimeout(c.cleanupCtx, c.api.timeout+resolveTimeout)
-		defer cancel()
-		do(ctx)
+	c.inFlight.Go(func() { do(c.cleanupCtx) })
+}
+
+// abandon withdraws a request in the background.
+func (c *Client) abandon(a wire.AcquireRequest) {
+	c.abandoned.Store(a.RequestID, nil)
+	c.cleanUp(func(ctx context.Context) {
+		defer c.abandoned.Delete(a.RequestID)
+		if settled, _ := c.api.withdraw(ctx, ctx, a, firstLookups); !settled {
+			_, _ = c.api.withdraw(ctx, c.ctx, a, laterLookups)
+		}
 	})
 }
 
-// resolve finds out what has become of the request, and undoes it. Most often there is
-// nothing to be done: a server gives up what a client has that hung up. One refusal is not
-// enough, for the request may still be on its way. So that is tried twice.
-func (a *attempt) resolve(ctx context.Context) {
-	for range 2 {
-		if !sleep(ctx, resolveAfter) {
-			return
-		}
-		token, there := a.find(ctx)
-		if token != 0 {
-			_ = a.release(ctx, token)
-			return
-		}
-		if !there || a.undo(ctx) {
-			return
-		}
+// releasedLeftover reports whether an acquire was refused only because of a grant that this client
+// has abandoned, and that grant is released now.
+func (c *Client) releasedLeftover(ctx context.Context, err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	if !ok || !errors.Is(err, ErrHeld) || refusal.Holder() != c.holder {
+		return false
 	}
-}
-
-// find reports whether the request may have a grant or a place in the queue, and the token
-// of the grant if it has one. One that waited has lost its connections, so that it gets
-// neither any more, and it is enough to look. One that did not wait may still be on its
-// way.
-func (a *attempt) find(ctx context.Context) (token uint64, there bool) {
-	if a.request.WaitMillis == 0 {
-		return 0, true
+	l := refusal.Lease
+	if _, abandoned := c.abandoned.Load(l.RequestID); !abandoned {
+		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	known, err := a.client.api.Requests(ctx, a.request.RequestID, a.request.Name)
-	for _, r := range known {
-		if r.Holder == a.request.Holder && r.State != "ended" {
-			return r.Token, true
-		}
-	}
-	return 0, err != nil
-}
-
-// undo asks for the request again, without waiting, and gives back what it gets. It
-// reports whether that was the end of it. If the request had not arrived yet, it has
-// ended when it does. Reclaim is left out, for it would end another grant of this
-// holder.
-func (a *attempt) undo(ctx context.Context) bool {
-	limited, cancel := context.WithTimeout(ctx, resolveTimeout)
-	defer cancel()
-	again := a.request
-	again.WaitMillis, again.Reclaim = 0, false
-	g, err := a.client.api.acquire(limited, again)
-	if err == nil {
-		_ = a.release(ctx, g.Token)
-		return true
-	}
-	return !errors.Is(err, ErrHeld) && !errors.Is(err, ErrCooling) // but it has ended, or no server answers
-}
-
-// resolveAfter is longer than it takes a server to notice that a connection was
-// closed, and short enough to be done within a second.
-const resolveAfter = 150 * time.Millisecond
-
-func (a *attempt) release(ctx context.Context, token uint64) error {
-	return a.client.releaseGrant(ctx, wire.ReleaseRequest{Name: a.request.Name, Holder: a.request.Holder, Token: token}, releaseTimeout)
+	return c.releaseGrant(ctx, wire.ReleaseRequest{Name: l.Name, Holder: l.Holder, Token: l.Token}, releaseTimeout) == nil
 }

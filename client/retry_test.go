@@ -261,9 +261,9 @@ func TestClient_Acquire_ForeignAnswer_LeavesNothing(t *testing.T) {
 		case n == 1:
 			fmt.Fprint(w, "<html>please log in</html>")
 		case r.URL.Path == "/v1/release":
-			answerJSON(w, http.StatusOK, wire.Release{})
+			answerJSON(w, http.StatusOK, wire.Release{Name: "jobs/a", Token: 7})
 		default:
-			answerGrant(w)
+			answerJSON(w, http.StatusOK, []wire.Request{{Name: "jobs/a", Holder: "h", State: "granted", Token: 7}})
 		}
 	})
 	c, err := New(Config{Servers: []string{f.URL}, Holder: "h"})

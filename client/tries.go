@@ -15,6 +15,9 @@ type tries struct {
 	unknown *Error
 	// abandoned: a try was given up before its outcome was known.
 	abandoned bool
+	// redirected is set if a server redirected a request. A former leader does that to a waiter, which
+	// keeps its position in the queue.
+	redirected bool
 	// refused is the last answer of a server that cannot serve. It says more than
 	// a server that is not there.
 	refused *Error
@@ -24,6 +27,7 @@ type tries struct {
 
 // add records a try, unless it was answered.
 func (t *tries) add(o outcome) {
+	t.redirected = t.redirected || o.redirected
 	switch {
 	case o.verdict == answered:
 	case o.verdict == unknown:
@@ -42,7 +46,7 @@ func (t *tries) add(o outcome) {
 // err is the error of a call that has no answer of the cluster. It is one of its own, for the
 // caller may have been told an earlier one while the call goes on, see [WithTrouble].
 func (t *tries) err(ctx context.Context, r request) error {
-	e := &Error{unsent: t.unknown == nil && t.refused == nil}
+	e := &Error{unsent: t.unknown == nil && t.refused == nil && (!t.redirected || r.waitBody == nil)}
 	switch {
 	case t.unknown != nil:
 		*e = *t.unknown

@@ -15,7 +15,7 @@ import (
 // one redirect is followed: a second one means that leadership is moving, and the call
 // asks again in the next round. The context is that of the try, see [API.tryContext].
 func (api *API) try(ctx context.Context, server string, r request) outcome {
-	o := api.exchange(ctx, server, server+r.path, r)
+	o, redirected := api.exchange(ctx, server, server+r.path, r), false
 	if o.err == nil && o.status == http.StatusTemporaryRedirect {
 		leader, target, ok := o.redirect(server + r.path)
 		if !ok {
@@ -27,10 +27,12 @@ func (api *API) try(ctx context.Context, server string, r request) outcome {
 		api.servers.setLeader(leader)
 		server = leader
 		o = api.exchange(ctx, server, target, r)
+		redirected = true
 	}
 	if o.err == nil {
 		o = o.judge(server, r)
 	}
+	o.redirected = redirected
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled): // which tells nothing about the server
 	case o.verdict != answered:
@@ -57,6 +59,9 @@ func (api *API) tryContext(ctx context.Context, r request) (context.Context, con
 // exchange sends the request to a URL and reads the answer, which is not judged yet. Without
 // one there is an error, and the verdict says whether the request can have had an effect.
 func (api *API) exchange(ctx context.Context, server, target string, r request) outcome {
+	if err := ctx.Err(); err != nil { // a shared request would not notice it
+		return outcome{verdict: nothing, err: unreachable(server, err)}
+	}
 	if c := api.collectorFor(server, target, r); c != nil {
 		return c.exchange(ctx, target, r)
 	}

@@ -1,5 +1,5 @@
 """Holds a leasehold lease: the rules of docs/OTHER_LANGUAGES.md in plain Python 3."""
-import collections, http.client, json, selectors, threading, time, urllib.parse, uuid
+import collections, contextlib, http.client, json, selectors, threading, time, urllib.parse, uuid
 
 
 class Lost(Exception):
@@ -64,13 +64,27 @@ class Lease:
         self.grant = {"name": name, "holder": holder or f"python-{uuid.uuid4().hex[:12]}"}
         body = {**self.grant, "ttl_ms": int(ttl * 1000), "request_id": uuid.uuid4().hex}
         now = time.monotonic()
-        status, answer = call(self.servers, "/v1/acquire", body, self.grant, now + wait + 10, now + wait if wait else 0)
+        try:
+            status, answer = call(self.servers, "/v1/acquire", body, self.grant, now + wait + 10, now + wait if wait else 0)
+        except BaseException:  # also KeyboardInterrupt: the lease may have been granted just now
+            self.withdraw(body["request_id"])
+            raise
         if status != 200:
             raise (ValueError if status == 400 else Lost)(answer["detail"])
         self.token, self.cluster_id = answer["token"], answer["cluster_id"]
         self.grant["token"] = self.token
         self.renew(min(ttl, 5))  # since when does the TTL run? This tells, also after a wait
         threading.Thread(target=self.keep, daemon=True).start()
+
+    def withdraw(self, request_id: str) -> None:
+        """Releases the grant of a failed acquire, if it has one. Otherwise it would last for its TTL."""
+        time.sleep(0.15)  # the server first has to notice the closed connection
+        with contextlib.suppress(TimeoutError):
+            path, ours = "/v1/leases/" + urllib.parse.quote(self.grant["name"]), {**self.grant, "request_id": request_id}
+            status, answer = call(self.servers, path, None, ours, time.monotonic() + 0.5)
+            if status == 200:
+                self.token = self.grant["token"] = answer["token"]
+                self.release()
 
     def held(self):
         """Ask right before each step of the work. Only the token protects what comes after."""
