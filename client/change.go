@@ -26,9 +26,12 @@ const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 // codeRenewed is that of a renewal which another one has overtaken.
 const codeRenewed = "renewed"
 
-// Refresh gives the lease another TTL, in whole milliseconds, and renews it by that. Errors:
-// a *[LostError]; [ErrUnknown] if the TTL may or may not have changed, and then the lease
-// counts by the shorter one; [ErrUnavailable] if it has not; a [FieldError].
+// Refresh changes the TTL of the lease, in whole milliseconds, and renews it. Errors: a
+// *[LostError], [ErrUnknown], [ErrUnavailable], a [FieldError].
+//
+// A shorter TTL counts from the moment it is sent. After an error it keeps counting until a later
+// Refresh or [Lease.SetValue] succeeds, because a proxy may have delivered a copy of the request
+// other than the one that was refused.
 func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 	if ttl <= 0 || ttl%time.Millisecond != 0 {
 		return &FieldError{Field: "TTL", Detail: fmt.Sprintf("is %v, it must be whole milliseconds", ttl)}
@@ -54,23 +57,18 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 			return g, err
 		}
 	}
-	done := l.askTTL(time.Duration(r.TTLMillis) * time.Millisecond)
+	l.askTTL(time.Duration(r.TTLMillis) * time.Millisecond)
 	g, err := l.send(ctx, r)
-	l.changeUnknown = mayHaveChanged(err)
-	done(err)
-	if err == nil && r.Value != nil {
-		l.mu.Lock()
-		l.value = *r.Value
-		l.mu.Unlock()
+	if l.changeUnknown = err != nil; l.changeUnknown {
+		return g, err
 	}
-	return g, err
-}
-
-// mayHaveChanged reports whether a renewal that failed may have taken effect. What is no
-// leasehold server may have passed it on.
-func mayHaveChanged(err error) bool {
-	e, ok := errors.AsType[*Error](err)
-	return ok && (e.Code == codeUnknown || e.Code == codeUnexpected)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.validity.asked = ttlChange{} // servers now refuse every copy of an earlier change
+	if r.Value != nil {
+		l.value = *r.Value
+	}
+	return g, nil
 }
 
 // send sends a renewal until it is not overtaken. What overtakes it may be a try of its own
@@ -105,26 +103,15 @@ func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, 
 	}
 }
 
-// askTTL records that another TTL is asked for, unless it is 0: a server may count by it from
-// now on. The caller calls done with the result.
-func (l *Lease) askTTL(ttl time.Duration) (done func(error)) {
+// askTTL records that a TTL is about to be sent, unless it is 0. A server may count by it from
+// now on.
+func (l *Lease) askTTL(ttl time.Duration) {
 	if ttl == 0 {
-		return func(error) {}
+		return
 	}
 	l.mu.Lock()
-	before := l.validity.asked
 	l.validity.ask(ttl, time.Now())
 	l.mu.Unlock()
 	l.client.renewer.renewEarlier(l)
 	l.notify()
-	return func(err error) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		switch {
-		case err == nil:
-			l.validity.asked = ttlChange{}
-		case !mayHaveChanged(err):
-			l.validity.asked = before
-		}
-	}
 }

@@ -32,7 +32,8 @@ func TestLease_Refresh_MayHaveTakenEffect(t *testing.T) {
 	}{
 		"overtaken by itself, then no leader":  {[]endpoint{lost, overtaken, says(wire.Problem{Status: 503, Code: "no_leader"})}, true, 20 * time.Second},
 		"overtaken by itself, then time is up": {[]endpoint{lost, slowly(overtaken)}, true, 20 * time.Second},
-		"overtaken by another":                 {[]endpoint{slowly(overtaken)}, false, time.Minute},
+		"overtaken by another":                 {[]endpoint{slowly(overtaken)}, false, 20 * time.Second},
+		"lost, then the key is refused":        {[]endpoint{lost, says(wire.Problem{Status: 401, Code: "unauthenticated"})}, true, 20 * time.Second},
 		"the answer of a proxy":                {[]endpoint{respond(200, "<html>")}, false, 20 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -62,4 +63,36 @@ func TestLease_Refresh_MayHaveTakenEffect(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A proxy may deliver a request twice and report only the second response. So a shorter TTL
+// counts even after "nothing happened", until a later change is confirmed.
+func TestLease_Refresh_ShorterTTLCountsAfterRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		var refusing atomic.Bool
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			if refusing.Load() {
+				return reply(wire.Problem{Status: 503, Code: "no_leader"})
+			}
+			return g.RoundTrip(r)
+		}}, "a:1")
+		defer c.Close()
+		l, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: 5 * time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		refusing.Store(true)
+		if err := l.Refresh(within(t, time.Second), 20*time.Second); !errors.Is(err, ErrUnavailable) {
+			t.Fatalf("Refresh returned %v, want ErrUnavailable", err)
+		}
+		refusing.Store(false)
+		time.Sleep(time.Minute)
+		if left := time.Until(l.Deadline()); l.Err() != nil || left > 20*time.Second {
+			t.Errorf("after the refusal the lease has %v left (%v), want at most 20s", left, l.Err())
+		}
+		if err := l.Refresh(t.Context(), 5*time.Minute); err != nil || l.TTL() != 5*time.Minute {
+			t.Errorf("after a confirmed change the TTL is %v (%v), want 5m", l.TTL(), err)
+		}
+	})
 }

@@ -38,7 +38,7 @@ var (
 	// [Error.Holder] tells who has it. It is also what a nil [Lease] answers.
 	ErrNotAcquired = errors.New("the lease was not acquired")
 	// ErrUnavailable: no server could be reached, or none of them could serve.
-	// Nothing happened.
+	// No attempt of the client took effect, but a copy that a proxy repeated may have.
 	ErrUnavailable = errors.New("no server can serve the request")
 	// ErrUnknown: the request may or may not have taken effect. Repeat an
 	// acquire with the request id that the [Error] names to learn it.

@@ -40,7 +40,7 @@ type Lease struct {
 	watcher watcher
 
 	changing      chan struct{} // full while a change of TTL or value is under way
-	changeUnknown bool          // the outcome of the change before is unknown; guarded by changing
+	changeUnknown bool          // the previous change was not confirmed; guarded by changing
 
 	releasing  atomic.Bool
 	released   chan struct{} // closed when releaseErr is set

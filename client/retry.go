@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -78,6 +79,19 @@ func (r request) refusal(e *Error) *Error {
 			Code:   codeUnknown,
 			Detail: "the grant is over, but the cluster no longer knows whether an earlier try of this request has ended it",
 		}}
+	case r.writes() && e.otherTryOpen && refusedBeforeLog(e.Status):
+		e.Detail = fmt.Sprintf("%s: %s; an earlier attempt may have been applied", e.Code, e.Detail)
+		e.Status, e.Code = 0, codeUnknown
 	}
 	return e
+}
+
+// refusedBeforeLog reports whether a status refuses one copy of a request without consulting the
+// log, as for a wrong key or a limit. Such a refusal says nothing about other copies.
+func refusedBeforeLog(status int) bool {
+	switch status {
+	case http.StatusConflict, http.StatusGone, http.StatusPreconditionFailed:
+		return false
+	}
+	return status >= 400 && status < 500
 }
