@@ -308,3 +308,37 @@ print("later", lease.held())`, before(t, s, func(w http.ResponseWriter, r *http.
 	c.says(t, "later False")
 	c.ends(t, 0)
 }
+
+// The script ends its job before it reports the loss, because that report can block.
+func TestOtherLanguages_BashEndsJobWhileStderrIsBlocked(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), dead(t))
+	cutOff := before(t, s, func(w http.ResponseWriter, r *http.Request, _ http.Handler) { ok(w, r) })
+	// The job fills stderr, which is read only after the end of the job has closed the other pipe.
+	c := startTalk(t, []string{serversVariable + "=" + cutOff}, "bash", "-c", `
+dir=$1 && mkfifo "$dir/out" "$dir/err"
+../docs/clients/lease.sh jobs/a 2 sh -c 'exec 3>"$0"; echo started >&3; exec yes >&2' "$dir/out" 2>"$dir/err" &
+exec 4<"$dir/err" 5<"$dir/out"
+read -r line <&5 && echo "$line"
+cat <&5
+echo "job ended"
+grep -o "lease.sh: .*" <&4
+wait $!`, "bash", t.TempDir())
+	c.says(t, "started")
+	c.says(t, "job ended")
+	c.says(t, "lease.sh: the lease is lost")
+	c.ends(t, exitLost)
+}
+
+// The holder is also the request ID, so two scripts with the same holder would share a grant.
+// Containers can agree in host name, process ID and $RANDOM.
+func TestOtherLanguages_BashHolderIsUnique(t *testing.T) {
+	t.Parallel()
+	s := start(t, t.TempDir(), dead(t))
+	// Subshells share $$.
+	c := startTalk(t, []string{serversVariable + "=" + s.address}, "bash", "-c", `
+for _ in 1 2; do (RANDOM=1; . ../docs/clients/lease.sh jobs/a 10 echo ran); done`)
+	c.says(t, "ran")
+	c.says(t, "ran") // a repeated request ID would be refused, since its grant has ended
+	c.ends(t, 0)
+}

@@ -15,9 +15,18 @@ finish() { # by the signal, if there was one: then the script that has called th
   ((!signal)) || { trap - "$signal"; kill -"$signal" $$; }
   exit "$1"
 }
-fail() { ((signal)) || echo "lease.sh: $2" >&2; finish "$1"; }
+# A write to stderr can block, and bash itself reports there when a job is killed. So nothing
+# is written until the job has ended.
+exec {stderr}>&2 2>/dev/null
+report() { echo "lease.sh: $1" >&"$stderr"; }
+fail() { ((signal)) || report "$2"; finish "$1"; }
 # Sets now: milliseconds, monotonic. No $(…): bash 5.2 may lose a signal that comes while it reads one.
 now() { read -r now _ </proc/uptime && now=${now/./}0; }
+pause() { # pause UNTIL: sleeps for 0.1 s, but not past UNTIL
+  now
+  local ms=$(($1 - now))
+  ((ms <= 0)) || sleep $((ms < 100 ? ms : 100))e-3
+}
 detail() { sed -E 's/.*"detail":"(([^"\\]|\\.)*)".*/\1/; s/\\"/"/g' <<<"$answer"; }
 
 # call PATH BODY UNTIL DONE: the same to one server after another, until one refuses or its
@@ -35,35 +44,37 @@ call() {
       status=${answer##*$'\n'} answer=${answer%$'\n'*}
       [[ $status == 200 && $answer == $4* || $status == 4[01][09] && $answer == *'"detail":'* ]] && return
     done
-    sleep 0.1
+    pause "$3"
   done
   return 1
 }
 renew() { # renew UNTIL: no answer is no loss
   call /v1/renew "$grant}" "$1" "$grant," || return
   if [[ $status != 200 ]]; then until=0; return; fi
-  ((until = sent + ttl * 95 / 100, next = sent + ttl / 3)) # from before sending, with a margin
+  # Count from before sending. The margin has 50 ms for the coarse clock and for starting processes.
+  ((until = sent + ttl * 95 / 100 - 50, next = sent + ttl / 3))
 }
 left() { grep -qsE "\) [^ZX] [0-9]+ $job " /proc/[0-9]*/stat; } # anything alive in the job's process group
 end_job() { # TERM, and KILL after five seconds or when the lease is over
   now
   local limit=$((now + 5000))
   kill -TERM -- -$job
-  while left && now && ((now < limit && now < until)); do sleep 0.05; done
+  while now && ((now < limit && now < until)) && left; do pause "$until"; done
   kill -KILL -- -$job
   while left && now && ((now < limit + 5000)); do sleep 0.05; done
   ! left
-} 2>/dev/null
+}
 
-if (($# < 3)) || ! LC_ALL=C printf -v ttl %.0f "$2e3" 2>/dev/null; then fail 2 "usage: lease.sh NAME TTL_SECONDS COMMAND…"; fi
+if (($# < 3)) || ! LC_ALL=C printf -v ttl %.0f "$2e3"; then fail 2 "usage: lease.sh NAME TTL_SECONDS COMMAND…"; fi
 IFS=, read -ra servers <<<"${LEASEHOLD_SERVER:-127.0.0.1:8001}"
-holder=bash-$HOSTNAME-$$-$RANDOM
+# The holder is also the request ID, so it must be unique: containers share host names and process IDs.
+read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/kernel/random/uuid"; holder=bash-$HOSTNAME-$uuid
 grant="{\"name\":\"$1\",\"holder\":\"$holder\""
 now
 call /v1/acquire "$grant,\"ttl_ms\":$ttl,\"request_id\":\"$holder\"}" $((now + 10000)) "$grant,\"token\":[0-9]" ||
   fail 125 "no server answers as it should; the last: $status $(detail)"
 case $status in 400) fail 2 "$(detail)" ;; 409) fail 75 "$(detail)" ;; 410) fail 123 "$(detail)" ;; esac
-token=${answer#"$grant,\"token\":"} token=${token%%,*} until=1 job=
+token=${answer#"$grant,\"token\":"} token=${token%%,*} until=1 lost=0 job=
 grant+=",\"token\":$token"
 now
 ((signal)) || renew $((now + (ttl < 5000 ? ttl : 5000))) # the grant may be older than its answer
@@ -71,11 +82,11 @@ now
 ((signal || now < until)) || fail 123 "the lease was lost before the command began"
 
 if ((!signal)); then
-  (trap - INT QUIT TSTP PIPE; LEASEHOLD_TOKEN=$token exec setsid "${@:3}") <&0 &
+  (trap - INT QUIT TSTP PIPE; LEASEHOLD_TOKEN=$token exec setsid "${@:3}" 2>&"$stderr" {stderr}>&-) <&0 &
   job=$!
   while [[ -e /proc/$job ]] && ! left; do :; done # until setsid has made its group
   while [[ -e /proc/$job ]] && now && ((!signal && now < until)); do
-    sleep 0.1
+    pause "$until"
     ((now < next)) || renew $((now + 2000 < until ? now + 2000 : until)) # not for long: it looks for signals, too
   done
 fi
@@ -85,8 +96,8 @@ if [[ $job && ! -e /proc/$job ]]; then
 elif ((signal)); then
   code=$((128 + signal)) ended_by=$signal signal=0
 else
-  code=123 until=0
-  echo "lease.sh: the lease is lost" >&2
+  code=123 until=0 lost=1
 fi
 { [[ ! $job ]] || end_job; } && ((until)) && call /v1/release "$grant}" $((now + 5000)) "{\"name\":\"$1\",\"token\":$token,"
+((!lost)) || report "the lease is lost"
 finish $code
