@@ -21,7 +21,7 @@ const usualAnswer = 256 << 10
 type answer struct {
 	status   int
 	location string
-	cluster  string // of the server, empty if it does not say
+	origin   origin
 	body     []byte
 	value    any // what the body says, nil if it is not decoded
 }
@@ -34,7 +34,7 @@ func readAnswer(resp *http.Response) (answer, error) {
 		return answer{}, err
 	}
 	body := text.Bytes()
-	return answer{status: resp.StatusCode, location: resp.Header.Get("Location"), cluster: clusterOf(resp.Header, body), body: body}, nil
+	return answer{status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body), body: body}, nil
 }
 
 // verdict is what a try tells about the request. It decides what follows.

@@ -15,6 +15,7 @@ import (
 // makes one call. It may be used by any number of goroutines at once.
 type API struct {
 	servers *servers
+	home    *home
 	http    *http.Client
 	key     string // empty: none is sent
 
@@ -43,7 +44,7 @@ func NewAPI(config Config) (*API, error) {
 	if err != nil {
 		return nil, err
 	}
-	api := &API{servers: list, key: config.Key, timeout: config.Timeout, tryTimeout: config.TryTimeout, health: make(map[string]*healthCheck), collectors: make(map[string]*collector)}
+	api := &API{servers: list, home: newHome(list.given), key: config.Key, timeout: config.Timeout, tryTimeout: config.TryTimeout, health: make(map[string]*healthCheck), collectors: make(map[string]*collector)}
 	if api.timeout == 0 {
 		api.timeout = DefaultTimeout
 	}
@@ -79,6 +80,7 @@ func (api *API) send(r *http.Request) (*http.Response, error) {
 // Close closes idle connections, unless they are those of an HTTP client that was
 // given. Calls under way go on.
 func (api *API) Close() error {
+	api.home.endRollCall()
 	if api.ownsHTTP {
 		api.http.CloseIdleConnections()
 	}

@@ -106,7 +106,7 @@ func (api *API) Requests(ctx context.Context, requestID, name string) ([]wire.Re
 	r := get("/v1/requests/"+url.PathEscape(requestID), query)
 	r.leaderOnly = true
 	r.fits = fits(func(known []wire.Request) bool { return known != nil })
-	cluster := api.servers.clusterID()
+	cluster := api.home.clusterID()
 	known, err := call[[]wire.Request](ctx, api, r)
 	for _, one := range known {
 		api.sawGrant(one.Name, cluster, one.Token, "")

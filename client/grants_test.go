@@ -166,7 +166,7 @@ func (g *grants) answer(method, path string, body []byte) any {
 		delete(g.held, a.Name)
 		return wire.Release{Name: a.Name, Token: a.Token}
 	case "/v1/status":
-		return wire.Status{Role: "leader", Term: 1}
+		return wire.Status{Role: "leader", Term: 1, ClusterID: cmp.Or(g.cluster, "c1")}
 	}
 	if name, is := strings.CutPrefix(path, "/v1/registers/"); is && method == http.MethodPut {
 		return wire.Write{Name: name, Index: 1}

@@ -155,7 +155,7 @@ func TestAPI_AllServersSlow_AreNotAskedOften(t *testing.T) {
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil {
 			t.Error(err)
 		}
-		if n := searched.Load(); n == 0 || n > 2*3 {
+		if n := searched.Load(); n == 0 || n > 3*3 { // two while it waits, and one that settles which cluster is its home
 			t.Errorf("%d searches of one server", n)
 		}
 	})

@@ -35,7 +35,7 @@ func (api *API) Leases(ctx context.Context, q LeasesQuery) (wire.Leases, error) 
 	r := get("/v1/leases", query)
 	r.leaderOnly = q.Consistency.leaderOnly()
 	r.fits = fits(func(l wire.Leases) bool { return l.Leases != nil })
-	cluster := api.servers.clusterID()
+	cluster := api.home.clusterID()
 	page, err := call[wire.Leases](ctx, api, r)
 	for _, l := range page.Leases {
 		api.sawGrant(l.Name, cluster, l.Token, "")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"slices"
 	"time"
 
@@ -45,15 +44,6 @@ func (api *API) find(ctx context.Context) found {
 		return s.found
 	case <-ctx.Done():
 		return found{}
-	}
-}
-
-// learnClusters makes a search after the first answer that names a cluster, unless there was
-// one before: if that server belongs to another cluster than the others, only they show it,
-// see [servers.sameCluster].
-func (api *API) learnClusters(ctx context.Context, cluster string) {
-	if cluster != "" && len(api.servers.given) > 1 && !api.servers.wasSearched() {
-		api.find(ctx)
 	}
 }
 
@@ -99,6 +89,7 @@ func (api *API) endSearchLocked(s *search) {
 type view struct {
 	server string
 	status wire.Status
+	origin origin
 	err    error
 }
 
@@ -106,7 +97,7 @@ type view struct {
 func (api *API) askAll(ctx context.Context) found {
 	defer func() {
 		if !errors.Is(ctx.Err(), context.Canceled) { // else its callers have left it half way
-			api.servers.markSearched()
+			api.home.searched()
 		}
 	}()
 	var asked []string
@@ -117,9 +108,8 @@ func (api *API) askAll(ctx context.Context) found {
 		}
 		asked = append(asked, server)
 		go func() {
-			status, err := api.statusOf(ctx, server)
 			select {
-			case views <- view{server, status, err}:
+			case views <- api.viewOf(ctx, server):
 			case <-ctx.Done():
 			}
 		}()
@@ -142,8 +132,8 @@ func (api *API) askAll(ctx context.Context) found {
 		if v.err != nil {
 			continue
 		}
-		api.servers.hasNodes(v.status.ClusterID, 1+len(v.status.Peers))
-		api.servers.sameCluster(v.server, v.status.ClusterID)
+		api.home.setSize(v.origin, 1+len(v.status.Peers))
+		api.home.observe(v.server, v.origin)
 		seen = append(seen, v)
 		if l := v.status.Leader; l != nil && l.Address != "" && v.status.Role != "leader" {
 			if named, err := parseServer(l.Address, api.servers.scheme); err == nil && !slices.ContainsFunc(asked, sameHost(named)) {
@@ -153,7 +143,7 @@ func (api *API) askAll(ctx context.Context) found {
 		before := f.leader
 		f = api.evaluate(seen)
 		// A leader may be that of another cluster until enough have answered.
-		if f.leader != "" && (f.leader != before || grace == nil) && !api.servers.mayChange(len(asked)-answers-1) {
+		if f.leader != "" && (f.leader != before || grace == nil) && !api.home.mayChange(len(asked)-answers-1) {
 			grace = time.After(searchGrace)
 		}
 	}
@@ -164,7 +154,7 @@ func (api *API) askAll(ctx context.Context) found {
 // become clear with the last answer.
 func (api *API) evaluate(seen []view) (f found) {
 	for _, v := range seen {
-		if !api.servers.sameCluster(v.server, v.status.ClusterID) {
+		if api.home.refusal(v.server, v.origin) != nil {
 			continue
 		}
 		f.alive = append(f.alive, v.server)
@@ -179,17 +169,15 @@ func sameHost(server string) func(string) bool {
 	return func(other string) bool { return host(other) == host(server) }
 }
 
-// statusOf asks one server how it sees itself.
-func (api *API) statusOf(ctx context.Context, server string) (wire.Status, error) {
-	var status wire.Status
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/v1/status", nil)
-	if err != nil {
-		return status, err
+// viewOf asks one server how it sees itself.
+func (api *API) viewOf(ctx context.Context, server string) view {
+	r := get("/v1/status", nil)
+	r.anyCluster = true
+	o := api.exchangeAlone(ctx, server, server+r.path, r)
+	if o.err != nil {
+		return view{server: server, err: o.err}
 	}
-	resp, err := api.send(req)
-	if err != nil {
-		return status, err
-	}
-	defer resp.Body.Close()
-	return status, json.NewDecoder(http.MaxBytesReader(nil, resp.Body, 1<<20)).Decode(&status)
+	v := view{server: server, origin: o.origin}
+	v.err = json.Unmarshal(o.body, &v.status)
+	return v
 }

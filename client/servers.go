@@ -1,15 +1,9 @@
 package client
 
 import (
-	"cmp"
-	"encoding/json"
-	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
-
-	"leasehold/httpapi/wire"
 )
 
 // servers is the list of servers to ask, and which of them is taken for the
@@ -33,20 +27,10 @@ type servers struct {
 	answeredBy string    // who led then
 	// newLeader is closed, and replaced, when another server than that answers as the leader.
 	newLeader chan struct{}
-
-	// cluster is the id of the cluster that is asked, empty while unknown. clusterIDs has the
-	// id that each server gave last.
-	cluster    string
-	clusterIDs map[string]string
-	searched   bool           // a search has asked them all
-	sizes      map[string]int // of the clusters in nodes, as far as a search has shown it
 }
 
 func newServers(addresses []string, scheme string) (*servers, error) {
-	s := &servers{
-		scheme: scheme, learned: time.Now(), newLeader: make(chan struct{}),
-		clusterIDs: make(map[string]string), sizes: make(map[string]int),
-	}
+	s := &servers{scheme: scheme, learned: time.Now(), newLeader: make(chan struct{})}
 	for _, address := range addresses {
 		base, err := parseServer(address, scheme)
 		if err != nil {
@@ -140,105 +124,9 @@ func (s *servers) failed(server string) {
 	}
 }
 
-// sameCluster records the cluster that a server belongs to, and reports whether it is the
-// one that is asked. A node of another cluster, which was set up anew or is listed by
-// mistake, must not answer in place of ours: it would grant what is held here.
-//
-// Ours is the cluster that more of the given servers name than any other. Of two with as many
-// it is the larger one, for a node that was set up anew is alone, and else the one that
-// answered first. After a search it takes most of the servers to change it. Then they are the
-// majority of that cluster, and ours can have none: it was created anew.
-func (s *servers) sameCluster(server, cluster string) bool {
+// forgetLeader is called after a move to another cluster, whose leader and members are unknown.
+func (s *servers) forgetLeader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if cluster == "" {
-		return true // it does not say; versions before the header say so in some answers only
-	}
-	s.clusterIDs[server] = cluster
-	if s.cluster == "" {
-		s.cluster = cluster
-	}
-	if cluster != s.cluster {
-		theirs, ours := s.countLocked(cluster), s.countLocked(s.cluster)
-		if 2*theirs > len(s.given) || !s.searched && cmp.Or(theirs-ours, s.sizes[cluster]-s.sizes[s.cluster]) > 0 {
-			s.cluster, s.leader = cluster, ""
-		}
-	}
-	return cluster == s.cluster
-}
-
-// hasNodes records how large a cluster is.
-func (s *servers) hasNodes(cluster string, n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.sizes[cluster] = n
-}
-
-// countLocked returns how many of the given servers have named the cluster.
-func (s *servers) countLocked(cluster string) (n int) {
-	for _, given := range s.given {
-		if s.clusterIDs[given] == cluster {
-			n++
-		}
-	}
-	return n
-}
-
-// mayChange reports whether another cluster may turn out to be ours when so many more of the
-// servers have answered.
-func (s *servers) mayChange(open int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, given := range s.given {
-		if id := s.clusterIDs[given]; id != "" && id != s.cluster {
-			open++
-		}
-	}
-	return !s.searched && s.cluster != "" && open > s.countLocked(s.cluster)
-}
-
-func (s *servers) wasSearched() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.searched
-}
-
-// markSearched records that all servers were asked, and those that answer have answered.
-func (s *servers) markSearched() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.searched = true
-}
-
-// otherCluster is the error of a try at a server that is not ours.
-func otherCluster(server, theirs, ours string) *Error {
-	return &Error{
-		Problem: wire.Problem{Code: codeUnreachable, Detail: fmt.Sprintf("%s: is a node of cluster %s, not of cluster %s", host(server), theirs, ours)},
-		Server:  server,
-	}
-}
-
-// clusterHeader names a cluster: in an answer that of the server, in a request the one that
-// it is for.
-const clusterHeader = "X-Leasehold-Cluster"
-
-// clusterOf says of which cluster an answer is. Without the header, which a proxy may drop,
-// most grants and leases tell it.
-func clusterOf(header http.Header, body []byte) string {
-	if id := header.Get(clusterHeader); id != "" {
-		return id
-	}
-	var named struct {
-		ClusterID string     `json:"cluster_id"`
-		Lease     wire.Lease `json:"lease"` // of a refusal
-	}
-	_ = json.Unmarshal(body, &named) // which may be anything
-	return cmp.Or(named.ClusterID, named.Lease.ClusterID)
-}
-
-// clusterID is that of the cluster that is asked, empty while unknown.
-func (s *servers) clusterID() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.cluster
+	s.leader, s.learnedFrom = "", ""
 }

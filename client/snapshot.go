@@ -50,7 +50,7 @@ func (api *API) download(ctx, asking context.Context, server string, r request) 
 	file := &download{ctx: ctx, cancel: cancel, timeout: api.tryTimeout}
 	end, _ := asking.Deadline()
 	file.watchdog = time.AfterFunc(min(file.timeout, time.Until(end)), func() { cancel(context.DeadlineExceeded) })
-	req, err := r.httpRequest(ctx, server+r.path, api.servers.clusterID())
+	req, err := r.httpRequest(ctx, server+r.path, api.home.clusterID())
 	if err != nil {
 		file.end()
 		return nil, outcome{verdict: answered, err: unreachable(server, err)}
@@ -63,6 +63,10 @@ func (api *API) download(ctx, asking context.Context, server string, r request) 
 		return nil, outcome{verdict: nothing, err: unreachable(server, err)}
 	}
 	file.body = resp.Body
+	if err := api.checkOrigin(ctx, server, originOf(resp.Header, nil)); err != nil {
+		_ = file.Close()
+		return nil, outcome{verdict: nothing, err: err}
+	}
 	if resp.StatusCode == http.StatusOK && resp.Header.Get("Content-Type") == "application/octet-stream" {
 		file.watchdog.Stop() // the caller may take its time
 		return file, outcome{verdict: answered}

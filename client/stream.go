@@ -25,6 +25,7 @@ const (
 type stream struct {
 	watch  *watch
 	server string
+	life   string        // of the server's cluster; heartbeats do not repeat it
 	lasted time.Duration // until the last frame; 0 if there was none
 
 	entry    []wire.Event // events of one entry, of which there are more to come
@@ -51,7 +52,9 @@ func (s *stream) run(ctx context.Context) (*Error, verdict) {
 		return s.lost(ctx, e), nothing
 	}
 	defer resp.Body.Close()
-	if err, v := s.checkCluster(resp.Header.Get(clusterHeader)); err != nil {
+	from := originOf(resp.Header, nil)
+	s.life = from.life
+	if err, v := s.checkCluster(ctx, from); err != nil {
 		return err, v
 	}
 	if kind := resp.Header.Get("Content-Type"); resp.StatusCode != http.StatusOK || !strings.HasPrefix(kind, "text/event-stream") {
@@ -70,21 +73,23 @@ func (s *stream) run(ctx context.Context) (*Error, verdict) {
 		if first && s.watch.lost != nil && s.watch.moved != nil {
 			s.watch.moved(s.server, s.watch.lost)
 		}
-		if err, v := s.handle(f); err != nil || s.watch.ended {
+		if err, v := s.handle(ctx, f); err != nil || s.watch.ended {
 			return err, v
 		}
 		watchdog.Reset(heartbeatTimeout)
 	}
 }
 
-// checkCluster checks of which cluster the server is.
-func (s *stream) checkCluster(cluster string) (*Error, verdict) {
-	w := s.watch
+// checkCluster checks that the server belongs to the client's home, and that the index of the
+// watch belongs to the same cluster.
+func (s *stream) checkCluster(ctx context.Context, from origin) (*Error, verdict) {
+	w, cluster := s.watch, from.cluster
+	if err := w.api.checkOrigin(ctx, s.server, from); err != nil {
+		return err, nothing
+	}
 	switch {
 	case cluster == "" || cluster == w.cluster:
 		return nil, answered
-	case !w.api.servers.sameCluster(s.server, cluster):
-		return otherCluster(s.server, cluster, w.api.servers.clusterID()), nothing
 	case w.cluster == "":
 		w.cluster = cluster
 		return nil, answered
@@ -101,13 +106,13 @@ func (s *stream) checkCluster(cluster string) (*Error, verdict) {
 }
 
 // handle handles one frame.
-func (s *stream) handle(f frame) (*Error, verdict) {
+func (s *stream) handle(ctx context.Context, f frame) (*Error, verdict) {
 	var err error
 	switch {
 	case f.event == "heartbeat":
 		var beat wire.Heartbeat
 		if err = f.decode(&beat); err == nil {
-			return s.heartbeat(beat)
+			return s.heartbeat(ctx, beat)
 		}
 	case f.event == "compacted":
 		e := &Error{Server: s.server}
@@ -150,8 +155,8 @@ func (s *stream) event(ev wire.Event) *Error {
 	return nil
 }
 
-func (s *stream) heartbeat(beat wire.Heartbeat) (*Error, verdict) {
-	if err, v := s.checkCluster(beat.ClusterID); err != nil {
+func (s *stream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, verdict) {
+	if err, v := s.checkCluster(ctx, origin{beat.ClusterID, s.life}); err != nil {
 		return err, v
 	}
 	w := s.watch

@@ -72,7 +72,7 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 func (api *API) exchangeAlone(ctx context.Context, server, target string, r request) outcome {
 	cluster := ""
 	if !r.anyCluster {
-		cluster = api.servers.clusterID()
+		cluster = api.home.clusterID()
 	}
 	if r.waitBody != nil {
 		var stop func()
@@ -98,13 +98,16 @@ func (api *API) exchangeAlone(ctx context.Context, server, target string, r requ
 	case err != nil:
 		return lostAnswer(server, r, err)
 	}
-	if !r.anyCluster {
-		// A node of another cluster refuses the request, which names ours. One of an older
-		// version does not; its answer shows it, and what it did has not happened here.
-		api.learnClusters(ctx, a.cluster)
-		if !api.servers.sameCluster(server, a.cluster) {
-			return outcome{verdict: nothing, err: otherCluster(server, a.cluster, api.servers.clusterID())}
+	if r.anyCluster {
+		return outcome{answer: a, verdict: answered}
+	}
+	if err := api.checkOrigin(ctx, server, a.origin); err != nil {
+		// Another life, or an older node of another cluster, may have applied the request. That
+		// has no effect at home, but the client may move there before the next attempt.
+		if r.notIdempotent && a.status == http.StatusOK {
+			return lostAnswer(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
 		}
+		return outcome{verdict: nothing, err: err}
 	}
 	return outcome{answer: a, verdict: answered}
 }

@@ -60,7 +60,7 @@ func (api *API) watch(ctx context.Context, o WatchOptions, needLeader bool) iter
 			yield(wire.Event{}, ErrClosed)
 			return
 		}
-		w := &watch{api: api, prefix: cmp.Or(o.Name, o.Prefix), name: o.Name, until: o.Until, moved: o.Moved, needLeader: needLeader, yield: yield, cluster: api.servers.clusterID()}
+		w := &watch{api: api, prefix: cmp.Or(o.Name, o.Prefix), name: o.Name, until: o.Until, moved: o.Moved, needLeader: needLeader, yield: yield, cluster: api.home.clusterID()}
 		if o.Since != nil {
 			w.index, w.indexKnown, w.sinceGiven = *o.Since, true, true
 			w.stopAtUntil()

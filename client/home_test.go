@@ -1,0 +1,170 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// nodeOf is a node of one life of a cluster with the members a:1, b:2 and c:3.
+func nodeOf(o origin, e endpoint) endpoint {
+	members := make([]wire.Member, 3)
+	members[0].Address, members[1].Address, members[2].Address = "a:1", "b:2", "c:3"
+	return func(r *http.Request) (*http.Response, error) {
+		resp, err := of(o.cluster, func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/cluster" {
+				return reply(wire.Cluster{Members: members})
+			}
+			return e(r)
+		})(r)
+		if err == nil && o.life != "" {
+			resp.Header.Set(lifeHeader, o.life)
+		}
+		return resp, err
+	}
+}
+
+// replaced is the endpoint before until the flag is set, and the endpoint after from then on.
+func replaced(flag *atomic.Bool, before, after endpoint) endpoint {
+	return func(r *http.Request) (*http.Response, error) {
+		if flag.Load() {
+			return after(r)
+		}
+		return before(r)
+	}
+}
+
+// The given server is replaced by a node of another cluster or life. The client follows it only
+// if no other member responds, even a slow member without a leader.
+func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
+	ours := origin{"c1", "first"}
+	slowWithoutLeader := func(*grants) endpoint {
+		return nodeOf(ours, func(r *http.Request) (*http.Response, error) {
+			if !sleep(r.Context(), time.Second) {
+				return nil, r.Context().Err()
+			}
+			return reply(wire.Problem{Status: 503, Code: "no_leader"})
+		})
+	}
+	for kind, successor := range map[string]origin{"new cluster": {"c2", "second"}, "restore": {"c1", "second"}} {
+		for name, tt := range map[string]struct {
+			members func(*grants) endpoint
+			moves   bool
+			err     error
+		}{
+			"members serve":          {members: func(g *grants) endpoint { return nodeOf(ours, g.RoundTrip) }},
+			"members of old version": {members: func(g *grants) endpoint { return nodeOf(origin{cluster: "c1"}, g.RoundTrip) }},
+			"members are slow":       {members: slowWithoutLeader, err: ErrUnavailable},
+			"members are stopped":    {members: func(*grants) endpoint { return refuse }, moves: true},
+			"members are silent":     {members: hangs, moves: true},
+		} {
+			t.Run(kind+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					first, second := grantsOf("c1"), grantsOf(successor.cluster)
+					second.token = 1000
+					var changed atomic.Bool
+					member := replaced(&changed, nodeOf(ours, first.RoundTrip), tt.members(first))
+					given := replaced(&changed, nodeOf(ours, first.RoundTrip), nodeOf(successor, second.RoundTrip))
+					c := holding(t, map[string]endpoint{"a:1": given, "b:2": member, "c:3": member}, "a:1")
+					defer c.Close()
+					time.Sleep(learnFirst)
+					if _, err := c.API().Lease(t.Context(), "x", ""); err != nil {
+						t.Fatal(err)
+					}
+					synctest.Wait() // the client has learned the members
+					changed.Store(true)
+					l, err := c.Acquire(t.Context(), "x", AcquireOptions{})
+					if tt.err != nil && errors.Is(err, ErrUnknown) {
+						return // time ran out during an attempt
+					}
+					if !errors.Is(err, tt.err) {
+						t.Fatalf("Acquire returned %v, want %v", err, tt.err)
+					}
+					if err == nil && (l.Token() > 1000) != tt.moves {
+						t.Errorf("got token %d; want a move to the successor: %v", l.Token(), tt.moves)
+					}
+				})
+			})
+		}
+	}
+}
+
+// One restored node is enough, although it is a minority of the given servers. Each call gives up
+// before the silent members count as gone.
+func TestAPI_FollowsARestoreDespiteShortTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		var restored atomic.Bool
+		old := nodeOf(origin{"c1", "first"}, g.RoundTrip)
+		gone := replaced(&restored, old, hang)
+		api := network{"a:1": replaced(&restored, old, nodeOf(origin{"c1", "second"}, g.RoundTrip)), "b:2": gone, "c:3": gone}.
+			client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
+		defer api.Close()
+		if _, err := api.Lease(t.Context(), "x", ""); err != nil {
+			t.Fatal(err)
+		}
+		restored.Store(true)
+		failed := 0
+		for ; failed < 20; failed++ {
+			if _, err := api.Lease(within(t, 500*time.Millisecond), "x", ""); err == nil {
+				break
+			}
+		}
+		if failed == 0 || failed == 20 {
+			t.Errorf("%d of 20 calls failed, want only the first few", failed)
+		}
+	})
+}
+
+// An API learns no members, but it knows the leader to which it was redirected.
+func TestAPI_StaysWithALeaderKnownFromARedirect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours := origin{"c1", "first"}
+		var changed atomic.Bool
+		follower := nodeOf(ours, func(r *http.Request) (*http.Response, error) {
+			resp, err := reply(wire.Problem{Status: 307, Code: "not_leader"})
+			resp.Header = http.Header{"Location": {"http://b:2" + r.URL.Path}}
+			return resp, err
+		})
+		api := network{
+			"a:1": replaced(&changed, follower, nodeOf(origin{"c1", "second"}, newGrants().RoundTrip)),
+			"b:2": nodeOf(ours, replaced(&changed, newGrants().RoundTrip, respond(503, `{"code":"no_leader"}`))),
+		}.client(t, Config{Servers: []string{"a:1"}})
+		defer api.Close()
+		if _, err := api.Lease(t.Context(), "x", ""); err != nil {
+			t.Fatal(err)
+		}
+		changed.Store(true)
+		if _, err := api.Lease(t.Context(), "x", ""); !errors.Is(err, ErrUnavailable) {
+			t.Errorf("Lease returned %v, want ErrUnavailable", err)
+		}
+		if _, err := api.Snapshot(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "belongs to life second") {
+			t.Errorf("Snapshot returned %v, want an error that names the other life", err)
+		}
+	})
+}
+
+// A search that reaches nobody settles nothing, or the first node to start would become the home.
+func TestAPI_StartedBeforeItsServers_ChoosesTheMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var started atomic.Bool
+		ours := replaced(&started, hang, of("c1", grantsOf("c1").RoundTrip))
+		api := network{"a:1": replaced(&started, hang, of("c2", grantsOf("c2").RoundTrip)), "b:2": ours, "c:3": ours}.
+			client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
+		defer api.Close()
+		if _, err := api.Lease(within(t, 9*time.Second), "x", ""); err == nil {
+			t.Fatal("read a lease without a server")
+		}
+		started.Store(true)
+		api.servers.setLeader("http://a:1")
+		if g, err := api.Acquire(t.Context(), acquireA); err != nil || g.ClusterID != "c1" {
+			t.Errorf("got a grant of cluster %q (%v), want c1", g.ClusterID, err)
+		}
+	})
+}
