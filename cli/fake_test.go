@@ -139,7 +139,7 @@ func (n *fakeNode) answer(w http.ResponseWriter, c lease.Command) {
 	switch res.Err {
 	case nil:
 	case lease.ErrHeld:
-		answer(w, 409, wire.Problem{Code: "held", Detail: "token is live", RetryAfterMillis: new(int64(1500))})
+		answer(w, 409, wire.Problem{Code: "held", Detail: "token is live", Lease: new(leaseView(res.Name, res.Lease)), RetryAfterMillis: new(int64(1500))})
 		return
 	case lease.ErrNotHolder:
 		answer(w, 409, wire.Problem{Code: "not_holder", Detail: "another holds it"})

@@ -27,7 +27,7 @@ func TestRun_AcquireRenewReleaseGet(t *testing.T) {
 		{"get jobs/a", 0, "state  free\nlast   token 3 of w0, expired at index 9\n       no renewal of token 3", ""},
 		{"acquire --holder w1 --ttl 5s jobs/a --request-id r1 --value here", 0, "token       1\nholder      w1\nttl         5s\n", ""},
 		{"acquire --holder w1 --request-id r1 jobs/a", 0, "replayed    yes", ""},
-		{"acquire jobs/a --holder w2", 75, "", "leasehold: held: token is live\nretry after: 1.5s\n"},
+		{"acquire jobs/a --holder w2", 75, "", "leasehold: held: token is live\nthe lease is held by w1, token 1\nretry after: 1.5s\n"},
 		{"get jobs/a", 0, "remaining  7.2s", ""},
 		{"get jobs/a", 0, "granted    1h30m ago", ""},
 		{"renew --holder w1 --token 1 jobs/a", 0, "token       1\n", ""},

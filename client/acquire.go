@@ -24,6 +24,9 @@ import (
 // from then. The TTL of one that was waited for runs from some time before the
 // answer: renew it once before trusting a deadline of your own.
 //
+// With Reclaim and no ReclaimToken, the call first learns the token of the holder's older grant
+// and then names it, so that a delayed copy of the request cannot end a newer grant.
+//
 // A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the
 // same request ID to get that grant, or release the grant with [API.Withdraw].
 func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
@@ -44,24 +47,45 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 	}
 }
 
+// acquire is Acquire under one request ID.
 func (api *API) acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
+	if a.Reclaim && a.ReclaimToken == 0 {
+		return api.reclaim(ctx, a)
+	}
+	return api.acquireOnce(ctx, a, validWait(a))
+}
+
+// validWait returns the wait of a request, or 0 if a server would reject it.
+func validWait(a wire.AcquireRequest) time.Duration {
+	if a.WaitMillis < 0 || a.WaitMillis > lease.MaxWait.Milliseconds() {
+		return 0
+	}
+	return time.Duration(a.WaitMillis) * time.Millisecond
+}
+
+// acquireOnce sends the request as it is, with retries. The call may take longer than other calls
+// by wait, also if this request does not join the queue.
+func (api *API) acquireOnce(ctx context.Context, a wire.AcquireRequest, wait time.Duration) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
 	if err != nil {
 		return wire.Grant{}, err
 	}
-	r.requestID = a.RequestID
+	r.requestID, r.wait = a.RequestID, wait
 	r.fits = fits(func(g wire.Grant) bool { return g.Name == a.Name && g.Holder == a.Holder && g.Token != 0 })
 	if a.WaitMillis == 0 {
 		r.call = "acquire"
 	}
-	if a.WaitMillis > 0 && a.WaitMillis <= lease.MaxWait.Milliseconds() { // else the server refuses it
-		r.wait = time.Duration(a.WaitMillis) * time.Millisecond
+	if validWait(a) > 0 {
 		r.waitBody = func(left time.Duration) []byte { // tries may run side by side
 			again := a
 			again.WaitMillis = (left + time.Millisecond - 1).Milliseconds()
 			body, _ := json.Marshal(again) // it could be marshalled before
 			return body
 		}
+	}
+	if l := api.ownLease(a.Name, a.ReclaimToken); l != nil && a.TTLMillis > 0 {
+		// The new grant may replace this lease, and expire before the lease would.
+		l.askTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
 	}
 	g, err := call[wire.Grant](ctx, api, r)
 	how := ""

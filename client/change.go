@@ -95,7 +95,7 @@ func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, 
 			err = e
 		}
 		if _, lost := isLoss(err); failed && unknown && !lost {
-			e.Status, e.Code, e.Detail = 0, codeUnknown, e.Detail+"; an earlier try may have taken effect"
+			e.becomeUnknown()
 		}
 		l.renewed(renewal{sent, g.TTLMillis, g.Index, err})
 		l.client.renewer.renewEarlier(l)

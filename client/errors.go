@@ -148,6 +148,14 @@ func (e *Error) sentinel() error {
 	return nil
 }
 
+// becomeUnknown turns the failure of one attempt into the error of a call whose earlier attempt
+// may have been applied.
+func (e *Error) becomeUnknown() {
+	if e.Code != codeUnknown {
+		e.Status, e.Code, e.Detail = 0, codeUnknown, e.Error()+"; an earlier attempt may have been applied"
+	}
+}
+
 // Holder returns who has the lease, where it is known: with [ErrNotAcquired],
 // [ErrNotHolder] and [ErrLost]. Otherwise it is empty.
 func (e *Error) Holder() string {

@@ -21,8 +21,8 @@ type request struct {
 	// notIdempotent: it must not be sent again after a try whose outcome is unknown.
 	notIdempotent bool
 	// wait is how long the server may wait before it answers. The first try sets waitUntil,
-	// and waitBody returns the body for what is left. All are zero for a request that is
-	// answered at once.
+	// and waitBody returns the body for what is left. A request without waitBody does not join
+	// the queue, and its wait only extends the time for retries.
 	wait      time.Duration
 	waitUntil time.Time
 	waitBody  func(left time.Duration) []byte

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -80,8 +79,7 @@ func (r request) refusal(e *Error) *Error {
 			Detail: "the grant is over, but the cluster no longer knows whether an earlier try of this request has ended it",
 		}}
 	case r.writes() && e.otherTryOpen && refusedBeforeLog(e.Status):
-		e.Detail = fmt.Sprintf("%s: %s; an earlier attempt may have been applied", e.Code, e.Detail)
-		e.Status, e.Code = 0, codeUnknown
+		e.becomeUnknown()
 	}
 	return e
 }

@@ -28,7 +28,7 @@ type trouble struct {
 
 func newTrouble(ctx context.Context, r request) trouble {
 	t := trouble{since: time.Now()}
-	if r.waitBody != nil {
+	if r.wait > 0 {
 		t.report, _ = ctx.Value(troubleKey{}).(func(error))
 	}
 	return t
