@@ -5,12 +5,14 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/torture/internal/oracle"
 )
 
 // crashableDisk is the disk of a node as one process has it.
 type crashableDisk struct {
 	*clustertest.Disk
 	process *process
+	oracle  *oracle.Process // sees the writes that reach the disk
 }
 
 func (d *crashableDisk) Open() (*cluster.Stores, error) {
@@ -18,6 +20,9 @@ func (d *crashableDisk) Open() (*cluster.Stores, error) {
 		return nil, err
 	}
 	below, err := d.Disk.Open()
+	if err == nil {
+		below, err = d.oracle.Watch(below)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +97,7 @@ func (s *crashableStable) Set(key, value []byte) error {
 
 func (s *crashableStable) SetUint64(key []byte, n uint64) error {
 	w := clustertest.WriteVote
-	if string(key) == "CurrentTerm" {
+	if string(key) == oracle.TermKey {
 		w = clustertest.WriteTerm
 		s.process.newTerm(s.process)
 	}

@@ -32,6 +32,8 @@
 //	judged      by all properties of package check, and by what package clustertest
 //	            asks of any cluster when its test ends
 //
+// Throughout the run, package oracle checks Raft's invariants on every message and every write.
+//
 // Six nouns: a [Config] is what makes a simulation, an [Outcome] what came of it,
 // a [Verdict] what is to be thought of that; the nemesis does what a schedule says, a
 // process is one run of a node, the watcher records what nodes, logs and connections show.

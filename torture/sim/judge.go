@@ -15,7 +15,7 @@ import (
 // Verdict on one simulation.
 type Verdict struct {
 	check.Report
-	// Failures of the checks of package clustertest, and of the simulation itself.
+	// Failures are those of the [Outcome].
 	// One of them is as bad as a violation.
 	Failures []string
 }

@@ -16,6 +16,7 @@ import (
 	"leasehold/faults/lab"
 	"leasehold/httpapi"
 	"leasehold/torture/history"
+	"leasehold/torture/internal/oracle"
 	"leasehold/torture/work"
 )
 
@@ -53,7 +54,8 @@ const latency = 200 * time.Microsecond
 type Outcome struct {
 	Config  Config
 	History *history.History
-	// Failures of the checks of package clustertest, and of the simulation itself.
+	// Failures are violations of Raft's invariants, failed checks of package clustertest, and
+	// failures of the simulation itself.
 	Failures []string
 	// Skipped are the steps that had nobody to be done to, and why.
 	Skipped   []string
@@ -71,8 +73,9 @@ func Run(t *testing.T, cfg Config) (out Outcome) {
 	}()
 	synctest.Test(t, func(t *testing.T) {
 		q := &recordingTB{TB: t}
-		s := &simulation{cfg: cfg, log: work.NewLog(history.NewRecorder(nil)), injectors: make(map[string]*lab.Injector), processes: make(map[string]*process)}
+		s := &simulation{cfg: cfg, checker: oracle.New(), log: work.NewLog(history.NewRecorder(nil)), injectors: make(map[string]*lab.Injector), processes: make(map[string]*process)}
 		q.guard(func() { s.run(q) })
+		s.reportInvariants(q)
 		q.finish()
 		out.History, out.Failures = s.log.History(), q.failed()
 		if s.nemesis != nil {
@@ -88,6 +91,7 @@ type simulation struct {
 	log     *work.Log
 	cluster *clustertest.Cluster
 	watcher *watcher
+	checker *oracle.Checker
 	nemesis *nemesis
 
 	mu        sync.Mutex               // guards what follows
@@ -161,10 +165,10 @@ func (s *simulation) configure(c *cluster.Config) {
 	if id := s.cluster.Disk(c.ID).Identity(); id.Formed || id.JoinedAt != 0 {
 		c.Founders = nil // only the first start needs them
 	}
-	p := s.begins(c)
-	c.Disk = &crashableDisk{s.cluster.Disk(c.ID), p}
+	p, o := s.begins(c), s.checker.Start(c.ID)
+	c.Disk = &crashableDisk{s.cluster.Disk(c.ID), p, o}
 	c.Network = &crashableNetwork{c.Network, p}
-	s.watcher.configure(c)
+	s.watcher.configure(c, o)
 	s.nemesis.restoreDiskFaults(c.ID, c.Lab)
 }
 

@@ -12,6 +12,7 @@ import (
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
 	"leasehold/torture/history"
+	"leasehold/torture/internal/oracle"
 	"leasehold/torture/work"
 )
 
@@ -37,14 +38,12 @@ type watcher struct {
 	snapshots      uint64            // that nodes took of themselves
 	marked         map[string]uint64 // up to which index there are hashes, by node
 	led            map[history.Leadership]bool
-	stored         map[position]storedEntry // by any node, committed or not
 }
 
 func newWatcher(log *work.Log, nodes []string) *watcher {
 	w := &watcher{
 		log: log, collectors: make(map[string]*collector), installed: make(map[string]uint64),
 		installedIndex: make(map[string]uint64), marked: make(map[string]uint64), led: make(map[history.Leadership]bool),
-		stored: make(map[position]storedEntry),
 	}
 	for _, id := range nodes {
 		w.collectors[id] = &collector{history.Collector{Node: id, To: log.Recorder, Fetch: w.fetch(id)}, make(chan struct{}, 1)}
@@ -53,9 +52,9 @@ func newWatcher(log *work.Log, nodes []string) *watcher {
 }
 
 // configure puts the watcher between a node and its disk and network.
-func (w *watcher) configure(c *cluster.Config) {
+func (w *watcher) configure(c *cluster.Config, o *oracle.Process) {
 	c.Disk = &watchedDisk{c.Disk, c.ID, w}
-	c.Network = &watchedNetwork{c.Network, c.ID, w}
+	c.Network = &watchedNetwork{c.Network, c.ID, o, w}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.installed[c.ID], w.marked[c.ID] = 0, 0
@@ -204,13 +203,6 @@ func (d *watchedDisk) Open() (*cluster.Stores, error) {
 type watchedLog struct {
 	raft.LogStore
 	disk *watchedDisk
-}
-
-func (l *watchedLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
-
-func (l *watchedLog) StoreLogs(all []*raft.Log) error {
-	l.disk.to.stores(l.disk.id, all)
-	return l.LogStore.StoreLogs(all)
 }
 
 // DeleteRange lets the log be read before a part of it goes. That the node knows of

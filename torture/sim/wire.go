@@ -4,18 +4,18 @@ import (
 	"context"
 	"net"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 
+	"leasehold/torture/internal/oracle"
 	"leasehold/transport"
 )
 
-// watchedNetwork reads what a node writes on the connections that it makes. Raft sends
-// each request as one write: a byte for its kind, and the request in MessagePack.
+// watchedNetwork shows the oracles and the watcher the traffic on the connections that a node dials.
 type watchedNetwork struct {
 	transport.Network
-	id string
-	to *watcher
+	id     string
+	oracle *oracle.Process
+	to     *watcher
 }
 
 func (n *watchedNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
@@ -23,29 +23,30 @@ func (n *watchedNetwork) Dial(ctx context.Context, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return &watchedConn{c, n}, nil
+	return &watchedConn{c, n, n.oracle.Dialed(address)}, nil
 }
 
 type watchedConn struct {
 	net.Conn
 	network *watchedNetwork
+	wire    *oracle.Conn
 }
-
-const (
-	appendEntries = 0 // the kind of such a request
-	// heartbeat is how long one without entries is at most. There are plenty of these,
-	// so there is no need to read the others.
-	heartbeat = 256
-)
 
 func (c *watchedConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
-	if err != nil || len(b) < 2 || len(b) > heartbeat || b[0] != appendEntries {
+	if err != nil {
 		return n, err
 	}
-	var request raft.AppendEntriesRequest
-	if codec.NewDecoderBytes(b[1:], new(codec.MsgpackHandle)).Decode(&request) == nil && request.Term > 0 {
+	if request, ok := c.wire.Sent(b).(*raft.AppendEntriesRequest); ok {
 		c.network.to.leads(c.network.id, request.Term)
 	}
 	return n, nil
+}
+
+func (c *watchedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.wire.Received(b[:n])
+	}
+	return n, err
 }
