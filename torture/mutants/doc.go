@@ -8,6 +8,9 @@
 //	     Mutant ──▶ Overlay ──▶ go test -overlay … ./torture/sim ──▶ which property
 //	                            (the sources stay as they are)         was violated?
 //
+// A mutant may name an oracle of the search (torture/internal/swarm) instead of a property. The
+// search then hunts it.
+//
 // Command build, below this package, makes a whole leasehold of one, for the torture of
 // real processes.
 //

@@ -1,6 +1,7 @@
 package mutants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +15,11 @@ import (
 	"time"
 )
 
-// Hunt looks for a mutant with the simulation.
+// Hunt looks for a mutant with the simulation, or with the search.
 type Hunt struct {
 	Root  string // of the module
 	Dir   string // for what is built
-	Seeds int    // at most
+	Seeds int    // of the simulation, at most
 }
 
 // Kill is what a hunt has come to.
@@ -29,7 +30,7 @@ type Kill struct {
 	// Violated are the properties that were, in the seeds up to that one.
 	Violated []string
 	Took     time.Duration // of all simulations up to that seed, without the building
-	// Output of the last simulation.
+	// Output of the last simulation, or of the search.
 	Output string
 }
 
@@ -38,31 +39,47 @@ func (k Kill) Killed() bool { return k.Seed != 0 }
 
 var violated = regexp.MustCompile(`(?m)^\s*(P[0-9]+b?|cluster)\s+violated`)
 
-// Look builds the simulation of the mutant and runs it for one seed after the other,
-// until the property that the mutant should break is violated. The error is that of
-// building it.
+// Look builds the simulation or the search with the mutant, and runs one seed after the other
+// until what the mutant should break is violated. The error is that of building or starting it.
 func (h Hunt) Look(ctx context.Context, m Mutant) (Kill, error) {
-	k := Kill{Mutant: m}
+	hunter, run := "./torture/sim", h.simulate
+	if m.SearchSeeds > 0 {
+		hunter, run = "./torture/internal/swarm", h.search
+	}
 	overlay, err := m.Overlay(h.Root, h.Dir)
 	if err != nil {
-		return k, err
+		return Kill{Mutant: m}, err
 	}
-	simulation := filepath.Join(h.Dir, "sim.test")
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", simulation, "./torture/sim")
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", h.binary(), hunter)
 	build.Dir = h.Root
 	if out, err := build.CombinedOutput(); err != nil {
-		return k, fmt.Errorf("%s does not compile: %w\n%s", m.ID, err, out)
+		return Kill{Mutant: m}, fmt.Errorf("%s does not compile: %w\n%s", m.ID, err, out)
 	}
+	return run(ctx, m)
+}
+
+func (h Hunt) binary() string { return filepath.Join(h.Dir, "hunter.test") }
+
+// run runs the test binary and returns its output. A test that fails is not an error.
+func (h Hunt) run(ctx context.Context, args ...string) (string, error) {
+	run := exec.CommandContext(ctx, h.binary(), append([]string{"-test.v"}, args...)...)
+	run.Dir, run.Env = h.Dir, append(os.Environ(), "GOGC=800") // faster
+	out, err := run.CombinedOutput()
+	if _, failed := errors.AsType[*exec.ExitError](err); failed {
+		err = nil
+	}
+	return string(out), err
+}
+
+func (h Hunt) simulate(ctx context.Context, m Mutant) (k Kill, err error) {
+	k.Mutant = m
 	begun := time.Now()
 	for seed := 1; seed <= h.Seeds && ctx.Err() == nil; seed++ {
-		run := exec.CommandContext(ctx, simulation, "-test.run=TestSim", "-test.v", "-test.timeout=5m", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
+		k.Output, err = h.run(ctx, "-test.run=TestSim", "-test.timeout=5m", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
 			"-minutes", strconv.Itoa(m.Minutes), "-out", h.Dir)
-		run.Dir, run.Env = h.Dir, append(os.Environ(), "GOGC=800") // faster
-		out, err := run.CombinedOutput()
-		if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
+		if k.Took = time.Since(begun); err != nil {
 			return k, err
 		}
-		k.Output, k.Took = string(out), time.Since(begun)
 		for _, found := range violated.FindAllStringSubmatch(k.Output, -1) {
 			if !slices.Contains(k.Violated, found[1]) {
 				k.Violated = append(k.Violated, found[1])
@@ -74,6 +91,21 @@ func (h Hunt) Look(ctx context.Context, m Mutant) (Kill, error) {
 		}
 	}
 	return k, ctx.Err()
+}
+
+var reported = regexp.MustCompile(`seed ([0-9]+) violates ([a-z-]+) `)
+
+// search runs the search until the oracle of the mutant reports a violation.
+func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
+	k.Mutant = m
+	begun := time.Now()
+	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-test.timeout=0", "-workers=2", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
+	k.Took = time.Since(begun)
+	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && found[2] == m.Breaks {
+		k.Violated = []string{m.Breaks}
+		k.Seed, err = strconv.Atoi(found[1])
+	}
+	return k, cmp.Or(err, ctx.Err())
 }
 
 // Row of a table of kills.

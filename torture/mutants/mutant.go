@@ -17,12 +17,16 @@ var texts embed.FS
 type Mutant struct {
 	ID   string // "M4"
 	Name string
-	// Breaks is the property that should be violated, "P10".
+	// Breaks is the property that should be violated ("P10"), or the oracle of the search that
+	// should report the mutant ("wrong-member").
 	Breaks string
 	// Minutes, virtual, that a simulation has to last to give it a chance.
 	Minutes int
-	Why     string
-	Edits   []Edit
+	// SearchSeeds is the number of seeds within which the search has to find the mutant. It is 0
+	// for a mutant that the simulation hunts.
+	SearchSeeds int
+	Why         string
+	Edits       []Edit
 }
 
 // Edit replaces a text that occurs once in a file.
@@ -66,6 +70,10 @@ func All() ([]Mutant, error) {
 //	==== becomes
 //	what takes its place
 //	---- the next file, or nothing after the last one
+//
+// A mutant that the search hunts has a second line such as
+//
+//	breaks wrong-member within 2000 seeds of the search
 const (
 	beginEdit = "\n---- "
 	endEdits  = "\n----\n"
@@ -84,8 +92,12 @@ func parse(text string) (Mutant, error) {
 		return m, fmt.Errorf("it needs a name, a line that says what it breaks, a reason, and edits")
 	}
 	m.Name, m.Why = head[0], strings.TrimSpace(head[2])
-	if _, err := fmt.Sscanf(head[1], "breaks %s within %d minutes", &m.Breaks, &m.Minutes); err != nil {
-		return m, fmt.Errorf("%q does not say what it breaks, and within how many minutes: %w", head[1], err)
+	format, limit := "breaks %s within %d minutes", &m.Minutes
+	if strings.HasSuffix(head[1], " seeds of the search") {
+		format, limit = "breaks %s within %d seeds of the search", &m.SearchSeeds
+	}
+	if _, err := fmt.Sscanf(head[1], format, &m.Breaks, limit); err != nil {
+		return m, fmt.Errorf("%q does not say what it breaks, and within how many minutes or seeds: %w", head[1], err)
 	}
 	for _, part := range parts[1:] {
 		file, change, _ := strings.Cut(part, "\n")

@@ -1,6 +1,7 @@
 package mutants
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -82,12 +83,24 @@ func TestMutants_AreCaught(t *testing.T) {
 			known = true
 			fmt.Println(k.Row())
 			if !k.Killed() {
-				t.Errorf("%s: %s is not violated in %d seeds, but %v; the last simulation:\n%s", m.Name, m.Breaks, *seeds, k.Violated, k.Output)
+				t.Errorf("%s: %s is not violated in %d seeds, but %v; the last output:\n%s", m.Name, m.Breaks, cmp.Or(m.SearchSeeds, *seeds), k.Violated, k.Output)
 			}
 		})
 	}
 	if !known {
 		t.Fatalf("there is no mutant %s", *hunted)
+	}
+}
+
+func TestParse_SecondLine_ChoosesTheHunter(t *testing.T) {
+	for line, want := range map[string]Mutant{
+		"breaks P3 within 2 minutes":                         {Breaks: "P3", Minutes: 2},
+		"breaks wrong-member within 500 seeds of the search": {Breaks: "wrong-member", SearchSeeds: 500},
+	} {
+		got, err := parse("name\n" + line + "\n\nwhy\n\n---- a.go\nx\n==== becomes\ny\n----\n")
+		if err != nil || got.Breaks != want.Breaks || got.Minutes != want.Minutes || got.SearchSeeds != want.SearchSeeds {
+			t.Errorf("%q: got %+v, %v; want %+v", line, got, err, want)
+		}
 	}
 }
 
@@ -98,8 +111,8 @@ func TestMutants_Page(t *testing.T) {
 		t.Fatal(err)
 	}
 	var want strings.Builder
-	want.WriteString("# Mutants\n\nleasehold with a fault in it, and the promise that this breaks ([VERIFICATION](VERIFICATION.md#the-properties)). " +
-		"`make mutants` has the simulation look for each. Where the faults come from is in [torture/mutants/testdata](../torture/mutants/testdata).\n\n" +
+	want.WriteString("# Mutants\n\nleasehold with a fault in it, and the [property](VERIFICATION.md#the-properties) that this breaks or the [oracle](VERIFICATION.md#oracles) that reports it. " +
+		"`make mutants` has the simulation or the search look for each. Where the faults come from is in [torture/mutants/testdata](../torture/mutants/testdata).\n\n" +
 		"| mutant | what is wrong | breaks |\n|---|---|---|\n")
 	for _, m := range all {
 		fmt.Fprintf(&want, "| %s | %s | %s |\n", m.ID, m.Name, m.Breaks)

@@ -10,6 +10,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/torture/internal/oracle"
 )
 
 // A process that crashes at a write leaves all of it or nothing, and writes nothing after
@@ -22,7 +23,7 @@ func TestProcess_DiesOverAWrite(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			disk, cuts := clustertest.NewDisk(), 0
 			p := newProcess(1, hooks{cut: func() { cuts++ }, faultsAllowed: func() bool { return false }})
-			s, err := (&crashableDisk{disk, p}).Open()
+			s, err := (&crashableDisk{disk, p, oracle.New().Start("n1")}).Open()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -54,7 +55,7 @@ func TestProcess_DiesOverAWrite(t *testing.T) {
 func TestProcess_ReadsWhileTruncating(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(1, hooks{faultsAllowed: func() bool { return false }})
-		s, err := (&crashableDisk{clustertest.NewDisk(), p}).Open()
+		s, err := (&crashableDisk{clustertest.NewDisk(), p, oracle.New().Start("n1")}).Open()
 		if err != nil {
 			t.Fatal(err)
 		}

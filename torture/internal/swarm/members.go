@@ -38,6 +38,11 @@ func (w *world) checkChange(leader *process, next oracle.Configuration) {
 		return
 	}
 	w.logf("%s changes the members to %v", leader.machine.id, next)
+	for _, s := range disk.Servers {
+		if _, stays := next.Find(s.Member); !stays {
+			w.dropped[s.Member] = true
+		}
+	}
 	for _, s := range next {
 		was, _ := disk.Servers.Find(s.Member)
 		if m := w.machineAt(s.Address); m != nil && m.stale && m.member() == s.Member && was.Address != s.Address {

@@ -51,19 +51,24 @@ func (w *world) monitor() {
 		for _, p := range running {
 			w.sample(p, ticks%int(time.Second/tick) == 0)
 		}
-		w.locked(func() {
-			w.noteMoves()
-			w.noteWitnesses()
-			w.checkLiveness()
-			w.checkVoters()
-			w.checkSecondClusters()
-		})
+		w.checkViews()
 		violations := w.checker.Violations()
 		for _, v := range violations[reported:] {
 			w.logViolation(v, running)
 		}
 		reported = len(violations)
 	}
+}
+
+// checkViews runs the oracles that look at the latest views.
+func (w *world) checkViews() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.noteMoves()
+	w.noteWitnesses()
+	w.checkLiveness()
+	w.checkVoters()
+	w.checkSecondClusters()
 }
 
 func (w *world) sample(p *process, withVoters bool) {
@@ -91,9 +96,8 @@ func (w *world) stopped(p *process, err error) {
 	m := p.machine
 	w.logf("%s at %s stops: %v", m.id, p.address, err)
 	_, removed := errors.AsType[*cluster.RemovedError](err)
-	_, isMember := p.oracle.CommittedPlace()
 	switch disk := p.oracle.State(); {
-	case removed && !isMember, m.stale, m.uncertain:
+	case removed && w.dropped[disk.Member], m.stale, m.uncertain:
 		w.retire(m)
 		return
 	case disk.Cluster > 1, disk.Cluster == 0 && len(m.founders) == 1 && w.load.grants > 0:

@@ -103,19 +103,22 @@ func Generate(seed uint64) Plan {
 		p.Joiners = pick(r, 0, 1, 2, 2, 2, 3)
 	}
 	if r.IntN(3) > 0 {
-		p.SnapshotThreshold, p.TrailingLogs = logUniform[uint64](r, 1, 256), logUniform[uint64](r, 1, 256)
-		p.SnapshotInterval = logUniform(r, 100*time.Millisecond, 10*time.Second)
+		p.SnapshotThreshold, p.TrailingLogs = logUniform[uint64](r, 1, 64), logUniform[uint64](r, 1, 32)
+		p.SnapshotInterval = logUniform(r, 100*time.Millisecond, 5*time.Second)
 	}
 	kinds, triggered, long := subset(r, allActions()), r.Float64(), r.IntN(8) == 0
+	if slices.Contains(kinds, Revive) && !slices.Contains(kinds, Move) {
+		kinds = append(kinds, Move) // only a move leaves something to revive
+	}
 	at := logUniform(r, time.Second, still)
-	for range 2 + r.IntN(5) {
+	for range 2 + r.IntN(3) {
 		round := p.drawRound(r, at, kinds, triggered)
 		at = round[len(round)-1].At + still
 		if slices.ContainsFunc(round, func(s Step) bool { return s.Do == ClosePort }) {
 			at += unreachableFor
 		}
 		if long && r.IntN(2) == 0 {
-			at += logUniform(r, 20*time.Second, 3*time.Minute)
+			at += logUniform(r, 20*time.Second, 2*time.Minute)
 			long = r.IntN(3) == 0
 		}
 		// A fault is short, or it ends at about the time at which the next round begins.

@@ -58,6 +58,7 @@ type world struct {
 	load     workload
 	live     liveness
 	reached  map[contact]time.Duration // when each machine could last reach each member
+	dropped  map[oracle.Member]bool    // the members whose removal some leader has proposed
 	actions  map[Action]int
 	events   map[Event]int
 }
@@ -89,7 +90,8 @@ func Run(t *testing.T, plan Plan, verbose bool) (out Outcome) {
 func newWorld(plan Plan, verbose bool) *world {
 	w := &world{
 		plan: plan, net: memory.New(), checker: oracle.New(), trace: trace{verbose: verbose}, begun: time.Now(), changed: make(chan struct{}, 1),
-		links: newLinks(), live: liveness{repeats: map[repeat]int{}}, reached: map[contact]time.Duration{}, actions: map[Action]int{}, events: map[Event]int{},
+		links: newLinks(), live: liveness{repeats: map[repeat]int{}}, reached: map[contact]time.Duration{},
+		dropped: map[oracle.Member]bool{}, actions: map[Action]int{}, events: map[Event]int{},
 	}
 	w.ctx, w.abort = context.WithCancel(context.Background())
 	for _, from := range addresses {

@@ -1,0 +1,38 @@
+package swarm
+
+import (
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestConn_Held_DeliversAfterItsSenderHasClosedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(Plan{}, false)
+		defer w.abort()
+		listener, err := w.net.Host("a2:1").Listen("a2:1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		dialed, err := network{w.net.Host("a1:1"), addFake(t, w, "n1", "a1:1").process}.Dial(t.Context(), "a2:1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		accepted, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := dialed.(*conn)
+		c.held = true
+		if _, err := c.Write([]byte("late")); err != nil {
+			t.Fatal(err)
+		}
+		c.Close()
+		begun := time.Now()
+		time.AfterFunc(time.Minute, c.release)
+		if got, err := io.ReadAll(accepted); string(got) != "late" || err != nil || time.Since(begun) != time.Minute {
+			t.Errorf("got %q, %v after %v; want the write after a minute", got, err, time.Since(begun))
+		}
+	})
+}

@@ -1,0 +1,237 @@
+package swarm
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/cluster"
+	"leasehold/torture/internal/oracle"
+)
+
+// These tests run the oracles on a world without nodes, whose disks and views they set by hand.
+
+var fakeFounders = map[string]string{"n1": "n1-dir", "n2": "n2-dir", "n3": "n3-dir"}
+
+// fake is a process without a node.
+type fake struct {
+	*process
+	stores *cluster.Stores
+}
+
+// addFake adds a running process with an empty directory.
+func addFake(t *testing.T, w *world, id, address string) fake {
+	m := &machine{id: id, address: address, directory: newDirectory()}
+	m.process = &process{world: w, machine: m, address: address, oracle: w.checker.Start(id), node: new(cluster.Node)}
+	w.machines = append(w.machines, m)
+	stores, err := disk{m.process, m.directory}.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fake{m.process, stores}
+}
+
+// form makes the process an initial member of a cluster, with entry 1 in its log.
+func (f fake) form(t *testing.T, founders map[string]string) {
+	var first raft.Configuration
+	for i, id := range []string{"n1", "n2", "n3"} {
+		if founders[id] != "" {
+			first.Servers = append(first.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(addresses[i])})
+		}
+	}
+	if err := errors.Join(
+		f.stores.Save(cluster.Identity{ID: f.machine.id, Incarnation: founders[f.machine.id], Founders: founders}),
+		f.stores.Stable.SetUint64([]byte(oracle.TermKey), 1),
+		f.stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)}),
+	); err != nil {
+		t.Fatal(err)
+	}
+	f.view = view{disk: f.oracle.State(), started: true, voters: len(founders)}
+}
+
+// scenario changes a healthy cluster of three that n1 leads.
+type scenario struct {
+	name string
+	want oracle.Name // empty if nothing is wrong
+	play func(t *testing.T, w *world, n1, n2, n3 fake)
+}
+
+// check plays each scenario, and then lets more time pass than the cluster may take to recover.
+func check(t *testing.T, scenarios []scenario) {
+	for _, s := range scenarios {
+		t.Run(s.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(Plan{}, false)
+				defer w.abort()
+				n1, n2, n3 := addFake(t, w, "n1", "a1:1"), addFake(t, w, "n2", "a2:1"), addFake(t, w, "n3", "a3:1")
+				for _, f := range []fake{n1, n2, n3} {
+					f.form(t, fakeFounders)
+				}
+				n1.view.leads = true
+				s.play(t, w, n1, n2, n3)
+				elapse(w, still)
+				var got, want []oracle.Name
+				for _, v := range w.checker.Violations() {
+					got = append(got, v.Oracle)
+				}
+				if s.want != "" {
+					want = append(want, s.want)
+				}
+				if !slices.Equal(got, want) {
+					t.Errorf("got the violations %v, want %v", w.checker.Violations(), want)
+				}
+			})
+		})
+	}
+}
+
+func elapse(w *world, d time.Duration) {
+	for range d / tick {
+		w.sleep(tick)
+		w.checkViews()
+	}
+}
+
+func crash(w *world, fakes ...fake) {
+	w.change(func() {
+		for _, f := range fakes {
+			f.machine.process, f.dead = nil, true
+		}
+	})
+}
+
+func cut(w *world, a, b fake) {
+	w.change(func() { w.links.cuts[[2]string{a.address, b.address}]++ })
+}
+
+func TestLiveness_Writes(t *testing.T) {
+	waiting := func(name string, want oracle.Name, play func(w *world, n1, n2, n3 fake)) scenario {
+		return scenario{name, want, func(_ *testing.T, w *world, n1, n2, n3 fake) {
+			w.load.waiting = true
+			play(w, n1, n2, n3)
+		}}
+	}
+	check(t, []scenario{
+		waiting("one node is down", NoWrite, func(w *world, n1, _, _ fake) { crash(w, n1) }),
+		waiting("two nodes are down", "", func(w *world, n1, n2, _ fake) { crash(w, n1, n2) }),
+		waiting("the two that run are cut in one direction", "", func(w *world, n1, n2, n3 fake) {
+			crash(w, n1)
+			cut(w, n3, n2)
+		}),
+		waiting("a disk is slow", "", func(w *world, _, _, _ fake) { w.slowDown(+1, 0) }),
+		waiting("the longer log has its peer at another address", "", func(w *world, n1, n2, n3 fake) {
+			crash(w, n1)
+			n2.view.disk.Last.Index++
+			n3.address = "a8:1"
+		}),
+		waiting("the shorter log has its peer at another address", NoWrite, func(w *world, n1, _, n3 fake) {
+			crash(w, n1)
+			n3.view.disk.Last.Index++
+			n3.address = "a8:1"
+		}),
+		waiting("the leader's port has just been closed", "", func(w *world, n1, _, _ fake) { w.links.closed[n1.address]++ }),
+		waiting("the leader's port has long been closed", NoWrite, func(w *world, n1, _, _ fake) {
+			w.links.closed[n1.address]++
+			elapse(w, unreachableFor)
+		}),
+	})
+}
+
+func TestLiveness_Members(t *testing.T) {
+	repeatTimes := func(w *world, from, to fake, count int) {
+		for range count {
+			w.checkProgress(&conn{p: from.process, peer: to.machine}, 1, 5)
+		}
+	}
+	check(t, []scenario{
+		{"a member stays behind", MemberBehind, func(_ *testing.T, _ *world, n1, n2, _ fake) { n1.view.applied, n2.view.applied = 5, 5 }},
+		{"a member that is cut off stays behind", "", func(_ *testing.T, w *world, n1, n2, n3 fake) {
+			n1.view.applied, n2.view.applied = 5, 5
+			cut(w, n1, n3)
+		}},
+		{"a request repeats", RequestRepeats, func(_ *testing.T, w *world, n1, n2, _ fake) { repeatTimes(w, n1, n2, repeatLimit) }},
+		{"a request repeats after each fault", "", func(_ *testing.T, w *world, n1, n2, n3 fake) {
+			repeatTimes(w, n1, n2, repeatLimit-1)
+			w.sleep(tick)
+			crash(w, n3)
+			repeatTimes(w, n1, n2, repeatLimit-1)
+		}},
+		{"a node counts other voters than its disk has", oracle.MembersGoBack, func(_ *testing.T, _ *world, _, n2, _ fake) { n2.view.voters = 1 }},
+	})
+}
+
+func TestMembers_Changes(t *testing.T) {
+	withoutN2 := func(n1 fake) oracle.Configuration { return slices.Delete(slices.Clone(n1.view.disk.Servers), 1, 2) }
+	check(t, []scenario{
+		{"a removal relies on a dead voter", UnsafeChange, func(_ *testing.T, w *world, n1, _, n3 fake) {
+			crash(w, n3)
+			w.sleep(tick)
+			w.checkChange(n1.process, withoutN2(n1))
+		}},
+		{"a removal relies on a voter that dies at that moment", "", func(_ *testing.T, w *world, n1, _, n3 fake) {
+			crash(w, n3)
+			w.checkChange(n1.process, withoutN2(n1))
+		}},
+		{"a dead spare is promoted", UnsafeChange, func(_ *testing.T, w *world, n1, _, _ fake) {
+			spare := oracle.Server{Member: oracle.Member{ID: "n4"}, Address: "a4:1", Voter: true}
+			w.checkChange(n1.process, append(slices.Clone(n1.view.disk.Servers), spare))
+		}},
+		{"a member is moved to its old copy", StaleDirectory, func(t *testing.T, w *world, n1, _, _ fake) {
+			old := addFake(t, w, "n2", "a8:1")
+			old.machine.stale = true
+			old.form(t, fakeFounders)
+			next := slices.Clone(n1.view.disk.Servers)
+			next[1].Address = old.address
+			w.checkChange(n1.process, next)
+		}},
+	})
+}
+
+func TestMembers_SecondCluster(t *testing.T) {
+	// replace puts a lone initial member with an empty directory in the place of n1.
+	replace := func(t *testing.T, w *world, n1 fake) fake {
+		crash(w, n1)
+		n1.machine.retired = true
+		f := addFake(t, w, "n1", n1.address)
+		f.witnesses = w.witnessesAtStart(f.process, cluster.Config{Founders: []cluster.Peer{{ID: "n1", Address: n1.address}}})
+		return f
+	}
+	second := map[string]string{"n1": "new-dir"}
+	check(t, []scenario{
+		{"it forms while it is probed", SecondCluster, func(t *testing.T, w *world, n1, _, _ fake) { replace(t, w, n1).form(t, second) }},
+		{"it forms while it is cut off", "", func(t *testing.T, w *world, n1, n2, n3 fake) {
+			f := replace(t, w, n1)
+			cut(w, f, n2)
+			cut(w, f, n3)
+			f.form(t, second)
+			f.view.leads = true
+		}},
+		{"it goes on leading after the cut", SecondCluster, func(t *testing.T, w *world, n1, n2, n3 fake) {
+			f := replace(t, w, n1)
+			cut(w, f, n2)
+			cut(w, f, n3)
+			f.form(t, second)
+			f.view.leads = true
+			w.change(func() { clear(w.links.cuts) })
+		}},
+	})
+}
+
+func TestMonitor_StoppedNode(t *testing.T) {
+	stops := func(name string, want oracle.Name, err error, prepare func(*machine)) scenario {
+		return scenario{name, want, func(_ *testing.T, w *world, _, n2, _ fake) {
+			prepare(n2.machine)
+			n2.node, n2.machine.heldDown = nil, 1
+			w.locked(func() { w.stopped(n2.process, err) })
+		}}
+	}
+	check(t, []scenario{
+		stops("a healthy member", NodeStops, errors.New("diverged"), func(*machine) {}),
+		stops("a member that wrongly believes that it was removed", NodeStops, &cluster.RemovedError{}, func(*machine) {}),
+		stops("an old copy", "", errors.New("stale"), func(m *machine) { m.stale = true }),
+	})
+}
