@@ -59,10 +59,8 @@ type Config struct {
 	HeartbeatTimeout, ElectionTimeout time.Duration
 	// A snapshot is taken when SnapshotThreshold entries have come since the
 	// last one, looked at every SnapshotInterval to twice that; TrailingLogs
-	// entries are kept before it for followers that lag. Keep that above the 4,608 that a
-	// leader takes before it must hear from a majority (maxQueue and maxBatch): a deposed
-	// leader with a longer tail of its own refuses what follows the snapshot that it is
-	// sent, until there is a newer one.
+	// entries are kept before it for followers that lag. A follower that is further
+	// behind gets a snapshot.
 	SnapshotThreshold, TrailingLogs uint64
 	SnapshotInterval                time.Duration
 }

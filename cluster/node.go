@@ -37,6 +37,7 @@ type Node struct {
 	peers        *peers
 	watchdog     *watchdog
 	withdrawal   withdrawal
+	progress     progress
 	committed    committedConfig
 	changing     chan struct{} // of capacity 1: held by whoever changes the members
 	saving       chan struct{} // of capacity 1: held by whoever saves the identity, which mu must not be

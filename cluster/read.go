@@ -126,15 +126,27 @@ func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leader
 	return read, nil
 }
 
-// confirm returns nil if everything that was answered before it was called, by
-// this leader or any other, is in this node's state.
+// confirm returns nil once this node's state includes every entry that was committed before the
+// call, under this leader or any other. These are the steps of ReadIndex (readindex.go): note the
+// commit index, confirm the leadership, and wait until that index is applied. Without the wait, a read
+// could be older than an event that a follower has already sent.
+//
+// Raft's no-op entry never reaches the state machine, but the Lead after it was applied before this
+// leadership began to serve.
 func (l *leadership) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.ctx, cancel)() // ends with the leadership
+	committed := l.node.raft.CommitIndex()
 	err := l.node.peers.confirm(ctx, l.term)
-	if l.ctx.Err() != nil {
+	if err == nil {
+		err = l.node.progress.await(ctx, committed)
+	}
+	switch {
+	case l.ctx.Err() != nil:
 		return l.node.notServingError()
+	case errors.Is(err, errNoMajority):
+		return &Unavailable{NoQuorum, fmt.Sprintf("the leader has not applied the committed entry %d within %v", committed, answerTimeout)}
 	}
 	return err
 }

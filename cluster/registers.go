@@ -36,9 +36,12 @@ func (l *leadership) checkToken(ctx context.Context, c lease.Write) error {
 	if c.Lease != "" || c.Token <= l.node.Applied().Index {
 		return nil
 	}
-	// A newer leader, of which this node does not know yet, may have granted it.
+	// A newer leader may have granted it, or this node may not have applied the grant yet.
 	if err := l.confirm(ctx); err != nil {
 		return err
+	}
+	if c.Token <= l.node.Applied().Index { // it was committed, but not yet applied here
+		return nil
 	}
 	return &lease.FieldError{Field: "token", Detail: fmt.Sprintf("is %d, and no grant has such a token: a token is an index of the log, which has only come to %d",
 		c.Token, l.node.Applied().Index)}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"io"
 	"sync"
 
@@ -32,6 +33,7 @@ func (m *stateMachine) ApplyBatch(logs []*raft.Log) []any {
 		}
 		results[i] = m.Apply(l)
 	}
+	m.node.progress.advance(logs[len(logs)-1].Index)
 	return results
 }
 
@@ -71,4 +73,43 @@ func (c *committedConfig) get() ([]raft.Server, uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.servers, c.index
+}
+
+// progress is how far the state machine has applied the log. Raft's AppliedIndex also counts entries
+// that are still queued, and the table's index leaves out changes of members.
+type progress struct {
+	mu       sync.Mutex    // guards what follows
+	index    uint64        // of the latest command or configuration
+	advanced chan struct{} // closed when index changes; nil while nobody waits
+}
+
+func (p *progress) advance(index uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.index = index
+	if p.advanced != nil {
+		close(p.advanced)
+		p.advanced = nil
+	}
+}
+
+// await returns nil once the entry at index has been applied, or the cause of ctx.
+func (p *progress) await(ctx context.Context, index uint64) error {
+	for {
+		p.mu.Lock()
+		if p.index >= index {
+			p.mu.Unlock()
+			return nil
+		}
+		if p.advanced == nil {
+			p.advanced = make(chan struct{})
+		}
+		advanced := p.advanced
+		p.mu.Unlock()
+		select {
+		case <-advanced:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
