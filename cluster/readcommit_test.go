@@ -1,0 +1,58 @@
+package cluster_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/lease"
+)
+
+// A follower may apply a grant, and report it as an event, before the leader does.
+func TestNode_Read_WaitsForTheCommitIndex(t *testing.T) {
+	for name, use := range map[string]func(*testing.T, *cluster.Node, uint64){
+		"read": func(t *testing.T, leader *cluster.Node, token uint64) {
+			if view, read, err := leader.Lease(ctx, "job", cluster.Linearizable); err != nil || view.Lease == nil {
+				t.Errorf("a read at index %d misses the grant of index %d (%v)", read.Index, token, err)
+			}
+		},
+		"register": func(t *testing.T, leader *cluster.Node, token uint64) {
+			if _, err := leader.Write(ctx, lease.Write{Register: "r", Value: "v", Token: token}); err != nil {
+				t.Errorf("write with token %d: %v", token, err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				meter := &stuckMeter{resume: make(chan struct{})}
+				c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.Meter = meter }})
+				leader, follower := c.Leader(), c.Follower()
+				c.DelayAll(time.Millisecond)
+				meter.stick.Store(true)
+				go leader.Batch(ctx, []lease.Command{acquire("first", "h", "1", time.Hour), acquire("job", "h", "1", time.Hour)})
+				c.Until("the follower has the grant", func() bool { return token(follower, "job") != 0 })
+				if token(leader, "job") != 0 {
+					t.Error("the leader's state machine does not lag")
+				}
+				time.AfterFunc(300*time.Millisecond, func() { close(meter.resume) })
+				use(t, leader, token(follower, "job"))
+				<-meter.resume
+			})
+		})
+	}
+}
+
+// The commit index may be that of a change of members, which the lease table never sees.
+func TestNode_Read_AfterAChangeOfMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := clustertest.New(t, 3, clustertest.Options{}).Leader()
+		if err := leader.Raft().AddNonvoter("n4~1", "n4:8000", 0, 0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := leader.Lease(ctx, "job", cluster.Linearizable); err != nil {
+			t.Error(err)
+		}
+	})
+}
