@@ -93,3 +93,16 @@ var (
 	ContinueAfter = continueAfter
 	StartAnew     = startAnew
 )
+
+// TransferUnchecked starts a transfer to an initial member, as if that member had failed just after
+// it was chosen.
+func (n *Node) TransferUnchecked(id string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), transferStepTimeout)
+	defer cancel()
+	for _, s := range n.servers() {
+		if string(s.ID) == id {
+			return n.shim.Transfer(ctx, s, n.failed)
+		}
+	}
+	return &NoMember{ID: id}
+}

@@ -3,10 +3,13 @@ package cluster
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 )
 
 // inFlight counts proposals whose outcome is not known yet. After stop it admits no more.
 type inFlight struct {
+	pauses atomic.Int32 // that have not been resumed
+
 	mu      sync.Mutex // guards what follows
 	count   int
 	stopped bool
@@ -32,6 +35,14 @@ func (f *inFlight) leave() {
 		f.none = nil
 	}
 }
+
+// pause makes isPaused true until resume is called. Proposals of commands are refused meanwhile.
+func (f *inFlight) pause() (resume func()) {
+	f.pauses.Add(1)
+	return func() { f.pauses.Add(-1) }
+}
+
+func (f *inFlight) isPaused() bool { return f.pauses.Load() > 0 }
 
 func (f *inFlight) stop() {
 	f.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leasehold/cluster/expiry"
@@ -26,6 +27,8 @@ type leadership struct {
 	serving chan struct{} // closed when it may serve
 	term    uint64
 	keeper  *expiry.Keeper
+
+	inTransfer atomic.Bool // a transfer is in progress
 }
 
 // followLeadership starts a leadership when Raft reports that this node leads, and ends it

@@ -68,7 +68,7 @@ func (n *Node) propose(term uint64, c lease.Command, after func(*proposal)) *pro
 // proposeIn is propose for one of a group. The caller closes g.whole after the last one.
 func (n *Node) proposeIn(g *group, term uint64, c lease.Command, after func(*proposal)) *proposal {
 	p := &proposal{term: term, command: c, after: after, group: g, made: time.Now(), done: make(chan struct{})}
-	if !n.proposals.enter() {
+	if c != nil && n.proposals.isPaused() || !n.proposals.enter() {
 		p.finish(lease.Result{}, fmt.Errorf("%w: %w", errNothing, raft.ErrLeadershipTransferInProgress))
 		return p
 	}

@@ -38,26 +38,16 @@ type round struct {
 	missing int                           // answers, until it is a majority
 	voters  map[raft.ServerID]raft.Server // that have not responded yet
 	timer   *time.Timer                   // ends the round when too few answer
-	// longest is the voter with the longest log among those that have answered.
-	longest   raft.Server
-	lastIndex uint64
 }
 
 // confirm returns nil if no leader of a newer term than that existed when it was called.
 func (p *peers) confirm(ctx context.Context, term uint64) error {
-	_, err := p.longestLog(ctx, term)
-	return err
-}
-
-// longestLog is confirm, and also returns the voter with the longest log among those that
-// answered. It is zero if this node is the only voter.
-func (p *peers) longestLog(ctx context.Context, term uint64) (raft.Server, error) {
 	p.mu.Lock()
 	r := p.next
 	if r != nil && r.term != term { // this node was elected again meanwhile
 		if r.term > term {
 			p.mu.Unlock()
-			return raft.Server{}, newerTerm(p.node.cfg.ID, r.term, term)
+			return newerTerm(p.node.cfg.ID, r.term, term)
 		}
 		r.err = newerTerm(p.node.cfg.ID, term, r.term)
 		close(r.done)
@@ -74,12 +64,12 @@ func (p *peers) longestLog(ctx context.Context, term uint64) (raft.Server, error
 
 	select {
 	case <-r.done:
-		return r.longest, r.err
+		return r.err
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), errNoMajority) {
-			return raft.Server{}, p.node.noQuorum()
+			return p.node.noQuorum()
 		}
-		return raft.Server{}, ctx.Err()
+		return ctx.Err()
 	}
 }
 
@@ -131,7 +121,7 @@ func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 	if r == nil || p.running != r {
 		return
 	}
-	voter, isMissing := r.voters[id]
+	_, isMissing := r.voters[id]
 	switch {
 	case !isMissing || !hello.Running:
 		// The peer is no voter, was counted, or does not run Raft yet.
@@ -139,9 +129,6 @@ func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 		p.endRoundLocked(r, newerTerm(hello.ID, hello.Term, r.term))
 	default:
 		delete(r.voters, id)
-		if hello.LastIndex >= r.lastIndex {
-			r.longest, r.lastIndex = voter, hello.LastIndex
-		}
 		if r.missing--; r.missing == 0 {
 			p.endRoundLocked(r, nil)
 		}

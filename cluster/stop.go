@@ -1,16 +1,15 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // StepDown refuses new requests, waits for those in flight, and transfers leadership if
 // this node has it. Close the node afterwards. In a lab its faults are healed first.
+//
+// No grant expires at this node afterwards, because expiries are refused like all other proposals.
 func (n *Node) StepDown(ctx context.Context) error {
 	n.cfg.Lab.Close()
 	defer n.leave() // waiting clients are redirected to the next leader, if there is one
@@ -18,42 +17,15 @@ func (n *Node) StepDown(ctx context.Context) error {
 	if err := n.proposals.wait(ctx); err != nil {
 		return err
 	}
-	if !n.started() || n.raft.State() != raft.Leader || len(n.servers()) < 2 {
+	l := n.leading.Load()
+	if l == nil || majorityOf(n.servers()) == 1 {
 		return nil
 	}
-	return n.transferLeadership(ctx)
-}
-
-// transferLeadership transfers leadership to a voter that answers now. Raft by itself would
-// choose the one with the longest log by its own knowledge, and that one may be dead.
-func (n *Node) transferLeadership(ctx context.Context) error {
-	var err error
-	for range n.servers() { // the one that was chosen may die just then
-		next, unknown := n.peers.longestLog(ctx, n.raft.CurrentTerm())
-		if unknown != nil || next.ID == "" {
-			return cmp.Or(err, unknown)
-		}
-		err = n.transferTo(next)
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
+	err := l.transfer(ctx, "")
+	if unknown, ok := errors.AsType[*Unknown](err); ok {
+		return unknown.Cause
 	}
 	return err
-}
-
-// transferTo has Raft transfer leadership to a voter, which takes an election timeout at most. It
-// returns early if the node fails or closes.
-func (n *Node) transferTo(to raft.Server) error {
-	ctx, cancel := context.WithCancelCause(context.Background())
-	defer cancel(nil)
-	go func() {
-		select {
-		case <-n.failed:
-			cancel(raft.ErrRaftShutdown)
-		case <-ctx.Done():
-		}
-	}()
-	return n.shim.Await(ctx, func() raft.Future { return n.raft.LeadershipTransferToServer(to.ID, to.Address) })
 }
 
 // Close stops the node and waits until all its goroutines have ended. Requests in flight

@@ -7,16 +7,33 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/internal/raftfix"
 )
 
-// maxLag is how many entries a node may lack that is to lead. The leader sends them before
-// it steps down, which must not take it an election timeout.
-const maxLag = 2 * maxBatch
+// A transfer has three steps. Writes are refused only once a successor has shown that it works:
+//
+//	step                                                   writes     if it fails
+//	1  wait until a voter confirms the committed entries   accepted   nothing has happened
+//	2  wait until it confirms the last entry               refused    nothing has happened
+//	3  Raft tells it to start an election                  refused    it may still be elected
+//
+// From step 2 until shortly after the end no grant expires (expiry.Keeper.HoldExpiries). A failed
+// step 3 is not repeated with another voter: the first may be a candidate with a slow disk, and a
+// second candidate would depose it. Only one transfer runs at a time.
 
-// Transfer has another voter lead, and returns it: that one, or if id is empty the one that
-// has most of the log. To ask for the one that leads already changes nothing.
+const (
+	// maxLag is how many entries a successor may lack when a transfer is requested.
+	maxLag = 2 * maxBatch
+	// transferStepTimeout bounds step 1 and step 2. Raft bounds step 3 by two election timeouts.
+	transferStepTimeout = time.Second
+)
+
+// Transfer makes another voter the leader and returns it. If id is empty, it chooses the first
+// voter that confirms the log. A transfer to the current leader changes nothing.
 func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	ctx, cancel := withAnswerTimeout(ctx)
 	defer cancel()
@@ -27,36 +44,29 @@ func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	if id == n.cfg.ID {
 		return Peer{n.cfg.ID, n.cfg.Address}, nil
 	}
-	var err error
-	if id == "" {
-		if !slices.ContainsFunc(n.servers(), func(s raft.Server) bool { return s.Suffrage == raft.Voter && s.ID != raftID(n.identity()) }) {
-			return Peer{}, &Unsafe{n.cfg.ID + " is the only voter; no other node can lead now"}
-		}
-		err = n.transferLeadership(ctx)
-	} else {
-		next, unable := n.checkSuccessor(id)
-		if unable != nil {
-			return Peer{}, unable
-		}
-		err = n.transferTo(next)
+	l := n.leading.Load()
+	if l == nil {
+		return Peer{}, n.notServingError()
 	}
-	if _, notBegun := errors.AsType[*Unavailable](err); notBegun {
+	err := l.transfer(ctx, id)
+	if unknown, ok := errors.AsType[*Unknown](err); ok {
+		return n.leaderAfterTransfer(ctx, id, unknown.Cause)
+	} else if err != nil {
 		return Peer{}, err
 	}
-	return n.leaderAfterTransfer(ctx, id, err)
+	return n.leaderAfterTransfer(ctx, id, nil)
 }
 
-// leaderAfterTransfer returns who leads after a transfer, of which Raft has said err. Raft gives it up after
-// an election timeout and leads on, but the other node may be a candidate by then, whose disk is
-// slow. So the answer waits until a leader is known: a client that was told that nothing has
-// happened would ask again, and leadership would go one node further.
+// leaderAfterTransfer waits until another leader is known; err is the result of step 3. Raft gives
+// up after an election timeout, but the successor may be a candidate with a slow disk by then. A
+// client that was told that nothing happened would retry, and leadership would move once more.
 func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (Peer, error) {
 	for {
 		now := n.nextLeader(ctx)
 		next, known := errors.AsType[*NotLeader](now)
 		switch {
 		case known && id != "" && next.Leader.ID != id:
-			return Peer{}, next // which can still have that one lead
+			return Peer{}, next // the client repeats its request there
 		case known:
 			return next.Leader, nil
 		case ctx.Err() != nil:
@@ -65,20 +75,103 @@ func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (P
 	}
 }
 
-// checkSuccessor returns the voter with that id if it can lead.
-func (n *Node) checkSuccessor(id string) (raft.Server, error) {
-	servers := n.servers()
-	i := slices.IndexFunc(servers, func(s raft.Server) bool { return peerOf(s.ID, s.Address).ID == id })
+// transfer runs the three steps. The error is an *Unknown if step 3 has failed.
+func (l *leadership) transfer(ctx context.Context, id string) error {
+	n := l.node
+	if !l.inTransfer.CompareAndSwap(false, true) {
+		return n.transferring()
+	}
+	defer l.inTransfer.Store(false)
+	next, err := successors{l}.choose(ctx, id)
+	if err != nil {
+		return err
+	}
+
+	defer l.keeper.HoldExpiries()()
+	defer n.proposals.pause()()
+	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
+	defer cancel()
+	select {
+	case <-n.propose(l.term, nil, nil).done: // the writes that were accepted before have ended
+	case <-catchUp.Done():
+	}
+	switch err := n.shim.Transfer(catchUp, next, n.failed); {
+	case err == nil:
+		return nil
+	case !errors.Is(err, raftfix.ErrNotCaughtUp):
+		return &Unknown{err}
+	case l.ctx.Err() != nil:
+		return n.notServingError()
+	}
+	return &Unsafe{peerOf(next.ID, next.Address).ID + " did not confirm the last entries in time; retry when the cluster is less busy"}
+}
+
+// successors finds the voters that can take over from a leadership.
+type successors struct{ *leadership }
+
+// choose is step 1. It waits for the voter with that id, or for any voter if id is empty.
+func (s successors) choose(ctx context.Context, id string) (raft.Server, error) {
+	candidates, err := s.candidates(id)
+	if err != nil {
+		return raft.Server{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferStepTimeout)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	next, confirmed := s.node.shim.AwaitConfirmation(ctx, candidates, func(c raft.Server) bool { return s.obstacle(c) == "" })
+	switch {
+	case confirmed:
+		return next, nil
+	case s.ctx.Err() != nil:
+		return raft.Server{}, s.node.notServingError()
+	case id == "":
+		return raft.Server{}, &Unavailable{NoQuorum, "no other voter has confirmed the latest entries"}
+	}
+	return raft.Server{}, s.refuse(id, "has not confirmed the latest entries")
+}
+
+// candidates returns the voter with that id, or all other voters if id is empty.
+func (s successors) candidates(id string) ([]raft.Server, error) {
+	servers, self := s.node.servers(), s.node.cfg.ID
+	if id == "" {
+		voters := slices.DeleteFunc(slices.Clone(servers), func(c raft.Server) bool {
+			return c.Suffrage != raft.Voter || peerOf(c.ID, c.Address).ID == self
+		})
+		if len(voters) == 0 {
+			return nil, &Unsafe{self + " is the only voter; no other node can lead now"}
+		}
+		return voters, nil
+	}
+	i := slices.IndexFunc(servers, func(c raft.Server) bool { return peerOf(c.ID, c.Address).ID == id })
 	if i < 0 {
-		return raft.Server{}, &NoMember{id, names(servers)}
+		return nil, &NoMember{id, names(servers)}
 	}
-	why := n.cannotLead(servers[i])
-	if why == "" {
-		return servers[i], nil
+	if why := s.obstacle(servers[i]); why != "" {
+		return nil, s.refuse(id, why)
 	}
+	return servers[i : i+1], nil
+}
+
+// obstacle returns why a member cannot lead according to the probes, as the words that follow its
+// name, or "" if it can.
+func (s successors) obstacle(member raft.Server) string {
+	contact := s.node.peers.contact(peerOf(member.ID, member.Address).ID)
+	switch {
+	case member.Suffrage != raft.Voter:
+		return "is no voter"
+	case !contact.isReachable():
+		return "does not answer"
+	case contact.behind > maxLag:
+		return fmt.Sprintf("is %d entries behind", contact.behind)
+	}
+	return ""
+}
+
+// refuse returns the error for a member that cannot lead, which names the members that could.
+func (s successors) refuse(id, why string) error {
 	var able []string
-	for _, s := range servers {
-		if other := peerOf(s.ID, s.Address).ID; other != n.cfg.ID && n.cannotLead(s) == "" {
+	for _, c := range s.node.servers() {
+		if other := peerOf(c.ID, c.Address).ID; other != id && other != s.node.cfg.ID && s.obstacle(c) == "" {
 			able = append(able, other)
 		}
 	}
@@ -86,20 +179,5 @@ func (n *Node) checkSuccessor(id string) (raft.Server, error) {
 	if len(able) > 0 {
 		others = "who could lead: " + strings.Join(able, ", ")
 	}
-	return raft.Server{}, &Unsafe{fmt.Sprintf("%s %s; %s", id, why, others)}
-}
-
-// cannotLead says why a member cannot, in the words that follow its name.
-func (n *Node) cannotLead(s raft.Server) string {
-	id := peerOf(s.ID, s.Address).ID
-	behind := n.peers.behind(id)
-	switch {
-	case s.Suffrage != raft.Voter:
-		return "is no voter"
-	case !n.peers.answers(id):
-		return "does not answer"
-	case behind > maxLag:
-		return fmt.Sprintf("is %d entries behind", behind)
-	}
-	return ""
+	return &Unsafe{fmt.Sprintf("%s %s; %s", id, why, others)}
 }

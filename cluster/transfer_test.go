@@ -1,12 +1,17 @@
 package cluster_test
 
 import (
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
 	"leasehold/faults"
+	"leasehold/lease"
 )
 
 // The answer to a transfer names the node that leads then, also if its election takes longer than
@@ -33,4 +38,157 @@ func TestTransfer_SlowDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// slowWrites starts three nodes, of which n1 leads. One kind of write on n3 takes as long as the
+// returned delay says.
+func slowWrites(t *testing.T, kind clustertest.Write) (*clustertest.Cluster, *cluster.Node, *atomic.Int64) {
+	c := clustertest.Prepare(t, 3, clustertest.Options{})
+	delay := new(atomic.Int64)
+	c.Disk("n3").Before = func(w clustertest.Write) error {
+		if w == kind {
+			time.Sleep(time.Duration(delay.Load()))
+		}
+		return nil
+	}
+	for _, id := range []string{"n1", "n2", "n3"} {
+		c.Start(id)
+	}
+	n1 := transfer(t, c, "n1")
+	time.Sleep(time.Second)
+	return c, n1, delay
+}
+
+// keepRenewing renews a grant at the leader for that long, and returns the longest time between two
+// successful renewals. It fails the test if the grant is lost.
+func keepRenewing(t *testing.T, leader *cluster.Node, name string, g *lease.Grant, every, total time.Duration) (longest time.Duration) {
+	t.Helper()
+	for last, end := time.Now(), time.Now().Add(total); time.Now().Before(end); time.Sleep(every) {
+		_, err := leader.Renew(ctx, lease.Renew{Name: name, Holder: g.Holder, Token: g.Token})
+		if longest = max(longest, time.Since(last)); err == nil {
+			last = time.Now()
+		} else if !isUnavailable(err, cluster.Transferring) {
+			t.Errorf("after %v without a renewal: %v", time.Since(last), err)
+			break
+		}
+	}
+	return longest
+}
+
+// n3 responds to probes and heartbeats, but its disk is busy.
+func TestTransfer_OnlyToANodeThatConfirmsEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n1, delay := slowWrites(t, clustertest.WriteLog)
+		c.Delay("n2", "n1", time.Millisecond) // n3 responds first
+		delay.Store(int64(8 * time.Second))
+		g := mustAcquire(t, n1, acquire("job", "alice", "1", time.Second))
+		delay.Store(0)
+		var transfers sync.WaitGroup
+		transfers.Go(func() {
+			for range 2 {
+				if _, err := n1.Transfer(ctx, "n3"); !asError(err, new(*cluster.Unsafe)) {
+					t.Errorf("the transfer to n3 returned %v", err)
+				}
+			}
+		})
+		if gap := keepRenewing(t, n1, "job", g, 100*time.Millisecond, 4*time.Second); gap > 150*time.Millisecond {
+			t.Errorf("renewals were refused for %v", gap)
+		}
+		transfers.Wait()
+		if next, err := n1.Transfer(ctx, ""); err != nil || next.ID != "n2" {
+			t.Errorf("a transfer to any node returned %v, %v; want n2", next, err)
+		}
+	})
+}
+
+// The request that tells n3 to start an election is lost.
+func TestTransfer_Failed_KeepsLeasesAndResumesWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeoutNow = 3 // the first byte of that request in the library's protocol
+		var faulty atomic.Bool
+		c := clustertest.New(t, 3, dropsWrites(func(p []byte) bool { return faulty.Load() && p[0] == timeoutNow }))
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		faulty.Store(true)
+		g := mustAcquire(t, n1, acquire("job", "alice", "1", 400*time.Millisecond))
+		var transfers sync.WaitGroup
+		transfers.Go(func() {
+			if _, err := n1.Transfer(ctx, "n3"); !isUnknown(err) {
+				t.Errorf("the transfer returned %v", err)
+			}
+		})
+		gap := keepRenewing(t, n1, "job", g, 300*time.Millisecond, 8*time.Second)
+		if gap <= g.TTL || gap > cluster.DefaultConfig().FailoverBound() {
+			t.Errorf("renewals were refused for %v, want longer than the TTL and no longer than a failover", gap)
+		}
+		transfers.Wait()
+		c.Until("the lease expires once it is no longer renewed", func() bool { return token(n1, "job") == 0 })
+	})
+}
+
+// n3 needs longer to save its term than the leader waits for it. A second successor would depose n3.
+func TestTransfer_SlowCandidate_GetsNoRival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, n1, delay := slowWrites(t, clustertest.WriteTerm)
+		c.Delay("n2", "n1", 150*time.Millisecond) // n3 confirms first
+		delay.Store(int64(1200 * time.Millisecond))
+		term := n1.Status().Term
+		n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+		time.Sleep(time.Millisecond)
+		if next, err := n1.Transfer(ctx, ""); err == nil && next.ID != "n3" {
+			t.Errorf("the transfer went to %s", next.ID)
+		}
+		if s := c.Leader().Status(); s.ID != "n3" || s.Term != term+1 {
+			t.Errorf("%s leads in term %d, want n3 in term %d", s.ID, s.Term, term+1)
+		}
+	})
+}
+
+func TestTransfer_UnderLoad_LeavesNoWriteInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.DelayAll(5 * time.Millisecond)
+		var clients sync.WaitGroup
+		for i := range 200 {
+			clients.Go(func() {
+				time.Sleep(time.Duration(i) * time.Millisecond)
+				_, err := n1.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Hour))
+				if err != nil && !isUnavailable(err) && !isNotLeader(err) {
+					t.Errorf("request %d: %v", i, err)
+				}
+			})
+		}
+		time.Sleep(50 * time.Millisecond)
+		if next, err := n1.Transfer(ctx, "n3"); err != nil || next.ID != "n3" {
+			t.Errorf("the transfer returned %v, %v", next, err)
+		}
+		clients.Wait()
+	})
+}
+
+// The library would block permanently in a second transfer to a node that lacks entries, and refuse
+// all entries when this node is elected again.
+func TestTransfer_ToALaggingNode_DoesNotBlockLaterTerms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		c.Crash("n3")
+		mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
+		time.Sleep(time.Second)
+		for range 2 {
+			if err := n1.TransferUnchecked("n3"); err == nil {
+				t.Fatal("leadership was transferred to a crashed node")
+			}
+			time.Sleep(time.Second)
+		}
+		mustAcquire(t, n1, acquire("same-term", "alice", "1", time.Hour))
+		c.Isolate("n1")
+		c.Start("n3")
+		c.Leader("n2", "n3")
+		c.Heal()
+		time.Sleep(5 * time.Second)
+		mustAcquire(t, transfer(t, c, "n1"), acquire("later-term", "alice", "1", time.Hour))
+	})
 }

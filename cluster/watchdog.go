@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -13,6 +14,7 @@ import (
 //	cause                               withdrawn until
 //	diverged (divergence.go)            the node has stopped, permanently
 //	unreachable (reachability.go)       a majority reaches it, or no other voter can lead
+//	unable to commit (stall.go)         the other voters have had the time for an election
 //
 // A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting
 // its own ticks, so a pause of the process counts as a single tick.
@@ -22,11 +24,12 @@ type watchdog struct {
 	reachability reachability
 
 	// The remaining fields belong to the goroutine of run.
+	stall          stallDetector
 	unreachableFor time.Duration
 }
 
 func newWatchdog(n *Node) *watchdog {
-	return &watchdog{node: n, divergence: divergence{node: n}, reachability: reachability{node: n}}
+	return &watchdog{node: n, divergence: divergence{node: n}, reachability: reachability{node: n}, stall: stallDetector{node: n}}
 }
 
 // run checks the node after every probe interval, until ctx ends or the node has diverged.
@@ -44,7 +47,7 @@ func (w *watchdog) run(ctx context.Context) {
 			w.divergence.stop(err)
 			return
 		}
-		w.enforce(w.checkReachable(members))
+		w.enforce(cmp.Or(w.checkReachable(members), w.stall.check(members)))
 	}
 }
 

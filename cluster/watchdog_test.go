@@ -6,12 +6,15 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/faults"
+	"leasehold/lease"
 	"leasehold/transport"
 )
 
@@ -128,5 +131,94 @@ func TestLeader_SlowNameServer_KeepsLeading(t *testing.T) {
 		p.set(false, 5*time.Second)
 		mustKeepLeading(t, n1)
 		p.set(false, 0)
+	})
+}
+
+// dropsWrites makes the connections that n1 opens silently drop the writes that drop selects.
+func dropsWrites(drop func([]byte) bool) clustertest.Options {
+	return clustertest.Options{Configure: func(cfg *cluster.Config) {
+		if cfg.ID == "n1" {
+			cfg.Network = droppingNetwork{cfg.Network, drop}
+		}
+	}}
+}
+
+type droppingNetwork struct {
+	transport.Network
+	drop func([]byte) bool
+}
+
+func (n droppingNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	c, err := n.Network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return droppingConn{c, n.drop}, nil
+}
+
+type droppingConn struct {
+	net.Conn
+	drop func([]byte) bool
+}
+
+func (c droppingConn) Write(p []byte) (int, error) {
+	if c.drop(p) {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
+}
+
+// On a path with a wrong MTU, heartbeats and probes arrive, and large entries do not.
+func TestLeader_ThatCannotCommit_StepsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var faulty atomic.Bool
+		c := clustertest.New(t, 3, dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 }))
+		n1 := transfer(t, c, "n1")
+		g := mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
+		faulty.Store(true)
+		begun := time.Now()
+		large := acquire("large", "bob", "1", time.Hour)
+		large.Value = strings.Repeat("x", 3000)
+		if _, err := n1.Acquire(ctx, large); !isUnknown(err) {
+			t.Fatalf("the large entry returned %v", err)
+		}
+		next := c.Leader("n2", "n3")
+		if took := time.Since(begun); took < 12*time.Second || took > 13*time.Second+cluster.DefaultConfig().FailoverBound() {
+			t.Errorf("another node served after %v", took)
+		}
+		mustRenew(t, next, "job", g)
+
+		// The node refuses to take over until the others have had the time for an election.
+		if err := next.TransferUnchecked("n1"); err == nil {
+			t.Error("the withdrawn node accepted a transfer")
+		}
+		mustKeepLeading(t, next)
+		faulty.Store(false)
+		mustRenew(t, transfer(t, c, "n1"), "job", g)
+	})
+}
+
+// Every commit takes longer than a stall may last: 9 s on the leader, and then 9 s on a follower.
+func TestLeader_SlowDisks_KeepsLeading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Lab: true, Seed: 1})
+		leader := c.Leader()
+		time.Sleep(time.Second)
+		for _, id := range c.Running() {
+			begin(t, c, id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 9000})
+		}
+		before := leader.Applied().Index
+		var writes sync.WaitGroup
+		writes.Go(func() {
+			for range 50 {
+				leader.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+				time.Sleep(time.Second)
+			}
+		})
+		mustKeepLeading(t, leader)
+		writes.Wait()
+		if leader.Applied().Index == before {
+			t.Error("nothing was committed")
+		}
 	})
 }

@@ -361,11 +361,21 @@ func playTrouble(t *testing.T) []answered {
 		t.Errorf("a batch: got %d %s", a.status, a.body)
 	}
 	x.cluster.Heal()
+	time.Sleep(5 * time.Second)
 	node = x.cluster.Leader().ID()
 	next := x.cluster.Follower().ID()
-	x.cluster.Isolate(node)
+	synctest.Wait()
+	x.cluster.Disk(next).Before = func(w clustertest.Write) error {
+		if w == clustertest.WriteTerm {
+			x.cluster.Isolate(node) // the leader does not learn that the election has begun
+		}
+		return nil
+	}
 	x.say(node, "POST /v1/transfer", `{"to":"`+next+`"}`, 504)
+	synctest.Wait()
+	x.cluster.Disk(next).Before = nil
 	x.cluster.Heal()
+	time.Sleep(5 * time.Second)
 	node = x.cluster.Leader().ID()
 	x.cluster.Isolate(node)
 	time.Sleep(5 * time.Second)

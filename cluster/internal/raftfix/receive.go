@@ -37,6 +37,12 @@ func (s *Shim) dispatch(rpc raft.RPC) {
 			return
 		}
 		s.acceptCandidate(&request.RPCHeader)
+	case *raft.TimeoutNowRequest:
+		// A node that requests no votes would only depose its leader by starting a new term.
+		if err := s.cfg.Withdrawn(); err != nil {
+			rpc.Respond(&raft.TimeoutNowResponse{}, err)
+			return
+		}
 	}
 	s.deliver(rpc)
 }

@@ -32,21 +32,12 @@ func (s *Shim) AppendEntries(id raft.ServerID, address raft.ServerAddress, reque
 // InstallSnapshot implements raft.Transport.
 func (s *Shim) InstallSnapshot(id raft.ServerID, address raft.ServerAddress, request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
 	sentAt, err := s.replicate(request.Term, func() error {
-		return s.NetworkTransport.InstallSnapshot(id, Route(id, address), request, response, data)
+		return s.NetworkTransport.InstallSnapshot(id, Route(id, address), request, response, countingReader{data, &s.snapshotBytes})
 	})
 	if err == nil && response.Success {
 		s.confirmed.add(id, confirmation{request.Term, request.LastLogIndex, sentAt})
 	}
 	return err
-}
-
-// TimeoutNow implements raft.Transport. The request carries no term, so its receiver cannot tell
-// that it is outdated.
-func (s *Shim) TimeoutNow(id raft.ServerID, address raft.ServerAddress, request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
-	if s.role().state != raft.Leader {
-		return errTermEnded
-	}
-	return s.NetworkTransport.TimeoutNow(id, Route(id, address), request, response)
 }
 
 // lastMatched returns the index up to which a follower that accepts the request is known to have

@@ -54,6 +54,8 @@ type Shim struct {
 	election   election
 	confirmed  confirmations
 	futures    futures
+
+	snapshotBytes atomic.Uint64 // see SnapshotBytesSent
 }
 
 var (

@@ -1,0 +1,131 @@
+package raftfix
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// confirmationPoll is how often a transfer looks at what the followers have confirmed.
+const confirmationPoll = 2 * time.Millisecond
+
+// ErrNotCaughtUp is the error of a transfer that was not started, because the successor did not
+// confirm the leader's last entry.
+var ErrNotCaughtUp = errors.New("the successor has not confirmed the last entry")
+
+var errTimeoutNowLate = errors.New("no response to TimeoutNow within an election timeout")
+
+// AwaitConfirmation returns the first eligible candidate that confirms, after the call, all entries
+// that were committed before it. It returns false if ctx ends first.
+//
+// The library chooses a successor by its match index, however old that is, so it may choose a
+// crashed node. The thesis (section 3.10) leaves the choice open, and any choice is safe.
+func (s *Shim) AwaitConfirmation(ctx context.Context, candidates []raft.Server, eligible func(raft.Server) bool) (raft.Server, bool) {
+	committed := s.raft.Load().CommitIndex()
+	before := make(map[raft.ServerID]confirmation, len(candidates))
+	for _, c := range candidates {
+		before[c.ID] = s.confirmed.get(c.ID)
+	}
+	found := -1
+	poll(ctx, func() bool {
+		found = slices.IndexFunc(candidates, func(c raft.Server) bool {
+			index, _ := s.Confirmed(c.ID)
+			return index >= committed && s.confirmed.get(c.ID) != before[c.ID] && eligible(c)
+		})
+		return found >= 0
+	})
+	if found < 0 {
+		return raft.Server{}, false
+	}
+	return candidates[found], true
+}
+
+// Transfer waits until the successor has confirmed the last entry, and then has Raft transfer
+// leadership to it. The caller must have stopped proposing entries. Only the wait ends with ctx;
+// the transfer itself is abandoned only when failed is closed or the shim closes.
+//
+// The library refuses all entries while a transfer is in progress. To bring the successor up to
+// date, it sends on a channel that only the successor's replication goroutine reads. If that
+// goroutine is busy, a second transfer blocks in the send; if the term then ends, the transfer
+// stays in progress until the process exits. In the thesis (section 3.10) a transfer is aborted
+// after an election timeout. The library does not use the channel for a successor that has the last
+// entry, and to start a transfer later or never is safe.
+func (s *Shim) Transfer(ctx context.Context, to raft.Server, failed <-chan struct{}) error {
+	r := s.raft.Load()
+	caughtUp := func() bool {
+		index, _ := s.Confirmed(to.ID)
+		return index >= r.LastIndex()
+	}
+	if ctx.Err() != nil || !poll(ctx, caughtUp) {
+		return ErrNotCaughtUp
+	}
+	running, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-failed:
+			cancel(raft.ErrRaftShutdown)
+		case <-running.Done():
+		}
+	}()
+	return s.Await(running, func() raft.Future { return r.LeadershipTransferToServer(to.ID, to.Address) })
+}
+
+// TimeoutNow implements raft.Transport. The request carries no term, so its receiver cannot tell
+// that it is outdated, and only a leader may send it.
+//
+// The library reports that a transfer has timed out after an election timeout, but it refuses entries
+// until this call returns. In the thesis (section 3.10) the leader resumes after an election
+// timeout. So the call returns by then, which to Raft is a lost response.
+func (s *Shim) TimeoutNow(id raft.ServerID, address raft.ServerAddress, request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
+	if s.role().state != raft.Leader {
+		return errTermEnded
+	}
+	var received raft.TimeoutNowResponse // the call may outlive this method
+	result := make(chan error, 1)
+	go func() { result <- s.NetworkTransport.TimeoutNow(id, Route(id, address), request, &received) }()
+	timer := time.NewTimer(s.cfg.ElectionTimeout)
+	defer timer.Stop()
+	select {
+	case err := <-result:
+		*response = received
+		return err
+	case <-timer.C:
+		return errTimeoutNowLate
+	}
+}
+
+// poll reports whether done became true before ctx ended.
+func poll(ctx context.Context, done func() bool) bool {
+	tick := time.NewTicker(confirmationPoll)
+	defer tick.Stop()
+	for !done() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// SnapshotBytesSent returns how many bytes of snapshots this node has sent. A follower confirms
+// nothing while it receives a snapshot, so only this number shows that it makes progress.
+func (s *Shim) SnapshotBytesSent() uint64 { return s.snapshotBytes.Load() }
+
+// countingReader adds the number of bytes that are read to a total.
+type countingReader struct {
+	io.Reader
+	total *atomic.Uint64
+}
+
+func (r countingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.total.Add(uint64(n))
+	return n, err
+}
