@@ -44,6 +44,7 @@ func checkAnswers(r *run, f *finding) {
 	r.checkRealTime(f)
 	r.checkAsked(f)
 	r.checkFullQueue(f)
+	r.checkRemaining(f)
 	for _, v := range r.rules["P14"].violations {
 		f.violated(v)
 	}
@@ -102,6 +103,8 @@ func (r *run) wrongGrant(o *history.Operation, s *step, own bool) string {
 		return fmt.Sprintf("%s was told that index %d made its grant, and that entry is about something else", o.Client, o.Answer.Index)
 	case own && o.Answer.Replayed != s.result.Replayed:
 		return fmt.Sprintf("%s was told replayed %t at index %d, where the log says %t", o.Client, o.Answer.Replayed, o.Answer.Index, s.result.Replayed)
+	case own && o.ReclaimToken != 0 && s.result.Ended != nil && s.result.Ended.Token != o.ReclaimToken:
+		return fmt.Sprintf("%s asked to reclaim token %d, and entry %d ended token %d", o.Client, o.ReclaimToken, o.Answer.Index, s.result.Ended.Token)
 	}
 	return wrongRemaining(o, l.Grant)
 }

@@ -17,13 +17,7 @@ import (
 //	server     ├─────────────── TTL ────────────┤ expiry
 func checkClient(r *run, f *finding) {
 	f.unit = "leases and changes of the Go client"
-	expired := make(map[uint64]*step) // by token
-	for i := range r.replay.steps {
-		s := &r.replay.steps[i]
-		if c, ok := s.entry.Command.(lease.Expire); ok && s.result.Err == nil {
-			expired[c.Token] = s
-		}
-	}
+	expired := r.replay.expiries()
 	for _, b := range r.h.Beliefs {
 		if !b.Said {
 			continue

@@ -26,7 +26,6 @@ type simulation struct {
 	follower    lease.Table
 	log         []history.Entry // not yet applied by the follower
 	waiting     map[history.Attempt][]*flight
-	answered    map[history.Attempt]bool // with a grant, which is not taken back then
 	ids         int
 	length      time.Duration
 	pace        int // milliseconds between the actions of a client, at most
@@ -51,7 +50,7 @@ func simulate(seed uint64) *history.History {
 
 // run lets so many clients act until the time is over.
 func (w *simulation) run(clients, pace int) *history.History {
-	w.pace, w.waiting, w.answered = pace, make(map[history.Attempt][]*flight), make(map[history.Attempt]bool)
+	w.pace, w.waiting = pace, make(map[history.Attempt][]*flight)
 	w.lead()
 	for i := range clients {
 		c := &simClient{w: w, name: fmt.Sprintf("c%d", i), tokens: map[string]uint64{}, ttls: map[string]time.Duration{}}

@@ -22,13 +22,12 @@ import (
 // A change of leader begins the TTL anew. Without a log the same is done with
 // what clients were told, as far as nothing else can have ended the grant.
 //
-// A grant whose client was gone before the answer may be given back at any time. One
-// that a client was answered with may not: that would be the earliest end of all.
+// An Abandon must never end a grant, whether or not a client is known to have received it.
 func checkEarly(r *run, f *finding) {
 	f.unit = "expiries"
 	if r.replay != nil {
 		r.checkEarlyInLog(f)
-		f.unit = "expiries and successions"
+		f.unit = "expiries, abandoned waits and successions"
 	}
 	if !r.p.Others {
 		r.checkEarlyByAnswers(f)
@@ -58,11 +57,10 @@ func (r *run) checkEarlyInLog(f *finding) {
 				r.tooShort(f, s, cool.Since, cool.Delay, fmt.Sprintf("the lock delay of %s after token %d ended", c.Name, c.Token))
 			}
 		case lease.Abandon:
+			f.checked++
 			if ended := s.result.Ended; s.result.Err == nil && ended != nil {
-				f.checked++
-				if told := answered[ended.Token]; told != nil {
-					f.violated(newViolation(fmt.Sprintf("%s was answered with token %d of %s, and entry %d took it back because %s", told.Client, ended.Token, c.Name, s.entry.Index, c.Reason), told).withEntries(s.entry))
-				}
+				what := fmt.Sprintf("entry %d took token %d of %s back from %s because %s", s.entry.Index, ended.Token, c.Name, c.Holder, c.Reason)
+				f.violated(newViolation(what, answered[ended.Token]).withEntries(s.entry))
 			}
 		}
 	}

@@ -109,17 +109,46 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "a grant taken back that was answered", "y was answered with token 4 of a, and entry 5 took it back", nil,
+		"P8", "a grant taken back, although no response reported it", "entry 5 took token 4 of a back from y", nil,
 		func(s *story, broken bool) {
 			first, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, first)
 			second, place := s.logAcquire("a", "y", time.Second)
 			s.op(20*ms, 30*ms, release("a", "x", at, s.entry(lease.Release{Name: "a", Holder: "x", Token: at})))
-			if second.Answer.Token, second.Answer.Index = 4, 4; !broken {
-				second.Answer, second.Outcome = history.Answer{}, history.Unknown
-			}
+			second.Answer, second.Outcome = history.Answer{}, history.Unknown
 			s.op(15*ms, 40*ms, second)
-			s.entry(lease.Abandon{Name: "a", Holder: "y", RequestID: second.RequestID, Place: place, Reason: lease.NotBack})
+			reason := lease.WaitOver
+			if broken {
+				reason = lease.NotBack
+			}
+			s.entry(lease.Abandon{Name: "a", Holder: "y", RequestID: second.RequestID, Place: place, Reason: reason})
+		},
+	},
+	{
+		"P14", "more time promised than the grant had left", "received remaining_ms 1000 for token 2 of a, which had expired by 1.020s", nil,
+		func(s *story, broken bool) {
+			o, token := s.logAcquire("a", "x", 0)
+			s.op(0, 10*ms, o)
+			o.Answer.Index = s.entry(lease.Acquire{Name: "a", Holder: "x", RequestID: o.RequestID, TTL: o.TTL})
+			o.Answer.Replayed, o.Answer.RemainingMillis = true, new(int64(5))
+			if broken {
+				o.Answer.RemainingMillis = new(int64(1000))
+			}
+			s.op(990*ms, 1010*ms, o)
+			s.op(1010*ms, 1020*ms, read("a", "free", "", 0, s.entry(lease.Expire{Name: "a", Token: token, Renewal: token, Term: 1})))
+		},
+	},
+	{
+		"P14", "a reclaim ends a grant that it does not name", "x asked to reclaim token 1, and entry 3 ended token 2", nil,
+		func(s *story, broken bool) {
+			o, token := s.logAcquire("a", "x", 0)
+			s.op(0, 10*ms, o)
+			o = acquire("a", "x", 3, s.entry(lease.Acquire{Name: "a", Holder: "x", RequestID: "r3", TTL: time.Second, Reclaim: true}))
+			o.Reclaim, o.ReclaimToken = true, token
+			if broken {
+				o.ReclaimToken = token - 1
+			}
+			s.op(20*ms, 30*ms, o)
 		},
 	},
 	{

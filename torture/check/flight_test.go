@@ -63,8 +63,6 @@ func (f *flight) answer(o history.Operation) {
 	if f.lost {
 		o = f.op
 		o.Outcome, o.Code = history.Unknown, history.ConnectionEnded
-	} else if o.Kind == history.Acquire && o.Outcome == history.OK {
-		f.w.answered[o.Attempt()] = true
 	}
 	f.w.after(f.w.hop(), func() { f.finish(o) })
 }
@@ -159,13 +157,10 @@ func (w *simulation) arrived(o history.Operation) {
 func (f *flight) wait(r lease.Result) {
 	w, a, place := f.w, f.op.Attempt(), r.Waiter.Place
 	w.waiting[a] = append(w.waiting[a], f)
-	if f.lost { // the client goes away: its place is given up, or its grant given back
+	if f.lost { // the client disconnects, which gives up its position
 		w.after(w.between(1, 1+int(f.op.Wait.Milliseconds())), func() {
 			f.giveUp()
-			if w.answered[a] {
-				return
-			}
-			w.apply(lease.Abandon{Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Place: place, Reason: lease.ClientGone})
+			w.apply(lease.Abandon{Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Place: place, Reason: lease.WaitOver})
 		})
 	}
 	w.after(f.op.Wait, func() {

@@ -18,6 +18,9 @@ func (r *run) checkFullQueue(f *finding) {
 		}
 		f.checked++
 		l := r.replay.lease(o.Name, o.Answer.Index)
+		if o.ReclaimToken != 0 && l.Live(o.ReclaimToken) == nil {
+			continue // it is an ordinary acquire
+		}
 		if l.State() == lease.Held && l.Grant.Holder == o.Holder && r.hadApplied(o.Answer.Node, l.Grant.Token, o) {
 			f.violated(newViolation(fmt.Sprintf("%s holds %s under token %d and was refused to reclaim it, since the queue was full", o.Client, o.Name, l.Grant.Token), o).withEntries(r.entryAt(l.Grant.Token)...))
 		}

@@ -144,6 +144,18 @@ func (r *replay) at(index uint64) *step {
 	return &r.steps[index-r.first]
 }
 
+// expiries returns the steps at which grants expired, by token.
+func (r *replay) expiries() map[uint64]*step {
+	byToken := make(map[uint64]*step)
+	for i := range r.steps {
+		s := &r.steps[i]
+		if c, ok := s.entry.Command.(lease.Expire); ok && s.result.Err == nil {
+			byToken[c.Token] = s
+		}
+	}
+	return byToken
+}
+
 // lease is the state of a lease at an index, nil if it was free.
 func (r *replay) lease(name string, index uint64) *lease.Lease {
 	return latest(r.leases[name], index)

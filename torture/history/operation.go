@@ -75,6 +75,9 @@ type Operation struct {
 	Reason    string        `json:"reason,omitempty"` // a revoke
 	Batch     string        `json:"batch,omitempty"`  // renew_many: the same for all leases of one request
 
+	// ReclaimToken is the only grant that a reclaim may end; 0 allows any grant of the holder.
+	ReclaimToken uint64 `json:"reclaim_token,omitempty"`
+
 	// Counter: the write adds one to what its client read from the register before.
 	// If two such writes set the same value an update was lost.
 	Counter bool `json:"counter,omitempty"`

@@ -23,7 +23,7 @@ func (x *exchange) operations() ([]history.Operation, error) {
 		var a wire.AcquireRequest
 		err := x.decodeRequest(&a)
 		op := history.Operation{
-			Kind: history.Acquire, Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Reclaim: a.Reclaim,
+			Kind: history.Acquire, Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Reclaim: a.Reclaim, ReclaimToken: a.ReclaimToken,
 			TTL: millis(a.TTLMillis), Wait: millis(a.WaitMillis), LockDelay: millis(a.LockDelayMillis),
 		}
 		if a.Value != "" {

@@ -28,6 +28,10 @@ func crowd(ctx context.Context, w *Worker) error {
 		for range 1 + w.rand.IntN(3) {
 			Sleep(ctx, w.between(200*time.Millisecond, time.Second))
 			ask.RequestID, ask.Reclaim, ask.WaitMillis = w.requestID(), true, 2000
+			ask.ReclaimToken = 0
+			if w.oneIn(2) {
+				ask.ReclaimToken = g.Token
+			}
 			if again, err := w.acquireUntilKnown(ctx, ask); err == nil {
 				g = again
 			}

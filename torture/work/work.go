@@ -74,6 +74,7 @@ func Roles() []Role {
 		{"crowd", crowd},
 		{"share", share},
 		{"watch", watch},
+		{"reset", reset},
 	}
 }
 
