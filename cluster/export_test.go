@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/cluster/internal/raftfix"
+	"leasehold/fsm"
 	"leasehold/lease"
 )
 
@@ -105,4 +106,17 @@ func (n *Node) TransferUnchecked(id string) error {
 		}
 	}
 	return &NoMember{ID: id}
+}
+
+// ProposeInTerm proposes a command that was decided in that term, and waits for the outcome.
+func (n *Node) ProposeInTerm(term uint64, c lease.Command) error {
+	p := n.propose(term, c, nil)
+	<-p.done
+	return p.err
+}
+
+// ApplyInTerm is ProposeInTerm for a command that has already passed the node's own check of the
+// term.
+func (n *Node) ApplyInTerm(term uint64, c lease.Command) error {
+	return n.shim.ApplyInTerm(term, fsm.EncodeCommand(c)).Error()
 }

@@ -20,7 +20,8 @@ import (
 //   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
 //     batch before the reclaim in that case.
 //   - Another leader may have changed the lease without this node's knowledge. Then this node's
-//     term has ended, its entry is never committed, and it is not proposed in a later term.
+//     term has ended, its entry is never committed, and the shim's ApplyInTerm keeps it out of
+//     any later term.
 
 // splitAtReclaim splits a batch before the first reclaim that names a token and follows another
 // proposal for the same lease. The first part is never empty.

@@ -153,7 +153,7 @@ func (n *Node) applyAll(batch []*proposal) []raft.ApplyFuture {
 	futures := make([]raft.ApplyFuture, len(batch))
 	for i, p := range batch {
 		if p.command != nil && n.stillLeads(p.term) == nil {
-			futures[i] = n.raft.Apply(entries[i], 0)
+			futures[i] = n.shim.ApplyInTerm(p.term, entries[i])
 		}
 	}
 	return futures

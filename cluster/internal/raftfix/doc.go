@@ -2,7 +2,7 @@
 // forking it. A [Shim] stands between the library and its network and log:
 //
 //	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk
-//	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ──▶ futures.go ──▶ callers
+//	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ◀─▶ apply.go, futures.go ◀─▶ callers
 //
 // The comment of each workaround says what the library does, what the Raft paper requires, and why
 // the workaround is safe. Three principles apply to all of them.

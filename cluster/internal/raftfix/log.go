@@ -43,6 +43,9 @@ func (l logStore) StoreLogs(entries []*raft.Log) error {
 	if err := l.shim.checkNotCandidate(); err != nil {
 		return err
 	}
+	if err := l.shim.checkProposedTerms(entries); err != nil {
+		return err
+	}
 	return l.LogStore.StoreLogs(entries)
 }
 

@@ -1,0 +1,47 @@
+package raftfix
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+// The library appends a command in whichever term it leads when it takes the command from its
+// queue. The caller cannot prevent that by checking the term first: the node may lose and regain
+// leadership after the check, and another leader may have changed the state in between. In the
+// paper a leader appends a command in the same step in which it receives it.
+//
+// So a command carries its term in the entry's Extensions as far as the log store, which runs on
+// Raft's main goroutine and sees the term that the entry was given. If the two differ, the store
+// refuses the write. The library then fails the futures and steps down, and has stored and sent
+// nothing. The mark is removed before the entry is stored, so no disk or other node sees it.
+
+var errOtherTerm = errors.New("a command was proposed in an earlier term")
+
+// ApplyInTerm is raft.Raft.Apply for a command that must be appended in the given term or not at
+// all. The caller should check the term first, because a refusal costs an election.
+func (s *Shim) ApplyInTerm(term uint64, command []byte) raft.ApplyFuture {
+	return s.raft.Load().ApplyLog(raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}, 0)
+}
+
+// checkProposedTerms refuses entries that ApplyInTerm proposed for another term, and removes the
+// marks of the others.
+func (s *Shim) checkProposedTerms(entries []*raft.Log) error {
+	if s.role().state != raft.Leader {
+		return nil // the entries come from another node
+	}
+	var term [8]byte
+	for _, e := range entries {
+		if len(e.Extensions) == 0 {
+			continue
+		}
+		binary.BigEndian.PutUint64(term[:], e.Term)
+		if !bytes.Equal(e.Extensions, term[:]) {
+			return errOtherTerm
+		}
+		e.Extensions = nil
+	}
+	return nil
+}
