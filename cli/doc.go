@@ -15,7 +15,7 @@
 //	  1  another error, an unknown outcome among them
 //	  2  the command line, or an argument in it, is not acceptable
 //	 75  not acquired, the lease is held
-//	 78  serve: the node was removed from its cluster, or its state has diverged
+//	 78  serve: the node was removed, its data is a stale copy, or its state has diverged
 //	123  the lease is lost: the token, or the request id, names a grant that is over
 //	125  no server could be reached, or none could serve
 //	128+n ended by signal n

@@ -84,6 +84,7 @@ func exitCode(err error) int {
 	var status *exitStatus
 	var unstarted *supervise.StartError
 	var removed *cluster.RemovedError
+	var stale *cluster.StaleError
 	var diverged *cluster.DivergedError
 	switch {
 	case err == nil:
@@ -92,7 +93,7 @@ func exitCode(err error) int {
 		return status.code
 	case errors.As(err, &unstarted):
 		return unstarted.Code
-	case errors.As(err, &removed), errors.As(err, &diverged):
+	case errors.As(err, &removed), errors.As(err, &stale), errors.As(err, &diverged):
 		return exitRemoved
 	case errors.As(err, &signalled):
 		return exitSignal + int(signalled.Signal)

@@ -66,7 +66,8 @@ func (p *program) serveCommand(run func(ctx context.Context, f serveFlags) error
 		UsageText: "leasehold serve --id n1 --address 127.0.0.1:8001 --data data/n1 --cluster n1=127.0.0.1:8001,n2=127.0.0.1:8002,n3=127.0.0.1:8003",
 		Description: "Every node is started with the same --cluster list, in any order. It forms the first configuration, and\n" +
 			"can be left out once the data folder holds state; a node that moves to another --address has to be started without\n" +
-			"it. A further node joins by --join, which is ignored then. One that was removed (leasehold members remove) exits 78.\n" +
+			"it. A further node joins by --join, and --cluster forms nothing until those addresses have responded.\n" +
+			"A node that was removed (leasehold members remove), has stale data or has diverged exits 78.\n" +
 			"A TERM, an INT or a closed terminal ends the node in order: it hands leadership over first. It never waits for whoever\n" +
 			"reads its log, on stderr; what nobody reads is left out.",
 		Flags: []urfave.Flag{

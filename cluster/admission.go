@@ -4,104 +4,140 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/fsm"
+	"leasehold/lease"
 	"leasehold/transport"
 )
 
-// joinTimeout bounds the answer to a node that asks to join.
-const joinTimeout = 5 * time.Second
-
-// answerJoin answers a node that asks to join.
-func (n *Node) answerJoin(ctx context.Context, from transport.Hello) transport.Admission {
-	if !n.started() {
-		return transport.Admission{} // Raft does not run here yet
+// admit decides whether a node may connect to this one.
+func (m *membership) admit(channel string, from transport.Hello) error {
+	m.noteClaim(from)
+	n, me := m.node, m.node.identity()
+	switch {
+	case from.ID == me.ID:
+		return fmt.Errorf("this node is %s itself (%s), and so is the one that connects (%s)", me.ID, me.Address, from.Address)
+	case me.ClusterID != "" && from.ClusterID != "" && me.ClusterID != from.ClusterID:
+		return fmt.Errorf("%s belongs to cluster %s, this is cluster %s", from.ID, from.ClusterID, me.ClusterID)
+	case me.Founders != nil && from.Founders != nil && !shareFounder(me.Founders, from.Founders):
+		// The leader of the old life would take the members of the new one for its own.
+		return fmt.Errorf("%s and %s are of the same cluster before and after it was restored from a backup; stop the one from before, and let it join with an empty folder", from.ID, me.ID)
 	}
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
-	index, err := n.addMember(ctx, from)
-	if other, ok := errors.AsType[*NotLeader](err); ok {
-		return transport.Admission{Leader: other.Leader.Address}
+	if err := m.checkCurrent(from); err != nil {
+		return err
 	}
-	if err != nil {
-		if taken := n.checkFree(n.servers(), from); taken != nil {
-			err = taken // also without a leader: it is the first thing to know
-		}
-		return transport.Admission{Waiting: err.Error()}
+	if channel == transport.ChannelRaft && !n.started() {
+		return fmt.Errorf("%s does not take part in a cluster yet: %s", me.ID, n.waitingFor())
 	}
-	return transport.Admission{Index: index}
+	return nil
 }
 
-// addMember makes a node a member, unless it is one. A member keeps its suffrage.
-func (n *Node) addMember(ctx context.Context, from transport.Hello) (index uint64, err error) {
-	return n.changeMembers(ctx, func(servers []raft.Server) (memberChange, error) {
-		if index := n.removedAt(from); index != 0 { // a new leader may not have known it earlier
-			return nil, &transport.Removed{Index: index}
+// checkCurrent refuses a node that the committed configuration shows to be removed or stale. This
+// is also the comparison in the compare-and-swap of a move.
+func (m *membership) checkCurrent(h transport.Hello) error {
+	if index := m.removedAt(h); index != 0 {
+		return &transport.Removed{Index: index}
+	}
+	servers, index := m.node.committed.get()
+	s, ok := m.find(servers, h)
+	if address := string(s.Address); ok && h.AddressSince != 0 && index > h.AddressSince && address != h.Address && address != h.MovingFrom {
+		return &transport.Moved{Address: address}
+	}
+	return nil
+}
+
+// removedAt returns the index of a committed configuration without the node that sent h, if the
+// node was a member before. Otherwise it returns 0.
+func (m *membership) removedAt(h transport.Hello) uint64 {
+	servers, index := m.node.committed.get()
+	if _, ok := m.find(servers, h); ok || h.MemberSince == 0 || index <= h.MemberSince {
+		return 0
+	}
+	return index
+}
+
+// find returns the member that sent h.
+func (m *membership) find(servers []raft.Server, h transport.Hello) (raft.Server, bool) {
+	for _, s := range servers {
+		if m.matches(s.ID, h) {
+			return s, true
 		}
-		if err := n.checkFree(servers, from); err != nil {
+	}
+	return raft.Server{}, false
+}
+
+// changeTimeout bounds a change of the members that no client waits for.
+const changeTimeout = 5 * time.Second
+
+// handleJoin responds to a node that asks to join or to move.
+func (m *membership) handleJoin(ctx context.Context, from transport.Hello) transport.Admission {
+	if !m.node.started() {
+		return transport.Admission{}
+	}
+	// A move that is committed needs no leader, and the next leader may need the member's vote.
+	servers, index := m.node.committed.get()
+	if s, ok := m.find(servers, from); ok && from.MovingFrom != "" && string(s.Address) == from.Address && from.AddressSince != 0 && index > from.AddressSince {
+		return transport.Admission{Index: index}
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	index, err := m.change(ctx, func(servers []raft.Server) (*memberChange, error) { return m.planAdmission(ctx, servers, from) })
+	if err == nil {
+		return transport.Admission{Index: index}
+	}
+	response := transport.Admission{Pending: m.pendingMove(from)}
+	if other, ok := errors.AsType[*NotLeader](err); ok {
+		response.Leader = other.Leader.Address
+	} else if taken := m.checkFree(m.node.servers(), from); taken != nil {
+		response.Waiting = taken.Error() // the operator has to act, with or without a leader
+	} else {
+		response.Waiting = err.Error()
+	}
+	return response
+}
+
+// planAdmission returns the next change that makes a node a member at its address, or nil if it
+// is one. A member that moves keeps its suffrage.
+func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, from transport.Hello) (*memberChange, error) {
+	if err := m.checkCurrent(from); err != nil { // a new leader may not have known when it was dialled
+		return nil, err
+	}
+	if err := m.checkFree(servers, from); err != nil {
+		return nil, err
+	}
+	member, ok := m.find(servers, from)
+	switch {
+	case ok && member.Suffrage == raft.Voter && from.Founders == nil && m.node.identity().Founders[from.ID] != from.Incarnation:
+		return nil, fmt.Errorf("this data directory was copied from %s before that node joined; start on an empty directory", from.ID)
+	case ok && string(member.Address) == from.Address:
+		return nil, nil
+	case ok:
+		if err := m.checkMove(ctx, member, from); err != nil {
 			return nil, err
 		}
-		for _, s := range servers {
-			known := peerOf(s.ID, s.Address)
-			switch {
-			case n.matches(s.ID, from) && known.Address == from.Address:
-				return nil, nil
-			case n.matches(s.ID, from):
-				return n.moveMember(servers, s, from)
-			case known.ID == from.ID || known.Address == from.Address:
-				return n.removal(s), nil // it has never voted
-			}
-		}
-		if old := n.peers.older(); old != "" {
-			return nil, errOlder(old)
-		}
-		return n.addition(raft.Server{Suffrage: raft.Nonvoter, ID: joinedID(from.ID, from.Incarnation), Address: raft.ServerAddress(from.Address)}), nil
-	})
-}
-
-func errOlder(id string) error {
-	return fmt.Errorf("%s runs a version that knows only the first members; upgrade all nodes before one joins", id)
-}
-
-// isCopy reports whether the node that answers at the old address of a moved one is another process
-// with the same data folder. The moved one may still be reached there, if it has only got another
-// name; then both say the same address.
-func isCopy(atOld, moved transport.Hello) bool {
-	return atOld.Incarnation == moved.Incarnation && atOld.Address != moved.Address
-}
-
-func errCopy(running Peer) error {
-	return fmt.Errorf("%s runs at %s with the same data folder; one of the two must be a copy, and may not run", running.ID, running.Address)
-}
-
-// moveMember gives a member its new address. The same folder proves that it is the same node,
-// unless somebody has copied it and both run.
-func (n *Node) moveMember(servers []raft.Server, s raft.Server, moved transport.Hello) (memberChange, error) {
-	known := peerOf(s.ID, s.Address)
-	if c := n.peers.contact(known.ID); c.isReachable() && isCopy(c.hello, moved) {
-		return nil, errCopy(known)
+		return relocation(servers, member, from.Address), nil
 	}
-	return n.relocation(servers, s, moved.Address), nil
-}
-
-// relocation gives a member another address. A nonvoter that was there goes first.
-func (n *Node) relocation(servers []raft.Server, s raft.Server, address string) memberChange {
-	for _, other := range servers {
-		if string(other.Address) == address && other.Suffrage != raft.Voter {
-			return n.removal(other)
-		}
-	}
-	s.Address = raft.ServerAddress(address)
-	return n.addition(s)
-}
-
-// checkFree refuses the id or the address of a voter to a node with another data folder.
-func (n *Node) checkFree(servers []raft.Server, from transport.Hello) error {
 	for _, s := range servers {
+		if known := peerOf(s.ID, s.Address); known.ID == from.ID || known.Address == from.Address {
+			return &memberChange{member: s, remove: true}, nil // a nonvoter, as checkFree has shown
+		}
+	}
+	if err := m.checkVersions(servers); err != nil {
+		return nil, err
+	}
+	return &memberChange{member: raft.Server{Suffrage: raft.Nonvoter, ID: joinedID(from.ID, from.Incarnation), Address: raft.ServerAddress(from.Address)}}, nil
+}
+
+// checkFree refuses the ID or the address of a voter to a node with another data directory.
+func (m *membership) checkFree(servers []raft.Server, from transport.Hello) error {
+	for _, s := range votersOf(servers) {
 		known := peerOf(s.ID, s.Address)
-		if s.Suffrage != raft.Voter || n.matches(s.ID, from) || known.ID != from.ID && known.Address != from.Address {
+		if m.matches(s.ID, from) || known.ID != from.ID && known.Address != from.Address {
 			continue
 		}
 		who := fmt.Sprintf("%s is a member with another data folder", known.ID)
@@ -109,6 +145,129 @@ func (n *Node) checkFree(servers []raft.Server, from transport.Hello) error {
 			who = fmt.Sprintf("%s is the address of the member %s", from.Address, known.ID)
 		}
 		return fmt.Errorf("%s. If that one is lost for good: leasehold members remove %s; this node then joins by itself", who, known.ID)
+	}
+	return nil
+}
+
+// checkMove returns nil if a member may move to the address from which it asks.
+func (m *membership) checkMove(ctx context.Context, member raft.Server, from transport.Hello) error {
+	old := string(member.Address)
+	// A node that has not saved an address, or that runs an earlier version, names none.
+	if from.Running || from.MovingFrom != "" && from.MovingFrom != old {
+		return fmt.Errorf("the cluster knows %s at %s, and this data directory does not; it may be a stale copy", from.ID, old)
+	}
+	// The request may have been delayed, or its address mistyped, so the node must be there now.
+	for _, r := range m.probeAll(ctx, []string{old, from.Address}) {
+		switch h := r.hello; {
+		case r.address == old:
+			if r.err == nil && isCopy(h, from) {
+				return fmt.Errorf("%s runs at %s with the same data folder; one of the two must be a copy, and may not run", from.ID, old)
+			}
+		case r.err != nil:
+			return fmt.Errorf("the leader cannot reach the new address: %w", r.err)
+		case h.Incarnation != from.Incarnation || h.Address != from.Address || h.MovingFrom != from.MovingFrom || h.Running:
+			return fmt.Errorf("the leader reaches another process at the new address %s", from.Address)
+		}
+	}
+	return nil
+}
+
+// isCopy reports whether the node that responds at the old address of a moving node is another
+// process with the same incarnation. A node that has only changed its name may still be reached at
+// the old one; then both hellos have the same address.
+func isCopy(atOld, moving transport.Hello) bool {
+	return atOld.Incarnation == moving.Incarnation && atOld.Address != moving.Address
+}
+
+// pendingMove describes the entry in this node's log that makes the move which a node asks for. It
+// returns nil if there is no such entry.
+func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
+	n := m.node
+	member, ok := m.find(n.servers(), from)
+	if !ok || from.MovingFrom == "" || string(member.Address) != from.Address {
+		return nil
+	}
+	c := m.storedConfig()
+	if c.addressOf(member.ID) != from.Address || c.index <= from.AddressSince {
+		return nil
+	}
+	voters := votersOf(c.servers)
+	p := &transport.PendingMove{Index: c.index, Term: c.term, Majority: len(voters)/2 + 1}
+	author := m.authorOf(c) // a leader stores a configuration before it sends it
+	for _, id := range names(voters) {
+		if id != from.ID && (id == n.cfg.ID || id == author) {
+			p.StoredBy = append(p.StoredBy, id)
+		}
+	}
+	return p
+}
+
+// authorOf returns the ID of the leader that appended a configuration, or "" if it is unknown.
+// Every leader appends a lease.Lead before it changes the members.
+func (m *membership) authorOf(c configuration) (id string) {
+	m.node.machine.View(func(t *lease.Table) {
+		if lead, at := t.Leader(); at.Term == c.term {
+			id = lead.Node
+		}
+	})
+	var e raft.Log
+	for i := c.index; id == "" && m.node.stores.Log.GetLog(i, &e) == nil && e.Term == c.term; i-- {
+		if command, err := fsm.DecodeCommand(e.Data); e.Type == raft.LogCommand && err == nil {
+			if lead, ok := command.(lease.Lead); ok {
+				id = lead.Node
+			}
+		}
+	}
+	return id
+}
+
+// The first released version knows only the initial members, and does not check incarnations. It
+// would count the vote of a new node at the address of an old one. So a node can join only when
+// every initial member is known to run a later version.
+
+// isOlder reports whether a node runs the first released version, whose hello has no MemberSince.
+func isOlder(h transport.Hello) bool { return h.Running && h.MemberSince == 0 }
+
+func errOlder(id string) error {
+	return fmt.Errorf("%s runs a version that knows only the first members; upgrade all nodes before one joins", id)
+}
+
+// saveVersions saves what the latest probes show of the versions of the other initial members.
+func (m *membership) saveVersions() error {
+	me := m.node.identity()
+	heard := make(map[string]bool)
+	for id := range me.Founders {
+		h := m.node.peers.contact(id).hello
+		if upgraded, known := me.Upgraded[id]; h.Running && (!known || upgraded == isOlder(h)) {
+			heard[id] = !isOlder(h)
+		}
+	}
+	if len(heard) == 0 {
+		return nil
+	}
+	return m.node.updateIdentity(func(id *Identity) {
+		all := make(map[string]bool)
+		maps.Copy(all, id.Upgraded)
+		maps.Copy(all, heard)
+		id.Upgraded = all
+	})
+}
+
+// checkVersions returns nil if every member runs a version that lets nodes join.
+func (m *membership) checkVersions(servers []raft.Server) error {
+	if err := m.saveVersions(); err != nil {
+		return err
+	}
+	// A member that has joined shows that an earlier leader knew all versions.
+	checked := slices.ContainsFunc(servers, func(s raft.Server) bool { return hasJoined(s.ID) })
+	for _, s := range servers {
+		id := string(s.ID)
+		switch upgraded, known := m.node.identity().Upgraded[id]; {
+		case known && !upgraded:
+			return errOlder(id)
+		case !known && !checked && id != m.node.cfg.ID:
+			return fmt.Errorf("the version of %s is unknown, because it has not responded to this leader; start it or remove it before a node joins", id)
+		}
 	}
 	return nil
 }

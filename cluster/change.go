@@ -6,35 +6,45 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// The leader changes the members, one at a time, each with an entry of its own: so a majority
-// of the old members and one of the new ones have a node in common.
+// The leader changes one member at a time, each with an entry of its own, so that a majority of
+// the old voters and a majority of the new voters have a node in common (Raft thesis, 4.1). Joins,
+// moves, promotions and removals all go through membership.change, and so through one gate.
 
-// memberChange proposes one change to the configuration that stands at an index of the log.
-type memberChange func(at uint64) raft.IndexFuture
+// memberChange adds, updates or removes one member.
+type memberChange struct {
+	member raft.Server // as it is after the change, unless it is removed
+	remove bool
+	// needs lists the members that must respond, in addition to a majority of the new voters.
+	needs []raft.Server
+}
 
-func (n *Node) addition(s raft.Server) memberChange {
-	return func(at uint64) raft.IndexFuture {
-		n.log.Info("members change", "node", peerOf(s.ID, s.Address).ID, "address", s.Address, "as", strings.ToLower(s.Suffrage.String()))
-		if s.Suffrage == raft.Voter {
-			return n.raft.AddVoter(s.ID, s.Address, at, enqueueTimeout)
+// applyTo returns the members after the change.
+func (c *memberChange) applyTo(servers []raft.Server) []raft.Server {
+	next := slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.ID == c.member.ID })
+	if c.remove {
+		return next
+	}
+	return append(next, c.member)
+}
+
+// relocation gives a member another address. A nonvoter at that address is removed first.
+func relocation(servers []raft.Server, member raft.Server, address string) *memberChange {
+	for _, other := range servers {
+		if string(other.Address) == address && other.Suffrage != raft.Voter {
+			return &memberChange{member: other, remove: true}
 		}
-		return n.raft.AddNonvoter(s.ID, s.Address, at, enqueueTimeout)
 	}
+	member.Address = raft.ServerAddress(address)
+	return &memberChange{member: member}
 }
 
-func (n *Node) removal(s raft.Server) memberChange {
-	return func(at uint64) raft.IndexFuture {
-		n.log.Info("members change", "removed", peerOf(s.ID, s.Address).ID, "address", s.Address)
-		return n.raft.RemoveServer(s.ID, at, enqueueTimeout)
-	}
-}
-
-// beginChange returns nil if this node leads and does not step down. It counts as a proposal
-// until n.proposals.leave is called.
+// beginChange returns nil if this node leads and is not stepping down. The change counts as a
+// proposal until n.proposals.leave is called.
 func (n *Node) beginChange(ctx context.Context) error {
 	if _, err := n.serve(ctx); err != nil {
 		return err
@@ -45,38 +55,129 @@ func (n *Node) beginChange(ctx context.Context) error {
 	return nil
 }
 
-// changeMembers makes one change after the other, until next has none for the members that
-// there are then. It returns the index of their configuration.
-func (n *Node) changeMembers(ctx context.Context, next func([]raft.Server) (memberChange, error)) (uint64, error) {
+// change makes one change after another, until plan has none for the members that exist by then.
+// It returns the index of their configuration.
+func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memberChange, error)) (uint64, error) {
+	n := m.node
 	if err := n.beginChange(ctx); err != nil {
 		return 0, err
 	}
 	defer n.proposals.leave()
 	select {
-	case n.changing <- struct{}{}:
-		defer func() { <-n.changing }()
+	case m.changing <- struct{}{}:
+		defer func() { <-m.changing }()
 	case <-ctx.Done():
-		return 0, &Unavailable{NoQuorum, "another change of the members has not ended yet"}
-	}
-	if _, err := n.serve(ctx); err != nil { // the change before may have had another node lead
-		return 0, err
+		return 0, errChangeInProgress()
 	}
 	for {
-		servers, at := n.committed.get()
-		change, err := next(servers)
-		if err != nil || change == nil {
-			return at, err
+		if _, err := n.serve(ctx); err != nil { // an earlier change may have transferred leadership
+			return 0, err
 		}
-		if err := n.awaitChange(ctx, func() raft.Future { return change(at) }); err != nil {
+		servers, index := n.committed.get()
+		if !slices.Equal(servers, n.servers()) { // an earlier caller has stopped waiting for its change
+			if sleep(ctx, gatePoll) != nil {
+				return 0, errChangeInProgress()
+			}
+			continue
+		}
+		c, err := plan(servers)
+		if err != nil || c == nil {
+			return index, err
+		}
+		if err := m.gate(ctx, servers, c); err != nil {
+			return 0, err
+		}
+		if c.remove && c.member.ID == raftID(n.identity()) {
+			return 0, m.handOver(ctx)
+		}
+		if err := m.commit(ctx, c, index); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// awaitChange returns nil once a change is committed, or was not made because the members
-// had changed meanwhile.
-func (n *Node) awaitChange(ctx context.Context, change func() raft.Future) error {
-	err := n.shim.Await(ctx, change)
+func errChangeInProgress() error {
+	return &Unavailable{NoQuorum, "another change of the members has not ended yet"}
+}
+
+const gatePoll = 10 * time.Millisecond
+
+// gate returns nil if a majority of the voters after a change has just confirmed that it has the
+// committed log. A configuration takes effect when it is appended, so one without such a majority
+// would stop the cluster, and could never be undone.
+func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberChange) error {
+	voters := votersOf(c.applyTo(servers))
+	if len(voters) == 0 {
+		return &Unsafe{fmt.Sprintf("%s is the only voter; to end the cluster, stop it", peerOf(c.member.ID, c.member.Address).ID)}
+	}
+	majority := len(voters)/2 + 1
+	asked := slices.Concat(voters, c.needs)
+	enough := func(silent []raft.Server) bool {
+		return len(without(voters, silent)) >= majority && len(without(c.needs, silent)) == len(c.needs)
+	}
+	// A change of the voters can use up the last tolerated failure, so it first waits for all of
+	// them. Only the second round decides, because a voter may have crashed during that wait.
+	var silent []raft.Server
+	if len(voters) != len(votersOf(servers)) {
+		silent = m.awaitConfirmations(ctx, asked, func(silent []raft.Server) bool { return len(silent) == 0 })
+	}
+	if enough(silent) {
+		silent = m.awaitConfirmations(ctx, asked, enough)
+	}
+	if _, err := m.node.serve(ctx); err != nil { // only a leader receives confirmations
+		return err
+	}
+	responding := without(voters, silent)
+	switch {
+	case ctx.Err() != nil:
+		return &Unavailable{NoQuorum, "the voters did not respond before the request ended"}
+	case enough(silent):
+		return nil
+	case len(responding) >= majority:
+		return &Unsafe{"the change needs these members, which are down or behind: " + strings.Join(names(without(c.needs, without(c.needs, silent))), ", ")}
+	}
+	return &Unsafe{fmt.Sprintf("after that %d of %d voters would respond (%s) and a majority is %d: the cluster would stop, and this could not be undone. Down or behind: %s",
+		len(responding), len(voters), strings.Join(names(responding), ", "), majority, strings.Join(names(without(voters, responding)), ", "))}
+}
+
+// awaitConfirmations waits for members to confirm, in response to a request sent after this call,
+// every entry that is committed now. It returns those that have not, as soon as done accepts them
+// or time is up.
+func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
+	n := m.node
+	ctx, cancel := context.WithTimeout(ctx, max(reachableFor, 2*n.cfg.HeartbeatTimeout))
+	defer cancel()
+	begun, committed, me := time.Now(), n.raft.CommitIndex(), raftID(n.identity())
+	silent := slices.Clone(members)
+	for {
+		silent = slices.DeleteFunc(silent, func(s raft.Server) bool {
+			index, sentAt := n.shim.Confirmed(s.ID)
+			return s.ID == me || index >= committed && sentAt.After(begun)
+		})
+		if done(silent) || sleep(ctx, gatePoll) != nil {
+			return silent
+		}
+	}
+}
+
+// commit proposes a change to the configuration at an index. It returns nil once the change is
+// committed, or was not made because the configuration had changed meanwhile.
+func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) error {
+	n, s := m.node, c.member
+	if id := peerOf(s.ID, s.Address).ID; c.remove {
+		n.log.Info("members change", "removed", id, "address", s.Address)
+	} else {
+		n.log.Info("members change", "node", id, "address", s.Address, "as", strings.ToLower(s.Suffrage.String()))
+	}
+	err := n.shim.Await(ctx, func() raft.Future {
+		switch {
+		case c.remove:
+			return n.raft.RemoveServer(s.ID, index, enqueueTimeout)
+		case s.Suffrage == raft.Voter:
+			return n.raft.AddVoter(s.ID, s.Address, index, enqueueTimeout)
+		}
+		return n.raft.AddNonvoter(s.ID, s.Address, index, enqueueTimeout)
+	})
 	switch {
 	case err != nil && errors.Is(err, context.Cause(ctx)):
 		return &Unknown{err}
@@ -93,7 +194,34 @@ func (n *Node) awaitChange(ctx context.Context, change func() raft.Future) error
 	return err
 }
 
-// NoMember: there is no member with that id. Nothing happened.
+// handOver transfers leadership, so that the next leader can remove this node.
+func (m *membership) handOver(ctx context.Context) error {
+	next, err := m.node.Transfer(ctx, "")
+	if err != nil {
+		return err
+	}
+	return &HandedOver{&NotLeader{next}}
+}
+
+// Remove takes a member out of the cluster, and returns the index of the configuration without
+// it. A leader that is to be removed transfers leadership first, and returns *HandedOver.
+func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
+	var target raft.ServerID // once it is known, a new node that joins under the same ID is safe
+	return n.members.change(ctx, func(servers []raft.Server) (*memberChange, error) {
+		for _, s := range servers {
+			if s.ID == target || target == "" && peerOf(s.ID, s.Address).ID == id {
+				target = s.ID
+				return &memberChange{member: s, remove: true}, nil
+			}
+		}
+		if target == "" {
+			return nil, &NoMember{id, names(servers)}
+		}
+		return nil, nil
+	})
+}
+
+// NoMember reports that no member has the ID. Nothing happened.
 type NoMember struct {
 	ID      string
 	Members []string
@@ -103,87 +231,8 @@ func (e *NoMember) Error() string {
 	return fmt.Sprintf("%q is no member; the members are %s", e.ID, strings.Join(e.Members, ", "))
 }
 
-// Unsafe: what was asked for could stop the cluster for good, or cannot work. Nothing
+// Unsafe reports that a request could stop the cluster permanently, or cannot work. Nothing
 // happened.
 type Unsafe struct{ Detail string }
 
 func (e *Unsafe) Error() string { return e.Detail }
-
-// Remove takes a member out of the cluster and returns the index of the configuration
-// without it. A leader that is to go hands over first, and returns *HandedOver.
-func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
-	removed := false
-	index, err := n.changeMembers(ctx, func(servers []raft.Server) (memberChange, error) {
-		i := slices.IndexFunc(servers, func(s raft.Server) bool { return peerOf(s.ID, s.Address).ID == id })
-		switch {
-		case i < 0 && removed:
-			return nil, nil
-		case i < 0:
-			return nil, &NoMember{id, names(servers)}
-		}
-		if err := n.checkRemoval(ctx, servers, i); err != nil {
-			return nil, err
-		}
-		if id == n.cfg.ID {
-			return nil, n.transferBeforeRemoval(ctx)
-		}
-		removed = true
-		return n.removal(servers[i]), nil
-	})
-	return index, err
-}
-
-// transferBeforeRemoval hands leadership over and says to whom.
-func (n *Node) transferBeforeRemoval(ctx context.Context) error {
-	next, err := n.Transfer(ctx, "")
-	if err != nil {
-		return err
-	}
-	return &HandedOver{&NotLeader{next}}
-}
-
-// checkRemoval: of the voters that are left a majority must answer, or nothing could ever
-// be changed again.
-func (n *Node) checkRemoval(ctx context.Context, servers []raft.Server, i int) error {
-	gone := servers[i]
-	if gone.Suffrage != raft.Voter {
-		return nil
-	}
-	answering := n.peers.answering(ctx)
-	var answer, silent []string
-	for _, s := range servers {
-		switch id := peerOf(s.ID, s.Address).ID; {
-		case s.Suffrage != raft.Voter || s.ID == gone.ID:
-		case slices.Contains(answering, id):
-			answer = append(answer, id)
-		default:
-			silent = append(silent, id)
-		}
-	}
-	left := len(answer) + len(silent)
-	majority := left/2 + 1
-	switch {
-	case left == 0:
-		return &Unsafe{fmt.Sprintf("%s is the only voter; to end the cluster, stop it", peerOf(gone.ID, gone.Address).ID)}
-	case len(answer) >= majority:
-		return nil
-	}
-	return &Unsafe{fmt.Sprintf("after that %d of %d voters would answer (%s) and a majority is %d: the cluster would stop, and this could not be undone. %s",
-		len(answer), left, strings.Join(answer, ", "), majority, areDown(silent))}
-}
-
-func areDown(ids []string) string {
-	if len(ids) == 1 {
-		return "The one that is down is " + ids[0]
-	}
-	return "Those that are down are " + strings.Join(ids, ", ")
-}
-
-func names(servers []raft.Server) []string {
-	var all []string
-	for _, s := range servers {
-		all = append(all, peerOf(s.ID, s.Address).ID)
-	}
-	slices.Sort(all)
-	return all
-}

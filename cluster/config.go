@@ -203,3 +203,16 @@ func formatPeers(peers []Peer) string {
 func sortedPeers(peers []Peer) []Peer {
 	return slices.SortedFunc(slices.Values(peers), func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 }
+
+// validateJoin checks the addresses of --join.
+func (c Config) validateJoin() error {
+	for _, address := range c.Join {
+		if err := checkAddress("an address to join", address); err != nil {
+			return err
+		}
+	}
+	if len(c.Join) > 0 && !slices.ContainsFunc(c.Join, func(a string) bool { return a != c.Address }) {
+		return fmt.Errorf("the only address to join (%s) is that of this node; name a member of the cluster", strings.Join(c.Join, ","))
+	}
+	return nil
+}

@@ -23,10 +23,10 @@
 //	an expiry     leadership.go (observe) ─▶ expiry/keeper.go ─▶ expiry/propose.go
 //	              ─▶ leadership.go (propose) ─▶ propose.go
 //	a read        read.go ─▶ readindex.go ─▶ link.go (runLink)
-//	start, stop   open.go, identity.go, formation.go, stop.go
-//	members       member.go, join.go, admission.go, change.go, promote.go, transfer.go,
-//	              memberlist.go (what users see of them)
-//	a backup      backup.go, restore.go
+//	start, stop   open.go, identity.go, stop.go, transfer.go
+//	members       membership.go (the states), member.go, bootstrap.go, join.go, admission.go,
+//	              change.go, promote.go, memberlist.go (what users see of them)
+//	a backup      backup.go, restore.go, life.go
 //
 // # Time
 //

@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"leasehold/transport"
 )
@@ -17,205 +14,144 @@ import (
 // # How a node joins
 //
 //	new node                                   leader
-//	   ├──── join: id, address, folder ─────────▶│ is the id free, and the address?
-//	   │                                         ├─ adds it as a nonvoter (a learner)
+//	   ├── join: ID, address, incarnation ──────▶│ checks that the ID and the address are free
+//	   │                                         ├─ adds the node as a nonvoter (a learner)
 //	   │◀──── member since index 812 ────────────┤
 //	   ├─ saves that, starts Raft                │
 //	   │◀──── log or snapshot ───────────────────┤
-//	   │                                         └─ ready: promote.go makes it a voter
+//	   │                                         └─ later, promote.go makes it a voter
 //
-// To ask again is harmless: the folder shows that it is the same node. So a node asks until it
-// has the first entry of its log, whatever answers were lost. That is also how it learns that it
-// was removed again meanwhile. A member that has moved to another address asks in the same way.
+// Repeating the request is harmless, because the incarnation shows that it is the same node. This
+// file has the node's side, admission.go has the cluster's.
+//
+// # How a member moves
+//
+// A member that starts at another address sends the same request, with the address that it had.
+// The leader agrees only if the configuration has that address, or the new one already. The member
+// saves the new address, and only then starts Raft. A copy of its directory that was left behind
+// has the old address, so the others refuse it as stale.
 
 const joinRetry = time.Second
 
-// tryJoin asks the cluster once. It reports whether this node is a member now, and if not, what
-// it waits for.
-func (n *Node) tryJoin(ctx context.Context) (joined bool, waiting string, err error) {
-	todo, asked := n.joinAddresses(), make(map[string]bool)
-	for len(todo) > 0 {
-		address := todo[0]
-		todo = todo[1:]
-		if asked[address] || address == n.cfg.Address {
-			continue
-		}
-		asked[address] = true
-		answer, from, err := n.askToJoin(ctx, address)
-		refused, _ := errors.AsType[*transport.RefusedError](err)
-		switch {
-		case refused != nil && n.removalIn(refused) != 0:
-			n.noteRemoval(n.removalIn(refused))
-			return false, "", n.Err()
-		case refused != nil && isOlder(refused.From):
-			waiting = errOlder(refused.From.ID).Error()
-		case err != nil:
-			waiting = cmp.Or(waiting, err.Error())
-		case answer.Leader != "":
-			todo = slices.Insert(todo, 0, answer.Leader)
-		case answer.Index == 0:
-			waiting = cmp.Or(answer.Waiting, waiting) // says more than that somebody else does not answer
-		default:
-			return true, "", n.becomeMember(answer.Index, from)
-		}
+// join asks once to become a member. It returns what this node waits for, or "" if it is a member.
+func (m *membership) join(ctx context.Context, addresses []string) (waiting string, err error) {
+	admitted, waiting, err := m.requestAdmission(ctx, addresses)
+	if admitted == nil {
+		return waiting, err
 	}
-	return false, cmp.Or(waiting, "no member answers"), nil
-}
-
-// askToJoin asks one node to join. The leader may take long to answer, so a quick question first
-// finds out whether there is a node.
-func (n *Node) askToJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
-	if _, err := n.askOnce(ctx, Peer{Address: address}); err != nil {
-		return transport.Admission{}, transport.Hello{}, err
+	if me := m.node.identity(); admitted.by.Founders[me.ID] == me.Incarnation {
+		return "", m.bootstrapLate(admitted.by)
 	}
-	return n.transport.Join(ctx, address)
-}
-
-// joinAddresses returns the addresses of nodes that may be members.
-func (n *Node) joinAddresses() []string {
-	all := slices.Clone(n.cfg.Join)
-	for _, s := range n.lastKnownMembers() {
-		all = append(all, string(s.Address))
-	}
-	for _, p := range append(sortedPeers(n.cfg.Founders), sortedPeers(peersOf(n.identity().FoundersAt))...) {
-		all = append(all, p.Address)
-	}
-	return all
-}
-
-// lastKnownMembers returns the members by this node's own log and snapshots, also before Raft runs.
-func (n *Node) lastKnownMembers() []raft.Server {
-	if n.started() {
-		return n.servers() // without the search below, which can be long
-	}
-	first, err := n.stores.Log.FirstIndex()
-	last, lastErr := n.stores.Log.LastIndex()
-	if errors.Join(err, lastErr) != nil {
-		return nil
-	}
-	for i := last; i >= first && i > 0; i-- {
-		var e raft.Log
-		if err := n.stores.Log.GetLog(i, &e); err == nil && e.Type == raft.LogConfiguration {
-			return raft.DecodeConfiguration(e.Data).Servers
-		}
-	}
-	if kept, err := n.stores.Snapshots.List(); err == nil && len(kept) > 0 {
-		return kept[0].Configuration.Servers
-	}
-	return nil
-}
-
-// becomeMember saves that the leader has made this node a member.
-func (n *Node) becomeMember(index uint64, leader transport.Hello) error {
-	return n.updateIdentity(func(id *Identity) {
-		id.Address = n.cfg.Address
-		if id.Founders[id.ID] == id.Incarnation {
-			return // a first member that has moved
-		}
-		id.JoinedAt = index
-		id.Founders, id.FoundersAt, id.ClusterID = leader.Founders, leader.Listed, leader.ClusterID
+	return "", m.node.updateIdentity(func(id *Identity) {
+		id.JoinedAt, id.AddressSince, id.Claimants = admitted.index, admitted.index, nil
+		id.Founders, id.FoundersAt, id.ClusterID = admitted.by.Founders, admitted.by.Listed, admitted.by.ClusterID
 	})
 }
 
-// hasMoved reports whether this node was a member at another address.
-func (n *Node) hasMoved() bool {
-	id := n.identity()
-	return id.Address != n.cfg.Address && !n.isAlone()
-}
-
-// isAlone reports whether this node is the only voter. It corrects its address itself, once
-// it leads.
-func (n *Node) isAlone() bool {
-	voters := slices.DeleteFunc(n.lastKnownMembers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
-	return len(voters) == 1 && voters[0].ID == raftID(n.identity())
-}
-
-// checkNoCopy refuses to start the only voter at another address while it runs at the old one.
-// Nobody else could: each of the two would lead a cluster of its own, with the same tokens.
-func (n *Node) checkNoCopy(ctx context.Context) error {
-	id := n.identity()
-	if id.Address == n.cfg.Address {
-		return nil
+// move returns when the cluster knows this member at its new address.
+func (m *membership) move(ctx context.Context) error {
+	n := m.node
+	from, to := n.identity().Address, n.cfg.Address
+	err := n.updateIdentity(func(id *Identity) { id.RequestedAddresses = appendRecent(id.RequestedAddresses, to) })
+	if err != nil {
+		return err
 	}
-	old := Peer{id.ID, id.Address}
-	if h, err := n.askOnce(ctx, old); err == nil && isCopy(h, n.hello()) {
-		return errCopy(old)
+	moved := func(index uint64) error {
+		return n.updateIdentity(func(id *Identity) { id.Address, id.AddressSince, id.RequestedAddresses = to, index, nil })
 	}
-	return nil
-}
-
-// move waits until the other members know the new address of this one.
-func (n *Node) move(ctx context.Context) error {
+	onlyVoter, addresses := m.isOnlyVoter(), m.knownAddresses()
 	for {
-		moved, waiting, err := n.tryJoin(ctx)
-		if moved || err != nil {
+		if h, err := m.probe(ctx, from); err == nil && h.Running && isCopy(h, n.hello()) {
+			m.stopStale(from)
+			return n.Err()
+		}
+		if onlyVoter {
+			return moved(0) // it changes the configuration itself, once it leads (promote.go)
+		}
+		admitted, waiting, err := m.requestAdmission(ctx, addresses)
+		if err != nil {
 			return err
 		}
+		if admitted != nil {
+			return moved(admitted.index)
+		}
 		n.setWaiting(fmt.Sprintf("%s has moved from %s to %s, and the leader of the others has to agree: %s. If there can be none without this node, start it with --address %s again; if all have moved for good, restore the cluster from the folder that is furthest: leasehold snapshot --help",
-			n.cfg.ID, n.identity().Address, n.cfg.Address, waiting, n.identity().Address))
-		select {
-		case <-time.After(joinRetry):
-		case <-ctx.Done():
-			return ctx.Err()
+			n.cfg.ID, from, to, waiting, from))
+		if err := sleep(ctx, joinRetry); err != nil {
+			return err
 		}
 	}
 }
 
-// awaitLog waits until a node that has joined has its first log entry, and saves that it has
-// formed: a folder whose log is empty later has lost it. Until then it goes on asking to join,
-// since it may be removed meanwhile.
-func (n *Node) awaitLog(ctx context.Context) {
-	check, ask := time.NewTicker(formationRetry), time.NewTicker(joinRetry)
-	defer check.Stop()
-	defer ask.Stop()
-	for {
-		select {
-		case <-check.C:
-		case <-ask.C:
-			_, _, _ = n.tryJoin(ctx) // what matters is whether it was removed
-		case <-ctx.Done():
-			return
+// admission says that the configuration at an index has this node at its present address.
+type admission struct {
+	index uint64
+	by    transport.Hello
+}
+
+// requestAdmission sends a join request to each address in turn, and follows redirects. If no
+// member admits this node, it returns what the node waits for, or the error that has stopped it.
+func (m *membership) requestAdmission(ctx context.Context, addresses []string) (_ *admission, waiting string, _ error) {
+	todo, asked := slices.Clone(addresses), map[string]bool{m.node.cfg.Address: true}
+	holders := make(map[[2]uint64][]string) // by index and term of the entry that moves this node
+	for len(todo) > 0 {
+		address := todo[0]
+		todo = todo[1:]
+		if asked[address] {
+			continue
 		}
-		formed, err := n.hasFormed()
-		if err == nil && formed {
-			err = n.updateIdentity(func(id *Identity) { id.Formed = true })
+		asked[address] = true
+		response, from, err := m.sendJoin(ctx, address)
+		if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
+			if m.handleRefusal(refused); m.node.Err() != nil {
+				return nil, "", m.node.Err()
+			}
+			if isOlder(refused.From) {
+				waiting = errOlder(refused.From.ID).Error()
+			}
+		}
+		if p := response.Pending; p != nil {
+			// The leader may have crashed within the move, so that the others need this node's vote,
+			// and look for it at the new address. A majority without this node has stored the move,
+			// so no election can be won at the old address.
+			entry := [2]uint64{p.Index, p.Term}
+			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
+			if len(holders[entry]) >= p.Majority {
+				return &admission{p.Index, from}, "", nil
+			}
 		}
 		switch {
 		case err != nil:
-			n.log.Error("that this node has a log cannot be saved", "error", err)
-		case formed:
-			return
+			waiting = cmp.Or(waiting, err.Error())
+		case response.Index != 0:
+			return &admission{response.Index, from}, "", nil
+		case response.Leader != "":
+			todo = slices.Insert(todo, 0, response.Leader)
+		default:
+			waiting = cmp.Or(response.Waiting, waiting) // it says more than another node's silence
 		}
 	}
+	return nil, cmp.Or(waiting, "no member responds"), nil
 }
 
-// rejoin asks to join whenever this node knows no leader. The others may have another address of
-// it, where nobody reaches it: it had moved, ended before it had saved that, and was started at the
-// old address again; or a request that it had made at the old address arrived late.
-func (n *Node) rejoin(ctx context.Context) {
-	ask := time.NewTicker(joinRetry)
-	defer ask.Stop()
-	for {
-		select {
-		case <-ask.C:
-		case <-ctx.Done():
-			return
-		}
-		if n.knownLeader().ID == "" {
-			_, _, _ = n.tryJoin(ctx) // what matters is what the leader does
-		}
+// sendJoin sends one join request. The leader may take long to respond, so a quick probe first
+// finds out whether there is a node at all.
+func (m *membership) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
+	if _, err := m.probe(ctx, address); err != nil {
+		return transport.Admission{}, transport.Hello{}, err
 	}
+	return m.node.transport.Join(ctx, address)
 }
 
-// validateJoin checks the addresses of --join.
-func (c Config) validateJoin() error {
-	for _, address := range c.Join {
-		if err := checkAddress("an address to join", address); err != nil {
-			return err
-		}
+// knownAddresses returns the addresses of all nodes that may be members.
+func (m *membership) knownAddresses() []string {
+	var all []string
+	for _, s := range m.storedConfig().servers {
+		all = append(all, string(s.Address))
 	}
-	if len(c.Join) > 0 && !slices.ContainsFunc(c.Join, func(a string) bool { return a != c.Address }) {
-		return fmt.Errorf("the only address to join (%s) is that of this node; name a member of the cluster", strings.Join(c.Join, ","))
+	all = append(all, m.configuredAddresses()...)
+	for _, p := range peersOf(m.node.identity().FoundersAt) {
+		all = append(all, p.Address)
 	}
-	return nil
+	return all
 }

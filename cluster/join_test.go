@@ -4,16 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
@@ -125,77 +120,6 @@ func TestJoin_MovedToSpare(t *testing.T) {
 	}
 }
 
-// A node moves, and ends after the leader has agreed and before it has saved that. Then it is
-// started at its old address again.
-func TestJoin_MovedAndBack(t *testing.T) {
-	for _, size := range []int{1, 3} {
-		synctest.Test(t, func(t *testing.T) {
-			old := clustertest.AddressOf("n1")
-			at := old
-			c := movable(t, size, "n1", &at)
-			c.Leader()
-			time.Sleep(time.Second)
-			c.Stop("n1")
-			at = "moved:8000"
-			saved := 0
-			c.Disk("n1").Before = func(w clustertest.Write) error {
-				if w != clustertest.WriteIncarnation {
-					return nil
-				}
-				if saved++; saved > 1 { // once when it starts, then its address
-					return errNoPower
-				}
-				return nil
-			}
-			c.Start("n1")
-			c.Until("the new address is known", func() bool { return addressOf(c.Leader(), "n1") == at })
-			c.Crash("n1")
-			c.Disk("n1").Before = nil
-			at = old
-			n1 := c.Start("n1")
-			c.Until("n1 takes part at its old address", func() bool {
-				return addressOf(c.Leader(), "n1") == at && n1.Status().Leader.ID != ""
-			})
-		})
-	}
-}
-
-// A copy of the folder of the only voter does not lead beside it, at another address.
-func TestJoin_CopyOfTheOnlyVoter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		folder := &cluster.Folder{Path: filepath.Join(t.TempDir(), "a"), Logger: hclog.NewNullLogger()}
-		copied := &cluster.Folder{Path: filepath.Join(t.TempDir(), "b"), Logger: hclog.NewNullLogger()}
-		at := clustertest.AddressOf("n1")
-		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.Disk = folder }})
-		c.Leader()
-		c.Stop("n1")
-		if err := os.CopyFS(copied.Path, os.DirFS(folder.Path)); err != nil {
-			t.Fatal(err)
-		}
-		start := func() (*cluster.Node, error) {
-			cfg := cluster.DefaultConfig()
-			cfg.ID, cfg.Address, cfg.Disk, cfg.Network = "n1", "copy:8000", copied, c.Net.Host("copy:8000")
-			return cluster.Open(cfg)
-		}
-		c.Start("n1")
-		if n, err := start(); err == nil || !strings.Contains(err.Error(), "n1 runs at "+at+" with the same data folder") {
-			t.Errorf("beside it: %v", err)
-			if err == nil {
-				time.Sleep(5 * time.Second)
-				t.Logf("%+v", n.Status())
-				n.Close()
-			}
-		}
-		c.Stop("n1")
-		n, err := start()
-		if err != nil {
-			t.Fatalf("in its place: %v", err)
-		}
-		c.Until("it leads", func() bool { return n.Ready() == nil })
-		n.Close()
-	})
-}
-
 // renamed is a network on which n1 has another name as well.
 type renamed struct{ transport.Network }
 
@@ -256,22 +180,5 @@ func TestJoin_EndedBeforeTheLog_NeedsNoAddress(t *testing.T) {
 		c.Disk("n2").Before, first = nil, false
 		n2 := c.Start("n2")
 		c.Until("it takes part", func() bool { return n2.Ready() == nil })
-	})
-}
-
-// A request to join that was made at an old address arrives late, and the leader gives that
-// address to the node, where nobody reaches it. The node asks again.
-func TestJoin_LateRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 1, clustertest.Options{})
-		c.Add("n2")
-		n2 := c.Start("n2")
-		c.Until("n2 takes part", func() bool { return n2.Ready() == nil })
-		time.Sleep(time.Second)
-		member := raft.ServerID("n2~" + c.Disk("n2").Identity().Incarnation)
-		if err := c.Node("n1").Raft().AddNonvoter(member, "old:8000", 0, time.Second).Error(); err != nil {
-			t.Fatal(err)
-		}
-		c.Until("n2 is reached again", func() bool { return addressOf(c.Node("n1"), "n2") == clustertest.AddressOf("n2") })
 	})
 }

@@ -98,7 +98,7 @@ func (l *leadership) run() {
 	l.node.proposeLateExpiries(l.term)
 	var arming sync.WaitGroup
 	arming.Go(func() { l.keeper.Arm(l.ctx) })
-	arming.Go(func() { l.promote(l.ctx) })
+	arming.Go(func() { l.node.members.lead(l.ctx) })
 	defer arming.Wait()
 	l.keeper.Run(l.ctx)
 }

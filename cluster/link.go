@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,19 +11,9 @@ import (
 	"leasehold/transport"
 )
 
-// addressee returns the name and incarnation by which a dial asks for a member. Any other node
-// refuses the connection, so a response is never credited to a member because of its address.
-func (n *Node) addressee(member raft.ServerID) transport.Member {
-	name, incarnation, joined := strings.Cut(string(member), folderMark)
-	if !joined {
-		incarnation = n.identity().Founders[name]
-	}
-	return transport.Member{ID: name, Incarnation: incarnation}
-}
-
 // dialRaft connects to the Raft of a member.
 func (n *Node) dialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
-	return n.transport.DialRaft(ctx, n.addressee(member), string(address))
+	return n.transport.DialRaft(ctx, n.members.addressee(member, string(address)), string(address))
 }
 
 // link is the connection to one peer.
@@ -126,7 +115,7 @@ func (l *link) failed(n *Node, err error) {
 	if !ok {
 		return
 	}
-	n.noteRemoval(n.removalIn(refused))
+	n.members.handleRefusal(refused)
 	if refused.Text != l.refusal {
 		l.refusal = refused.Text
 		n.log.Warn("a peer refuses this node", "node", l.peer.ID, "reason", refused.Text)
@@ -137,7 +126,7 @@ func (l *link) failed(n *Node, err error) {
 func (l *link) connect(ctx context.Context, n *Node) (err error) {
 	if l.probe == nil {
 		l.probe, err = connectProbe(ctx, func(ctx context.Context) (*transport.Probe, error) {
-			return n.transport.ProbeMember(ctx, n.addressee(l.member), l.peer.Address)
+			return n.transport.ProbeMember(ctx, n.members.addressee(l.member, l.peer.Address), l.peer.Address)
 		})
 	}
 	return err

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,23 +9,18 @@ import (
 	"leasehold/transport"
 )
 
-// A member is an id and its data folder. A node that has lost its folder has forgotten
-// votes and entries that the others count on, so it is another member, whatever its id and
-// its address say. Raft tells members apart by their ids alone, so the folder is part of
-// them:
+// A member is a node ID together with one data directory. A node that has lost its directory has
+// forgotten votes and entries that the others count on, so it is a different member, even with the
+// same ID and address. Raft tells members apart by ID alone, so the directory's incarnation is part
+// of the Raft ID:
 //
-//	n2                     a first member; its folder stands in Identity.Founders
-//	n4~8fdbcd97e1968b4e    one that has joined, with the incarnation of its folder
+//	n2                     an initial member; its incarnation is in Identity.Founders
+//	n4~8fdbcd97e1968b4e    a member that has joined, with its incarnation
 //
-// People read n2 and n4, and no configuration has two members with the same such name.
-//
-// A node that connects to a member also checks the folder of the one that answers (link.go).
-// After a voter has moved, a node with an empty folder may listen at its old address. A candidate
-// that does not know of the move would take that node's vote for the voter's, and there could be
-// two leaders.
-const folderMark = "~"
+// Users see n2 and n4, and no configuration has two members with the same such name.
+const incarnationMark = "~"
 
-// raftID is the id of a node in Raft's configuration.
+// raftID returns the ID of a node in Raft's configuration.
 func raftID(id Identity) raft.ServerID {
 	if id.JoinedAt == 0 {
 		return raft.ServerID(id.ID)
@@ -35,77 +29,59 @@ func raftID(id Identity) raft.ServerID {
 }
 
 func joinedID(id, incarnation string) raft.ServerID {
-	return raft.ServerID(id + folderMark + incarnation)
+	return raft.ServerID(id + incarnationMark + incarnation)
 }
 
-// peerOf returns a member by the name that people read.
+func hasJoined(id raft.ServerID) bool { return strings.Contains(string(id), incarnationMark) }
+
+// peerOf returns a member under the name that users see.
 func peerOf(id raft.ServerID, address raft.ServerAddress) Peer {
-	name, _, _ := strings.Cut(string(id), folderMark)
+	name, _, _ := strings.Cut(string(id), incarnationMark)
 	return Peer{name, string(address)}
 }
 
-// memberSince is the index of a configuration in which the node was a member, 0 if it is
-// none yet.
+// addressee returns how a dial names a member. Any other node refuses the connection, and so does
+// a copy of the member's directory that runs at another address.
+func (m *membership) addressee(id raft.ServerID, address string) transport.Member {
+	name, incarnation, joined := strings.Cut(string(id), incarnationMark)
+	if !joined {
+		incarnation = m.node.identity().Founders[name]
+	}
+	return transport.Member{ID: name, Incarnation: incarnation, Address: address}
+}
+
+// matches reports whether the node that sent h has the name and the incarnation of a member.
+func (m *membership) matches(id raft.ServerID, h transport.Hello) bool {
+	member := m.addressee(id, "")
+	return h.ID == member.ID && (h.Incarnation == member.Incarnation || member.Incarnation == "")
+}
+
+// memberSince returns the index of a configuration in which the node was a member, or 0 if it is
+// not a member yet.
 func memberSince(id Identity) uint64 {
 	if id.JoinedAt == 0 && id.Formed {
-		return 1 // a first member: that is the first entry of every log
+		return 1 // the first entry of every log lists the initial members
 	}
 	return id.JoinedAt
 }
 
-// matches reports whether the node that has sent h is that member: by its name and its folder.
-func (n *Node) matches(member raft.ServerID, h transport.Hello) bool {
-	name, folder, joined := strings.Cut(string(member), folderMark)
-	if !joined {
-		folder = n.identity().Founders[name]
-	}
-	return h.ID == name && (h.Incarnation == folder || folder == "")
+func votersOf(servers []raft.Server) []raft.Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
-// removedAt returns the index of a committed configuration without the node that has sent h, if
-// it was a member before, else 0. A member that was removed never comes back: with an empty
-// folder it is another one.
-func (n *Node) removedAt(h transport.Hello) uint64 {
-	servers, index := n.committed.get()
-	if h.MemberSince == 0 || index <= h.MemberSince ||
-		slices.ContainsFunc(servers, func(s raft.Server) bool { return n.matches(s.ID, h) }) {
-		return 0
-	}
-	return index
+// without returns the servers that are not among the others.
+func without(servers, others []raft.Server) []raft.Server {
+	return slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool {
+		return slices.ContainsFunc(others, func(other raft.Server) bool { return other.ID == s.ID })
+	})
 }
 
-// RemovedError: the node is no longer a member of its cluster, and never will be again with
-// this data folder.
-type RemovedError struct {
-	ID    string
-	Index uint64 // of the first configuration without it that it has heard of
-}
-
-func (e *RemovedError) Error() string {
-	return fmt.Sprintf("%s was removed at index %d; to join again, give it an empty folder", e.ID, e.Index)
-}
-
-// noteRemoval stops this node if it was removed at an index, which it knows from its own log or
-// from the refusal of another member. 0: it was not.
-func (n *Node) noteRemoval(index uint64) {
-	if index == 0 {
-		return
+// names returns the names that users see, in order.
+func names(servers []raft.Server) []string {
+	var all []string
+	for _, s := range servers {
+		all = append(all, peerOf(s.ID, s.Address).ID)
 	}
-	if n.identity().RemovedAt == 0 {
-		if err := n.updateIdentity(func(id *Identity) { id.RemovedAt = index }); err != nil {
-			n.log.Error("that this node was removed cannot be saved", "error", err)
-		}
-	}
-	n.fail(&RemovedError{n.cfg.ID, index})
-}
-
-// removalIn returns the index at which this node was removed, by the refusal of another one. It
-// is 0 if that is a node of another cluster, such as the one from before a restore: an earlier
-// version does not compare the founders before it refuses.
-func (n *Node) removalIn(refused *transport.RefusedError) uint64 {
-	me := n.identity()
-	if me.ClusterID != "" && refused.From.ClusterID != me.ClusterID || !shareFounder(me.Founders, refused.From.Founders) {
-		return 0
-	}
-	return refused.RemovedAt
+	slices.Sort(all)
+	return all
 }

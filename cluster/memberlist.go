@@ -41,7 +41,8 @@ func (n *Node) Members() Members {
 	m := Members{ClusterID: n.clusterID(), Leader: n.knownLeader()}
 	m.LifeID = lifeID(n.identity().Founders, m.ClusterID)
 	leads := n.started() && n.raft.State() == raft.Leader
-	for _, member := range membersOf(n.servers()) {
+	servers := n.servers()
+	for i, member := range membersOf(servers) {
 		s := MemberStatus{Member: member, Behind: -1}
 		s.Reachable, s.LastHeard = n.peers.seen(member.ID)
 		voter := member.Suffrage == "voter"
@@ -52,7 +53,7 @@ func (n *Node) Members() Members {
 			s.Behind = int64(n.peers.behind(member.ID))
 		}
 		if leads && !voter {
-			s.Waiting = n.whyNoVoter(member.ID)
+			s.Waiting = n.members.whyNoVoter(servers[i])
 		}
 		m.Members = append(m.Members, s)
 	}
@@ -76,14 +77,15 @@ func membersOf(servers []raft.Server) []Member {
 }
 
 // whyNoVoter says what a nonvoter waits for, as far as the leader can tell.
-func (n *Node) whyNoVoter(id string) string {
+func (m *membership) whyNoVoter(s raft.Server) string {
+	n, id := m.node, peerOf(s.ID, s.Address).ID
 	behind := n.peers.behind(id)
 	switch {
 	case !n.peers.answers(id):
 		return "does not answer"
 	case behind > 0:
 		return fmt.Sprintf("is catching up, %d entries behind", behind)
-	case !n.peers.isReady(id):
+	case !m.isReady(s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
 	}
 	return "spare: takes the place of the next voter that is removed"

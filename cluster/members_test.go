@@ -121,7 +121,7 @@ func TestMembers_UnsafeRemoval(t *testing.T) {
 		c.Crash(rest[0]) // only now: the leader has not missed it yet
 		_, err := leader.Remove(ctx, rest[1])
 		unsafe := (*cluster.Unsafe)(nil)
-		want := fmt.Sprintf("after that 1 of 2 voters would answer (%s) and a majority is 2: the cluster would stop, and this could not be undone. The one that is down is %s", leader.ID(), rest[0])
+		want := fmt.Sprintf("after that 1 of 2 voters would respond (%s) and a majority is 2: the cluster would stop, and this could not be undone. Down or behind: %s", leader.ID(), rest[0])
 		if !errors.As(err, &unsafe) || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}

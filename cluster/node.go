@@ -39,7 +39,7 @@ type Node struct {
 	withdrawal   withdrawal
 	progress     progress
 	committed    committedConfig
-	changing     chan struct{} // of capacity 1: held by whoever changes the members
+	members      *membership
 	saving       chan struct{} // of capacity 1: held by whoever saves the identity, which mu must not be
 	leading      atomic.Pointer[leadership]
 	lateExpiries []lease.Command // see lab.go; written while this node does not lead

@@ -34,7 +34,7 @@ func Open(cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, opened: time.Now(), id: stores.Identity,
 		ready: make(chan struct{}), failed: make(chan struct{}), waiting: "this node is starting",
-		changing: make(chan struct{}, 1), saving: make(chan struct{}, 1), saveClusterID: make(chan struct{}, 1), queue: make(chan *proposal, maxQueue),
+		saving: make(chan struct{}, 1), saveClusterID: make(chan struct{}, 1), queue: make(chan *proposal, maxQueue),
 	}
 	if cfg.Lab != nil {
 		stores = labDisk(stores, cfg.Lab)
@@ -56,7 +56,7 @@ func Open(cfg Config) (*Node, error) {
 	n.machine = fsm.New(fsm.Config{Observe: n.observe, Restored: n.clusterIDMayBeKnown, Fail: n.fail})
 	n.tasks.Go(func() { n.machine.AnnounceEvents(n.closing.Done()) })
 	n.watchDisk()
-	n.peers = newPeers(n)
+	n.peers, n.members = newPeers(n), newMembership(n)
 	n.watchdog, n.withdrawal.node = newWatchdog(n), n
 	if err := n.openOrFail(); err != nil {
 		return nil, err
@@ -95,19 +95,13 @@ func (n *Node) openOrFail() error {
 }
 
 func (n *Node) open() error {
-	formed, err := n.hasFormed()
+	err := n.members.claimDirectory()
 	if err != nil {
-		return fmt.Errorf("the data cannot be read: %w", err)
-	}
-	if id := n.identity(); !formed && !id.Formed && id.JoinedAt == 0 && len(n.cfg.Founders)+len(n.cfg.Join) == 0 {
-		return errNoFounders(n.cfg.ID)
-	}
-	if err := n.claimIdentity(formed); err != nil {
 		return n.stores.Wrap(err)
 	}
 	n.transport, err = transport.Open(transport.Config{
 		Address: n.cfg.Address, Bind: n.cfg.Bind, Network: n.cfg.Network, TLS: n.cfg.TLS,
-		Self: n.hello, Admit: n.admit, Join: n.answerJoin, Lab: n.cfg.Lab, Logger: n.log.Named("transport"),
+		Self: n.hello, Admit: n.members.admit, Join: n.members.handleJoin, Lab: n.cfg.Lab, Logger: n.log.Named("transport"),
 	})
 	if err != nil {
 		return err
@@ -117,21 +111,15 @@ func (n *Node) open() error {
 		Logger:          n.log.Named("raft-net"),
 		ElectionTimeout: n.cfg.ElectionTimeout, MaxElectionTimeout: disk.WriteTimeout,
 	})
-	becomeMember := n.formOrJoin
-	if formed {
-		if err := n.checkSameCluster(n.closing); err != nil {
-			return err
-		}
-		if !n.hasMoved() {
-			if err := n.checkNoCopy(n.closing); err != nil {
-				return err
-			}
-			return n.startRaft()
-		}
-		becomeMember = n.move
+	isMember, err := n.members.checkStart(n.closing)
+	if err != nil {
+		return err
+	}
+	if isMember {
+		return n.startRaft()
 	}
 	n.tasks.Go(func() {
-		err := becomeMember(n.closing)
+		err := n.members.enter(n.closing)
 		if err == nil {
 			err = n.startRaft()
 		}
@@ -156,13 +144,8 @@ func (n *Node) startRaft() error {
 	n.tasks.Go(func() { n.followLeadership(changes) })
 	n.tasks.Go(func() { n.peers.run(n.closing) })
 	n.tasks.Go(func() { n.watchdog.run(n.closing) })
+	n.tasks.Go(func() { n.members.run(n.closing) })
 	n.tasks.Go(n.keepClusterID)
-	n.tasks.Go(func() {
-		if !n.identity().Formed {
-			n.awaitLog(n.closing)
-		}
-		n.rejoin(n.closing)
-	})
 	n.tasks.Go(n.submitBatches)
 	return nil
 }

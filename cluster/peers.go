@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"leasehold/transport"
 )
 
 const (
@@ -43,7 +41,6 @@ func (p *peers) run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		p.update(ctx, &wg)
-		p.node.noteRemoval(p.node.removedAt(p.node.hello()))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -137,28 +134,6 @@ func (p *peers) answers(id string) bool {
 	return reachable
 }
 
-// answering returns the members that answer once it is called, this node among them. One that
-// died a moment ago still counts as reachable, and a removal cannot be taken back.
-func (p *peers) answering(ctx context.Context) []string {
-	begun := time.Now()
-	for {
-		ids, all := []string{p.node.cfg.ID}, p.status()
-		for _, s := range all {
-			if s.LastHeard >= 0 && s.LastHeard < time.Since(begun) {
-				ids = append(ids, s.ID)
-			}
-		}
-		if len(ids) > len(all) || time.Since(begun) > reachableFor {
-			return ids
-		}
-		select {
-		case <-time.After(askInterval / 10):
-		case <-ctx.Done():
-			return ids
-		}
-	}
-}
-
 // seen is answers, and returns how long ago the member answered; -1 if never.
 func (p *peers) seen(id string) (reachable bool, ago time.Duration) {
 	if id == p.node.cfg.ID {
@@ -166,26 +141,4 @@ func (p *peers) seen(id string) (reachable bool, ago time.Duration) {
 	}
 	c := p.contact(id)
 	return c.isReachable(), c.ago()
-}
-
-// isReady reports whether a nonvoter can become a voter.
-func (p *peers) isReady(id string) bool {
-	c := p.contact(id)
-	return c.isReachable() && c.hello.Formed && !c.caughtUp.IsZero() && time.Since(c.caughtUp) >= readyAfter
-}
-
-// isOlder: a version that knows only the initial members does not say since when it is one.
-func isOlder(h transport.Hello) bool { return h.Running && h.MemberSince == 0 }
-
-// older returns a member that runs a version which knows only the initial members, empty if
-// there is none.
-func (p *peers) older() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for id, l := range p.links {
-		if isOlder(l.contact.hello) {
-			return id
-		}
-	}
-	return ""
 }

@@ -210,6 +210,26 @@ func TestRestart_ManyLeases(t *testing.T) {
 	}
 }
 
+// backupOf saves the state of a node, and returns a function that reads it back.
+func backupOf(t *testing.T, n *cluster.Node) func() *lease.Table {
+	t.Helper()
+	snapshot, err := n.Backup(ctx, cluster.Stale)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file bytes.Buffer
+	if err := fsm.WriteSnapshot(&file, snapshot); err != nil {
+		t.Fatal(err)
+	}
+	return func() *lease.Table {
+		state, err := cluster.ReadBackup(bytes.NewReader(file.Bytes()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return state
+	}
+}
+
 // Nodes of the old cluster that still run, even a majority of them, stay apart from the
 // restored one, which a new node has joined at the address of another.
 func TestRestore_OldNodesStayApart(t *testing.T) {
@@ -230,31 +250,23 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 		}})
 		held := mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Hour))
 		c.Until("n1 has it", func() bool { return token(c.Node("n1"), "a") == held.Token })
-		backup, err := c.Node("n1").Backup(ctx, cluster.Stale)
-		if err != nil {
-			t.Fatal(err)
-		}
+		backup := backupOf(t, c.Node("n1"))
 		c.Crash("n1")
 		c.Crash("n2")
 		old := []string{"n3", "n4", "n5"}
 		mustAcquire(t, c.Leader(old...), acquire("b", "old", "1", time.Hour))
 
-		var file bytes.Buffer
-		if err := fsm.WriteSnapshot(&file, backup); err != nil {
-			t.Fatal(err)
-		}
-		state, err := cluster.ReadBackup(&file)
-		if err != nil {
-			t.Fatal(err)
-		}
 		path := filepath.Join(t.TempDir(), "n1")
-		after, err := cluster.Restore(state, cluster.Restoration{Node: cluster.Peer{ID: "n1", Address: clustertest.AddressOf("n1")}, Path: path})
+		after, err := cluster.Restore(backup(), cluster.Restoration{Node: cluster.Peer{ID: "n1", Address: clustertest.AddressOf("n1")}, Path: path})
 		if err != nil {
 			t.Fatal(err)
 		}
 		folder.Path = path
 		c.Wipe("n2")
-		n1, n2 := c.Start("n1"), c.Start("n2")
+		c.Isolate("n1") // or it would not start
+		n1 := c.Start("n1")
+		c.Heal()
+		n2 := c.Start("n2")
 		for i := range rounds {
 			id := fmt.Sprint(i)
 			before := mustAcquire(t, c.Leader(old...), acquire("old/"+id, "h", "1", time.Hour))

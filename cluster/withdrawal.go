@@ -14,12 +14,13 @@ type withdrawal struct {
 	cause atomic.Pointer[error] // nil unless the node has withdrawn
 }
 
-// reason returns why the node has withdrawn, or nil if it has not.
+// reason returns why the node has withdrawn, or nil if it has not. A node that has failed counts as
+// withdrawn, so it serves nothing between its failure and Close.
 func (w *withdrawal) reason() error {
 	if cause := w.cause.Load(); cause != nil {
 		return *cause
 	}
-	return nil
+	return w.node.Err()
 }
 
 // begin withdraws the node. If it leads, it stops serving immediately.

@@ -225,7 +225,7 @@ func TestCluster_Members_Refused(t *testing.T) {
 	c.do(t, "start").expect(t, 0, " leads at ")
 	c.do(t, "kill", "n3").expect(t, 0)
 	for _, command := range []string{"remove", "replace"} {
-		c.do(t, command, "n2").expect(t, 1, "nothing was deleted", "after that 1 of 2 voters would answer (n1)", "The one that is down is n3")
+		c.do(t, command, "n2").expect(t, 1, "nothing was deleted", "after that 1 of 2 voters would respond (n1)", "Down or behind: n3")
 	}
 	if got := c.running(t); got != 2 {
 		t.Errorf("%d nodes run, want 2", got)

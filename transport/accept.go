@@ -168,11 +168,7 @@ func (t *Transport) admit(preamble frame) (channel string, from Hello, err error
 	if err := t.cfg.Admit(channel, from); err != nil {
 		return "", from, err
 	}
-	to, err := preamble.addressee()
-	if err != nil {
-		return "", from, err
-	}
-	return channel, from, to.check(t.cfg.Self())
+	return channel, from, from.To.check(t.cfg.Self())
 }
 
 func (t *Transport) refuse(c *conn, reason error) error {

@@ -27,6 +27,8 @@ type Member struct {
 	ID string `json:"id"`
 	// Incarnation is that of the member's data directory, or empty if the dialer does not know it.
 	Incarnation string `json:"incarnation,omitempty"`
+	// Address is the address that the member must call its own, or empty if any will do.
+	Address string `json:"address,omitempty"`
 }
 
 // check returns an error unless h is the Hello of this member.
@@ -36,6 +38,8 @@ func (m Member) check(h Hello) error {
 		return fmt.Errorf("the node at this address is %s, not %s", h.ID, m.ID)
 	case m.Incarnation != "" && h.Incarnation != m.Incarnation:
 		return fmt.Errorf("the node at this address is %s with a different data directory than the member %s", h.ID, m.ID)
+	case m.Address != "" && h.Address != m.Address:
+		return fmt.Errorf("the node at this address is %s with the address %s, not %s", h.ID, h.Address, m.Address)
 	}
 	return nil
 }
@@ -147,7 +151,9 @@ func (t *Transport) tryDial(ctx context.Context, to Member, address string, kind
 
 // handshake sends the preamble and reads the answer.
 func (t *Transport) handshake(c *conn, to Member, kind byte) (frame, error) {
-	preamble, err := newFrame(kind, preambleBody{t.cfg.Self(), to})
+	self := t.cfg.Self()
+	self.To = to
+	preamble, err := newFrame(kind, self)
 	if err != nil {
 		return frame{}, err
 	}

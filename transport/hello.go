@@ -20,6 +20,13 @@ type Hello struct {
 	// MemberSince is the index of a configuration in which the node was a member: 1 for a
 	// first member. 0 if it is none yet, or runs a version that does not say.
 	MemberSince uint64 `json:"member_since,omitempty"`
+	// AddressSince is the index of a configuration that has the node at the address it has saved.
+	// It is 0 if the node does not know one.
+	AddressSince uint64 `json:"address_since,omitempty"`
+	// MovingFrom is the address that the node has saved, if that is not Address.
+	MovingFrom string `json:"moving_from,omitempty"`
+	// To is the member that the node means to reach. Only a preamble has it.
+	To Member `json:"to,omitzero"`
 	// Formed: the node has Raft state, so it may have voted.
 	Formed bool `json:"formed,omitempty"`
 	// Running: Raft runs, and Term and LastIndex are its own.

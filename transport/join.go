@@ -14,6 +14,18 @@ type Admission struct {
 	Leader string `json:"leader,omitempty"`
 	// Waiting says what has to happen first, for people.
 	Waiting string `json:"waiting,omitempty"`
+	// Pending is set if the responding node's log has the move that was asked for.
+	Pending *PendingMove `json:"pending,omitempty"`
+}
+
+// PendingMove describes a log entry that moves a member, and is not known to be committed.
+type PendingMove struct {
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	// StoredBy lists voters that have stored the entry, never the moving member itself.
+	StoredBy []string `json:"stored_by"`
+	// Majority is the number of voters that make a majority.
+	Majority int `json:"majority"`
 }
 
 // Join asks the node at address to make this one a member, within ctx and 10 seconds at

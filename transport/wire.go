@@ -128,21 +128,6 @@ func (f frame) hello() (Hello, error) {
 	return h, nil
 }
 
-// preambleBody is the body of a preamble: the dialer's Hello, and whom the dialer means to reach.
-type preambleBody struct {
-	Hello
-	To Member `json:"to,omitzero"`
-}
-
-// addressee returns the member that a preamble names.
-func (f frame) addressee() (Member, error) {
-	var body preambleBody
-	if err := json.Unmarshal(f.body, &body); err != nil {
-		return Member{}, fmt.Errorf("read the addressee of the preamble: %w", err)
-	}
-	return body.To, nil
-}
-
 // sender is the id in a preamble, empty if that cannot be read.
 func (f frame) sender() string {
 	h, _ := f.hello()
@@ -170,6 +155,9 @@ type RefusedError struct {
 	// RemovedAt is the index of a configuration in which this node is no member any more, 0 if
 	// that is not the reason.
 	RemovedAt uint64
+	// MovedTo is the address at which the cluster knows this node, if the reason is that this node
+	// has another one.
+	MovedTo string
 }
 
 func (e *RefusedError) Error() string {
@@ -183,11 +171,17 @@ func (e *Removed) Error() string {
 	return fmt.Sprintf("you were removed from the cluster at index %d", e.Index)
 }
 
+// Moved refuses a node whose address is stale.
+type Moved struct{ Address string } // at which the cluster knows the member
+
+func (e *Moved) Error() string { return "this member has moved to " + e.Address }
+
 // refusal is the body of a frame of kind refused.
 type refusal struct {
 	Text      string `json:"text"`
 	From      Hello  `json:"from"`
 	RemovedAt uint64 `json:"removed_at,omitempty"`
+	MovedTo   string `json:"moved_to,omitempty"`
 }
 
 // newRefusal makes the frame that carries the reason to the other node.
@@ -199,6 +193,9 @@ func newRefusal(reason error, self Hello) (frame, error) {
 	r := refusal{Text: text, From: self}
 	if removed, ok := errors.AsType[*Removed](reason); ok {
 		r.RemovedAt = removed.Index
+	}
+	if moved, ok := errors.AsType[*Moved](reason); ok {
+		r.MovedTo = moved.Address
 	}
 	return newFrame(kindRefused, r)
 }
@@ -216,7 +213,7 @@ func (f frame) answered(address string) (Hello, error) {
 		if err := json.Unmarshal(f.body, &r); err != nil {
 			return Hello{}, fmt.Errorf("the other node's refusal is not readable: %w", err)
 		}
-		return Hello{}, &RefusedError{Address: address, Text: r.Text, From: r.From, RemovedAt: r.RemovedAt}
+		return Hello{}, &RefusedError{Address: address, Text: r.Text, From: r.From, RemovedAt: r.RemovedAt, MovedTo: r.MovedTo}
 	}
 	return Hello{}, errNotNode
 }

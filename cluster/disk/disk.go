@@ -44,6 +44,11 @@ type Identity struct {
 	Version int    `json:"version"`
 	ID      string `json:"id"`
 	Address string `json:"address"`
+	// AddressSince is the index of a configuration that has this node at Address; 0 if unknown.
+	AddressSince uint64 `json:"address_since,omitempty"`
+	// RequestedAddresses are the addresses to which this node has asked to move, without having
+	// learned that it has.
+	RequestedAddresses []string `json:"requested_addresses,omitempty"`
 	// Incarnation is a random number, made when the disk is first used.
 	Incarnation string `json:"incarnation"`
 	// Founders are the incarnations of the initial members, by id. They are saved before
@@ -59,6 +64,14 @@ type Identity struct {
 	JoinedAt uint64 `json:"joined_at,omitempty"`
 	// RemovedAt is the index of a later configuration without it; 0 if it was not removed.
 	RemovedAt uint64 `json:"removed_at,omitempty"`
+	// SupersededBy is the address at which another copy of this disk has continued as the member.
+	SupersededBy string `json:"superseded_by,omitempty"`
+	// Claimants are the addresses of nodes of another cluster that expected a member in this node's
+	// place. Only a lone initial member records them.
+	Claimants []string `json:"claimants,omitempty"`
+	// Upgraded says of each other initial member that has responded, by ID, whether its version
+	// lets nodes join.
+	Upgraded map[string]bool `json:"upgraded,omitempty"`
 	// DivergedAt is an index at which the node's state differed from that of a majority, or 0.
 	DivergedAt uint64 `json:"diverged_at,omitempty"`
 }

@@ -296,6 +296,75 @@ func TestFormation_WipedFounder_OthersDown(t *testing.T) {
 	})
 }
 
+// A late founder that is started with --join instead of --cluster is still that founder.
+func TestFormation_LateFounder_WithJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		late := false
+		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if late {
+				cfg.Founders, cfg.Join = nil, []string{clustertest.AddressOf("n1")}
+			}
+		}})
+		c.Disk("n3").Before = func(w clustertest.Write) error {
+			if w == clustertest.WriteFounders {
+				return errNoPower
+			}
+			return nil
+		}
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Start(id)
+		}
+		failure(t, c.Node("n3"))
+		c.Leader("n1", "n2")
+		c.Close("n3")
+		c.Disk("n3").Before, late = nil, true
+		c.Start("n3")
+		time.Sleep(2 * time.Second)
+		transfer(t, c, "n3")
+	})
+}
+
+// Two founders lose their disks. One starts as it did before, and the other with --join. Neither
+// contradicts the other, and both wait.
+func TestFormation_ClusterBesideJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		wiped := false
+		c := clustertest.New(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if wiped && cfg.ID == "n5" {
+				cfg.Founders, cfg.Join = nil, []string{clustertest.AddressOf("n1")}
+			}
+		}})
+		transfer(t, c, "n1")
+		wiped = true
+		for _, id := range []string{"n5", "n4"} {
+			c.Crash(id)
+			c.Wipe(id)
+			c.Start(id)
+		}
+		time.Sleep(5 * time.Second)
+		for _, id := range []string{"n4", "n5"} {
+			if n := c.Node(id); n.Err() != nil || !isWiped(n) {
+				t.Errorf("%s: %v, %+v", id, n.Err(), n.Status())
+			}
+			c.Close(id)
+		}
+	})
+}
+
+// A replaced founder joins by --join, although the other nodes of its --cluster list are gone.
+func TestFormation_OtherFoundersGone_Joins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n2" {
+				cfg.Founders = []cluster.Peer{{ID: "n2", Address: cfg.Address}, {ID: "gone", Address: "gone:8000"}}
+			}
+		}})
+		c.Add("n2")
+		c.Start("n2")
+		untilMembers(c, "n1 voter, n2 nonvoter")
+	})
+}
+
 // Founders that were started with different lists refuse, and say both.
 func TestFormation_DifferentLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

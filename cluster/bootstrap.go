@@ -1,0 +1,255 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/transport"
+)
+
+// # Bootstrap
+//
+// The initial members of a cluster are called founders in the code. A founder that has lost its
+// disk must neither vote again under its old name, because it has forgotten entries that it
+// acknowledged, nor form a second cluster. But a wiped directory looks just like a new one. So:
+//
+//  1. An empty directory gets an incarnation, a random number, which is saved.
+//  2. The node probes every address of --cluster and --join, until one of them has a cluster or
+//     all of them have responded without one. A lone founder also listens for probes, because the
+//     members of a cluster that grew from it keep probing its address.
+//  3. If none has a cluster, the node saves the incarnations of all founders, and then writes the
+//     first Raft configuration. From then on its hello lists these incarnations.
+//
+// A node that finds a cluster looks for its own incarnation among the founders. If it is there,
+// the node is merely late: it has never voted, and continues with step 3. Otherwise the node can
+// only join, as a new member (join.go).
+//
+// So a cluster forms only once every founder has been up; after that a majority is enough.
+const (
+	formationRetry = 150 * time.Millisecond
+	// listenFor is longer than the interval between two probes of a member that runs.
+	listenFor = reachableFor
+)
+
+func errNoFounders(id string) error {
+	return fmt.Errorf("node %s has no data yet: its first start needs the list of the cluster's first members (--cluster), or the address of a member (--join)", id)
+}
+
+// formOrJoin forms the cluster with the other founders, or joins a cluster that exists.
+func (m *membership) formOrJoin(ctx context.Context) error {
+	if id := m.node.identity(); id.Founders != nil { // an earlier process crashed in step 3
+		return m.bootstrap(id.Founders, id.FoundersAt)
+	}
+	pause := time.Duration(0)
+	if m.isLoneFounder() {
+		pause = listenFor
+	}
+	for {
+		select {
+		case <-time.After(pause):
+		case from := <-m.claims:
+			if err := m.node.updateIdentity(addClaimant(from)); err != nil {
+				return err
+			}
+			// The next attempt probes the claimant too. It waits, so that claims cannot make it spin.
+			if err := sleep(ctx, formationRetry); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		waiting, err := m.tryFormOrJoin(ctx)
+		if waiting == "" || err != nil {
+			return err
+		}
+		m.node.setWaiting(waiting)
+		pause = formationRetry
+	}
+}
+
+// tryFormOrJoin makes one attempt. It returns what this node waits for, or "" if it is a member.
+func (m *membership) tryFormOrJoin(ctx context.Context) (waiting string, err error) {
+	n, me := m.node, m.node.identity()
+	responses := m.probeAll(ctx, m.configuredAddresses())
+	var members []string // addresses
+	for _, r := range responses {
+		switch {
+		case r.err != nil:
+		case r.hello.Founders[me.ID] == me.Incarnation:
+			return "", m.bootstrapLate(r.hello)
+		case r.hello.Formed || r.hello.Founders != nil:
+			members = append(members, r.address)
+		}
+	}
+	if len(members) > 0 {
+		return m.join(ctx, members)
+	}
+	if len(n.cfg.Founders) == 0 {
+		return noMemberIn(responses), nil
+	}
+
+	listed := addressesByID(n.cfg.Founders)
+	founders := map[string]string{me.ID: me.Incarnation}
+	var silent []string
+	for _, r := range responses {
+		switch h := r.hello; {
+		case r.err != nil:
+			silent = append(silent, r.address)
+		case listed[h.ID] != r.address || len(h.Listed) == 0: // it waits to join
+		case !maps.Equal(h.Listed, listed):
+			return "", m.errOtherList(h.ID+" was started", h.Listed)
+		default:
+			founders[h.ID] = h.Incarnation
+		}
+	}
+	var missing []string
+	for _, p := range n.cfg.Founders {
+		if founders[p.ID] == "" {
+			missing = append(missing, fmt.Sprintf("%s (%s)", p.ID, p.Address))
+		}
+	}
+	switch {
+	case len(missing) > 0:
+		return "the cluster forms when each of its first members has been up once; waiting for " + strings.Join(missing, ", "), nil
+	case len(silent) > 0:
+		return "a new cluster forms only if no other node has one already; waiting for a response from " + strings.Join(silent, ", "), nil
+	}
+	return "", m.bootstrap(founders, listed)
+}
+
+// noMemberIn explains why none of the responses comes from a member of a cluster.
+func noMemberIn(responses []probeResponse) string {
+	for _, r := range responses {
+		if r.err != nil {
+			return r.err.Error()
+		}
+	}
+	return "none of the nodes of --join has a cluster yet"
+}
+
+// bootstrapLate takes this node's place in a cluster that the other founders have formed with it.
+func (m *membership) bootstrapLate(member transport.Hello) error {
+	if listed := m.node.cfg.Founders; len(listed) > 0 && !maps.Equal(member.Listed, addressesByID(listed)) {
+		return m.errOtherList("the cluster was formed (by "+member.ID+" too)", member.Listed)
+	}
+	return m.bootstrap(member.Founders, member.Listed)
+}
+
+func (m *membership) errOtherList(what string, listed map[string]string) error {
+	return fmt.Errorf("%s with another list of first members: %s there, %s here",
+		what, formatPeers(peersOf(listed)), formatPeers(m.node.cfg.Founders))
+}
+
+// bootstrap saves the incarnations and addresses of the founders, both by ID, and writes the first
+// Raft configuration.
+func (m *membership) bootstrap(founders, addresses map[string]string) error {
+	n := m.node
+	err := n.updateIdentity(func(id *Identity) {
+		id.Founders, id.FoundersAt, id.Claimants = founders, addresses, nil
+		id.Address, id.AddressSince = addresses[id.ID], 1
+	})
+	if err != nil {
+		return err
+	}
+	// This is entry 1 of every founder's log, so its order must not depend on the command line.
+	var first raft.Configuration
+	for _, p := range peersOf(addresses) {
+		first.Servers = append(first.Servers, raft.Server{
+			Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Address),
+		})
+	}
+	err = raft.BootstrapCluster(n.raftConfig(), n.stores.Log, n.stores.Stable, n.stores.Snapshots, n.shim, first)
+	if errors.Is(err, raft.ErrCantBootstrap) {
+		// BootstrapCluster writes a term and then the configuration, and refuses if there is a term.
+		// An earlier attempt crashed between the two writes.
+		err = n.stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)})
+	}
+	if err != nil {
+		return fmt.Errorf("the first configuration cannot be saved: %w", err)
+	}
+	return n.updateIdentity(func(id *Identity) { id.Formed = true })
+}
+
+// configuredAddresses returns the addresses of --join and --cluster, and of the nodes that have
+// claimed this node for their cluster.
+func (m *membership) configuredAddresses() []string {
+	all := slices.Concat(m.node.cfg.Join, m.node.identity().Claimants)
+	for _, p := range sortedPeers(m.node.cfg.Founders) {
+		all = append(all, p.Address)
+	}
+	return all
+}
+
+// probeResponse is the outcome of one probe of an address.
+type probeResponse struct {
+	address string
+	hello   transport.Hello
+	err     error
+}
+
+// probeAll probes the addresses concurrently, each once, except this node's own.
+func (m *membership) probeAll(ctx context.Context, addresses []string) []probeResponse {
+	var responses []probeResponse
+	for _, address := range addresses {
+		if address != m.node.cfg.Address && !slices.ContainsFunc(responses, func(r probeResponse) bool { return r.address == address }) {
+			responses = append(responses, probeResponse{address: address})
+		}
+	}
+	var probes sync.WaitGroup
+	for i := range responses {
+		r := &responses[i]
+		probes.Go(func() { r.hello, r.err = m.probe(ctx, r.address) })
+	}
+	probes.Wait()
+	return responses
+}
+
+// probe asks whichever node listens at an address who it is. A refusal says so too.
+func (m *membership) probe(ctx context.Context, address string) (transport.Hello, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	probe, err := m.node.transport.Probe(ctx, address)
+	if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
+		return refused.From, nil
+	}
+	if err != nil {
+		m.node.log.Debug("a node does not respond", "address", address, "error", err)
+		return transport.Hello{}, err
+	}
+	defer probe.Close()
+	return probe.Hello(), nil
+}
+
+func addressesByID(peers []Peer) map[string]string {
+	addresses := make(map[string]string, len(peers))
+	for _, p := range peers {
+		addresses[p.ID] = p.Address
+	}
+	return addresses
+}
+
+// peersOf is the inverse of addressesByID. The result is in order of ID.
+func peersOf(addresses map[string]string) []Peer {
+	var peers []Peer
+	for id, address := range addresses {
+		peers = append(peers, Peer{id, address})
+	}
+	return sortedPeers(peers)
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,98 @@
+package cluster_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/transport"
+)
+
+// While a removal waits for a voter that is down, a voter that has responded crashes.
+func TestRemove_VoterCrashesMeanwhile_IsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 5, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		c.Crash("n5")
+		time.AfterFunc(250*time.Millisecond, func() { c.Crash("n4") })
+		if _, err := n1.Remove(ctx, "n2"); !asError(err, new(*cluster.Unsafe)) {
+			t.Errorf("the removal returns %v", err)
+		}
+		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
+	})
+}
+
+// A voter that responds to probes, but cannot store entries, does not count for a removal.
+func TestRemove_RemainingVoterIsBehind_IsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.Disk("n3").Before = func(clustertest.Write) error {
+			time.Sleep(4 * time.Second)
+			return nil
+		}
+		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
+		if _, err := n1.Remove(ctx, "n2"); !asError(err, new(*cluster.Unsafe)) || !strings.Contains(err.Error(), "behind: n3") {
+			t.Errorf("the removal returns %v", err)
+		}
+	})
+}
+
+// One of three voters is down, and a spare crashes just before it would become the fourth.
+func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		c.Add("n4")
+		c.Start("n4")
+		time.Sleep(time.Second)
+		c.Crash("n3")
+		time.Sleep(10 * time.Second)
+		c.Add("n5")
+		c.Start("n5")
+		c.Until("n5 has caught up", func() bool {
+			m := n1.Members().Members
+			return len(m) == 5 && strings.HasPrefix(m[4].Waiting, "has caught up")
+		})
+		time.Sleep(2950 * time.Millisecond)
+		c.Crash("n4")
+		time.Sleep(5 * time.Second)
+		if got := suffrages(n1); strings.Count(got, " voter") != 3 {
+			t.Errorf("the members are %s", got)
+		}
+		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
+	})
+}
+
+// A member of the first released version blocks joins, also while it is down and after every other
+// node has restarted.
+func TestJoin_OlderMemberIsDown_Waits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		transfer(t, c, "n1")
+		c.Stop("n3")
+		id := c.Disk("n3").Identity()
+		older := impostor(t, c, id.Address, transport.Hello{
+			ID: "n3", Address: id.Address, Incarnation: id.Incarnation, Founders: id.Founders, Formed: true, Running: true,
+		})
+		time.Sleep(2 * time.Second)
+		older.Close()
+		for _, id := range []string{"n1", "n2"} {
+			c.Crash(id)
+			c.Start(id)
+		}
+		c.Leader()
+		c.Add("n4")
+		n4 := c.Start("n4")
+		time.Sleep(5 * time.Second)
+		if s := n4.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "n3 runs a version") {
+			t.Errorf("n4 does not wait: %+v", s)
+		}
+		c.Start("n3")
+		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
+	})
+}

@@ -1,0 +1,142 @@
+package cluster_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/lease"
+)
+
+// grownFromOne returns a cluster of three voters that n1 formed alone, after n1 has lost its disk.
+func grownFromOne(t *testing.T, opts clustertest.Options) *clustertest.Cluster {
+	c := clustertest.New(t, 1, opts)
+	for _, id := range []string{"n2", "n3"} {
+		c.Add(id)
+		c.Start(id)
+	}
+	untilMembers(c, "n1 voter, n2 voter, n3 voter")
+	c.Crash("n1")
+	c.Wipe("n1")
+	c.Leader()
+	return c
+}
+
+// A lone initial member that has lost its disk hears the probes of its cluster, and waits. It
+// remembers them after it was removed, when no more come.
+func TestLoneFounder_Wiped_WaitsAndJoins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grownFromOne(t, clustertest.Options{})
+		n1 := c.Start("n1")
+		time.Sleep(5 * time.Second)
+		if !isWiped(n1) {
+			t.Fatalf("n1 does not wait: %+v", n1.Status())
+		}
+		c.Close("n1")
+		mustRemove(t, c.Leader(), "n1")
+		time.Sleep(time.Second)
+		c.Start("n1")
+		untilMembers(c, "n1 voter, n2 voter, n3 voter")
+	})
+}
+
+// If the probes come only after it has formed a second cluster, it stops, and does not start again.
+func TestLoneFounder_ClaimedLater_Stops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grownFromOne(t, clustertest.Options{})
+		c.Isolate("n1")
+		c.Start("n1")
+		n1 := c.Leader("n1")
+		c.Heal()
+		if err := failure(t, n1); !strings.Contains(err.Error(), "has formed a second cluster") {
+			t.Errorf("n1 stops with %v", err)
+		}
+		if _, err := n1.Acquire(ctx, acquire("a", "h", "1", time.Hour)); err == nil {
+			t.Error("n1 still grants leases")
+		}
+		c.Close("n1")
+		if _, err := c.TryStart("n1"); err == nil || !strings.Contains(err.Error(), "--join") {
+			t.Errorf("started again: %v", err)
+		}
+	})
+}
+
+// With --join beside --cluster, it forms nothing while those addresses are silent.
+func TestLoneFounder_SilentJoinAddresses_Waits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grownFromOne(t, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n1" {
+				cfg.Join = []string{clustertest.AddressOf("n2"), clustertest.AddressOf("n3")}
+			}
+		}})
+		c.Isolate("n1")
+		n1 := c.Start("n1")
+		time.Sleep(10 * time.Second)
+		if s := n1.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "waiting for a response from n2:8000, n3:8000") {
+			t.Errorf("n1 does not wait: %+v", s)
+		}
+		c.Close("n1")
+	})
+}
+
+// restoreAs makes a data directory for a node from a backup.
+func restoreAs(t *testing.T, id string, backup func() *lease.Table) *cluster.Folder {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), id)
+	if _, err := cluster.Restore(backup(), cluster.Restoration{Node: cluster.Peer{ID: id, Address: clustertest.AddressOf(id)}, Path: path}); err != nil {
+		t.Fatal(err)
+	}
+	return &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
+}
+
+// One backup is restored on every node, and they start with their old flags. Only the first starts,
+// in a new life of the same cluster.
+func TestRestore_OnEveryNode_StartsOneLife(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		restored := make(map[string]*cluster.Folder)
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if folder := restored[cfg.ID]; folder != nil {
+				cfg.Disk = folder
+			}
+		}})
+		before, backup := c.Leader().Status(), backupOf(t, c.Leader())
+		for _, id := range c.Running() {
+			c.Crash(id)
+			restored[id] = restoreAs(t, id, backup)
+		}
+		c.Start("n1")
+		for _, id := range []string{"n2", "n3"} {
+			if _, err := c.TryStart(id); err == nil || !strings.Contains(err.Error(), "n1 at n1:8000 belongs to another life") {
+				t.Errorf("start %s: %v", id, err)
+			}
+		}
+		if after := c.Leader().Status(); after.ClusterID != before.ClusterID || after.LifeID == before.LifeID || after.LifeID == "" || before.LifeID == "" {
+			t.Errorf("before the restore: %+v; after: %+v", before, after)
+		}
+	})
+}
+
+// A restored node that knows no addresses hears the probes of the old life, and does not start.
+func TestRestore_ProbedByTheOldLife_DoesNotStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var restored *cluster.Folder
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n1" && restored != nil {
+				cfg.Disk, cfg.Founders = restored, nil
+			}
+		}})
+		backup := backupOf(t, c.Leader())
+		time.Sleep(time.Second)
+		c.Crash("n1")
+		restored = restoreAs(t, "n1", backup)
+		if _, err := c.TryStart("n1"); err == nil || !strings.Contains(err.Error(), "another life") {
+			t.Errorf("start n1: %v", err)
+		}
+	})
+}

@@ -1,0 +1,278 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/transport"
+)
+
+// membership decides who belongs to the cluster. A member is a node ID together with one data
+// directory (member.go), so these are the states of a data directory:
+//
+//	            ┌── forms the cluster (bootstrap.go) ───────────┐
+//	empty ──────┤                                               ▼
+//	            └── joins (join.go) ──▶ nonvoter ──promoted──▶ voter
+//	                                    └───────────┬──────────────┘
+//	                                              member ── removed ──────────▶ removed
+//	                    starts at another address │  ▲   └─ moved as a copy ─┐
+//	                                              ▼  │ the cluster agrees    ▼
+//	                                             moving ── it disagrees ────▶ stale
+//
+// Raft runs only in the state member. The states removed and stale are permanent: such a node can
+// return only on an empty directory, as a new member. Each transition is saved in the node's
+// [Identity] before the node acts on it.
+//
+// Three rules hold for every transition:
+//
+//   - Silence is never consent. A cluster forms only when every address that the node was given has
+//     responded, and the members change only when a majority has just responded (change.go).
+//   - A member's address changes only by compare-and-swap, while the member does not run Raft. The
+//     other voters therefore commit the move by themselves, and every majority includes a voter
+//     that no longer talks to the old address.
+//   - Only a committed configuration that is newer than what a directory knows can declare that
+//     directory removed or stale (admission.go).
+//
+// One goroutine at a time drives this node's transitions: Open, then enter, then run.
+type membership struct {
+	node *Node
+	// changing has capacity 1, and is held by the goroutine that changes the members.
+	changing chan struct{}
+	// claims has capacity 1. It receives the hellos of nodes that belong to another cluster or life,
+	// and expect one of their members at this node's address.
+	claims chan transport.Hello
+}
+
+func newMembership(n *Node) *membership {
+	return &membership{node: n, changing: make(chan struct{}, 1), claims: make(chan transport.Hello, 1)}
+}
+
+// claimDirectory checks that the data directory belongs to this node and may still be used, and
+// gives an empty one its identity. It runs before the node listens.
+func (m *membership) claimDirectory() error {
+	n := m.node
+	hasLog, err := m.hasLog()
+	if err != nil {
+		return fmt.Errorf("the data cannot be read: %w", err)
+	}
+	id := n.identity()
+	switch {
+	case !hasLog && !id.Formed && id.JoinedAt == 0 && len(n.cfg.Founders)+len(n.cfg.Join) == 0:
+		return errNoFounders(n.cfg.ID)
+	case id.ID == "":
+		id = Identity{ID: n.cfg.ID, Incarnation: randomID()}
+	case id.ID != n.cfg.ID:
+		return fmt.Errorf("the data is that of node %s, this is node %s", id.ID, n.cfg.ID)
+	case id.RemovedAt != 0:
+		return &RemovedError{id.ID, id.RemovedAt}
+	case id.DivergedAt != 0:
+		return &DivergedError{id.ID, id.DivergedAt}
+	case id.SupersededBy != "":
+		return &StaleError{id.ID, id.SupersededBy}
+	case id.Formed && !hasLog:
+		return errors.New("this node has taken part in a cluster, but its log is empty; starting so could undo what the cluster has promised")
+	}
+	id.Formed = hasLog
+	if !hasLog && id.Founders == nil {
+		id.Address = n.cfg.Address // no cluster knows the earlier address, which may have been a mistake
+	}
+	if id.AddressSince == 0 { // earlier versions and a restore do not save it
+		if c := m.storedConfig(); c.addressOf(raftID(id)) == id.Address {
+			id.AddressSince = c.index
+		}
+	}
+	return n.updateIdentity(func(current *Identity) { *current = id })
+}
+
+// checkStart refuses to start a node beside another cluster or life, and reports whether Raft can
+// start immediately. If it cannot, the caller runs enter first.
+func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) {
+	id := m.node.identity()
+	if !id.Formed && id.JoinedAt == 0 {
+		return false, nil
+	}
+	if err := m.checkNeighbors(ctx); err != nil {
+		return false, err
+	}
+	if id.Address != m.node.cfg.Address && m.isOnlyVoter() {
+		return true, m.move(ctx) // there is no other voter to wait for
+	}
+	return id.Address == m.node.cfg.Address, nil
+}
+
+// enter returns when this node is a member at its present address, so that Raft can start.
+func (m *membership) enter(ctx context.Context) error {
+	if id := m.node.identity(); !id.Formed && id.JoinedAt == 0 {
+		if err := m.formOrJoin(ctx); err != nil {
+			return err
+		}
+	}
+	if m.node.identity().Address != m.node.cfg.Address {
+		return m.move(ctx)
+	}
+	return nil
+}
+
+// run keeps the identity of a member up to date while Raft runs, and stops the node when it must
+// no longer take part.
+func (m *membership) run(ctx context.Context) {
+	tick := time.NewTicker(askInterval)
+	defer tick.Stop()
+	asked := time.Now()
+	for {
+		select {
+		case <-tick.C:
+		case from := <-m.claims:
+			m.yieldTo(from)
+		case <-ctx.Done():
+			return
+		}
+		if index := m.removedAt(m.node.hello()); index != 0 {
+			m.stopRemoved(index)
+		}
+		if err := errors.Join(m.saveHasLog(), m.saveVersions()); err != nil {
+			m.node.log.Error("cannot save the node identity", "error", err)
+		}
+		// A member without a log has no peers to tell it of its removal, so it keeps asking to join.
+		if !m.node.identity().Formed && time.Since(asked) >= joinRetry {
+			if _, _, err := m.requestAdmission(ctx, m.knownAddresses()); err != nil {
+				m.node.fail(err)
+			}
+			asked = time.Now()
+		}
+	}
+}
+
+// saveHasLog records that a node which has joined has received its first entry. A directory whose
+// log is empty after that has lost it.
+func (m *membership) saveHasLog() error {
+	if m.node.identity().Formed {
+		return nil
+	}
+	if hasLog, err := m.hasLog(); err != nil || !hasLog {
+		return err
+	}
+	return m.node.updateIdentity(func(id *Identity) { id.Formed = true })
+}
+
+// hasLog reports whether this node has a log, or a snapshot in its place. Unlike
+// raft.HasExistingState it does not count a term alone: a crash during bootstrap leaves a term
+// behind before the node has ever voted.
+func (m *membership) hasLog() (bool, error) {
+	last, err := m.node.stores.Log.LastIndex()
+	if err != nil || last > 0 {
+		return last > 0, err
+	}
+	snapshots, err := m.node.stores.Snapshots.List()
+	return len(snapshots) > 0, err
+}
+
+// configuration is a set of members, with the log entry that established it.
+type configuration struct {
+	servers     []raft.Server
+	index, term uint64 // the term is 0 if the configuration comes from a snapshot
+}
+
+// addressOf returns the address of a member, or "" if the configuration does not have it.
+func (c configuration) addressOf(id raft.ServerID) string {
+	if i := slices.IndexFunc(c.servers, func(s raft.Server) bool { return s.ID == id }); i >= 0 {
+		return string(c.servers[i].Address)
+	}
+	return ""
+}
+
+// storedConfig returns the latest configuration on this node's disk, committed or not. It works
+// before Raft starts, and may read the whole log since the newest snapshot.
+func (m *membership) storedConfig() configuration {
+	stores := m.node.stores
+	var snapshot raft.SnapshotMeta
+	if kept, err := stores.Snapshots.List(); err == nil && len(kept) > 0 {
+		snapshot = *kept[0]
+	}
+	last, _ := stores.Log.LastIndex()
+	for i := last; i > snapshot.Index; i-- {
+		var e raft.Log
+		if err := stores.Log.GetLog(i, &e); err != nil {
+			return configuration{} // the log has just been compacted, or cannot be read
+		}
+		if e.Type == raft.LogConfiguration {
+			return configuration{raft.DecodeConfiguration(e.Data).Servers, e.Index, e.Term}
+		}
+	}
+	return configuration{servers: snapshot.Configuration.Servers, index: snapshot.ConfigurationIndex}
+}
+
+func (m *membership) isOnlyVoter() bool {
+	voters := votersOf(m.storedConfig().servers)
+	return len(voters) == 1 && voters[0].ID == raftID(m.node.identity())
+}
+
+// handleRefusal stops this node if a member refuses it as removed or stale.
+func (m *membership) handleRefusal(refused *transport.RefusedError) {
+	me := m.node.identity()
+	// An earlier version does not check that this node is of its own life before it refuses.
+	if me.ClusterID != "" && refused.From.ClusterID != me.ClusterID || !shareFounder(me.Founders, refused.From.Founders) {
+		return
+	}
+	switch {
+	case refused.RemovedAt != 0:
+		m.stopRemoved(refused.RemovedAt)
+	case refused.MovedTo == "":
+	case slices.Contains(me.RequestedAddresses, refused.MovedTo):
+		// This directory may have made the move, and crashed before it learned the outcome. Or it
+		// was copied after it had asked, and the copy has voted since. Only the operator knows.
+		m.node.fail(fmt.Errorf("the cluster has moved %s to %s, as this data directory once requested; start it with --address %s, unless a copy of the directory has run there",
+			me.ID, refused.MovedTo, refused.MovedTo))
+	default:
+		m.stopStale(refused.MovedTo)
+	}
+}
+
+func (m *membership) stopRemoved(index uint64) {
+	if m.node.identity().RemovedAt == 0 {
+		m.stop(func(id *Identity) { id.RemovedAt = index }, &RemovedError{m.node.cfg.ID, index})
+	}
+}
+
+// stopStale stops this node permanently, because another copy of its directory is the member.
+func (m *membership) stopStale(memberAt string) {
+	m.stop(func(id *Identity) { id.SupersededBy = memberAt }, &StaleError{m.node.cfg.ID, memberAt})
+}
+
+// stop saves why this node must not run, and stops it even if that fails.
+func (m *membership) stop(record func(*Identity), reason error) {
+	if m.node.Err() != nil {
+		return
+	}
+	if err := m.node.updateIdentity(record); err != nil {
+		m.node.log.Error("cannot save why this node stops", "error", err)
+	}
+	m.node.fail(reason)
+}
+
+// RemovedError reports that the node is no longer a member of its cluster, and never will be
+// again with this data directory.
+type RemovedError struct {
+	ID    string
+	Index uint64 // of the first configuration without the node that it has heard of
+}
+
+func (e *RemovedError) Error() string {
+	return fmt.Sprintf("%s was removed at index %d; to join again, give it an empty folder", e.ID, e.Index)
+}
+
+// StaleError reports that another copy of the node's data directory has become the member. This
+// copy lacks what the other one has acknowledged since, so it never takes part again.
+type StaleError struct {
+	ID      string
+	Address string // where the other copy ran
+}
+
+func (e *StaleError) Error() string {
+	return fmt.Sprintf("this data directory is a stale copy: %s has continued at %s on another copy; delete this directory", e.ID, e.Address)
+}
