@@ -42,7 +42,7 @@ type upgradeLoad struct {
 	completed map[string]int        // number of rounds, by worker
 	highest   uint64                // highest acknowledged token
 	held      map[string]wire.Grant // last acknowledged state of the grants that must be live, by name
-	counter   int                   // last acknowledged value of the register
+	written   map[string]string     // last acknowledged value of each register
 }
 
 func startLoad(t *testing.T, servers []string) *upgradeLoad {
@@ -50,7 +50,10 @@ func startLoad(t *testing.T, servers []string) *upgradeLoad {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &upgradeLoad{t: t, api: api, completed: make(map[string]int), held: make(map[string]wire.Grant)}
+	l := &upgradeLoad{
+		t: t, api: api,
+		completed: make(map[string]int), held: make(map[string]wire.Grant), written: make(map[string]string),
+	}
 	l.ctx, l.cancel = context.WithCancel(t.Context())
 	t.Cleanup(func() {
 		l.workers.Wait()
@@ -159,6 +162,34 @@ func (l *upgradeLoad) renew(g wire.Grant, value string) (wire.Grant, error) {
 	return renewed, nil
 }
 
+// write writes to the register that is named after the lease, at most once per grant. So a repeated
+// request is harmless: it has the same value, and it is refused after the release.
+func (l *upgradeLoad) write(g wire.Grant, value string) error {
+	_, err := untilKnown(l.ctx, func(ctx context.Context, w wire.WriteRequest) (wire.Write, error) {
+		return l.api.PutRegister(ctx, g.Name, w)
+	}, wire.WriteRequest{Value: value, Token: g.Token, Lease: g.Name})
+	if err != nil {
+		return fmt.Errorf("write register %s with token %d: %w", g.Name, g.Token, err)
+	}
+	l.locked(func() { l.written[g.Name] = value })
+	return nil
+}
+
+// checkRegister checks that a register has the last acknowledged value, and returns that value.
+func (l *upgradeLoad) checkRegister(name string) (want string, err error) {
+	l.locked(func() { want = l.written[name] })
+	r, err := untilKnown(l.ctx, func(ctx context.Context, name string) (wire.Register, error) {
+		return l.api.Register(ctx, name, client.Linearizable)
+	}, name)
+	if err != nil {
+		return "", fmt.Errorf("read register %s: %w", name, err)
+	}
+	if r.Value != want {
+		return "", fmt.Errorf("register %s has value %q, but %q was acknowledged", name, r.Value, want)
+	}
+	return want, nil
+}
+
 // increment waits for the contended lease and increments the register. A lost write or a second
 // holder shows as an unexpected value or a refused request.
 func (l *upgradeLoad) increment(worker string) error {
@@ -166,18 +197,14 @@ func (l *upgradeLoad) increment(worker string) error {
 	if err != nil {
 		return err
 	}
-	count, err := l.readCounter()
+	value, err := l.checkRegister(counterName)
 	if err != nil {
 		return err
 	}
-	// A repeated write is harmless: it has the same value, and it is refused after the release.
-	put := func(ctx context.Context, w wire.WriteRequest) (wire.Write, error) {
-		return l.api.PutRegister(ctx, counterName, w)
+	count, _ := strconv.Atoi(value) // 0 before the first write
+	if err := l.write(g, strconv.Itoa(count+1)); err != nil {
+		return err
 	}
-	if _, err := untilKnown(l.ctx, put, wire.WriteRequest{Value: strconv.Itoa(count + 1), Token: g.Token, Lease: g.Name}); err != nil {
-		return fmt.Errorf("write the register with token %d: %w", g.Token, err)
-	}
-	l.locked(func() { l.counter++ })
 	if _, err := l.renew(g, ""); err != nil {
 		return err
 	}
@@ -185,21 +212,6 @@ func (l *upgradeLoad) increment(worker string) error {
 		return fmt.Errorf("release token %d: %w", g.Token, err)
 	}
 	return nil
-}
-
-// readCounter checks that the register has the last acknowledged value, and returns that value.
-func (l *upgradeLoad) readCounter() (want int, err error) {
-	l.locked(func() { want = l.counter })
-	r, err := untilKnown(l.ctx, func(ctx context.Context, name string) (wire.Register, error) {
-		return l.api.Register(ctx, name, client.Linearizable)
-	}, counterName)
-	if err != nil {
-		return 0, fmt.Errorf("read the register: %w", err)
-	}
-	if got, _ := strconv.Atoi(r.Value); got != want { // a register that was never written is empty
-		return 0, fmt.Errorf("the register has value %q after %d acknowledged increments", r.Value, want)
-	}
-	return want, nil
 }
 
 // renewOwn holds one lease from the first round to the end of the test. The value never changes,
@@ -218,14 +230,15 @@ func (l *upgradeLoad) renewOwn(worker string) (err error) {
 	return err
 }
 
-// acquireAnother acquires a new lease and keeps it, so that a grant lost at any time is missing at
-// the end.
+// acquireAnother acquires a new lease and writes a new register. Neither changes again, so whatever
+// is lost at any time is missing at the end.
 func (l *upgradeLoad) acquireAnother(worker string) error {
 	g, err := l.acquire(fmt.Sprint("kept/", l.rounds()[worker]), worker, longTTL)
-	if err == nil {
-		l.locked(func() { l.held[g.Name] = g })
+	if err != nil {
+		return err
 	}
-	return err
+	l.locked(func() { l.held[g.Name] = g })
+	return l.write(g, g.RequestID)
 }
 
 // letExpire waits for the expiry of the grant of the previous round. Meanwhile a second request
@@ -251,8 +264,10 @@ func (l *upgradeLoad) letExpire(worker string) error {
 // verify checks that the cluster has everything that it acknowledged. The load must have stopped.
 func (l *upgradeLoad) verify() {
 	l.t.Helper()
-	if _, err := l.readCounter(); err != nil {
-		l.t.Fatal(err)
+	for name := range l.written {
+		if _, err := l.checkRegister(name); err != nil {
+			l.t.Fatal(err)
+		}
 	}
 	live := make(map[string]wire.Lease)
 	for page, err := range l.api.LeasePages(l.ctx, client.LeasesQuery{Limit: 1000}) {
@@ -268,5 +283,5 @@ func (l *upgradeLoad) verify() {
 			l.t.Fatalf("%s is %+v, but %+v was acknowledged", name, got, g)
 		}
 	}
-	l.t.Logf("verified %d grants and %d increments; the highest token is %d", len(l.held), l.counter, l.highest)
+	l.t.Logf("verified %d grants, %d registers and %s increments; the highest token is %d", len(l.held), len(l.written), l.written[counterName], l.highest)
 }

@@ -133,7 +133,7 @@ func startUpgradeCluster(t *testing.T, program string) *upgradeCluster {
 	for _, n := range c.nodes {
 		n.args[slices.Index(n.args, "--max-ttl")+1] = longTTL.String()
 		// A node that restarts immediately should catch up from the log, not from a snapshot.
-		n.args[slices.Index(n.args, "--trailing-logs")+1] = "512"
+		n.args[slices.Index(n.args, "--trailing-logs")+1] = "256"
 	}
 	if err := c.open(t.Context()); err != nil {
 		t.Fatal(err)
@@ -214,26 +214,35 @@ func (c *upgradeCluster) startAs(n *node, program string) {
 // needs, and then starts it with the program.
 func (c *upgradeCluster) restartBySnapshot(n *node, program string) {
 	c.t.Helper()
-	ctx := c.t.Context()
 	c.stopNode(n, (*node).stop)
-	c.awaitProgress()
-	missed := c.load.highestToken()
-	c.await(func() error {
-		for _, other := range c.nodes {
-			if other == n {
-				continue
-			}
-			if log, err := c.api.Log(ctx, other.address, missed, 1); err != nil || log.First <= missed {
-				return errors.Join(fmt.Errorf("%s has not compacted entry %d", other.id, missed), err)
-			}
-		}
-		return nil
-	})
+	// After the first compaction the leader cannot build another request with entries for the node,
+	// but an earlier request may still wait for its connection. The second compaction removes the
+	// entries that follow that request.
+	c.awaitCompaction()
+	c.awaitCompaction()
 	_, _, before := n.output.snapshots(0)
 	c.startAs(n, program)
 	c.await(func() error {
 		if _, _, installed := n.output.snapshots(0); installed == before {
 			return fmt.Errorf("%s has not installed a snapshot", n.id)
+		}
+		return nil
+	})
+}
+
+// awaitCompaction waits until the running nodes have compacted an entry that is not yet written.
+func (c *upgradeCluster) awaitCompaction() {
+	c.t.Helper()
+	c.awaitProgress()
+	index := c.load.highestToken()
+	c.await(func() error {
+		for _, n := range c.nodes {
+			if n == c.stopped {
+				continue
+			}
+			if log, err := c.api.Log(c.t.Context(), n.address, index, 1); err != nil || log.First <= index {
+				return errors.Join(fmt.Errorf("%s has not compacted entry %d", n.id, index), err)
+			}
 		}
 		return nil
 	})
