@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,10 @@ type Probe struct {
 	address string
 	hello   Hello
 
-	asking atomic.Bool // an Ask is under way; it alone may touch broken
-	broken error       // what ended the probe, nil while it can be used
+	asking     atomic.Bool // an Ask is in progress; it alone may touch the fields below
+	broken     error       // what ended the probe, nil while it can be used
+	latest     Hello       // the latest response
+	latestBody []byte      // its encoding
 }
 
 // errAsking is returned to the second of two who ask at the same time.
@@ -51,7 +54,7 @@ func (p *Probe) Hello() Hello { return p.hello }
 // its return. It takes as long as ctx allows. After any error, also when ctx
 // ended just as the answer came, the probe is broken and every later Ask fails;
 // connect anew. Only one Ask may run at a time; a second one fails and does the
-// first no harm.
+// first no harm. The caller must not change the maps and slices of the result.
 func (p *Probe) Ask(ctx context.Context) (Hello, error) {
 	if !p.asking.CompareAndSwap(false, true) {
 		return Hello{}, errAsking
@@ -81,7 +84,13 @@ func (p *Probe) ask(ctx context.Context) (Hello, error) {
 	if err != nil {
 		return Hello{}, err
 	}
-	return answer.answered(p.address)
+	// An idle node repeats its Hello byte for byte, and decoding is most of the cost of a probe.
+	if answer.version == version && answer.kind == kindOK && p.latestBody != nil && bytes.Equal(answer.body, p.latestBody) {
+		return p.latest, nil
+	}
+	p.latest, err = answer.answered(p.address)
+	p.latestBody = answer.body
+	return p.latest, err
 }
 
 // Close ends the probe, and an Ask that is under way. Further calls do nothing.
