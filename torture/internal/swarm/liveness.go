@@ -27,8 +27,9 @@ type lag struct {
 	since time.Duration
 }
 
-// unreachableFor is how long a leader may take to notice that nobody can dial it.
-const unreachableFor = 6 * time.Second
+// unreachableFor is how long a leader that nobody can dial may go on: one second until its peers
+// report that, and the ten seconds that it then waits.
+const unreachableFor = 11 * time.Second
 
 // bound returns how long the cluster may take to recover: the documented failover time with its 20
 // flushes, the round trips, and one second for the retries of nodes and clients.

@@ -114,7 +114,7 @@ func Generate(seed uint64) Plan {
 	for range 2 + r.IntN(3) {
 		round := p.drawRound(r, at, kinds, triggered)
 		at = round[len(round)-1].At + still
-		if slices.ContainsFunc(round, func(s Step) bool { return s.Do == ClosePort }) {
+		if slices.ContainsFunc(round, func(s Step) bool { return s.Do == ClosePort }) && r.IntN(2) == 0 {
 			at += unreachableFor
 		}
 		if long && r.IntN(2) == 0 {
