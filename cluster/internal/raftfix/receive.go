@@ -24,6 +24,10 @@ func (s *Shim) receive() {
 func (s *Shim) dispatch(rpc raft.RPC) {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		if hasLaterTerm(request) {
+			rpc.Respond(&raft.AppendEntriesResponse{}, errLaterTerm)
+			return
+		}
 		limitCommit(request)
 		s.skipApplied(request)
 	case *raft.InstallSnapshotRequest:
@@ -53,6 +57,17 @@ func (s *Shim) deliver(rpc raft.RPC) {
 	case s.rpcs <- rpc:
 	case <-s.closing.Done():
 	}
+}
+
+var errLaterTerm = errors.New("the request carries an entry of a later term than its own")
+
+// hasLaterTerm reports whether a request was built after its sender's term had ended. Only older
+// releases send such a request (see checkSender). The library would store the entries without
+// adopting their term, and after a crash this node would take its own data for damaged. No leader
+// of the paper sends such a request, so it is refused.
+func hasLaterTerm(request *raft.AppendEntriesRequest) bool {
+	n := len(request.Entries)
+	return n > 0 && request.Entries[n-1].Term > request.Term
 }
 
 // skipApplied makes Raft accept a request that begins in the part of the log that a snapshot has
