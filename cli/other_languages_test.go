@@ -320,7 +320,7 @@ dir=$1 && mkfifo "$dir/out" "$dir/err"
 ../docs/clients/lease.sh jobs/a 2 sh -c 'exec 3>"$0"; echo started >&3; exec yes >&2' "$dir/out" 2>"$dir/err" &
 exec 4<"$dir/err" 5<"$dir/out"
 read -r line <&5 && echo "$line"
-cat <&5
+read -r _ <&5
 echo "job ended"
 grep -o "lease.sh: .*" <&4
 wait $!`, "bash", t.TempDir())
