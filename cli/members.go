@@ -45,7 +45,7 @@ func (p *program) transferCommand() *urfave.Command {
 		Name:        "transfer",
 		Usage:       "have another node lead",
 		UsageText:   "leasehold transfer [ID]",
-		Description: "Without an ID the node that has most of the log. Holders keep their leases.",
+		Description: "Without an ID, the first voter that confirms the log takes over. Holders keep their leases.",
 		Flags:       a.flags(),
 		Action:      func(c *urfave.Context) error { return p.transfer(c, a) },
 	}

@@ -54,8 +54,8 @@ func (api *API) RemoveNode(ctx context.Context, id string) (wire.RemoveNode, err
 	return call[wire.RemoveNode](ctx, api, r)
 }
 
-// Transfer has another node lead: the one with that id, or if it is empty the one that has
-// most of the log. It returns who leads then.
+// Transfer makes another node the leader and returns it. If to is empty, the first voter that
+// confirms the log takes over.
 func (api *API) Transfer(ctx context.Context, to string) (wire.Transfer, error) {
 	r, err := post("/v1/transfer", wire.TransferRequest{To: to}, to)
 	if err != nil {

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -219,6 +220,43 @@ func TestLeader_SlowDisks_KeepsLeading(t *testing.T) {
 		writes.Wait()
 		if leader.Applied().Index == before {
 			t.Error("nothing was committed")
+		}
+	})
+}
+
+// The leader needs n3 for a majority, and can commit nothing while it sends n3 a snapshot.
+func TestLeader_SlowSnapshot_KeepsLeading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		options := dropsWrites(func(p []byte) bool {
+			if slow.Load() {
+				time.Sleep(time.Duration(len(p)) * time.Second / 80_000)
+			}
+			return false
+		})
+		throttle := options.Configure
+		options.Configure = func(cfg *cluster.Config) {
+			throttle(cfg)
+			cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 10
+		}
+		c := clustertest.New(t, 3, options)
+		n1 := transfer(t, c, "n1")
+		c.Crash("n3")
+		for i := range 450 {
+			large := acquire(fmt.Sprint("job/", i), "h", "1", time.Hour)
+			large.Value = strings.Repeat("x", 3000)
+			mustAcquire(t, n1, large)
+		}
+		time.Sleep(5 * time.Second)
+		slow.Store(true)
+		c.Start("n3")
+		time.Sleep(time.Second)
+		c.Crash("n2")
+		term, begun := n1.Status().Term, time.Now()
+		outcome := n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+		c.Until("the entry has an outcome", func() bool { _, known := outcome(); return known })
+		if err, _ := outcome(); err != nil || n1.Status().Term != term || time.Since(begun) < 13*time.Second {
+			t.Errorf("after %v the outcome is %v, want a commit that takes longer than a stall", time.Since(begun), err)
 		}
 	})
 }

@@ -28,3 +28,13 @@ func TestMachine_Marks_CheckpointOutlivesRecentEntries(t *testing.T) {
 		t.Error("the hash of an ordinary entry is still known after 19,000 more entries")
 	}
 }
+
+// Every response to a probe contains the marks, and every linearizable read sends probes.
+func BenchmarkMachine_Marks(b *testing.B) {
+	m := fsm.New(fsm.Config{})
+	m.Apply(entry(256, lease.Release{Name: "a", Holder: "h", Token: 1}))
+	b.ReportAllocs()
+	for b.Loop() {
+		m.Marks()
+	}
+}

@@ -1448,7 +1448,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        to: {$ref: '#/components/schemas/NodeID', description: 'Who is to lead. Without it, the one that has most of the log.'}
+        to: {$ref: '#/components/schemas/NodeID', description: 'Who is to lead. Without it, the first voter that confirms the log.'}
     WriteRequest:
       type: object
       additionalProperties: false

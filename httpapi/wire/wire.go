@@ -201,7 +201,7 @@ type RemoveNode struct {
 
 // TransferRequest is the body of POST /v1/transfer.
 type TransferRequest struct {
-	To string `json:"to,omitempty"` // a node; empty: the one that has most of the log
+	To string `json:"to,omitempty"` // a node; empty: the first voter that confirms the log
 }
 
 // Transfer answers POST /v1/transfer.
