@@ -45,7 +45,11 @@ func (w *world) checkChange(leader *process, next oracle.Configuration) {
 	}
 	for _, s := range next {
 		was, _ := disk.Servers.Find(s.Member)
-		if m := w.machineAt(s.Address); m != nil && m.stale && m.member() == s.Member && was.Address != s.Address {
+		m := w.machineAt(s.Address)
+		if m == nil || m.member() != s.Member || was.Address == s.Address {
+			continue
+		}
+		if m.movedBy = disk.Member; m.stale {
 			w.checker.Report(StaleDirectory, "%s moves %s from %s back to its old copy at %s", leader.machine.id, s.ID, was.Address, s.Address)
 		}
 	}
