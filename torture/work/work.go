@@ -75,6 +75,7 @@ func Roles() []Role {
 		{"share", share},
 		{"watch", watch},
 		{"reset", reset},
+		{"retry", retry},
 	}
 }
 
