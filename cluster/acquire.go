@@ -54,6 +54,9 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 	if err == nil && out.Result.Waiter != nil {
 		out, err = l.awaitTurn(ctx, conn)
 	}
+	if err == nil {
+		out.Answered = func(bool) {} // callers written for earlier versions call it after a wait
+	}
 	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)
 	} else {

@@ -19,7 +19,7 @@ type Outcome struct {
 	ClusterID string
 	// Waited is how long the request stood in the queue, 0 if it did not.
 	Waited time.Duration
-	// Answered is always nil.
+	// Answered is nil, or does nothing.
 	//
 	// Deprecated: A grant lasts whether or not its response reaches the client.
 	Answered func(written bool)
