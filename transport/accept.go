@@ -128,8 +128,10 @@ func (t *Transport) route(c *conn) error {
 
 // routePeer answers a preamble and passes the connection on to its channel.
 func (t *Transport) routePeer(c *conn, preamble frame) error {
-	if err := c.passFrom(t.ctx, preamble.sender()); err != nil {
-		return err
+	if c.faulty != nil { // only a lab needs the sender this early, which costs a second decoding
+		if err := c.passFrom(t.ctx, preamble.sender()); err != nil {
+			return err
+		}
 	}
 	if t.cfg.TLS != nil && !c.Encrypted() {
 		return errors.Join(errPlainNode, t.refuse(c, errPlainNode))
