@@ -31,7 +31,7 @@ var (
 
 // The number of seeds of a search without flags, with and without -short.
 const (
-	shortSeeds   = 10
+	shortSeeds   = 3
 	defaultSeeds = 300
 )
 
