@@ -31,7 +31,12 @@ import (
 // saves the new address, and only then starts Raft. A copy of its directory that was left behind
 // has the old address, so the others refuse it as stale.
 
-const joinRetry = time.Second
+const (
+	joinRetry = time.Second
+	// joinTimeout bounds the wait for one node, which may have been cut off while another one leads.
+	// A leader that needs longer completes the change anyway, and the next request learns of it.
+	joinTimeout = 2 * time.Second
+)
 
 // join asks once to become a member. It returns what this node waits for, or "" if it is a member.
 func (m *membership) join(ctx context.Context, addresses []string) (waiting string, err error) {
@@ -140,6 +145,8 @@ func (m *membership) sendJoin(ctx context.Context, address string) (transport.Ad
 	if _, err := m.probe(ctx, address); err != nil {
 		return transport.Admission{}, transport.Hello{}, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
 	return m.node.transport.Join(ctx, address)
 }
 
