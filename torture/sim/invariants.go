@@ -14,9 +14,7 @@ import (
 // entries with the same index and term also go into the history, where package check finds them.
 func (s *simulation) reportInvariants(t testing.TB) {
 	for _, v := range s.checker.Violations() {
-		if oracle.Enforced {
-			t.Error(v)
-		}
+		t.Error(v)
 		for _, stored := range v.Entries {
 			s.log.Add(storedEntry(stored))
 		}

@@ -43,8 +43,6 @@ func TestSearch(t *testing.T) {
 	case *replay || *shrink:
 		t.Skip("-replay and -shrink run a single plan")
 	case count > 0 || *duration > 0:
-	case !oracle.Enforced:
-		t.Skip("needs -seeds or -for")
 	case testing.Short():
 		count = shortSeeds
 	default:
