@@ -242,6 +242,7 @@ func TestLeader_SlowSnapshot_KeepsLeading(t *testing.T) {
 		c := clustertest.New(t, 3, options)
 		n1 := transfer(t, c, "n1")
 		c.Crash("n3")
+		time.Sleep(time.Second) // the request that waits for n3 must not contain the large entries
 		for i := range 450 {
 			large := acquire(fmt.Sprint("job/", i), "h", "1", time.Hour)
 			large.Value = strings.Repeat("x", 3000)
