@@ -112,7 +112,8 @@ func (m *membership) noteClaim(from transport.Hello) {
 // yieldTo stops a lone founder that has formed a second cluster. A claim by an earlier life is
 // ignored: a machine of that life may boot at any time, and must not stop the restored cluster.
 func (m *membership) yieldTo(from transport.Hello) {
-	if me := m.node.identity(); !isOtherLife(me, from) {
+	// The claim may have arrived before this node joined the claimant's cluster.
+	if me := m.node.identity(); m.isLoneFounder() && !isOtherLife(me, from) {
 		m.stop(addClaimant(from), errSecondCluster(me, from))
 	}
 }

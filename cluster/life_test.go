@@ -46,6 +46,26 @@ func TestLoneFounder_Wiped_WaitsAndJoins(t *testing.T) {
 	})
 }
 
+// A claim that arrives while the node is joining does not stop it once it is a member.
+func TestLoneFounder_ClaimedWhileJoining_Stays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := grownFromOne(t, clustertest.Options{})
+		c.Disk("n1").Before = func(w clustertest.Write) error {
+			if w == clustertest.WriteJoined {
+				time.Sleep(time.Second) // the members probe their new nonvoter meanwhile
+			}
+			return nil
+		}
+		n1 := c.Start("n1")
+		time.Sleep(2 * time.Second)
+		mustRemove(t, c.Leader(), "n1")
+		time.Sleep(5 * time.Second)
+		if err := n1.Ready(); err != nil {
+			t.Errorf("n1 is not ready: %v", err)
+		}
+	})
+}
+
 // If the probes come only after it has formed a second cluster, it stops, and does not start again.
 func TestLoneFounder_ClaimedLater_Stops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
