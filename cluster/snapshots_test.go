@@ -267,7 +267,10 @@ func nothingOldIsLeft(t *testing.T, cutOff bool) {
 		if view, _, err := c.Leader(rest...).Lease(ctx, "ghost", cluster.Linearizable); err != nil || view.Lease != nil {
 			t.Fatalf("the entry was committed (%v); this test shows nothing", err)
 		}
-		time.Sleep(10 * time.Second) // nobody goes on trying to send it what it needs
+		// The leader holds a request with the next entries for each node that is down. A new term
+		// discards these requests, so that only a snapshot can help.
+		transfer(t, c, others(c, c.Leader(rest...).ID())[0])
+		time.Sleep(time.Second)
 		if cutOff {
 			keepsAll = true
 			leader = c.Start(leader.ID())
