@@ -79,13 +79,19 @@ func (r reachReports) isMajority(counts func(voter string) bool) bool {
 	return n > len(r.voters)/2
 }
 
-// shouldYield reports whether no majority reaches the node, while another voter and a majority
-// reach each other.
+// shouldYield reports whether no majority reaches the node, while a majority of other voters all
+// reach each other. Whichever of those has the best log can be elected. The node's own vote does
+// not count: its log may be better than theirs, and once withdrawn it sends them no entries.
 func (r reachReports) shouldYield(self string) bool {
 	if r.isMajority(func(id string) bool { return r.reaches(id, self) }) {
 		return false
 	}
 	return slices.ContainsFunc(r.voters, func(other string) bool {
-		return r.isMajority(func(id string) bool { return r.reaches(id, other) && r.reaches(other, id) })
+		group := slices.DeleteFunc(slices.Clone(r.voters), func(id string) bool { return id == self || !r.connected(id, other) })
+		return r.isMajority(func(id string) bool {
+			return slices.Contains(group, id) && !slices.ContainsFunc(group, func(peer string) bool { return !r.connected(id, peer) })
+		})
 	})
 }
+
+func (r reachReports) connected(a, b string) bool { return r.reaches(a, b) && r.reaches(b, a) }

@@ -123,6 +123,25 @@ func TestLeader_BehindAClosedPort_StaysIfNobodyCanTakeOver(t *testing.T) {
 	})
 }
 
+// Only n3 cannot connect to n1. The majority that n2 is connected to includes n1, which would
+// refuse its vote as soon as it had one entry more than n2.
+func TestLeader_BehindAClosedPort_StaysIfTheOthersNeedItsVote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p port
+		c := clustertest.New(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n3" {
+				p.options().Configure(cfg)
+			}
+		}})
+		n1 := transfer(t, c, "n1")
+		c.Crash("n4")
+		c.Crash("n5")
+		p.set(true, 0)
+		mustKeepLeading(t, n1)
+		p.set(false, 0)
+	})
+}
+
 func TestLeader_SlowNameServer_KeepsLeading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p port
