@@ -32,6 +32,10 @@ import (
 func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
 	until := time.Now().Add(time.Duration(min(a.WaitMillis, lease.MaxWait.Milliseconds())) * time.Millisecond)
 	named := a.RequestID != ""
+	if named && a.Reclaim && a.ReclaimToken == 0 && validWait(a) > 0 {
+		a.Reclaim = !api.isQueued(ctx, a, until)
+		a.WaitMillis = max(time.Until(until).Milliseconds(), 1)
+	}
 	for {
 		if !named {
 			a.RequestID = rand.Text()

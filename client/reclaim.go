@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -51,4 +52,13 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 			step.WaitMillis = wait.Milliseconds()
 		}
 	}
+}
+
+// isQueued reports whether an earlier call is known to have left the request in the queue. Such a
+// request does not reclaim, and step 1 of a reclaim, which does not wait, would give up its position.
+func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.Time) bool {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	known, _ := api.Requests(ctx, a.RequestID, a.Name) // after an error, only the position is at risk
+	return slices.ContainsFunc(known, func(r wire.Request) bool { return r.Holder == a.Holder && r.State == "queued" })
 }

@@ -162,3 +162,34 @@ func TestClient_Reclaim_OwnLeaseCountsByTheNewTTL(t *testing.T) {
 		}
 	})
 }
+
+// An acquire without a wait would take the request out of the queue.
+func TestAPI_Reclaim_RepeatedRequestKeepsItsPosition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, api := newCluster(t)
+		held := leaveGrant(t, api, "h")
+		first := wire.AcquireRequest{Name: "x", Holder: "a", TTLMillis: 60_000, WaitMillis: 30_000, RequestID: "1", Reclaim: true}
+		second := wire.AcquireRequest{Name: "x", Holder: "b", TTLMillis: 60_000, WaitMillis: 30_000}
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		interrupted, interrupt := context.WithCancel(ctx)
+		defer interrupt()
+		calls.Go(func() { _, _ = api.Acquire(interrupted, first) })
+		time.Sleep(time.Second)
+		calls.Go(func() { _, _ = api.Acquire(ctx, second) })
+		time.Sleep(time.Second)
+
+		c.Crash(c.Leader().ID())
+		interrupt()
+		calls.Go(func() { _, _ = api.Acquire(ctx, first) })
+		time.Sleep(10 * time.Second)
+		if _, err := api.Release(ctx, wire.ReleaseRequest{Name: "x", Holder: "h", Token: held.Token}); err != nil {
+			t.Fatal(err)
+		}
+		if l, err := api.Lease(ctx, "x", client.Linearizable); err != nil || l.Holder != "a" {
+			t.Errorf("the lease went to %q (%v), want the first waiter", l.Holder, err)
+		}
+	})
+}
