@@ -27,6 +27,9 @@ func (s *Shim) installSnapshot(rpc raft.RPC, request *raft.InstallSnapshotReques
 	if err == nil && int64(len(data)) != request.Size {
 		err = io.ErrUnexpectedEOF
 	}
+	if err == nil && request.LastLogTerm > request.Term {
+		err = errLaterTerm // see hasLaterTerm
+	}
 	if err != nil {
 		rpc.Respond(&raft.InstallSnapshotResponse{}, fmt.Errorf("receive snapshot: %w", err))
 		return
