@@ -1,6 +1,7 @@
 package raftfix
 
 import (
+	"cmp"
 	"errors"
 	"math"
 
@@ -18,6 +19,7 @@ var _ raft.MonotonicLogStore = logStore{}
 
 var (
 	errApplied   = errors.New("a snapshot has overtaken these entries")
+	errCommitted = errors.New("the request contradicts an applied entry")
 	errCandidate = errors.New("this node is a candidate")
 )
 
@@ -51,6 +53,11 @@ func (l logStore) StoreLogs(entries []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore. Truncating the end of the log can undo a configuration, so a
 // candidate refuses it. Compaction, which runs on another goroutine, deletes only applied entries.
+//
+// Applied entries are deleted only from the beginning of the log. A deposed leader of an older release
+// passes on a later term's commit index (see checkSender), so a leader of a term in between may still
+// contradict an applied entry. The library would truncate it, and the log would get a gap. In the
+// paper no accepted leader contradicts a committed entry, so the request is rejected.
 func (l logStore) DeleteRange(first, last uint64) error {
 	if r := l.shim.raft.Load(); r != nil && first > r.AppliedIndex() {
 		if err := l.shim.checkNotCandidate(); err != nil {
@@ -59,6 +66,8 @@ func (l logStore) DeleteRange(first, last uint64) error {
 		if end, err := l.LastIndex(); err != nil || end < first {
 			return err // there are only the placeholders of GetLog
 		}
+	} else if begin, err := l.FirstIndex(); err != nil || begin > 0 && first > begin {
+		return cmp.Or(err, errCommitted)
 	}
 	return l.LogStore.DeleteRange(first, last)
 }
