@@ -121,8 +121,8 @@ func TestNode_Close_WhileStarting(t *testing.T) {
 	})
 }
 
-// An entry that this version does not know stops every node with a plain reason
-// and without any effect; nodes that do not know it are then closed in order.
+// An entry that this version does not know has no effect, and stops each node that learns that it
+// is committed. The last node may never learn that, because a failed node sends nothing.
 func TestNode_UnknownEntry_Stops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -133,16 +133,22 @@ func TestNode_UnknownEntry_Stops(t *testing.T) {
 		if err := leader.Raft().Apply([]byte{1, 77, 0}, time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}
+		time.Sleep(10 * time.Second)
+		failed := 0
 		for _, id := range c.Running() {
 			n := c.Node(id)
-			if err := failure(t, n); err == nil || n.Ready() == nil {
-				t.Errorf("%s: %v, ready: %v", id, err, n.Ready())
-			} else {
-				t.Log(err)
+			if n.Err() != nil {
+				failed++
+			}
+			if n.Ready() == nil {
+				t.Errorf("%s is ready; its failure is %v", id, n.Err())
 			}
 			if got := n.Status().AppliedIndex; got != applied {
 				t.Errorf("%s has applied entry %d, want none after %d", id, got, applied)
 			}
+		}
+		if failed < 2 {
+			t.Errorf("%d nodes have failed, want a majority", failed)
 		}
 		for _, id := range c.Running() {
 			c.Close(id)
