@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,10 +34,25 @@ func newCopyable(t *testing.T, size int) *copyable {
 		if cfg.ID == "n1" {
 			cfg.Disk = &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
 		}
+		cfg.Logger = slowToUpdatePeer{cfg.Logger}
 	}})
 	c.Leader()
 	time.Sleep(time.Second)
 	return &copyable{c, t, path}
+}
+
+// slowToUpdatePeer delays Raft between appending a move and replicating to the new address.
+type slowToUpdatePeer struct{ hclog.Logger }
+
+func (l slowToUpdatePeer) Named(name string) hclog.Logger {
+	return slowToUpdatePeer{l.Logger.Named(name)}
+}
+
+func (l slowToUpdatePeer) Info(message string, args ...any) {
+	if message == "updating peer" {
+		time.Sleep(time.Millisecond)
+	}
+	l.Logger.Info(message, args...)
 }
 
 // copy returns the path of a copy of n1's directory.
@@ -207,6 +223,52 @@ func TestMove_StoredByTheLeaderAlone_Waits(t *testing.T) {
 		if role := n3.Status().Role; role != cluster.Starting {
 			t.Errorf("n3 is a %s", role)
 		}
+	})
+}
+
+// beginMove starts a copy of n1 at a new address, with n2 as the leader. The next write to the log
+// of n3 takes five seconds. It calls prepare just before the copy starts.
+func (c *copyable) beginMove(prepare func(leader *cluster.Node)) *cluster.Node {
+	leader := transfer(c.t, c.Cluster, "n2")
+	time.Sleep(time.Second)
+	c.Stop("n1")
+	c.Disk("n3").Before = slowOnce(5 * time.Second)
+	prepare(leader)
+	n, err := c.open(c.copy(), movedAddress)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { n.Close() })
+	return n
+}
+
+// slowOnce returns a hook that delays the next write to a log.
+func slowOnce(delay time.Duration) func(clustertest.Write) error {
+	var done atomic.Bool
+	return func(w clustertest.Write) error {
+		if w == clustertest.WriteLog && !done.Swap(true) {
+			time.Sleep(delay)
+		}
+		return nil
+	}
+}
+
+// The original directory starts while the leader stores the move. If it helped to commit the move,
+// the copy would form a majority with a voter that lacks what the original has acknowledged.
+func TestMove_OriginalStartsAfterTheGate_DoesNotCommitIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCopyable(t, 3)
+		moving := c.beginMove(func(*cluster.Node) { c.Disk("n2").Before = slowOnce(400 * time.Millisecond) })
+		time.Sleep(200 * time.Millisecond)
+		c.Start("n1")
+		time.Sleep(2 * time.Second)
+		if addressOf(c.Node("n2"), "n1") != movedAddress || addressOf(c.Node("n3"), "n1") == movedAddress {
+			t.Fatal("the move is not on the leader alone")
+		}
+		if role := moving.Status().Role; role != cluster.Starting {
+			t.Errorf("the copy is a %s", role)
+		}
+		time.Sleep(5 * time.Second) // until the write of n3 ends
 	})
 }
 

@@ -48,6 +48,7 @@ func (l logStore) StoreLogs(entries []*raft.Log) error {
 	if err := l.shim.checkProposedTerms(entries); err != nil {
 		return err
 	}
+	l.shim.noteProposedMembers(entries)
 	return l.LogStore.StoreLogs(entries)
 }
 

@@ -13,6 +13,9 @@ import (
 // AppendEntries implements raft.Transport.
 func (s *Shim) AppendEntries(id raft.ServerID, address raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
 	limitCommit(request)
+	if s.hasMovedFrom(id, address, request.Term) {
+		return errNoRoute
+	}
 	send := func() error { return s.NetworkTransport.AppendEntries(id, Route(id, address), request, response) }
 	if lastMatched(request) == 0 {
 		// A heartbeat confirms no entry. It may fail, since the library limits the pause between

@@ -51,6 +51,7 @@ type Shim struct {
 
 	heartbeats sync.RWMutex // held for reading by each heartbeat that bypasses the main goroutine
 	routes     routes
+	proposed   atomic.Pointer[proposedMembers] // nil until this node has changed the members
 	election   election
 	confirmed  confirmations
 	futures    futures
