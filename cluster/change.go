@@ -142,17 +142,18 @@ func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberC
 
 // awaitConfirmations waits for members to confirm, in response to a request sent after this call,
 // every entry that is committed now. It returns those that have not, as soon as done accepts them
-// or time is up.
+// or time is up. A member that is about to move cannot confirm: whatever responds at its old address
+// is another process.
 func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
 	n := m.node
 	ctx, cancel := context.WithTimeout(ctx, max(reachableFor, 2*n.cfg.HeartbeatTimeout))
 	defer cancel()
 	begun, committed, me := time.Now(), n.raft.CommitIndex(), raftID(n.identity())
-	silent := slices.Clone(members)
+	silent, present := slices.Clone(members), configuration{servers: n.servers()}
 	for {
 		silent = slices.DeleteFunc(silent, func(s raft.Server) bool {
 			index, sentAt := n.shim.Confirmed(s.ID)
-			return s.ID == me || index >= committed && sentAt.After(begun)
+			return s.ID == me || present.addressOf(s.ID) == string(s.Address) && index >= committed && sentAt.After(begun)
 		})
 		if done(silent) || sleep(ctx, gatePoll) != nil {
 			return silent

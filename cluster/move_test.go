@@ -253,6 +253,25 @@ func slowOnce(delay time.Duration) func(clustertest.Write) error {
 	}
 }
 
+// The original directory starts while the leader waits for a majority to confirm the log. Its
+// confirmation says nothing about the copy, so the move is not proposed.
+func TestMove_OriginalStartsWithinTheGate_IsNotCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCopyable(t, 3)
+		c.beginMove(func(leader *cluster.Node) {
+			go leader.Acquire(ctx, acquire("a", "h", "1", time.Hour)) // keeps n3 busy
+			time.Sleep(100 * time.Millisecond)
+		})
+		time.Sleep(200 * time.Millisecond)
+		c.Start("n1")
+		time.Sleep(2 * time.Second)
+		if addressOf(c.Node("n2"), "n1") == movedAddress {
+			t.Error("the leader has proposed the move")
+		}
+		time.Sleep(5 * time.Second) // until the write of n3 ends
+	})
+}
+
 // The original directory starts while the leader stores the move. If it helped to commit the move,
 // the copy would form a majority with a voter that lacks what the original has acknowledged.
 func TestMove_OriginalStartsAfterTheGate_DoesNotCommitIt(t *testing.T) {
