@@ -71,7 +71,7 @@ func (w *watchdog) enforce(cause error) {
 	case cause != nil && !withdrawn:
 		n.log.Error("this node withdraws from leadership", "reason", cause)
 		n.withdrawal.begin(cause)
-	case cause == nil && withdrawn && n.raft.State() != raft.Leader:
+	case cause == nil && withdrawn && n.Err() == nil && n.raft.State() != raft.Leader:
 		n.log.Info("this node may lead again")
 		n.withdrawal.end()
 	}
