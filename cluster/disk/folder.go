@@ -110,6 +110,11 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	if err := f.makePrivate(snapshotsDir); err != nil {
 		return nil, err
 	}
+	// A process that was killed just after it renamed a snapshot has not made the name durable, and
+	// this process may delete the entries that the snapshot covers.
+	if err := syncFolder(f.path(snapshotsDir)); err != nil {
+		return nil, fmt.Errorf("flush %s: %w", snapshotsDir, cause(err))
+	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(f.Path, snapshotsKept, f.Logger.Named("snapshots"))
 	if err != nil {
 		return nil, fmt.Errorf("%s cannot be used: %w", snapshotsDir, cause(err))
