@@ -78,7 +78,10 @@ func (m *membership) move(ctx context.Context) error {
 			return err
 		}
 		if admitted != nil {
-			return moved(admitted.index)
+			if admitted.index > n.identity().AddressSince {
+				return moved(admitted.index)
+			}
+			waiting = admitted.by.ID + " knows only an outdated configuration" // it is a deposed leader
 		}
 		n.setWaiting(fmt.Sprintf("%s has moved from %s to %s, and the leader of the others has to agree: %s. If there can be none without this node, start it with --address %s again; if all have moved for good, restore the cluster from the folder that is furthest: leasehold snapshot --help",
 			n.cfg.ID, from, to, waiting, from))

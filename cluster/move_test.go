@@ -305,6 +305,42 @@ func impostor(t *testing.T, c *clustertest.Cluster, listenAt string, hello trans
 	return node
 }
 
+// A deposed leader may still have the member at the address to which it is moving back. Its consent
+// is older than what the member knows, and does not count.
+func TestMove_OutdatedConsent_IsIgnored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		address := clustertest.AddressOf("n3")
+		c := movable(t, 3, "n3", &address)
+		c.Leader()
+		for _, id := range c.Running() {
+			c.Crash(id)
+		}
+		id := c.Disk("n1").Identity()
+		var asked atomic.Bool
+		deposed, err := transport.Open(transport.Config{
+			Address: id.Address, Network: c.Net.Host(id.Address),
+			Self: func() transport.Hello {
+				return transport.Hello{ID: id.ID, Incarnation: id.Incarnation, Founders: id.Founders}
+			},
+			Admit: func(string, transport.Hello) error { return nil },
+			Join: func(_ context.Context, from transport.Hello) transport.Admission {
+				asked.Store(true)
+				return transport.Admission{Index: from.AddressSince}
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer deposed.Close()
+		address = movedAddress
+		n3 := c.Start("n3")
+		time.Sleep(5 * time.Second)
+		if s := n3.Status(); !asked.Load() || s.Role != cluster.Starting {
+			t.Errorf("asked: %t; n3 is %+v", asked.Load(), s)
+		}
+	})
+}
+
 // The leader does not move a silent member on a request that has no node behind it any more, or
 // that comes from a running node, as an earlier version sends it from a stale directory.
 func TestMove_DoubtfulRequest_IsRefused(t *testing.T) {
