@@ -180,20 +180,28 @@ func isCopy(atOld, moving transport.Hello) bool {
 }
 
 // pendingMove describes the entry in this node's log that makes the move which a node asks for. It
-// returns nil if there is no such entry.
+// returns nil if there is no such entry, or if the log does not end in the current term.
+//
+// An entry of an earlier term can be overwritten although a majority has stored it (Raft paper,
+// figure 8). It is committed once a majority has stored it, or an entry after it, in that entry's
+// own term. Terms only rise, so this node has done so if it is still in the term of its last entry.
 func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
 	n := m.node
 	member, ok := m.find(n.servers(), from)
 	if !ok || from.MovingFrom == "" || string(member.Address) != from.Address {
 		return nil
 	}
-	c := m.storedConfig()
-	if c.addressOf(member.ID) != from.Address || c.index <= from.AddressSince {
+	var last raft.Log
+	if n.stores.Log.GetLog(n.raft.LastIndex(), &last) != nil {
+		return nil
+	}
+	c := m.storedConfig() // after last and before the term, so that no truncation comes in between
+	if c.addressOf(member.ID) != from.Address || c.index <= from.AddressSince || last.Term != n.raft.CurrentTerm() {
 		return nil
 	}
 	voters := votersOf(c.servers)
-	p := &transport.PendingMove{Index: c.index, Term: c.term, Majority: len(voters)/2 + 1}
-	author := m.authorOf(c) // a leader stores a configuration before it sends it
+	p := &transport.PendingMove{Index: c.index, Term: last.Term, Majority: len(voters)/2 + 1}
+	author := m.authorOf(last) // a leader stores an entry before it sends it
 	for _, id := range names(voters) {
 		if id != from.ID && (id == n.cfg.ID || id == author) {
 			p.StoredBy = append(p.StoredBy, id)
@@ -202,16 +210,16 @@ func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
 	return p
 }
 
-// authorOf returns the ID of the leader that appended a configuration, or "" if it is unknown.
+// authorOf returns the ID of the leader that appended an entry, or "" if it is unknown.
 // Every leader appends a lease.Lead before it changes the members.
-func (m *membership) authorOf(c configuration) (id string) {
+func (m *membership) authorOf(entry raft.Log) (id string) {
 	m.node.machine.View(func(t *lease.Table) {
-		if lead, at := t.Leader(); at.Term == c.term {
+		if lead, at := t.Leader(); at.Term == entry.Term {
 			id = lead.Node
 		}
 	})
 	var e raft.Log
-	for i := c.index; id == "" && m.node.stores.Log.GetLog(i, &e) == nil && e.Term == c.term; i-- {
+	for i := entry.Index; id == "" && m.node.stores.Log.GetLog(i, &e) == nil && e.Term == entry.Term; i-- {
 		if command, err := fsm.DecodeCommand(e.Data); e.Type == raft.LogCommand && err == nil {
 			if lead, ok := command.(lease.Lead); ok {
 				id = lead.Node

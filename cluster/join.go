@@ -101,7 +101,7 @@ type admission struct {
 // member admits this node, it returns what the node waits for, or the error that has stopped it.
 func (m *membership) requestAdmission(ctx context.Context, addresses []string) (_ *admission, waiting string, _ error) {
 	todo, asked := slices.Clone(addresses), map[string]bool{m.node.cfg.Address: true}
-	holders := make(map[[2]uint64][]string) // by index and term of the entry that moves this node
+	holders := make(map[[2]uint64][]string) // by PendingMove.Index and Term
 	for len(todo) > 0 {
 		address := todo[0]
 		todo = todo[1:]
@@ -120,8 +120,8 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		}
 		if p := response.Pending; p != nil {
 			// The leader may have crashed within the move, so that the others need this node's vote,
-			// and look for it at the new address. A majority without this node has stored the move,
-			// so no election can be won at the old address.
+			// and look for it at the new address. A majority without this node has stored the move
+			// and an entry of its current term, so no election can be won at the old address.
 			entry := [2]uint64{p.Index, p.Term}
 			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
 			if len(holders[entry]) >= p.Majority {

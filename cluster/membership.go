@@ -174,8 +174,8 @@ func (m *membership) hasLog() (bool, error) {
 
 // configuration is a set of members, with the log entry that established it.
 type configuration struct {
-	servers     []raft.Server
-	index, term uint64 // the term is 0 if the configuration comes from a snapshot
+	servers []raft.Server
+	index   uint64
 }
 
 // addressOf returns the address of a member, or "" if the configuration does not have it.
@@ -201,7 +201,7 @@ func (m *membership) storedConfig() configuration {
 			return configuration{} // the log has just been compacted, or cannot be read
 		}
 		if e.Type == raft.LogConfiguration {
-			return configuration{raft.DecodeConfiguration(e.Data).Servers, e.Index, e.Term}
+			return configuration{raft.DecodeConfiguration(e.Data).Servers, e.Index}
 		}
 	}
 	return configuration{servers: snapshot.Configuration.Servers, index: snapshot.ConfigurationIndex}

@@ -21,8 +21,10 @@ type Admission struct {
 // PendingMove describes a log entry that moves a member, and is not known to be committed.
 type PendingMove struct {
 	Index uint64 `json:"index"`
-	Term  uint64 `json:"term"`
-	// StoredBy lists voters that have stored the entry, never the moving member itself.
+	// Term is the responding node's current term, in which its log ends.
+	Term uint64 `json:"term"`
+	// StoredBy lists voters that had stored the move and an entry of Term before they left Term. It
+	// never lists the moving member itself.
 	StoredBy []string `json:"stored_by"`
 	// Majority is the number of voters that make a majority.
 	Majority int `json:"majority"`
