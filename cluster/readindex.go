@@ -121,10 +121,12 @@ func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 	if r == nil || p.running != r {
 		return
 	}
-	_, isMissing := r.voters[id]
+	voter, isMissing := r.voters[id]
 	switch {
 	case !isMissing || !hello.Running:
 		// The peer is no voter, was counted, or does not run Raft yet.
+	case hello.Address != string(voter.Address):
+		// Links follow a move late. A directory that was left behind does not have the voter's term.
 	case hello.Term > r.term:
 		p.endRoundLocked(r, newerTerm(hello.ID, hello.Term, r.term))
 	default:

@@ -1,0 +1,68 @@
+package cluster_test
+
+import (
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+)
+
+// A leader probes a member's old address for a moment after a move. The directory that was left
+// behind there knows nothing of a later leader, so its response does not confirm a read.
+func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path, n3IsImpatient := filepath.Join(t.TempDir(), "original"), false
+		c := &copyable{clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n1" {
+				cfg.Disk = &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
+			}
+			if cfg.ID == "n3" && n3IsImpatient {
+				cfg.HeartbeatTimeout, cfg.ElectionTimeout = 20*time.Millisecond, 20*time.Millisecond
+			}
+		}}), t, path}
+		n2 := transfer(t, c.Cluster, "n2")
+		time.Sleep(time.Second)
+		c.Stop("n1")
+		time.Sleep(time.Second)
+
+		// The original starts while n2 stores the move, and responds to a probe.
+		storing := make(chan struct{})
+		store := sync.OnceFunc(func() { close(storing) })
+		defer store()
+		c.Disk("n2").Before = func(clustertest.Write) error {
+			<-storing
+			return nil
+		}
+		cfg := cluster.DefaultConfig()
+		cfg.ID, cfg.Address, cfg.Network = "n1", movedAddress, c.Net.Host(movedAddress)
+		cfg.Disk = &cluster.Folder{Path: c.copy(), Logger: hclog.NewNullLogger()}
+		cfg.HeartbeatTimeout = 20 * time.Millisecond
+		moving, err := cluster.Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer moving.Close()
+		time.Sleep(10 * time.Millisecond)
+		c.Start("n1")
+		defer c.Crash("n1")
+		c.Until("n2 reaches the original", func() bool { return n2.Members().Members[0].Reachable })
+		store()
+		c.Until("the copy runs", func() bool { return moving.Status().Role != cluster.Starting })
+
+		// n3 is elected with the copy before n2 has replaced its link.
+		c.Crash("n3")
+		n3IsImpatient = true
+		c.Start("n3")
+		c.Net.Partition([]string{clustertest.AddressOf("n1"), clustertest.AddressOf("n2")}, []string{clustertest.AddressOf("n3"), movedAddress})
+		mustAcquire(t, c.Leader("n3"), acquire("a", "h", "1", time.Hour))
+		if view, _, err := n2.Lease(ctx, "a", cluster.Linearizable); err == nil && view.Lease == nil {
+			t.Error("the deposed leader shows the lease as free")
+		}
+	})
+}
