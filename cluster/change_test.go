@@ -31,10 +31,10 @@ func TestRemove_RemainingVoterIsBehind_IsRefused(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		n1 := transfer(t, c, "n1")
 		time.Sleep(time.Second)
-		c.Disk("n3").Before = func(clustertest.Write) error {
+		c.Disk("n3").SetBefore(func(clustertest.Write) error {
 			time.Sleep(4 * time.Second)
 			return nil
-		}
+		})
 		mustAcquire(t, n1, acquire("a", "h", "1", time.Hour))
 		if _, err := n1.Remove(ctx, "n2"); !asError(err, new(*cluster.Unsafe)) || !strings.Contains(err.Error(), "behind: n3") {
 			t.Errorf("the removal returns %v", err)

@@ -188,8 +188,8 @@ func TestNode_UnknownEntry_UnderLoad(t *testing.T) {
 		if unknown == 0 {
 			t.Error("nothing was in flight; this test shows nothing")
 		}
+		failure(t, leader) // a failed node sends nothing, so the others may never learn of the commit
 		for _, id := range c.Running() {
-			failure(t, c.Node(id))
 			c.Close(id)
 		}
 	})

@@ -16,16 +16,16 @@ import (
 // crashAtLogWrite starts a node, and crashes it a second into its first write to the log.
 func crashAtLogWrite(t *testing.T, c *clustertest.Cluster, id string) {
 	t.Helper()
-	c.Disk(id).Before = func(w clustertest.Write) error {
+	c.Disk(id).SetBefore(func(w clustertest.Write) error {
 		if w != clustertest.WriteLog {
 			return nil
 		}
 		time.Sleep(time.Second)
 		return errNoPower
-	}
+	})
 	failure(t, c.Start(id))
 	c.Crash(id)
-	c.Disk(id).Before = nil
+	c.Disk(id).SetBefore(nil)
 }
 
 // A move that has reached a majority only in a later term can still be overwritten (figure 8 of the
@@ -48,12 +48,12 @@ func TestMove_StoredByAMajorityInALaterTerm_Waits(t *testing.T) {
 
 		// Only n2 stores the move.
 		cut := sync.OnceFunc(func() { c.Cut("n2", "n3") })
-		c.Disk("n2").Before = func(w clustertest.Write) error {
+		c.Disk("n2").SetBefore(func(w clustertest.Write) error {
 			if w == clustertest.WriteLog {
 				cut()
 			}
 			return nil
-		}
+		})
 		moving, err := c.open(copied, movedAddress)
 		if err != nil {
 			t.Fatal(err)

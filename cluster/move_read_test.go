@@ -35,10 +35,10 @@ func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 		storing := make(chan struct{})
 		store := sync.OnceFunc(func() { close(storing) })
 		defer store()
-		c.Disk("n2").Before = func(clustertest.Write) error {
+		c.Disk("n2").SetBefore(func(clustertest.Write) error {
 			<-storing
 			return nil
-		}
+		})
 		cfg := cluster.DefaultConfig()
 		cfg.ID, cfg.Address, cfg.Network = "n1", movedAddress, c.Net.Host(movedAddress)
 		cfg.Disk = &cluster.Folder{Path: c.copy(), Logger: hclog.NewNullLogger()}
@@ -55,12 +55,16 @@ func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 		store()
 		c.Until("the copy runs", func() bool { return moving.Status().Role != cluster.Starting })
 
-		// n3 is elected with the copy before n2 has replaced its link.
+		// n3 and the copy elect a leader before n2 has replaced its link.
 		c.Crash("n3")
 		n3IsImpatient = true
 		c.Start("n3")
 		c.Net.Partition([]string{clustertest.AddressOf("n1"), clustertest.AddressOf("n2")}, []string{clustertest.AddressOf("n3"), movedAddress})
-		mustAcquire(t, c.Leader("n3"), acquire("a", "h", "1", time.Hour))
+		c.Until("n3 or the copy grants the lease", func() bool {
+			_, atN3 := c.Node("n3").Acquire(ctx, acquire("a", "h", "1", time.Hour))
+			_, atCopy := moving.Acquire(ctx, acquire("a", "h", "1", time.Hour))
+			return atN3 == nil || atCopy == nil
+		})
 		if view, _, err := n2.Lease(ctx, "a", cluster.Linearizable); err == nil && view.Lease == nil {
 			t.Error("the deposed leader shows the lease as free")
 		}

@@ -151,12 +151,12 @@ func TestMove_Interrupted_CompletesAtTheNewAddress(t *testing.T) {
 		time.Sleep(time.Second)
 		c.Stop("n3")
 		address = movedAddress
-		c.Disk("n3").Before = func(clustertest.Write) error {
+		c.Disk("n3").SetBefore(func(clustertest.Write) error {
 			if addressOf(n1, "n3") == movedAddress {
 				return errNoPower
 			}
 			return nil
-		}
+		})
 		if err := endOf(t, c, "n3"); !errors.Is(err, errNoPower) {
 			t.Fatalf("n3 stops with %v", err)
 		}
@@ -208,12 +208,12 @@ func TestMove_StoredByTheLeaderAlone_Waits(t *testing.T) {
 		time.Sleep(time.Second)
 		c.Stop("n3")
 		cut := sync.OnceFunc(func() { c.Cut("n1", "n2") })
-		c.Disk("n1").Before = func(w clustertest.Write) error {
+		c.Disk("n1").SetBefore(func(w clustertest.Write) error {
 			if w == clustertest.WriteLog {
 				cut()
 			}
 			return nil
-		}
+		})
 		address = movedAddress
 		n3 := c.Start("n3")
 		time.Sleep(20 * time.Second)
@@ -232,7 +232,7 @@ func (c *copyable) beginMove(prepare func(leader *cluster.Node)) *cluster.Node {
 	leader := transfer(c.t, c.Cluster, "n2")
 	time.Sleep(time.Second)
 	c.Stop("n1")
-	c.Disk("n3").Before = slowOnce(5 * time.Second)
+	c.Disk("n3").SetBefore(slowOnce(5 * time.Second))
 	prepare(leader)
 	n, err := c.open(c.copy(), movedAddress)
 	if err != nil {
@@ -277,7 +277,7 @@ func TestMove_OriginalStartsWithinTheGate_IsNotCounted(t *testing.T) {
 func TestMove_OriginalStartsAfterTheGate_DoesNotCommitIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCopyable(t, 3)
-		moving := c.beginMove(func(*cluster.Node) { c.Disk("n2").Before = slowOnce(400 * time.Millisecond) })
+		moving := c.beginMove(func(*cluster.Node) { c.Disk("n2").SetBefore(slowOnce(400 * time.Millisecond)) })
 		time.Sleep(200 * time.Millisecond)
 		c.Start("n1")
 		time.Sleep(2 * time.Second)

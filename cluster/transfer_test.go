@@ -45,12 +45,12 @@ func TestTransfer_SlowDisks(t *testing.T) {
 func slowWrites(t *testing.T, kind clustertest.Write) (*clustertest.Cluster, *cluster.Node, *atomic.Int64) {
 	c := clustertest.Prepare(t, 3, clustertest.Options{})
 	delay := new(atomic.Int64)
-	c.Disk("n3").Before = func(w clustertest.Write) error {
+	c.Disk("n3").SetBefore(func(w clustertest.Write) error {
 		if w == kind {
 			time.Sleep(time.Duration(delay.Load()))
 		}
 		return nil
-	}
+	})
 	for _, id := range []string{"n1", "n2", "n3"} {
 		c.Start(id)
 	}

@@ -12,8 +12,8 @@ import (
 // Disk is a cluster.Disk in memory. It outlives the node that has it open.
 type Disk struct {
 	// Before, if set, is called before each write, and may sleep as a slow disk
-	// does. An error makes the write fail. Set it while no node has the disk open,
-	// or from Before itself.
+	// does. An error makes the write fail. While a node has the disk open, set it
+	// with SetBefore.
 	Before func(Write) error
 
 	store     *raft.InmemStore // term and vote; and the log, unless that is in segments
@@ -102,10 +102,20 @@ func (d *Disk) Identity() cluster.Identity {
 }
 
 func (d *Disk) before(w Write) error {
-	if d.Before == nil {
+	d.mu.Lock()
+	before := d.Before
+	d.mu.Unlock()
+	if before == nil {
 		return nil
 	}
-	return d.Before(w)
+	return before(w)
+}
+
+// SetBefore replaces Before, also while a node has the disk open.
+func (d *Disk) SetBefore(before func(Write) error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.Before = before
 }
 
 // log returns the log of a disk that a node has open.
