@@ -82,13 +82,13 @@ func (m *membership) handleJoin(ctx context.Context, from transport.Hello) trans
 	// A move that is committed needs no leader, and the next leader may need the member's vote.
 	servers, index := m.node.committed.get()
 	if s, ok := m.find(servers, from); ok && from.MovingFrom != "" && string(s.Address) == from.Address && from.AddressSince != 0 && index > from.AddressSince {
-		return transport.Admission{Index: index}
+		return transport.Admission{Index: index, Term: m.node.raft.CurrentTerm()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	index, err := m.change(ctx, func(servers []raft.Server) (*memberChange, error) { return m.planAdmission(ctx, servers, from) })
 	if err == nil {
-		return transport.Admission{Index: index}
+		return transport.Admission{Index: index, Term: m.node.raft.CurrentTerm()}
 	}
 	response := transport.Admission{Pending: m.pendingMove(from)}
 	if other, ok := errors.AsType[*NotLeader](err); ok {

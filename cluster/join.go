@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"leasehold/cluster/internal/raftfix"
 	"leasehold/transport"
 )
 
@@ -30,6 +31,11 @@ import (
 // The leader agrees only if the configuration has that address, or the new one already. The member
 // saves the new address, and only then starts Raft. A copy of its directory that was left behind
 // has the old address, so the others refuse it as stale.
+//
+// Until the move is committed, that copy can still vote, and the member does not know of those votes.
+// They matter only up to the term in which the move is committed, because every later leader has the
+// move and needs no vote from the old address. So the member begins in that term or a later one, as
+// if it had voted in it: it neither follows a leader that the copy has deposed nor elects a second one.
 
 const (
 	joinRetry = time.Second
@@ -79,6 +85,9 @@ func (m *membership) move(ctx context.Context) error {
 		}
 		if admitted != nil {
 			if admitted.index > n.identity().AddressSince {
+				if err := raftfix.Abstain(n.stores.Stable, admitted.term); err != nil {
+					return fmt.Errorf("the term of the move cannot be saved: %w", err)
+				}
 				return moved(admitted.index)
 			}
 			waiting = admitted.by.ID + " knows only an outdated configuration" // it is a deposed leader
@@ -94,6 +103,7 @@ func (m *membership) move(ctx context.Context) error {
 // admission says that the configuration at an index has this node at its present address.
 type admission struct {
 	index uint64
+	term  uint64 // no earlier than the term in which that configuration was committed
 	by    transport.Hello
 }
 
@@ -125,14 +135,14 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 			entry := [2]uint64{p.Index, p.Term}
 			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
 			if len(holders[entry]) >= p.Majority {
-				return &admission{p.Index, from}, "", nil
+				return &admission{p.Index, p.Term, from}, "", nil
 			}
 		}
 		switch {
 		case err != nil:
 			waiting = cmp.Or(waiting, err.Error())
 		case response.Index != 0:
-			return &admission{response.Index, from}, "", nil
+			return &admission{response.Index, response.Term, from}, "", nil
 		case response.Leader != "":
 			todo = slices.Insert(todo, 0, response.Leader)
 		default:

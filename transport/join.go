@@ -10,6 +10,8 @@ import (
 type Admission struct {
 	// Index of the configuration in which it is one, 0 if it is none.
 	Index uint64 `json:"index,omitempty"`
+	// Term is the responding node's term, read after it knew that configuration to be committed.
+	Term uint64 `json:"term,omitempty"`
 	// Leader is the address of the node to ask instead.
 	Leader string `json:"leader,omitempty"`
 	// Waiting says what has to happen first, for people.

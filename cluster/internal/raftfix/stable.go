@@ -22,6 +22,32 @@ func StableStore(below raft.StableStore, termBegins func(term uint64), voted fun
 	return &stableStore{StableStore: below, termBegins: termBegins, voted: voted}
 }
 
+// Abstain saves a term together with a vote for nobody, unless a later term is saved already. The
+// node then refuses the leaders of earlier terms, and votes only in later ones. Call it before Raft
+// starts; the library has no such operation. A higher term and a withheld vote are always safe.
+func Abstain(stable raft.StableStore, term uint64) error {
+	current, err := savedTerm(stable)
+	if err != nil || current > term {
+		return err
+	}
+	if err := stable.SetUint64([]byte(termKey), term); err != nil {
+		return err
+	}
+	if err := stable.SetUint64([]byte(voteTermKey), term); err != nil {
+		return err
+	}
+	return stable.Set([]byte(voteKey), []byte("no candidate")) // not an address
+}
+
+// savedTerm returns the term in a store, or 0 if it has none.
+func savedTerm(stable raft.StableStore) (uint64, error) {
+	term, err := stable.GetUint64([]byte(termKey))
+	if err != nil && err.Error() == "not found" { // the library, too, compares the text
+		return 0, nil
+	}
+	return term, err
+}
+
 type stableStore struct {
 	raft.StableStore
 	termBegins func(term uint64)
@@ -47,8 +73,8 @@ func (s *stableStore) SetUint64(key []byte, value uint64) error {
 // setTerm saves a term only if it is newer. The library also saves a term that has not changed, and
 // does so for a heartbeat on the goroutine that received it. In the paper the term only increases.
 func (s *stableStore) setTerm(term uint64) error {
-	current, err := s.GetUint64([]byte(termKey))
-	if err != nil && err.Error() != "not found" { // the library, too, compares the text
+	current, err := savedTerm(s)
+	if err != nil {
 		return err
 	}
 	switch {
