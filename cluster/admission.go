@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,13 +83,13 @@ func (m *membership) handleJoin(ctx context.Context, from transport.Hello) trans
 	// A move that is committed needs no leader, and the next leader may need the member's vote.
 	servers, index := m.node.committed.get()
 	if s, ok := m.find(servers, from); ok && from.MovingFrom != "" && string(s.Address) == from.Address && from.AddressSince != 0 && index > from.AddressSince {
-		return transport.Admission{Index: index, Term: m.node.raft.CurrentTerm()}
+		return m.admissionAt(index)
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	index, err := m.change(ctx, func(servers []raft.Server) (*memberChange, error) { return m.planAdmission(ctx, servers, from) })
 	if err == nil {
-		return transport.Admission{Index: index, Term: m.node.raft.CurrentTerm()}
+		return m.admissionAt(index)
 	}
 	response := transport.Admission{Pending: m.pendingMove(from)}
 	if other, ok := errors.AsType[*NotLeader](err); ok {
@@ -99,6 +100,18 @@ func (m *membership) handleJoin(ctx context.Context, from transport.Hello) trans
 		response.Waiting = err.Error()
 	}
 	return response
+}
+
+// admissionAt admits a node by the committed configuration at an index.
+func (m *membership) admissionAt(index uint64) transport.Admission {
+	n := m.node
+	var entry raft.Log
+	if kept, err := n.stores.Snapshots.List(); err == nil && len(kept) > 0 && kept[0].Index >= index {
+		entry.Term = kept[0].Term
+	} else if err := cmp.Or(err, n.stores.Log.GetLog(index, &entry)); err != nil {
+		return transport.Admission{Waiting: fmt.Sprintf("%s cannot read the configuration: %v", n.cfg.ID, err)}
+	}
+	return transport.Admission{Index: index, Term: n.raft.CurrentTerm(), LogTerm: entry.Term}
 }
 
 // planAdmission returns the next change that makes a node a member at its address, or nil if it

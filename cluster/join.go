@@ -36,6 +36,8 @@ import (
 // They matter only up to the term in which the move is committed, because every later leader has the
 // move and needs no vote from the old address. So the member begins in that term or a later one, as
 // if it had voted in it: it neither follows a leader that the copy has deposed nor elects a second one.
+// That copy can also help to change the voters, so the member takes part only in the election of a
+// log that reaches the move (raftfix/floor.go).
 
 const (
 	joinRetry = time.Second
@@ -67,8 +69,10 @@ func (m *membership) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	moved := func(index uint64) error {
-		return n.updateIdentity(func(id *Identity) { id.Address, id.AddressSince, id.RequestedAddresses = to, index, nil })
+	moved := func(term, index uint64) error {
+		return n.updateIdentity(func(id *Identity) {
+			id.Address, id.MoveTerm, id.AddressSince, id.RequestedAddresses = to, term, index, nil
+		})
 	}
 	onlyVoter, addresses := m.isOnlyVoter(), m.knownAddresses()
 	for {
@@ -77,7 +81,7 @@ func (m *membership) move(ctx context.Context) error {
 			return n.Err()
 		}
 		if onlyVoter {
-			return moved(0) // it changes the configuration itself, once it leads (promote.go)
+			return moved(0, 0) // it changes the configuration itself, once it leads (promote.go)
 		}
 		admitted, waiting, err := m.requestAdmission(ctx, addresses)
 		if err != nil {
@@ -88,7 +92,7 @@ func (m *membership) move(ctx context.Context) error {
 				if err := raftfix.Abstain(n.stores.Stable, admitted.term); err != nil {
 					return fmt.Errorf("the term of the move cannot be saved: %w", err)
 				}
-				return moved(admitted.index)
+				return moved(admitted.logTerm, admitted.index)
 			}
 			waiting = admitted.by.ID + " knows only an outdated configuration" // it is a deposed leader
 		}
@@ -102,9 +106,10 @@ func (m *membership) move(ctx context.Context) error {
 
 // admission says that the configuration at an index has this node at its present address.
 type admission struct {
-	index uint64
-	term  uint64 // no earlier than the term in which that configuration was committed
-	by    transport.Hello
+	index   uint64
+	term    uint64 // no earlier than the term in which that configuration was committed
+	logTerm uint64 // of a committed entry at or after index
+	by      transport.Hello
 }
 
 // requestAdmission sends a join request to each address in turn, and follows redirects. If no
@@ -135,14 +140,14 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 			entry := [2]uint64{p.Index, p.Term}
 			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
 			if len(holders[entry]) >= p.Majority {
-				return &admission{p.Index, p.Term, from}, "", nil
+				return &admission{p.Index, p.Term, p.Term, from}, "", nil
 			}
 		}
 		switch {
 		case err != nil:
 			waiting = cmp.Or(waiting, err.Error())
 		case response.Index != 0:
-			return &admission{response.Index, response.Term, from}, "", nil
+			return &admission{response.Index, response.Term, response.LogTerm, from}, "", nil
 		case response.Leader != "":
 			todo = slices.Insert(todo, 0, response.Leader)
 		default:

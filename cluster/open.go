@@ -108,6 +108,10 @@ func (n *Node) open() error {
 	}
 	n.shim = raftfix.New(raftfix.Config{
 		Listener: n.transport.Raft(), Dial: n.dialRaft, Hung: n.stores.Hung, Withdrawn: n.withdrawal.reason,
+		Floor: func() (term, index uint64) {
+			id := n.identity()
+			return id.MoveTerm, id.AddressSince
+		},
 		Logger:          n.log.Named("raft-net"),
 		ElectionTimeout: n.cfg.ElectionTimeout, MaxElectionTimeout: disk.WriteTimeout,
 	})

@@ -12,6 +12,8 @@ type Admission struct {
 	Index uint64 `json:"index,omitempty"`
 	// Term is the responding node's term, read after it knew that configuration to be committed.
 	Term uint64 `json:"term,omitempty"`
+	// LogTerm is the term of a committed entry at or after Index.
+	LogTerm uint64 `json:"log_term,omitempty"`
 	// Leader is the address of the node to ask instead.
 	Leader string `json:"leader,omitempty"`
 	// Waiting says what has to happen first, for people.

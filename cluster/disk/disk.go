@@ -46,6 +46,9 @@ type Identity struct {
 	Address string `json:"address"`
 	// AddressSince is the index of a configuration that has this node at Address; 0 if unknown.
 	AddressSince uint64 `json:"address_since,omitempty"`
+	// MoveTerm is set if the other voters have moved this node to Address. The node takes part only
+	// in the election of a log that reaches at least this term and AddressSince.
+	MoveTerm uint64 `json:"move_term,omitempty"`
 	// RequestedAddresses are the addresses to which this node has asked to move, without having
 	// learned that it has.
 	RequestedAddresses []string `json:"requested_addresses,omitempty"`

@@ -1,6 +1,7 @@
 package raftfix
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -50,7 +51,7 @@ func (s *Shim) TermBegins(term uint64) {
 
 // RequestPreVote implements raft.WithPreVote. Asking for pre-votes ends the previous candidacy.
 func (s *Shim) RequestPreVote(id raft.ServerID, address raft.ServerAddress, request *raft.RequestPreVoteRequest, response *raft.RequestPreVoteResponse) error {
-	if err := s.checkSender(raft.Candidate, request.Term-1); err != nil {
+	if err := cmp.Or(s.checkSender(raft.Candidate, request.Term-1), s.checkFloor(request.LastLogTerm, request.LastLogIndex)); err != nil {
 		return err
 	}
 	s.election.mu.Lock()
@@ -72,7 +73,7 @@ func (s *Shim) refusesPreVote(term uint64) bool {
 // RequestVote implements raft.Transport. It times the vote from the beginning of the term, without
 // the time in which the voter could not be reached.
 func (s *Shim) RequestVote(id raft.ServerID, address raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
-	if err := s.checkSender(raft.Candidate, request.Term); err != nil {
+	if err := cmp.Or(s.checkSender(raft.Candidate, request.Term), s.checkFloor(request.LastLogTerm, request.LastLogIndex)); err != nil {
 		return err
 	}
 	s.election.mu.Lock()

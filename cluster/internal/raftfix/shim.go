@@ -23,6 +23,9 @@ type Config struct {
 	// Withdrawn returns an error while the node must neither lead nor campaign. Its requests fail
 	// meanwhile, which is the only way to make the library step down without a successor.
 	Withdrawn func() error
+	// Floor returns the term and index of a committed log that includes this node's latest move. The
+	// term is 0 if there is none. The result does not change while Raft runs.
+	Floor func() (term, index uint64)
 	// ElectionTimeout is the configured election timeout. Slow votes extend the timeout up to
 	// MaxElectionTimeout.
 	ElectionTimeout, MaxElectionTimeout time.Duration

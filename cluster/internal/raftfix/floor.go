@@ -1,0 +1,21 @@
+package raftfix
+
+import "errors"
+
+// A member that has moved may lack entries that its original directory has acknowledged, including
+// changes of the voters. The library compares a candidate's log with this node's own, so this node
+// could complete a majority of earlier voters. In the paper a server never forgets what it has
+// acknowledged, and refuses every candidate that lacks it (section 5.4.1).
+//
+// So this node neither votes nor campaigns for a log that ends before its move. That only refuses
+// messages, and delays no rightful leader, because the move is committed.
+
+var errBelowFloor = errors.New("the candidate's log ends before the move of this node")
+
+// checkFloor returns an error if a log that ends with the given entry is older than Config.Floor.
+func (s *Shim) checkFloor(lastTerm, lastIndex uint64) error {
+	if term, index := s.cfg.Floor(); term != 0 && (lastTerm < term || lastTerm == term && lastIndex < index) {
+		return errBelowFloor
+	}
+	return nil
+}
