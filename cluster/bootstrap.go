@@ -23,8 +23,8 @@ import (
 //
 //  1. An empty directory gets an incarnation, a random number, which is saved.
 //  2. The node probes every address of --cluster and --join, until one of them has a cluster or
-//     all of them have responded without one. A lone founder also listens for probes, because the
-//     members of a cluster that grew from it keep probing its address.
+//     all of them have responded twice without one. A lone founder also listens for probes, because
+//     the members of a cluster that grew from it keep probing its address.
 //  3. If none has a cluster, the node saves the incarnations of all founders, and then writes the
 //     first Raft configuration. From then on its hello lists these incarnations.
 //
@@ -66,7 +66,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		waiting, err := m.tryFormOrJoin(ctx)
+		waiting, err := m.tryFormOrJoin(ctx, nil)
 		if waiting == "" || err != nil {
 			return err
 		}
@@ -76,7 +76,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 }
 
 // tryFormOrJoin makes one attempt. It returns what this node waits for, or "" if it is a member.
-func (m *membership) tryFormOrJoin(ctx context.Context) (waiting string, err error) {
+// seen has the incarnations of the founders if a round of probes has just found all of them.
+func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
 	n, me := m.node, m.node.identity()
 	responses := m.probeAll(ctx, m.configuredAddresses())
 	var members []string // addresses
@@ -121,6 +122,10 @@ func (m *membership) tryFormOrJoin(ctx context.Context) (waiting string, err err
 		return "the cluster forms when each of its first members has been up once; waiting for " + strings.Join(missing, ", "), nil
 	case len(silent) > 0:
 		return "a new cluster forms only if no other node has one already; waiting for a response from " + strings.Join(silent, ", "), nil
+	case !maps.Equal(founders, seen):
+		// One founder may have responded before it formed a cluster, and another after it lost its
+		// disk in that cluster. A round that begins after all these directories existed finds it.
+		return m.tryFormOrJoin(ctx, founders)
 	}
 	return "", m.bootstrap(founders, listed)
 }

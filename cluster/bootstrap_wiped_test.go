@@ -1,0 +1,63 @@
+package cluster_test
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/transport"
+)
+
+// heldDials delays the dials to one address until release is closed.
+type heldDials struct {
+	transport.Network
+	address string
+	release <-chan struct{}
+}
+
+func (h heldDials) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if address == h.address {
+		select {
+		case <-h.release:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	return h.Network.Dial(ctx, address)
+}
+
+// The responses to one round of probes are from different moments. Here n2 hears from n1 before n1
+// forms the cluster with n3, and from n3 after n3 has lost its disk.
+func TestBootstrap_DiskLostBetweenTwoResponses_FormsOneCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.HeartbeatTimeout, cfg.ElectionTimeout = 20*time.Millisecond, 20*time.Millisecond
+			if cfg.ID == "n2" {
+				cfg.Network = heldDials{cfg.Network, clustertest.AddressOf("n3"), release}
+			}
+		}})
+		c.Start("n1")
+		c.Start("n3")
+		time.Sleep(100 * time.Millisecond)
+		n2 := c.Start("n2")
+		mustAcquire(t, c.Leader("n1", "n3"), acquire("a", "first", "1", time.Hour))
+		c.Crash("n1")
+		c.Crash("n3")
+		c.Wipe("n3")
+		n3 := c.Start("n3")
+		close(release)
+		time.Sleep(5 * time.Second)
+		for _, n := range []*cluster.Node{n2, n3} {
+			if _, err := n.Acquire(ctx, acquire("a", "second", "2", time.Hour)); err == nil {
+				t.Errorf("%s has granted the lease to a second holder", n.ID())
+			}
+		}
+		c.Crash("n3")
+		c.Start("n1")
+	})
+}
