@@ -68,6 +68,27 @@ func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
 	})
 }
 
+// A nonvoter that the leader is about to promote is never called a spare, since scripts stop waiting
+// for a spare.
+func TestMembers_AboutToBePromoted_IsNoSpare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 1, clustertest.Options{})
+		n1 := c.Leader()
+		for _, id := range []string{"n2", "n3"} {
+			c.Add(id)
+			c.Start(id)
+			time.Sleep(time.Second)
+		}
+		c.Until("three nodes vote", func() bool {
+			m := n1.Members()
+			if len(m.Members) == 3 && strings.HasPrefix(m.Members[2].Waiting, "spare") {
+				t.Fatalf("n3 is called a spare: %+v", m.Members)
+			}
+			return m.Voters == 3
+		})
+	})
+}
+
 // A member of the first released version blocks joins, also while it is down and after every other
 // node has restarted.
 func TestJoin_OlderMemberIsDown_Waits(t *testing.T) {

@@ -80,12 +80,13 @@ func membersOf(servers []raft.Server) []Member {
 func (m *membership) whyNoVoter(s raft.Server) string {
 	n, id := m.node, peerOf(s.ID, s.Address).ID
 	behind := n.peers.behind(id)
+	next, _ := m.planUpkeep(n.servers())
 	switch {
 	case !n.peers.answers(id):
 		return "does not answer"
 	case behind > 0:
 		return fmt.Sprintf("is catching up, %d entries behind", behind)
-	case !m.isReady(s):
+	case !m.isReady(s), next != nil && slices.Contains(next.needs, s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
 	}
 	return "spare: takes the place of the next voter that is removed"
