@@ -62,7 +62,7 @@ func checkOneLife(nodes []node) error {
 			first[n.status.ClusterID] = n
 		} else if other.status.LifeID != n.status.LifeID {
 			return fmt.Errorf("%s at %s (life %s) and %s at %s (life %s) are different lives of one cluster, and can grant the same lease twice; "+
-				"keep the life that was restored last, and let the other nodes join it on empty data directories",
+				"stop the obsolete life (the later restore has the higher indexes), and start its nodes on empty data directories with --join",
 				other.ID, other.Address, other.status.LifeID, n.ID, n.Address, n.status.LifeID)
 		}
 	}

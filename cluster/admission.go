@@ -27,7 +27,7 @@ func (m *membership) admit(channel string, from transport.Hello) error {
 		return fmt.Errorf("%s belongs to cluster %s, this is cluster %s", from.ID, from.ClusterID, me.ClusterID)
 	case me.Founders != nil && from.Founders != nil && !shareFounder(me.Founders, from.Founders):
 		// The leader of the old life would take the members of the new one for its own.
-		return fmt.Errorf("%s and %s are of the same cluster before and after it was restored from a backup; stop the one from before, and let it join with an empty folder", from.ID, me.ID)
+		return fmt.Errorf("%s and %s belong to different lives of a cluster that was restored from a backup; stop the obsolete life, and let its nodes join on empty data directories", from.ID, me.ID)
 	}
 	if err := m.checkCurrent(from); err != nil {
 		return err
@@ -167,7 +167,7 @@ func (m *membership) checkMove(ctx context.Context, member raft.Server, from tra
 	old := string(member.Address)
 	// A node that has not saved an address, or that runs an earlier version, names none.
 	if from.Running || from.MovingFrom != "" && from.MovingFrom != old {
-		return fmt.Errorf("the cluster knows %s at %s, and this data directory does not; it may be a stale copy", from.ID, old)
+		return fmt.Errorf("the cluster knows %s at %s, and this data directory does not; delete the directory if it is a stale copy, or else start the node at that address", from.ID, old)
 	}
 	// The request may have been delayed, or its address mistyped, so the node must be there now.
 	for _, r := range m.probeAll(ctx, []string{old, from.Address}) {
@@ -177,9 +177,9 @@ func (m *membership) checkMove(ctx context.Context, member raft.Server, from tra
 				return fmt.Errorf("%s runs at %s with the same data folder; one of the two must be a copy, and may not run", from.ID, old)
 			}
 		case r.err != nil:
-			return fmt.Errorf("the leader cannot reach the new address: %w", r.err)
+			return fmt.Errorf("the leader cannot reach the new address, so check it and the firewall: %w", r.err)
 		case h.Incarnation != from.Incarnation || h.Address != from.Address || h.MovingFrom != from.MovingFrom || h.Running:
-			return fmt.Errorf("the leader reaches another process at the new address %s", from.Address)
+			return fmt.Errorf("the leader reaches another process at the new address %s; check --address", from.Address)
 		}
 	}
 	return nil

@@ -149,7 +149,7 @@ func (c Config) validateFounders() error {
 	case !listed:
 		return fmt.Errorf("the cluster list does not contain this node (%s): %s", c.ID, formatPeers(c.Founders))
 	case mine != c.Address:
-		return fmt.Errorf("the cluster list gives %s the address %s, but it was started with %s", c.ID, mine, c.Address)
+		return fmt.Errorf("the cluster list gives %s the address %s, but it was started with %s; to move a member, omit --cluster", c.ID, mine, c.Address)
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func appendRecent(list []string, address string) []string {
 
 func errOtherLife(h transport.Hello) error {
 	return fmt.Errorf("%s at %s belongs to another life of this cluster, from before or after a restore, and both lives would grant the same leases; "+
-		"keep the life that was restored last, on one node only, and start every other node on an empty data directory with --join", h.ID, h.Address)
+		"stop the obsolete life (the later restore has the higher indexes in leasehold status), and start its nodes on empty data directories with --join", h.ID, h.Address)
 }
 
 func errSecondCluster(me Identity, h transport.Hello) error {
