@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -105,5 +106,74 @@ func TestMove_Copy_DoesNotElectAnEarlierVoter(t *testing.T) {
 		c.Start("n2")
 		moving := c.growAndMove(copied)
 		c.expectOneHolder(moving, c.Start("n3"))
+	})
+}
+
+// The original has been the only voter for a while. A copy that catches up only that far would need
+// no other vote to be elected.
+func TestMove_Copy_DoesNotElectItself(t *testing.T) {
+	for _, by := range []string{"entries", "snapshot"} {
+		t.Run(by, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCopyable(t, 3)
+				c.Stop("n1")
+				c.Net.Isolate(movedAddress)
+				moving, err := c.open(c.copy(), movedAddress)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer moving.Close()
+				c.Start("n1")
+				c.replaceOthers(by == "snapshot")
+				if _, err := c.Node("n1").Transfer(ctx, "n2"); err != nil {
+					t.Fatal(err)
+				}
+				c.Leader("n2")
+				c.Crash("n1")
+
+				c.Heal()
+				c.Net.Delay("n2:8000", movedAddress, 20*time.Millisecond)
+				c.Until("the copy runs", func() bool { return moving.Status().Role != cluster.Starting })
+				for end := time.Now().Add(5 * time.Second); votersAt(moving) != 1 && time.Now().Before(end); {
+					time.Sleep(time.Millisecond)
+				}
+				c.Net.Isolate(movedAddress)
+				c.expectOneHolder(moving)
+			})
+		})
+	}
+}
+
+// replaceOthers removes n2 and n3, lets n1 append more entries than one request carries, and lets
+// n2 and n3 join on empty directories.
+func (c *copyable) replaceOthers(compact bool) {
+	n1 := transfer(c.t, c.Cluster, "n1")
+	for _, id := range []string{"n2", "n3"} {
+		if _, err := n1.Remove(ctx, id); err != nil {
+			c.t.Fatal(err)
+		}
+		c.Crash(id)
+		c.Wipe(id)
+	}
+	var barriers []raft.Future
+	for range 600 {
+		barriers = append(barriers, n1.Raft().Barrier(0))
+	}
+	for _, b := range barriers {
+		if err := b.Error(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	if compact {
+		mustAcquire(c.t, n1, acquire("other", "first", "0", time.Hour))
+		settings := n1.Raft().ReloadableConfig()
+		settings.TrailingLogs = 0
+		if err := errors.Join(n1.Raft().ReloadConfig(settings), n1.Raft().Snapshot().Error()); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	n2, n3 := c.Start("n2"), c.Start("n3")
+	c.Until("there are three voters", func() bool {
+		return n2.Ready() == nil && n3.Ready() == nil && votersAt(n2) == 3 && votersAt(n3) == 3
 	})
 }

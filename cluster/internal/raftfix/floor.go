@@ -1,6 +1,11 @@
 package raftfix
 
-import "errors"
+import (
+	"errors"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
 
 // A member that has moved may lack entries that its original directory has acknowledged, including
 // changes of the voters. The library compares a candidate's log with this node's own, so this node
@@ -16,6 +21,24 @@ var errBelowFloor = errors.New("the candidate's log ends before the move of this
 func (s *Shim) checkFloor(lastTerm, lastIndex uint64) error {
 	if term, index := s.cfg.Floor(); term != 0 && (lastTerm < term || lastTerm == term && lastIndex < index) {
 		return errBelowFloor
+	}
+	return nil
+}
+
+var errOnlyVoter = errors.New("this data directory is an outdated copy: it lacks entries from when its original was the only voter; replace the node")
+
+// checkNotOnlyVoter refuses an encoded configuration from before the move in which this node is the
+// only voter. The node would elect itself without a message, so checkFloor could not stop it.
+//
+// The only voter appends such a configuration itself, so only an outdated copy can lack it. That copy
+// stays behind until it is sent a snapshot with a later configuration.
+func (s *Shim) checkNotOnlyVoter(configuration []byte, index uint64) error {
+	if term, floor := s.cfg.Floor(); term == 0 || index >= floor {
+		return nil
+	}
+	isOtherVoter := func(server raft.Server) bool { return server.Suffrage == raft.Voter && server.ID != s.id }
+	if !slices.ContainsFunc(raft.DecodeConfiguration(configuration).Servers, isOtherVoter) {
+		return errOnlyVoter
 	}
 	return nil
 }

@@ -45,6 +45,7 @@ type Shim struct {
 	*raft.NetworkTransport
 	cfg  Config
 	raft atomic.Pointer[raft.Raft] // nil until Start has created it
+	id   raft.ServerID             // of this node; set before raft
 	log  raft.LogStore             // without the workarounds; set before raft
 	rpcs chan raft.RPC             // to Raft's main goroutine
 
@@ -86,7 +87,7 @@ func New(cfg Config) *Shim {
 // Start is raft.NewRaft with the workarounds in place. It may be called once, and not
 // concurrently with [Shim.Shutdown].
 func (s *Shim) Start(cfg *raft.Config, fsm raft.FSM, log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
-	s.log = log
+	s.id, s.log = cfg.LocalID, log
 	r, err := raft.NewRaft(cfg, fsm, logStore{log, s}, stable, snapshots, s)
 	if err != nil {
 		return nil, err
