@@ -131,14 +131,19 @@ func (r *run) checkEarlyByAnswers(f *finding) {
 		byName[g.attempt.Name] = append(byName[g.attempt.Name], t)
 		byToken[g.token] = t
 	}
+	// A client sends one request both with and without reclaim, and any copy may have made the grant.
+	reclaims := make(map[history.Attempt]bool)
 	for i := range r.h.Operations {
-		byToken[r.h.Operations[i].Token].add(&r.h.Operations[i])
+		o := &r.h.Operations[i]
+		byToken[o.Token].add(o)
+		if o.Reclaim {
+			reclaims[o.Attempt()] = true
+		}
 	}
 	for _, tenures := range byName {
-		reclaims := func(t *tenure) bool { return t.grant.first.Reclaim }
 		slices.SortFunc(tenures, func(a, b *tenure) int { return cmp.Compare(a.grant.token, b.grant.token) })
 		for i := 1; i < len(tenures); i++ {
-			if before, next := tenures[i-1], tenures[i]; !reclaims(next) {
+			if before, next := tenures[i-1], tenures[i]; !reclaims[next.grant.attempt] {
 				f.checked++
 				r.succession(f, before, next)
 			}

@@ -34,6 +34,19 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
+		"P8", "granted early, although no copy of the request reclaims", "could not end by itself before", nil,
+		func(s *story, broken bool) {
+			s.op(0, 10*ms, acquire("a", "x", 5, 0))
+			retry := acquire("a", "x", 6, 0)
+			retry.Answer.Replayed = true
+			lost := retry
+			lost.Outcome, lost.Answer, lost.Reclaim = history.Unknown, history.Answer{}, !broken
+			s.op(20*ms, 30*ms, lost)
+			s.op(40*ms, 50*ms, retry)
+			s.op(1100*ms, 1110*ms, acquire("a", "y", 7, 0))
+		},
+	},
+	{
 		"P8", "granted within the lock delay", "could not end by itself before", nil,
 		func(s *story, broken bool) {
 			o := acquire("a", "x", 5, 0)
