@@ -32,12 +32,15 @@ import (
 // saves the new address, and only then starts Raft. A copy of its directory that was left behind
 // has the old address, so the others refuse it as stale.
 //
-// Until the move is committed, that copy can still vote, and the member does not know of those votes.
-// They matter only up to the term in which the move is committed, because every later leader has the
-// move and needs no vote from the old address. So the member begins in that term or a later one, as
-// if it had voted in it: it neither follows a leader that the copy has deposed nor elects a second one.
-// That copy can also help to change the voters, so the member takes part only in the election of a
-// log that reaches the move (raftfix/floor.go).
+// Until the move is committed, that copy can still vote and acknowledge entries, and the member knows
+// nothing of it. So a member that moves is treated like a server that has forgotten its recent past:
+//
+//  1. The move is committed by a majority of the other voters, and is never sent to the old address
+//     (raftfix/routes.go). Every later leader has the move, and so never talks to the copy.
+//  2. The member begins in the term of that commit or a later one, as if it had voted in it
+//     (raftfix.Abstain). It follows no leader that the copy has deposed, and never votes twice.
+//  3. The member takes part only in the election of a log that reaches the move (raftfix/floor.go),
+//     because the copy may have acknowledged entries that the member lacks.
 
 const (
 	joinRetry = time.Second

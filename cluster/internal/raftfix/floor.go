@@ -14,6 +14,10 @@ import (
 //
 // So this node neither votes nor campaigns for a log that ends before its move. That only refuses
 // messages, and delays no rightful leader, because the move is committed.
+//
+// A log that ends in a later term can pass this check without the move (figure 8 of the paper). But
+// its voters differ from those of the move by at most one, so each of its majorities includes
+// another voter that has committed the move, and that voter refuses.
 
 var errBelowFloor = errors.New("the candidate's log ends before the move of this node")
 
