@@ -87,6 +87,9 @@ func (r reachReports) shouldYield(self string) bool {
 		return false
 	}
 	return slices.ContainsFunc(r.voters, func(other string) bool {
+		if _, responds := r.unreachable[other]; !responds || other == self {
+			return false
+		}
 		group := slices.DeleteFunc(slices.Clone(r.voters), func(id string) bool { return id == self || !r.connected(id, other) })
 		return r.isMajority(func(id string) bool {
 			return slices.Contains(group, id) && !slices.ContainsFunc(group, func(peer string) bool { return !r.connected(id, peer) })
@@ -94,4 +97,9 @@ func (r reachReports) shouldYield(self string) bool {
 	})
 }
 
-func (r reachReports) connected(a, b string) bool { return r.reaches(a, b) && r.reaches(b, a) }
+// connected reports whether neither voter reports that it cannot reach the other. A voter that this
+// node cannot hear counts if the others reach it: it receives no entries from this node, so it does
+// not have the best log, and only needs to vote.
+func (r reachReports) connected(a, b string) bool {
+	return !slices.Contains(r.unreachable[a], b) && !slices.Contains(r.unreachable[b], a)
+}

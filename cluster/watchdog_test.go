@@ -123,6 +123,19 @@ func TestLeader_BehindAClosedPort_StaysIfNobodyCanTakeOver(t *testing.T) {
 	})
 }
 
+// The leader has also lost its own connection to n3, and knows only from n2 that n3 is up.
+func TestLeader_BehindAClosedPort_YieldsToAVoterThatItCannotHear(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p port
+		c := clustertest.New(t, 3, p.options())
+		transfer(t, c, "n1")
+		p.set(true, 0)
+		c.Cut("n1", "n3")
+		c.Leader("n2", "n3")
+		p.set(false, 0)
+	})
+}
+
 // Only n3 cannot connect to n1. The majority that n2 is connected to includes n1, which would
 // refuse its vote as soon as it had one entry more than n2.
 func TestLeader_BehindAClosedPort_StaysIfTheOthersNeedItsVote(t *testing.T) {
