@@ -118,7 +118,16 @@ type admission struct {
 // requestAdmission sends a join request to each address in turn, and follows redirects. If no
 // member admits this node, it returns what the node waits for, or the error that has stopped it.
 func (m *membership) requestAdmission(ctx context.Context, addresses []string) (_ *admission, waiting string, _ error) {
-	todo, asked := slices.Clone(addresses), map[string]bool{m.node.cfg.Address: true}
+	// A join request may take long, so concurrent probes first find out where there is a node at all.
+	var todo []string
+	for _, r := range m.probeAll(ctx, addresses) {
+		if r.err == nil {
+			todo = append(todo, r.address)
+		} else {
+			waiting = cmp.Or(waiting, r.err.Error())
+		}
+	}
+	asked := map[string]bool{m.node.cfg.Address: true}
 	holders := make(map[[2]uint64][]string) // by PendingMove.Index and Term
 	for len(todo) > 0 {
 		address := todo[0]
@@ -160,12 +169,7 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 	return nil, cmp.Or(waiting, "no member responds"), nil
 }
 
-// sendJoin sends one join request. The leader may take long to respond, so a quick probe first
-// finds out whether there is a node at all.
 func (m *membership) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
-	if _, err := m.probe(ctx, address); err != nil {
-		return transport.Admission{}, transport.Hello{}, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	return m.node.transport.Join(ctx, address)
