@@ -101,7 +101,7 @@ func (m *membership) move(ctx context.Context) error {
 		}
 		n.setWaiting(fmt.Sprintf("%s has moved from %s to %s, and the leader of the others has to agree: %s. If there can be none without this node, start it with --address %s again; if all have moved for good, restore the cluster from the folder that is furthest: leasehold snapshot --help",
 			n.cfg.ID, from, to, waiting, from))
-		if err := sleep(ctx, joinRetry); err != nil {
+		if err := sleep(ctx, formationRetry); err != nil {
 			return err
 		}
 	}
@@ -169,7 +169,12 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 	return nil, cmp.Or(waiting, "no member responds"), nil
 }
 
+// sendJoin sends one join request. It probes first, because a redirect may name a leader that has
+// just been cut off, and a probe gives up sooner.
 func (m *membership) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
+	if _, err := m.probe(ctx, address); err != nil {
+		return transport.Admission{}, transport.Hello{}, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	return m.node.transport.Join(ctx, address)
