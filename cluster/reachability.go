@@ -82,7 +82,16 @@ func (r reachReports) isMajority(counts func(voter string) bool) bool {
 // shouldYield reports whether no majority reaches the node, while a majority of other voters all
 // reach each other. Whichever of those has the best log can be elected. The node's own vote does
 // not count: its log may be better than theirs, and once withdrawn it sends them no entries.
-func (r reachReports) shouldYield(self string) bool {
+//
+// A leader also counts a voter that it cannot hear, if the others reach that voter: it receives no
+// entries, so it does not have the best log, and only needs to vote.
+func (r reachReports) shouldYield(self string, leads bool) bool {
+	connected := func(a, b string) bool {
+		if leads {
+			return !slices.Contains(r.unreachable[a], b) && !slices.Contains(r.unreachable[b], a)
+		}
+		return r.reaches(a, b) && r.reaches(b, a)
+	}
 	if r.isMajority(func(id string) bool { return r.reaches(id, self) }) {
 		return false
 	}
@@ -90,16 +99,9 @@ func (r reachReports) shouldYield(self string) bool {
 		if _, responds := r.unreachable[other]; !responds || other == self {
 			return false
 		}
-		group := slices.DeleteFunc(slices.Clone(r.voters), func(id string) bool { return id == self || !r.connected(id, other) })
+		group := slices.DeleteFunc(slices.Clone(r.voters), func(id string) bool { return id == self || !connected(id, other) })
 		return r.isMajority(func(id string) bool {
-			return slices.Contains(group, id) && !slices.ContainsFunc(group, func(peer string) bool { return !r.connected(id, peer) })
+			return slices.Contains(group, id) && !slices.ContainsFunc(group, func(peer string) bool { return !connected(id, peer) })
 		})
 	})
-}
-
-// connected reports whether neither voter reports that it cannot reach the other. A voter that this
-// node cannot hear counts if the others reach it: it receives no entries from this node, so it does
-// not have the best log, and only needs to vote.
-func (r reachReports) connected(a, b string) bool {
-	return !slices.Contains(r.unreachable[a], b) && !slices.Contains(r.unreachable[b], a)
 }

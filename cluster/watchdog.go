@@ -53,7 +53,9 @@ func (w *watchdog) run(ctx context.Context) {
 
 func (w *watchdog) checkReachable(members []raft.Server) error {
 	cfg := &w.node.cfg
-	if !w.reachability.update(members).shouldYield(cfg.ID) {
+	// A node that has withdrawn is judged as a leader, so that it does not lead again too early.
+	leads := w.node.raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
+	if !w.reachability.update(members).shouldYield(cfg.ID, leads) {
 		w.unreachableFor = 0
 		return nil
 	}
