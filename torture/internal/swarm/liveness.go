@@ -73,8 +73,8 @@ func (w *world) isElectable(c *process, members []*process) bool {
 }
 
 // mayStart reports whether a voter runs Raft, or could start it without a leader. A voter that has
-// moved can do so if a majority of the other voters is known to have its new address: those that it
-// reaches, and the leader that appended the entry.
+// moved can do so if a majority of the other voters is known to have its new address: those that run
+// Raft and that it reaches, and the leader that appended the entry.
 func (w *world) mayStart(p *process, servers oracle.Configuration, members []*process) bool {
 	if p.view.started || !p.machine.moving {
 		return true
@@ -83,7 +83,7 @@ func (w *world) mayStart(p *process, servers oracle.Configuration, members []*pr
 	return others.Margin(func(s oracle.Server) bool {
 		return s.Member == p.machine.movedBy || slices.ContainsFunc(members, func(other *process) bool {
 			known, _ := other.view.disk.Servers.Find(p.view.disk.Member)
-			return other.view.disk.Member == s.Member && known.Address == p.address && w.links.connected(p.address, other.address)
+			return other.view.started && other.view.disk.Member == s.Member && known.Address == p.address && w.links.connected(p.address, other.address)
 		})
 	}) >= 0
 }
