@@ -1,6 +1,7 @@
 package raftfix
 
 import (
+	"context"
 	"errors"
 
 	"github.com/hashicorp/raft"
@@ -30,6 +31,10 @@ func (s *Shim) dispatch(rpc raft.RPC) {
 		}
 		limitCommit(request)
 		s.skipApplied(request)
+		if len(request.Entries) > 0 && s.role() == (role{raft.Candidate, request.Term}) {
+			s.tasks.Go(func() { s.deliverAfterElection(rpc, request.Term) })
+			return
+		}
 	case *raft.InstallSnapshotRequest:
 		s.tasks.Go(func() { s.installSnapshot(rpc, request) })
 		return
@@ -65,6 +70,20 @@ func (s *Shim) deliver(rpc raft.RPC) {
 	case s.rpcs <- rpc:
 	case <-s.closing.Done():
 	}
+}
+
+// deliverAfterElection delays entries from the leader of a term while this node is a candidate in
+// that term, for an election timeout at most.
+//
+// After a TimeoutNow the library remains a candidate although another node has won, and a candidate
+// refuses entries (checkNotCandidate). The leader would take each refusal for a conflict, and resend
+// entries and snapshots in a loop. In the paper the candidate becomes a follower (section 5.2). Any
+// other candidate does so with the next heartbeat, and a delay is always safe.
+func (s *Shim) deliverAfterElection(rpc raft.RPC, term uint64) {
+	ctx, cancel := context.WithTimeout(s.closing, s.cfg.ElectionTimeout)
+	defer cancel()
+	poll(ctx, func() bool { return s.role() != role{raft.Candidate, term} })
+	s.deliver(rpc)
 }
 
 var errLaterTerm = errors.New("the request carries an entry of a later term than its own")
