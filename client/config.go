@@ -54,6 +54,14 @@ type Config struct {
 	TLS *tls.Config
 	// Key that is sent with every request, if the servers ask for one.
 	Key string
+	// OnError, if set, receives the errors that no call of a [Client] returns: a renewal that
+	// failed, a lease that was lost, a wait that no server serves, and an abandoned grant that
+	// could not be released. An [API] ignores it.
+	//
+	// It is called from a goroutine of its own, one error at a time, so it may block or call the
+	// client, including Close. While it blocks, the latest 64 errors are kept. Errors from before
+	// Close may still be delivered after Close has returned.
+	OnError func(error)
 }
 
 // Validate says what is wrong with the configuration.
