@@ -33,6 +33,9 @@ var arrows = map[string][]string{
 	"lease":        {},
 	"client":       {"httpapi/wire", "lease", "strictjson"},
 
+	// Tests of the client against real nodes. The package contains nothing else.
+	"client/internal/integration": {},
+
 	// What runs the command of exec and elect.
 	"supervise":          {"client", "supervise/quit", "supervise/proctree"},
 	"supervise/quit":     {},
@@ -110,6 +113,9 @@ var carried = []string{"client", "fence", "fence/sqlfence"}
 // import no more than this.
 var exceptions = map[string]string{"lease": "github.com/tidwall/btree"}
 
+// testLibrary is the only module that the tests of carried packages may add.
+const testLibrary = "pgregory.net/rapid"
+
 // reachable lists a package and all that its arrows lead to.
 func reachable(from string) []string {
 	all := []string{from}
@@ -119,21 +125,31 @@ func reachable(from string) []string {
 	return all
 }
 
-// checkImports leaves out tests: the compiler keeps them from closing a circle, and nobody
-// imports a test.
+// isCarried reports whether pkg is a carried package or may be imported by one.
+func isCarried(pkg string) bool {
+	return slices.ContainsFunc(carried, func(c string) bool { return slices.Contains(reachable(c), pkg) })
+}
+
+// checkImports checks the imports of a file against the arrows. Tests are exempt, because
+// nobody imports a test, except for the tests of carried packages: "go mod tidy" adds their
+// dependencies to the go.sum of every program that uses the package.
 func (s *source) checkImports() {
 	if _, known := arrows[s.pkg]; !known {
 		s.found(s.tree.Name, "arrows", "package %s has no arrows; decide what it may import and add it to scripts/lint/arrows.go", s.pkg)
 		return
 	}
-	if s.test {
+	light := isCarried(s.pkg)
+	if s.test && !light {
 		return
 	}
-	light := slices.ContainsFunc(carried, func(c string) bool { return slices.Contains(reachable(c), s.pkg) })
 	for _, spec := range s.tree.Imports {
 		path := strings.Trim(spec.Path.Value, "`\"")
 		module, rest, _ := strings.Cut(path, "/")
 		switch {
+		case s.test:
+			if module == "leasehold" && !isCarried(rest) || strings.Contains(module, ".") && path != testLibrary {
+				s.found(spec, "arrows", "a test of %s must not import %s, which would reach the go.sum of programs that use the client; move the test to a package like client/internal/integration", s.pkg, path)
+			}
 		case module == "leasehold":
 			if !slices.Contains(reachable(s.pkg), rest) {
 				s.found(spec, "arrows", "no arrow leads from %s to %s, see scripts/lint/arrows.go", s.pkg, rest)

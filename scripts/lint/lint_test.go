@@ -57,6 +57,11 @@ var cases = []struct {
 		"client/a.go":       "package client\n\nimport _ \"leasehold/httpapi/wire\"\n",
 		"httpapi/wire/a.go": "package wire\n\nimport _ \"github.com/hashicorp/raft\" // want arrows\n",
 	}},
+	{"the server in the tests of the client", map[string]string{
+		"client/a_test.go":                      "package client_test\n\nimport _ \"leasehold/client\"\nimport _ \"leasehold/cluster\" // want arrows\n",
+		"fence/a_test.go":                       "package fence\n\nimport _ \"github.com/hashicorp/raft\" // want arrows\n",
+		"client/internal/integration/a_test.go": "package integration\n\nimport _ \"leasehold/cluster\"\n",
+	}},
 	{"a test package in the program", map[string]string{
 		"cli/a.go":                 "package cli\n\nimport _ \"leasehold/cluster/clustertest\" // want arrows\n",
 		"cluster/clustertest/a.go": "package clustertest\n",
