@@ -102,11 +102,11 @@ func TestOpen_Refusals(t *testing.T) {
 		what, want string
 		change     func(*Files)
 	}{
-		{"the key of another", "do not go together", func(f *Files) { f.Key = foreign.Key }},
-		{"another authority", "was not signed by an authority of", func(f *Files) { f.CA = foreign.CA }},
+		{"the key of another", "private key does not match public key", func(f *Files) { f.Key = foreign.Key }},
+		{"another authority", "was not signed by a valid CA in", func(f *Files) { f.CA = foreign.CA }},
 		{"a host that it does not name", "is for localhost, 10.0.0.1, 127.0.0.1; nodes need n1.example, the host of --address, as a subject alternative name", func(f *Files) { f.Host = "n1.example" }},
 		{"a file that is not there", "no such file", func(f *Files) { f.CA = filepath.Join(folder, "none.pem") }},
-		{"a key where the authority should be", "has no certificate in it", func(f *Files) { f.CA = f.Key }},
+		{"a key where the authority should be", "contains no PEM certificate", func(f *Files) { f.CA = f.Key }},
 	} {
 		f := good
 		c.change(&f)
@@ -183,7 +183,7 @@ func TestNode_Renewal_Expired(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		n.Close()
 		synctest.Wait()
-		if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "it is good from 1999-12-31T23:00:00Z to 1999-12-31T23:59:00Z") {
+		if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "it is valid from 1999-12-31T23:00:00Z to 1999-12-31T23:59:00Z") {
 			t.Errorf("after ten looks the log says:\n%s", &log)
 		}
 	})

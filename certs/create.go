@@ -37,8 +37,21 @@ const (
 // that is there is replaced. It also is good for this machine's own use, as localhost. The
 // authority is made with the first one, and used again for all others.
 func Create(folder string, hosts ...string) (certFile string, err error) {
+	issued, err := Issue(folder, hosts...)
+	return issued.File, err
+}
+
+// Issued describes a certificate that [Issue] has written.
+type Issued struct {
+	File      string
+	NotAfter  time.Time
+	Shortened bool // the certificate lasts less than a year, because its CA expires at NotAfter
+}
+
+// Issue is like [Create], and also reports how long the certificate lasts.
+func Issue(folder string, hosts ...string) (Issued, error) {
 	if err := CheckHosts(hosts...); err != nil {
-		return "", err
+		return Issued{}, err
 	}
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: hosts[0]},
@@ -55,26 +68,27 @@ func Create(folder string, hosts ...string) (certFile string, err error) {
 		}
 	}
 	if err := os.MkdirAll(folder, 0o755); err != nil {
-		return "", err
+		return Issued{}, err
 	}
 	// Two that made the authority at the same time would leave the key of one and the
 	// certificate of the other.
 	making, err := os.Open(folder)
 	if err != nil {
-		return "", err
+		return Issued{}, err
 	}
 	defer making.Close()
 	reload.Lock(making)
 	ca, err := authority(folder)
 	if err != nil {
-		return "", err
+		return Issued{}, err
 	}
 	template.NotAfter = time.Now().Add(nodeLasts)
-	if ca.Leaf.NotAfter.Before(template.NotAfter) {
+	shortened := ca.Leaf.NotAfter.Before(template.NotAfter)
+	if shortened {
 		template.NotAfter = ca.Leaf.NotAfter
 	}
 	base := filepath.Join(folder, hosts[0])
-	return base + ".pem", sign(template, ca.Leaf, ca.PrivateKey, base)
+	return Issued{base + ".pem", template.NotAfter, shortened}, sign(template, ca.Leaf, ca.PrivateKey, base)
 }
 
 // CheckHosts refuses what is no host, and a first one whose files would be those of the
@@ -117,12 +131,15 @@ func authority(folder string) (tls.Certificate, error) {
 	}
 	cert, errCert := reload.ReadFile(base + ".pem")
 	key, errKey := reload.ReadFile(base + "-key.pem")
-	ca, err := tls.X509KeyPair(cert, key)
+	ca, _, err := parsePair(base+".pem", cert, base+"-key.pem", key)
 	if err := cmp.Or(errCert, errKey, err); err != nil {
 		return ca, fmt.Errorf("the authority that signs the nodes cannot be read: %w", err)
 	}
 	if !ca.Leaf.IsCA {
 		return ca, fmt.Errorf("%s.pem is the certificate of no authority", base)
+	}
+	if now := time.Now(); now.After(ca.Leaf.NotAfter) || now.Before(ca.Leaf.NotBefore) {
+		return ca, fmt.Errorf("%s.pem: %w; check the clock, or use an empty directory to create a new CA", base, validityError(ca.Leaf))
 	}
 	return ca, nil
 }

@@ -36,9 +36,10 @@ type Node struct {
 
 // set is what one reading of the files gave.
 type set struct {
-	ends                 time.Time
-	toNodes              *tls.Config // for a connection that this node makes
-	fromNodes, fromUsers *tls.Config // for one that comes in
+	roots                *x509.CertPool
+	firstToExpire        *x509.Certificate // in this node's verified chain
+	toNodes              *tls.Config       // for a connection that this node makes
+	fromNodes, fromUsers *tls.Config       // for one that comes in
 }
 
 // Open reads the files and follows them until Close.
@@ -60,7 +61,32 @@ func Open(f Files, logger hclog.Logger) (*Node, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.files, n.cancel = files, cancel
 	go files.Follow(ctx)
+	go n.reportExpiry(ctx, logger)
 	return n, nil
+}
+
+// reportExpiry logs an error, once for each set of files, when the chain in force has expired.
+func (n *Node) reportExpiry(ctx context.Context, logger hclog.Logger) {
+	var reported *set
+	for {
+		select {
+		case <-time.After(reload.Period):
+		case <-ctx.Done():
+			return
+		}
+		s := n.set.Load()
+		if err := s.expired(); err != nil && s != reported {
+			logger.Error("clients and nodes reject this node until its certificates are replaced", "reason", err)
+			reported = s
+		}
+	}
+}
+
+// Reload starts a check of the files immediately. It does nothing for a nil Node.
+func (n *Node) Reload() {
+	if n != nil {
+		n.files.Reload()
+	}
 }
 
 // Failures counts the looks that found something new which could not be used.
@@ -73,8 +99,24 @@ func (n *Node) Close() {
 	}
 }
 
-// Ends is when the certificate in force does.
-func (n *Node) Ends() time.Time { return n.set.Load().ends }
+// Ends returns the time at which the chain in force expires. That is before the end of the node's
+// own certificate if an intermediate or the root expires first.
+func (n *Node) Ends() time.Time { return n.set.Load().firstToExpire.NotAfter }
+
+// Err returns an error if the chain in force has expired. It returns nil for a nil Node.
+func (n *Node) Err() error {
+	if n == nil {
+		return nil
+	}
+	return n.set.Load().expired()
+}
+
+func (s *set) expired() error {
+	if c := s.firstToExpire; time.Now().After(c.NotAfter) {
+		return fmt.Errorf("%s expired at %s", describe(c), c.NotAfter.Format(time.RFC3339))
+	}
+	return nil
+}
 
 // Server is for the connections that come in.
 func (n *Node) Server() *tls.Config {
@@ -96,20 +138,21 @@ func (n *Node) Client(host string) *tls.Config {
 
 // read checks what the files say together.
 func (f Files) read(cert, key, ca []byte, now time.Time) (*set, error) {
-	pair, err := tls.X509KeyPair(cert, key)
+	pair, chain, err := parsePair(f.Cert, cert, f.Key, key)
 	if err != nil {
-		return nil, fmt.Errorf("%s and %s do not go together: %w", f.Cert, f.Key, err)
+		return nil, err
 	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("%s has no certificate in it", f.CA)
+	roots, err := ParseCAs(f.CA, ca)
+	if err != nil {
+		return nil, err
 	}
-	if err := f.check(pair, roots, now); err != nil {
+	firstToExpire, err := f.check(chain, roots, now)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.Cert, err)
 	}
 	own := []tls.Certificate{pair}
 	return &set{
-		ends:    pair.Leaf.NotAfter,
+		roots: roots, firstToExpire: firstToExpire,
 		toNodes: &tls.Config{Certificates: own, RootCAs: roots, NextProtos: []string{Protocol}, MinVersion: tls.VersionTLS13},
 		fromNodes: &tls.Config{
 			Certificates: own, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
@@ -122,41 +165,35 @@ func (f Files) read(cert, key, ca []byte, now time.Time) (*set, error) {
 	}, nil
 }
 
-// check says why others would not take the certificate.
-func (f Files) check(pair tls.Certificate, roots *x509.CertPool, now time.Time) error {
-	chain := x509.NewCertPool()
-	for _, der := range pair.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil {
-			chain.AddCert(c)
+// check returns an error if other nodes would reject the chain, and otherwise the certificate
+// whose expiry ends its validity.
+func (f Files) check(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) (*x509.Certificate, error) {
+	var firsts []*x509.Certificate
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		first, err := verify(chain, roots, usage, now)
+		if errors.As(err, new(x509.UnknownAuthorityError)) {
+			return nil, fmt.Errorf("the certificate was not signed by a valid CA in %s", f.CA)
 		}
-	}
-	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		_, err := pair.Leaf.Verify(x509.VerifyOptions{
-			Roots: roots, Intermediates: chain, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
-		})
-		var invalid x509.CertificateInvalidError
-		switch {
-		case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-			return errors.New("the certificate is good for one direction only; a node is a server and a client (serverAuth and clientAuth)")
-		case errors.As(err, &invalid) && invalid.Reason == x509.Expired: // without the time of now, or each look would log another reason
-			return fmt.Errorf("%q has expired, or is not valid yet: it is good from %s to %s",
-				invalid.Cert.Subject.CommonName, invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339))
-		case errors.As(err, new(x509.UnknownAuthorityError)):
-			return fmt.Errorf("the certificate was not signed by an authority of %s", f.CA)
-		case err != nil:
-			return err
+		if err != nil {
+			return nil, err
 		}
+		firsts = append(firsts, first)
 	}
-	if pair.Leaf.VerifyHostname(f.Host) == nil {
+	return slices.MinFunc(firsts, byExpiry), f.checkHost(chain[0])
+}
+
+// checkHost returns an error unless the certificate names the host of this node.
+func (f Files) checkHost(leaf *x509.Certificate) error {
+	if leaf.VerifyHostname(f.Host) == nil {
 		return nil
 	}
-	names := slices.Clone(pair.Leaf.DNSNames)
-	for _, ip := range pair.Leaf.IPAddresses {
+	names := slices.Clone(leaf.DNSNames)
+	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
 	has := "is for " + strings.Join(names, ", ")
 	if len(names) == 0 {
-		has = fmt.Sprintf("names only %q in its subject", pair.Leaf.Subject.CommonName)
+		has = fmt.Sprintf("names only %q in its subject", leaf.Subject.CommonName)
 	}
 	return fmt.Errorf("the certificate %s; nodes need %s, the host of --address, as a subject alternative name", has, f.Host)
 }

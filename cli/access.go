@@ -1,16 +1,14 @@
 package cli
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/certs"
 	"leasehold/client"
 )
 
@@ -38,16 +36,17 @@ func (a *credentials) flags() []urfave.Flag {
 }
 
 // addTo gives them to a client.
-func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(string) string) error {
-	cfg.Key = env(keyVariable)
-	if a.keyFile != "" {
-		text, err := readFile(ctx, a.keyFile, maxKeyFile)
-		if err != nil {
-			return fmt.Errorf("--key-file: %w", err)
-		}
-		cfg.Key = string(bytes.TrimSpace(text))
+func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(string) string) (err error) {
+	if cfg.Key, err = readKey(ctx, "--key-file", a.keyFile, env); err != nil {
+		return err
 	}
-	ca := cmp.Or(a.ca, env(caVariable))
+	ca, source := a.ca, "--ca"
+	if ca == "" {
+		source = caVariable
+		if ca, err = readVariable(env, caVariable); err != nil {
+			return err
+		}
+	}
 	if ca == "" {
 		if len(cfg.Servers) > 0 && strings.HasPrefix(cfg.Servers[0], "https://") {
 			cfg.TLS = new(tls.Config) // with the authorities of this machine
@@ -56,12 +55,13 @@ func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(st
 	}
 	text, err := readFile(ctx, ca, maxCAFile)
 	if err != nil {
-		return fmt.Errorf("--ca: %w", err)
+		return fmt.Errorf("%s: %w", source, err)
 	}
-	cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
-	if !cfg.TLS.RootCAs.AppendCertsFromPEM(text) {
-		return fmt.Errorf("--ca: %s has no certificate in it", ca)
+	roots, err := certs.ParseCAs(ca, text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", source, err)
 	}
+	cfg.TLS = &tls.Config{RootCAs: roots}
 	return nil
 }
 
@@ -96,7 +96,7 @@ func (p *program) addresses(a *access) []string {
 	if given := a.servers.Value(); len(given) > 0 {
 		return given
 	}
-	list := p.env(serversVariable)
+	list, _ := readVariable(p.env, serversVariable) // config has reported the error
 	if list == "" {
 		list, p.usesDefaults = defaultServers, true
 	}
@@ -109,6 +109,9 @@ func (p *program) addresses(a *access) []string {
 
 // config is how to reach the cluster, for a client.
 func (p *program) config(c *urfave.Context, a *access) (client.Config, error) {
+	if _, err := readVariable(p.env, serversVariable); err != nil && len(a.servers.Value()) == 0 {
+		return client.Config{}, acceptable(c, err)
+	}
 	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration()}
 	return cfg, acceptable(c, a.addTo(c.Context, &cfg, p.env))
 }

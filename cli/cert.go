@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
@@ -32,10 +33,14 @@ func (p *program) cert(c *urfave.Context, folder string) error {
 	if err := certs.CheckHosts(c.Args().Slice()...); err != nil {
 		return acceptable(c, err)
 	}
-	file, err := certs.Create(folder, c.Args().Slice()...)
+	issued, err := certs.Issue(folder, c.Args().Slice()...)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s\n%s-key.pem\n", file, strings.TrimSuffix(file, ".pem"))
+	if issued.Shortened {
+		fmt.Fprintf(p.stderr, "leasehold: the certificate lasts less than a year, because its CA expires at %s. Replace the CA before then.\n",
+			issued.NotAfter.Format(time.RFC3339))
+	}
+	_, err = fmt.Fprintf(p.stdout, "%s\n%s-key.pem\n", issued.File, strings.TrimSuffix(issued.File, ".pem"))
 	return err
 }

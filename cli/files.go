@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"os"
+	"strings"
+
+	"leasehold/utf8text"
 )
 
 // How long the files may be that users name, in bytes.
@@ -14,7 +18,8 @@ const (
 	maxRecord  = 256 << 20 // of a hold or a lab
 )
 
-// readFile reads at most that many bytes of a file, which may also be a pipe, as that of <(…).
+// readFile reads a text file of at most that many bytes, and removes its byte-order mark. The file
+// may be a pipe, as with <(…).
 func readFile(ctx context.Context, name string, most int64) ([]byte, error) {
 	return interruptible(ctx, func() ([]byte, error) {
 		f, err := os.Open(name)
@@ -23,11 +28,62 @@ func readFile(ctx context.Context, name string, most int64) ([]byte, error) {
 		}
 		defer f.Close()
 		text, err := io.ReadAll(io.LimitReader(f, most+1))
-		if err == nil && int64(len(text)) > most {
-			err = fmt.Errorf("%s is too long: at most %d KiB are read", name, most>>10)
+		if err != nil {
+			return nil, err
 		}
-		return text, err
+		if int64(len(text)) > most {
+			return nil, fmt.Errorf("%s is too long: at most %d KiB are read", name, most>>10)
+		}
+		if text, err = utf8text.Plain(text); err != nil {
+			return nil, fmt.Errorf("%s %w", name, err)
+		}
+		return text, nil
 	})
+}
+
+// readVariable returns the value of an environment variable, which may have been filled from a
+// file and then has that file's byte-order mark and line ending.
+func readVariable(env func(string) string, name string) (string, error) {
+	value, err := utf8text.Value(env(name))
+	if err != nil {
+		return "", fmt.Errorf("%s %w", name, err)
+	}
+	return value, nil
+}
+
+// readKey returns the API key in a file or, if file is empty, in LEASEHOLD_KEY. It returns an
+// empty key only if neither is given. The name of the flag, such as "--key-file", is used in errors.
+func readKey(ctx context.Context, flag, file string, env func(string) string) (string, error) {
+	if file == "" {
+		key, err := readVariable(env, keyVariable)
+		if err != nil {
+			return "", err
+		}
+		return key, checkKey(keyVariable, key)
+	}
+	text, err := readFile(ctx, file, maxKeyFile)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", flag, err)
+	}
+	key := string(bytes.TrimSpace(text))
+	if key == "" {
+		return "", fmt.Errorf("%s: %s is empty", flag, file)
+	}
+	return key, checkKey(flag+": "+file, key)
+}
+
+// checkKey explains why the text from a source cannot be a key, without showing the text.
+func checkKey(source, key string) error {
+	const want = `it must contain only the key that "leasehold key" printed`
+	if strings.ContainsAny(key, "\r\n") {
+		return fmt.Errorf("%s has several lines; %s", source, want)
+	}
+	for i, r := range key {
+		if r <= ' ' || r > '~' || i == 0 && (r == '"' || r == '\'') {
+			return fmt.Errorf("%s contains the character %+q; %s", source, r, want)
+		}
+	}
+	return nil
 }
 
 // interruptible does not outlast the signal that ends the command. To open a file, and to read

@@ -5,6 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/client"
 )
 
 // Of a file that has no end no more is read than it may have.
@@ -30,4 +34,62 @@ func TestCert_Refusals(t *testing.T) {
 	if _, err := os.Stat(folder); err == nil {
 		t.Error("the folder was made")
 	}
+}
+
+func TestReadKey_TreatsFileAndVariableAlike(t *testing.T) {
+	const key = "nightly.SECRET"
+	file := filepath.Join(t.TempDir(), "key")
+	for text, wantErr := range map[string]string{
+		key:                     "",
+		key + "\n":              "",
+		"\ufeff" + key + "\r\n": "",
+		"\n " + key + " \n\n":   "",
+		"\xff\xfen\x00":         "is encoded in UTF-16",
+		key + "\n" + key:        "has several lines",
+		`"` + key + `"`:         `contains the character '"'`,
+		key + "\u200b":          `contains the character '\u200b'`,
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for source, name := range map[string]string{"--key-file: " + file: file, keyVariable: ""} {
+			got, err := readKey(t.Context(), "--key-file", name, func(string) string { return text })
+			switch {
+			case wantErr == "" && (err != nil || got != key):
+				t.Errorf("%q in %s: got %q, %v", text, source, got, err)
+			case wantErr != "" && (err == nil || !strings.Contains(err.Error(), source+" "+wantErr) || strings.Contains(err.Error(), "SECRET")):
+				t.Errorf("%q in %s: got %v, want %q without the key", text, source, err, wantErr)
+			}
+		}
+	}
+	run(t, dead(t), "list", "--key-file", os.DevNull).expect(t, exitUsage, "", os.DevNull+" is empty")
+}
+
+func TestRun_VariablesFilledFromFiles(t *testing.T) {
+	dir := t.TempDir()
+	run(t, "", "cert", "--out", dir, "n1").expect(t, exitDone, "n1.pem", "")
+	values := map[string]string{serversVariable: "n1:8001", keyVariable: "a.b", caVariable: filepath.Join(dir, "ca.pem")}
+	p := &program{env: func(name string) string { return "\ufeff" + values[name] + "\r\n" }}
+	cfg := client.Config{Servers: p.addresses(newAccess())}
+	if err := new(credentials).addTo(t.Context(), &cfg, p.env); err != nil || cfg.Servers[0] != "n1:8001" || cfg.Key != "a.b" || cfg.TLS == nil {
+		t.Errorf("got %+v, %v", cfg, err)
+	}
+	run(t, "\xff\xfe1", "list").expect(t, exitUsage, "", serversVariable+" is encoded in UTF-16")
+}
+
+func TestCert_ReportsTheExpiryOfItsCA(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		if r := run(t, "", "cert", "--out", dir, "n1"); r.code != exitDone || r.stderr != "" {
+			t.Fatalf("with a new CA: %+v", r)
+		}
+		time.Sleep(9*year + time.Hour)
+		run(t, "", "cert", "--out", dir, "n1").expect(t, exitDone, "n1.pem", "lasts less than a year")
+		time.Sleep(year)
+		run(t, "", "cert", "--out", dir, "n2").expect(t, exitError, "", "has expired")
+		if _, err := os.Stat(filepath.Join(dir, "n2.pem")); err == nil {
+			t.Error("an expired certificate was written")
+		}
+	})
 }

@@ -33,7 +33,7 @@ func TestKeys(t *testing.T) {
 	}{
 		{"list", exitError, "", "unauthenticated: this node asks for a key; send it as X-Leasehold-Key\nthe key of a command is that of --key-file or LEASEHOLD_KEY\n"},
 		{"status", exitError, "refuses", "unauthenticated: "},
-		{"list --key-file " + keys, exitUsage, "", "the key has a space"},
+		{"list --key-file " + keys, exitUsage, "", "has several lines"},
 		{"list --key-file none", exitUsage, "", "--key-file: open none"},
 		{"acquire --holder w1 --key-file " + nightly + " jobs/a", exitDone, "token       4\n", ""},
 		{"acquire --key-file " + nightly + " other/a", exitError, "", "forbidden: the key is not for that: nightly may write jobs/, and this is other/a\n"},

@@ -15,7 +15,6 @@ import (
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
 	"leasehold/timeline"
-	"leasehold/utf8text"
 )
 
 type timelineFlags struct {
@@ -107,9 +106,6 @@ func readLines(ctx context.Context, file string) (lines []timeline.Line, err err
 	text, err := readFile(ctx, file, maxRecord)
 	if err != nil {
 		return nil, err
-	}
-	if text, err = utf8text.Plain(text); err != nil {
-		return nil, fmt.Errorf("%s %w", file, err)
 	}
 	all := bytes.SplitAfter(text, []byte("\n"))
 	for i, one := range all {

@@ -46,7 +46,7 @@ func TestTLS(t *testing.T) {
 		{"status", exitError, "refuses", "tls_required: "},
 		{"status" + ca, exitDone, "leader", ""},
 		{"list --ca none", exitUsage, "", "--ca: open none"},
-		{"list --ca " + filepath.Join(folder, "ca-key.pem"), exitUsage, "", "has no certificate in it"},
+		{"list --ca " + filepath.Join(folder, "ca-key.pem"), exitUsage, "", "contains no PEM certificate"},
 		{"list --timeout TIME --server https://" + s.address, exitUnavailable, "", "unknown authority"},
 		{"bench --clients 1 --duration TIME --warmup 0s" + ca, exitDone, "ops/s", ""},
 		{"stopwatch --for TIME" + ca, exitDone, "leads in term", ""},

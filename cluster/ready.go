@@ -11,7 +11,7 @@ import (
 // Ready returns nil if this node leads, or if its leader responds and this node has applied the
 // entries that the leader had a moment ago.
 func (n *Node) Ready() error {
-	if err := cmp.Or(n.Err(), n.withdrawal.reason()); err != nil {
+	if err := cmp.Or(n.Err(), n.withdrawal.reason(), n.cfg.TLS.Err()); err != nil {
 		return err
 	}
 	if !n.started() {

@@ -38,7 +38,7 @@ groups:
         annotations: {summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the files that it may open (ulimit -n)"}
       - alert: LeaseholdCertificateEnds
         expr: leasehold_certificate_expires_timestamp_seconds - time() < 14 * 86400
-        annotations: {summary: "The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"}
+        annotations: {summary: "The certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       - alert: LeaseholdReloadFailed
         expr: increase(leasehold_reload_errors_total[5m]) > 0
         annotations: {summary: "New {{ $labels.file }} cannot be used by {{ $labels.instance }}; its log says why"}

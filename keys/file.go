@@ -51,6 +51,13 @@ func (f *File) Ring() *Ring { return f.ring.Load() }
 // Failures counts the looks that found something new which could not be used.
 func (f *File) Failures() uint64 { return f.files.Failures() }
 
+// Reload starts a check of the file immediately. It does nothing for a nil File.
+func (f *File) Reload() {
+	if f != nil {
+		f.files.Reload()
+	}
+}
+
 // Close ends the looks at the file. The keys stay as they are. A nil File has none.
 func (f *File) Close() {
 	if f != nil {

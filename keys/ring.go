@@ -32,11 +32,15 @@ func parse(text []byte) (*Ring, error) {
 	r := &Ring{ID: fmt.Sprintf("%x", sha256.Sum256(text))[:8], byName: make(map[string]*Key)}
 	plain, err := utf8text.Plain(text)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("the file %w", err)
 	}
 	number, lines := 0, make(map[string]int)
 	for line := range strings.Lines(string(plain)) {
 		number++
+		// Concatenation leaves a byte-order mark, or UTF-16, at the start of a later line.
+		if line, err = utf8text.Value(line); err != nil {
+			return nil, fmt.Errorf("line %d %w", number, err)
+		}
 		line, _, _ = strings.Cut(line, "#")
 		words := strings.Fields(line)
 		if len(words) == 0 {

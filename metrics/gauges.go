@@ -63,7 +63,7 @@ func (x *gauges) set(g cluster.Gauges, streams int) {
 // Certificate adds when the certificate in force ends.
 func (m *Metrics) Certificate(ends func() time.Time) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: "leasehold", Name: "certificate_expires_timestamp_seconds", Help: "When the certificate of this node ends.",
+		Namespace: "leasehold", Name: "certificate_expires_timestamp_seconds", Help: "When the certificate of this node, or a CA certificate in its chain, expires.",
 	}, func() float64 { return float64(ends().Unix()) }))
 }
 

@@ -30,6 +30,7 @@ type Files struct {
 	taken  [][]byte // the contents in force
 	reason string   // why later ones are not, as it was logged
 
+	requests chan struct{} // from Reload to Follow
 	failures atomic.Uint64
 }
 
@@ -38,6 +39,7 @@ func (f *Files) Failures() uint64 { return f.failures.Load() }
 
 // Load is the first look.
 func (f *Files) Load() error {
+	f.requests = make(chan struct{}, 1)
 	contents, err := f.read()
 	if err == nil {
 		err = f.Take(contents)
@@ -54,9 +56,21 @@ func (f *Files) Follow(ctx context.Context) {
 		select {
 		case <-time.After(Period - writeTime):
 			f.reloadIfChanged()
+		case <-f.requests:
+			f.reason = "" // whoever asked should find the outcome in the log
+			f.reloadIfChanged()
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// Reload makes [Files.Follow] check the files immediately, and does not wait for the result. If the
+// files cannot be used, the reason is logged even if it has been logged before.
+func (f *Files) Reload() {
+	select {
+	case f.requests <- struct{}{}:
+	default: // a check that has not begun yet is pending
 	}
 }
 

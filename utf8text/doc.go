@@ -2,5 +2,5 @@
 // have written, in files and in bodies of requests, checks the names that they give, and
 // shortens text for messages.
 //
-// Two nouns: text ([Plain], [Clip]) and names ([IsName]).
+// Two nouns: text ([Plain], [Value], [Clip]) and names ([IsName]).
 package utf8text

@@ -21,6 +21,14 @@ func Plain(text []byte) ([]byte, error) {
 	return bytes.TrimPrefix(text, byteOrderMark), nil
 }
 
+// Value returns the single value in a file or an environment variable, such as a key, without a
+// byte-order mark and without the white space and line endings around it. The only error is
+// [ErrUTF16].
+func Value(text string) (string, error) {
+	plain, err := Plain([]byte(text))
+	return string(bytes.TrimSpace(plain)), err
+}
+
 // isUTF16 looks for the byte-order mark, or for an ASCII character with a zero byte: all
 // that is read here begins with such a character, and contains no zeros.
 func isUTF16(text []byte) bool {

@@ -55,7 +55,7 @@ var arrows = map[string][]string{
 
 	// Who may do what, who is a node, and files that are followed while the process runs.
 	"keys":   {"lease", "reload", "utf8text"},
-	"certs":  {"reload"},
+	"certs":  {"reload", "utf8text"},
 	"reload": {},
 
 	// What users write: its encoding, and the JSON of requests and schedules.
