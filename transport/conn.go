@@ -6,9 +6,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"sync/atomic"
 	"syscall"
 	"time"
 
+	"leasehold/certs"
 	"leasehold/faults"
 	"leasehold/transport/faulty"
 )
@@ -31,6 +33,9 @@ type conn struct {
 	// secure is the TLS above Conn, nil if there is none. It is set before anybody but
 	// its own goroutine has the connection.
 	secure *tls.Conn
+	// certified is the certificate chain of the node at the other end. It is nil for a client,
+	// without TLS, and until the handshake has verified the chain.
+	certified atomic.Pointer[certs.Peer]
 	// closeNotify: Close sends the close_notify of TLS first, which clients expect. It may
 	// block for seconds, so between nodes it is left out.
 	closeNotify bool

@@ -3,9 +3,11 @@ package transport
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"leasehold/certs"
 )
@@ -25,6 +27,9 @@ func (c *conn) acceptTLS(ctx context.Context, own *certs.Node) (isNode bool, err
 	}
 	isNode = c.secure.ConnectionState().NegotiatedProtocol == certs.Protocol
 	c.closeNotify = !isNode
+	if isNode {
+		c.certified.Store(certs.NewPeer(c.secure.ConnectionState(), x509.ExtKeyUsageClientAuth))
+	}
 	return isNode, nil
 }
 
@@ -34,10 +39,48 @@ func (c *conn) dialTLS(own *certs.Node, address string) error {
 		return nil
 	}
 	host, _, err := net.SplitHostPort(address)
-	if err == nil {
-		c.secure = tls.Client(socket{c}, own.Client(host))
+	if err != nil {
+		return err
 	}
-	return err
+	config := own.Client(host)
+	config.VerifyConnection = func(state tls.ConnectionState) error { // runs after the usual verification
+		c.certified.Store(certs.NewPeer(state, x509.ExtKeyUsageServerAuth))
+		return nil
+	}
+	c.secure = tls.Client(socket{c}, config)
+	return nil
+}
+
+// recheckPeriod is how often the certificates of connected nodes are checked again.
+const recheckPeriod = time.Second
+
+// closeUntrusted closes the connections, incoming and outgoing, to nodes whose certificate has
+// expired or whose CA has been removed. It runs until the transport closes.
+//
+// It polls, so a handshake that began before a reload and ends after it is caught in the next round.
+// Only this goroutine uses a certs.Peer once the handshake has stored it.
+func (t *Transport) closeUntrusted() {
+	for {
+		select {
+		case <-time.After(recheckPeriod):
+		case <-t.ctx.Done():
+			return
+		}
+		var withNodes []*conn
+		t.mu.Lock()
+		for c := range t.conns {
+			if c.certified.Load() != nil {
+				withNodes = append(withNodes, c)
+			}
+		}
+		t.mu.Unlock()
+		for _, c := range withNodes {
+			if err := t.cfg.TLS.Recheck(c.certified.Load()); err != nil {
+				t.warnings.warn("closed a connection to a node whose certificate is no longer valid", "peer", c.RemoteAddr(), "reason", err)
+				c.Close()
+			}
+		}
+	}
 }
 
 // explainTLS says of an answer that is no TLS what it means between nodes.

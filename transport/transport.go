@@ -92,6 +92,9 @@ func Open(cfg Config) (*Transport, error) {
 	t.raft, t.http = newSubListener(t.addr), newSubListener(listener.Addr())
 	t.ctx, t.cancel = context.WithCancelCause(context.Background())
 	t.wg.Go(t.acceptLoop)
+	if cfg.TLS != nil {
+		t.wg.Go(t.closeUntrusted)
+	}
 	return t, nil
 }
 
