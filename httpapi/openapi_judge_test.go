@@ -220,9 +220,8 @@ func (w *tape) WriteHeader(status int) {
 }
 
 func (w *tape) Write(p []byte) (int, error) {
-	n, err := w.ResponseWriter.Write(p)
-	w.body.Write(p[:n])
-	return n, err
+	w.body.Write(p) // all of it, even if the client stops reading
+	return w.ResponseWriter.Write(p)
 }
 
 func (w *tape) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -27,7 +27,7 @@ func TestSnapshot_SlowReader(t *testing.T) {
 	for _, tt := range []struct {
 		rest time.Duration
 		want error
-	}{{fileTimeout - time.Second, nil}, {fileTimeout + time.Second, io.ErrUnexpectedEOF}} {
+	}{{writeTimeout - time.Second, nil}, {writeTimeout + time.Second, io.ErrUnexpectedEOF}} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newEventBackend(t)
 			s, l := newServer(t, b), newPipeListener()

@@ -35,7 +35,8 @@ type stream struct {
 
 	w       http.ResponseWriter
 	control *http.ResponseController
-	client  string // its address
+	conn    *clientConn // nil unless the request came through Serve
+	client  string      // its address
 	started time.Time
 
 	// writeBegan is when the write in progress began, counted from started; 0 if none is.
@@ -72,8 +73,11 @@ func (st *stream) sendUpTo(index uint64, data []byte) error {
 	return nil
 }
 
-// blocked returns how long the write in progress has taken so far.
+// blocked returns how long the write in progress has made no progress.
 func (st *stream) blocked() time.Duration {
+	if st.conn != nil {
+		return st.conn.stalled()
+	}
 	began := st.writeBegan.Load()
 	if began == 0 {
 		return 0
@@ -96,14 +100,16 @@ func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, a answer) {
 	if r.Method == http.MethodHead {
 		return
 	}
-	if conn, ok := r.Context().Value(connKey{}).(*clientConn); ok {
+	conn, _ := r.Context().Value(connKey{}).(*clientConn)
+	if conn != nil {
 		conn.limitBuffer(sendBuffer)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.stopping, cancel)()
 	st := &stream{
-		ctx: ctx, stopping: s.stopping, w: w, control: http.NewResponseController(w), client: r.RemoteAddr, started: time.Now(),
+		ctx: ctx, stopping: s.stopping, w: w, control: http.NewResponseController(w), conn: conn,
+		client: r.RemoteAddr, started: time.Now(),
 	}
 	st.sent.Store(a.at.index)
 	s.streams.add(st, s.watchStreams)

@@ -141,6 +141,12 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
+// Abort is Close without the close_notify of TLS, so it never waits for the other side.
+func (c *conn) Abort() error {
+	c.transport.remove(c)
+	return c.Conn.Close()
+}
+
 // withContext runs f, which reads from and writes to c, and closes c under it when
 // ctx ends. If that happened the error is the cause of ctx, whatever f returned:
 // the connection is gone. A deadline on c is neither needed nor left behind.

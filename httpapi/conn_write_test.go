@@ -1,0 +1,176 @@
+package httpapi
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/lease"
+)
+
+const (
+	getDescription = "GET /openapi.yaml HTTP/1.1\r\nHost: h1\r\n\r\n"
+	getLargePage   = "GET /v1/leases?limit=1000 HTTP/1.1\r\nHost: h1\r\n\r\n"
+)
+
+// withLargePage returns a backend whose list of leases takes almost a megabyte.
+func withLargePage() *fakeBackend {
+	b := newFake()
+	large := &lease.Lease{Name: "a", Grant: &lease.Grant{Token: 1, Value: strings.Repeat("x", lease.MaxValueLen)}}
+	for range 230 {
+		b.page.Leases = append(b.page.Leases, cluster.LeaseView{Name: "a", Lease: large})
+	}
+	return b
+}
+
+// readResponse reads one response to its end.
+func readResponse(from io.Reader) error {
+	resp, err := http.ReadResponse(bufio.NewReader(from), nil)
+	if err == nil {
+		_, err = io.Copy(io.Discard, resp.Body)
+	}
+	return err
+}
+
+// slowReader pauses before each read of at most 4 KiB.
+type slowReader struct {
+	from  io.Reader
+	pause func()
+}
+
+func (r slowReader) Read(p []byte) (int, error) {
+	r.pause()
+	return r.from.Read(p[:min(len(p), 4<<10)])
+}
+
+func TestWrite_UnreadResponseEndsTheConnection(t *testing.T) {
+	needsPipe(t)
+	for name, request := range map[string]string{
+		"text":                getDescription,
+		"JSON":                rawAcquire,
+		"problem":             "GET /nope HTTP/1.1\r\nHost: h1\r\n\r\n",
+		"written by net/http": "not HTTP\r\n\r\n",
+		"100 Continue":        "POST /v1/acquire HTTP/1.1\r\nHost: h1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, newFake(), func(t *testing.T, _ *Server, l *pipeListener) {
+				patient, gone := l.dial(), l.dial()
+				send(patient, request)
+				send(gone, request)
+				time.Sleep(writeTimeout - time.Second)
+				if _, err := patient.Read(make([]byte, 1)); err != nil {
+					t.Errorf("before the deadline: %v", err)
+				}
+				time.Sleep(2 * time.Second)
+				closedAfter(t, gone, 0)
+			})
+		})
+	}
+}
+
+func TestWrite_SlowSteadyReaderGetsEverything(t *testing.T) {
+	inBubble(t, withLargePage(), func(t *testing.T, _ *Server, l *pipeListener) {
+		conn, began := l.dial(), time.Now()
+		send(conn, getLargePage)
+		if err := readResponse(slowReader{conn, func() { time.Sleep(time.Second) }}); err != nil {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		if took := time.Since(began); took < 2*writeTimeout {
+			t.Errorf("the reader took only %v", took)
+		}
+	})
+}
+
+func TestWrite_RequestedDeadlineOnlyShortens(t *testing.T) {
+	for _, tc := range []struct{ requested, want time.Duration }{{time.Second, time.Second}, {time.Hour, writeTimeout}} {
+		synctest.Test(t, func(t *testing.T) {
+			ours, theirs := net.Pipe()
+			defer theirs.Close()
+			c, began := &clientConn{Conn: ours, clients: &connections{}}, time.Now()
+			go func() {
+				time.Sleep(time.Millisecond)
+				_ = c.SetWriteDeadline(began.Add(tc.requested))
+				_, _ = io.ReadFull(theirs, make([]byte, writePiece)) // the next piece must not lift it
+			}()
+			_, err := c.Write(make([]byte, 2*writePiece))
+			if took := time.Since(began).Truncate(time.Second); err == nil || took != tc.want {
+				t.Errorf("with a deadline of %v: %v after %v, want a timeout after %v", tc.requested, err, took, tc.want)
+			}
+		})
+	}
+}
+
+func TestConnections_StalledClientYieldsToANewOne(t *testing.T) {
+	needsPipe(t)
+	withTwoConnections(t, newFake(), func(t *testing.T, l *pipeListener) {
+		first, second := l.dial(), l.dial()
+		send(first, getDescription)
+		time.Sleep(time.Millisecond)
+		send(second, getDescription)
+		synctest.Wait()
+		closedAfter(t, l.dial(), 0) // they may still be about to read
+		time.Sleep(stallForClient)
+		getLivez(t, l.dial())
+		closedAfter(t, first, 0)
+		if err := readResponse(second); err != nil {
+			t.Errorf("the second client: %v", err)
+		}
+	})
+}
+
+func TestConnections_UnreadResponsesAreBoundedInBytes(t *testing.T) {
+	needsPipe(t)
+	inBubble(t, withLargePage(), func(t *testing.T, _ *Server, l *pipeListener) {
+		steady, result := l.dial(), make(chan error)
+		send(steady, getLargePage)
+		go func() { result <- readResponse(slowReader{steady, func() { time.Sleep(20 * time.Millisecond) }}) }()
+		var stalled []net.Conn
+		for range 45 {
+			conn := l.dial()
+			send(conn, getLargePage)
+			stalled = append(stalled, conn)
+			time.Sleep(50 * time.Millisecond)
+		}
+		if err := <-result; err != nil {
+			t.Errorf("the client that reads: %v", err)
+		}
+		kept := 0
+		for _, conn := range stalled {
+			n, _ := io.CopyN(io.Discard, conn, 230*lease.MaxValueLen)
+			kept += int(n)
+		}
+		if kept > maxUnread || kept < maxUnread/2 {
+			t.Errorf("the server kept %d bytes for clients that did not read, want almost %d", kept, maxUnread)
+		}
+	})
+}
+
+// lingering is a connection whose Close waits for the client, as under TLS.
+type lingering struct{ net.Conn }
+
+func (c lingering) Abort() error { return c.Conn.Close() }
+
+func (c lingering) Close() error {
+	_, err := c.Write([]byte("close_notify"))
+	return errors.Join(err, c.Conn.Close())
+}
+
+func TestConnections_EvictionDoesNotWaitForTheClient(t *testing.T) {
+	withTwoConnections(t, newFake(), func(t *testing.T, l *pipeListener) {
+		ours, theirs := net.Pipe()
+		defer ours.Close()
+		l.conns <- lingering{theirs}
+		getLivez(t, ours)
+		synctest.Wait()
+		getLivez(t, l.dial())
+		getLivez(t, l.dial())
+		closedAfter(t, ours, 0)
+	})
+}
