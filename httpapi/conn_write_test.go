@@ -7,9 +7,12 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"leasehold/cluster"
 	"leasehold/lease"
@@ -126,28 +129,33 @@ func TestConnections_StalledClientYieldsToANewOne(t *testing.T) {
 }
 
 func TestConnections_UnreadResponsesAreBoundedInBytes(t *testing.T) {
-	needsPipe(t)
-	inBubble(t, withLargePage(), func(t *testing.T, _ *Server, l *pipeListener) {
-		steady, result := l.dial(), make(chan error)
-		send(steady, getLargePage)
-		go func() { result <- readResponse(slowReader{steady, func() { time.Sleep(20 * time.Millisecond) }}) }()
-		var stalled []net.Conn
-		for range 45 {
-			conn := l.dial()
-			send(conn, getLargePage)
-			stalled = append(stalled, conn)
+	synctest.Test(t, func(t *testing.T) {
+		clients, response := &connections{log: hclog.NewNullLogger()}, make([]byte, 1<<20)
+		var writing atomic.Int32
+		respond := func() net.Conn {
+			ours, theirs := net.Pipe()
+			t.Cleanup(func() { theirs.Close() })
+			writing.Add(1)
+			go func() {
+				defer writing.Add(-1)
+				_, _ = (&clientConn{Conn: ours, clients: clients}).Write(response)
+			}()
+			return theirs
+		}
+		steady, result := respond(), make(chan error)
+		go func() {
+			_, err := io.CopyN(io.Discard, slowReader{steady, func() { time.Sleep(20 * time.Millisecond) }}, int64(len(response)))
+			result <- err
+		}()
+		for range 80 {
+			respond()
 			time.Sleep(50 * time.Millisecond)
+		}
+		if kept := int(writing.Load()) * len(response); kept != maxUnread {
+			t.Errorf("responses of %d bytes are in memory, want %d", kept, maxUnread)
 		}
 		if err := <-result; err != nil {
 			t.Errorf("the client that reads: %v", err)
-		}
-		kept := 0
-		for _, conn := range stalled {
-			n, _ := io.CopyN(io.Discard, conn, 230*lease.MaxValueLen)
-			kept += int(n)
-		}
-		if kept > maxUnread || kept < maxUnread/2 {
-			t.Errorf("the server kept %d bytes for clients that did not read, want almost %d", kept, maxUnread)
 		}
 	})
 }
