@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -87,7 +86,7 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 		case r.hello.Founders[me.ID] == me.Incarnation:
 			return "", m.bootstrapLate(r.hello)
 		case r.hello.Formed || r.hello.Founders != nil:
-			members = append(members, r.address)
+			members = append(members, r.dialAddress())
 		}
 	}
 	if len(members) > 0 {
@@ -100,28 +99,32 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	listed := addressesByID(n.cfg.Founders)
 	founders := map[string]string{me.ID: me.Incarnation}
 	var silent []string
+	problems := make(map[string]string) // by address
 	for _, r := range responses {
 		switch h := r.hello; {
 		case r.err != nil:
 			silent = append(silent, r.address)
-		case listed[h.ID] != r.address || len(h.Listed) == 0: // it waits to join
+			problems[r.address] = briefCause(r.err)
+		case listed[h.ID] != r.address || len(h.Listed) == 0:
+			problems[r.address] = fmt.Sprintf("the node there is %s, which has no such entry in its --cluster", h.ID)
 		case !maps.Equal(h.Listed, listed):
 			return "", m.errOtherList(h.ID+" was started", h.Listed)
 		default:
 			founders[h.ID] = h.Incarnation
 		}
 	}
-	var missing []string
+	var missing, reasons []string
 	for _, p := range n.cfg.Founders {
 		if founders[p.ID] == "" {
 			missing = append(missing, fmt.Sprintf("%s (%s)", p.ID, p.Address))
+			reasons = append(reasons, p.ID+": "+problems[p.Address])
 		}
 	}
 	switch {
 	case len(missing) > 0:
-		return "the cluster forms when each of its first members has been up once; waiting for " + strings.Join(missing, ", "), nil
+		return fmt.Sprintf("the cluster forms when all of its initial members respond [%s]; waiting for %s", strings.Join(reasons, "; "), strings.Join(missing, ", ")), nil
 	case len(silent) > 0:
-		return "a new cluster forms only if no other node has one already; waiting for a response from " + strings.Join(silent, ", "), nil
+		return fmt.Sprintf("a new cluster forms only if no other node has one already; waiting for a response from %s (%s)", strings.Join(slices.Compact(silent), ", "), problems[silent[0]]), nil
 	case !maps.Equal(founders, seen):
 		// One founder may have responded before it formed a cluster, and another after it lost its
 		// disk in that cluster. A round that begins after all these directories existed finds it.
@@ -134,7 +137,7 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 func noMemberIn(responses []probeResponse) string {
 	for _, r := range responses {
 		if r.err != nil {
-			return r.err.Error()
+			return r.unreachable()
 		}
 	}
 	return "none of the nodes of --join has a cluster yet"
@@ -191,46 +194,6 @@ func (m *membership) configuredAddresses() []string {
 		all = append(all, p.Address)
 	}
 	return all
-}
-
-// probeResponse is the outcome of one probe of an address.
-type probeResponse struct {
-	address string
-	hello   transport.Hello
-	err     error
-}
-
-// probeAll probes the addresses concurrently, each once, except this node's own.
-func (m *membership) probeAll(ctx context.Context, addresses []string) []probeResponse {
-	var responses []probeResponse
-	for _, address := range addresses {
-		if address != m.node.cfg.Address && !slices.ContainsFunc(responses, func(r probeResponse) bool { return r.address == address }) {
-			responses = append(responses, probeResponse{address: address})
-		}
-	}
-	var probes sync.WaitGroup
-	for i := range responses {
-		r := &responses[i]
-		probes.Go(func() { r.hello, r.err = m.probe(ctx, r.address) })
-	}
-	probes.Wait()
-	return responses
-}
-
-// probe asks whichever node listens at an address who it is. A refusal says so too.
-func (m *membership) probe(ctx context.Context, address string) (transport.Hello, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	probe, err := m.node.transport.Probe(ctx, address)
-	if refused, ok := errors.AsType[*transport.RefusedError](err); ok {
-		return refused.From, nil
-	}
-	if err != nil {
-		m.node.log.Debug("a node does not respond", "address", address, "error", err)
-		return transport.Hello{}, err
-	}
-	defer probe.Close()
-	return probe.Hello(), nil
 }
 
 func addressesByID(peers []Peer) map[string]string {

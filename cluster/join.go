@@ -122,9 +122,9 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 	var todo []string
 	for _, r := range m.probeAll(ctx, addresses) {
 		if r.err == nil {
-			todo = append(todo, r.address)
+			todo = append(todo, r.dialAddress())
 		} else {
-			waiting = cmp.Or(waiting, r.err.Error())
+			waiting = cmp.Or(waiting, r.unreachable())
 		}
 	}
 	asked := map[string]bool{m.node.cfg.Address: true}

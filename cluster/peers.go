@@ -12,7 +12,9 @@ import (
 
 const (
 	askInterval = 200 * time.Millisecond
-	askTimeout  = 500 * time.Millisecond
+	// askTimeout limits each round trip of a probe. It is short because a new attempt reaches a peer
+	// that has returned sooner than TCP's retransmissions do.
+	askTimeout = 500 * time.Millisecond
 	// reachableFor is how long a peer counts as reachable after an answer.
 	reachableFor = askInterval + askTimeout + 100*time.Millisecond
 )

@@ -23,7 +23,6 @@ import (
 type port struct {
 	mu     sync.Mutex // guards the fields below
 	closed bool
-	lookup time.Duration // the time that it takes to resolve the name of n1
 	conns  []net.Conn
 }
 
@@ -32,10 +31,10 @@ func (p *port) options() clustertest.Options {
 }
 
 // set changes the port and breaks the existing connections to it.
-func (p *port) set(closed bool, lookup time.Duration) {
+func (p *port) set(closed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.closed, p.lookup = closed, lookup
+	p.closed = closed
 	for _, c := range p.conns {
 		c.Close()
 	}
@@ -52,15 +51,10 @@ func (n portNetwork) Dial(ctx context.Context, address string) (net.Conn, error)
 		return n.Network.Dial(ctx, address)
 	}
 	n.port.mu.Lock()
-	closed, lookup := n.port.closed, n.port.lookup
+	closed := n.port.closed
 	n.port.mu.Unlock()
 	if closed {
 		return nil, errors.New("connection refused")
-	}
-	select {
-	case <-time.After(lookup):
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
 	c, err := n.Network.Dial(ctx, address)
 	if err == nil {
@@ -88,7 +82,7 @@ func TestLeader_BehindAClosedPort_StepsDown(t *testing.T) {
 		n1 := transfer(t, c, "n1")
 		g := mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
 		c.Until("n2 is ready", func() bool { return c.Node("n2").Ready() == nil })
-		p.set(true, 0)
+		p.set(true)
 		begun := time.Now()
 		time.Sleep(time.Second)
 		if err := c.Node("n2").Ready(); err == nil || !strings.Contains(err.Error(), "does not respond") {
@@ -104,7 +98,7 @@ func TestLeader_BehindAClosedPort_StepsDown(t *testing.T) {
 			t.Errorf("the readiness of n1 is %v", err)
 		}
 
-		p.set(false, 0)
+		p.set(false)
 		c.Until("n1 is ready again", func() bool { return n1.Ready() == nil })
 		mustRenew(t, transfer(t, c, "n1"), "job", g)
 	})
@@ -117,9 +111,9 @@ func TestLeader_BehindAClosedPort_StaysIfNobodyCanTakeOver(t *testing.T) {
 		c := clustertest.New(t, 3, p.options())
 		n1 := transfer(t, c, "n1")
 		c.Crash("n3")
-		p.set(true, 0)
+		p.set(true)
 		mustKeepLeading(t, n1)
-		p.set(false, 0)
+		p.set(false)
 	})
 }
 
@@ -129,10 +123,10 @@ func TestLeader_BehindAClosedPort_YieldsToAVoterThatItCannotHear(t *testing.T) {
 		var p port
 		c := clustertest.New(t, 3, p.options())
 		transfer(t, c, "n1")
-		p.set(true, 0)
+		p.set(true)
 		c.Cut("n1", "n3")
 		c.Leader("n2", "n3")
-		p.set(false, 0)
+		p.set(false)
 	})
 }
 
@@ -149,21 +143,9 @@ func TestLeader_BehindAClosedPort_StaysIfTheOthersNeedItsVote(t *testing.T) {
 		n1 := transfer(t, c, "n1")
 		c.Crash("n4")
 		c.Crash("n5")
-		p.set(true, 0)
+		p.set(true)
 		mustKeepLeading(t, n1)
-		p.set(false, 0)
-	})
-}
-
-func TestLeader_SlowNameServer_KeepsLeading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var p port
-		c := clustertest.New(t, 3, p.options())
-		n1 := transfer(t, c, "n1")
-		time.Sleep(time.Second)
-		p.set(false, 5*time.Second)
-		mustKeepLeading(t, n1)
-		p.set(false, 0)
+		p.set(false)
 	})
 }
 

@@ -62,7 +62,7 @@ func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (ne
 	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
 	var reason error // of the latest try that did not merely run out of time
 	for {
-		c, _, err := t.dialMember(ctx, to, address, kindRaft)
+		c, _, err := t.dial(ctx, Target{Member: to, Address: address}, kindRaft)
 		if err == nil {
 			return &idleTimeoutConn{conn: c}, nil
 		}
@@ -79,51 +79,88 @@ func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (ne
 	}
 }
 
-// dial connects to the node at address for the channel that kind stands for, and
-// returns its answer to the preamble. The error is a *RefusedError if the node
-// does not admit this one.
-func (t *Transport) dial(ctx context.Context, address string, kind byte) (*conn, Hello, error) {
-	return t.dialMember(ctx, Member{}, address, kind)
+// Target says where a dial goes, and how long it may take.
+type Target struct {
+	// Address is the node's host and port. Under TLS its certificate must name that host.
+	Address string
+	// Endpoint is one result of [Transport.Resolve] for Address. If it is empty, any of them will do.
+	Endpoint string
+	// Member is the node that must listen there. Another node refuses the connection. The dialer
+	// checks too, because older releases ignore whom a preamble names.
+	Member Member
+	// RoundTrip limits each round trip of the dial, but not the lookup of a name. 0 means no limit.
+	RoundTrip time.Duration
 }
 
-// dialMember is dial, and fails if another node than the member listens at address. That node refuses
-// the connection. The dialer checks too, because older releases ignore whom a preamble names.
-func (t *Transport) dialMember(ctx context.Context, to Member, address string, kind byte) (*conn, Hello, error) {
-	c, hello, err := t.tryDial(ctx, to, address, kind)
+// limit returns a context for a step of the dial that takes so many round trips.
+func (to Target) limit(ctx context.Context, trips time.Duration) (context.Context, context.CancelFunc) {
+	if to.RoundTrip == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, trips*to.RoundTrip)
+}
+
+// dial connects to a node for the channel that kind stands for, and returns its response to the
+// preamble. The error is a *RefusedError if the node does not admit this one.
+func (t *Transport) dial(ctx context.Context, to Target, kind byte) (*conn, Hello, error) {
+	c, hello, err := t.tryDial(ctx, to, kind)
 	if refused := (*RefusedError)(nil); err != nil && !errors.As(err, &refused) {
-		err = fmt.Errorf("cannot reach node at %s: %w", address, err)
+		err = fmt.Errorf("cannot reach node at %s: %w", to.Address, err)
 	}
 	return c, hello, err
 }
 
-func (t *Transport) tryDial(ctx context.Context, to Member, address string, kind byte) (*conn, Hello, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
-
-	peer, err := t.links.Handshake(ctx, address)
-	if err != nil {
-		return nil, Hello{}, err
+// connect opens the connection below TLS and the preamble.
+func (t *Transport) connect(ctx context.Context, to Target) (_ *conn, err error) {
+	endpoints := []string{to.Endpoint}
+	if to.Endpoint == "" {
+		if endpoints, err = t.Resolve(ctx, to.Address); err != nil {
+			return nil, err
+		}
 	}
-	raw, err := t.cfg.Network.Dial(ctx, address)
+	ctx, cancel := to.limit(ctx, 1)
+	defer cancel()
+	peer, err := t.links.Handshake(ctx, to.Address)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := dialAny(ctx, t.cfg.Network, endpoints)
 	if ctx.Err() != nil && err != nil {
 		err = context.Cause(ctx) // says more than "operation was canceled"
 	}
 	if err != nil {
-		return nil, Hello{}, err
+		return nil, err
 	}
 	c, err := t.dialled(raw)
+	if err == nil {
+		c.setPeer(peer)
+	}
+	return c, err
+}
+
+func (t *Transport) tryDial(ctx context.Context, to Target, kind byte) (*conn, Hello, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
+
+	address := to.Address
+	c, err := t.connect(ctx, to)
 	if err != nil {
 		return nil, Hello{}, err
 	}
-	c.setPeer(peer)
 	if err := c.dialTLS(t.cfg.TLS, address); err != nil {
 		c.Close()
 		return nil, Hello{}, err
 	}
+	trips := time.Duration(1)
+	if c.Encrypted() {
+		trips++
+	}
+	ctx, stop := to.limit(ctx, trips)
+	defer stop()
 	var answer frame
 	err = withContext(ctx, c, func() (err error) {
-		answer, err = t.handshake(c, to, kind)
+		answer, err = t.handshake(c, to.Member, kind)
 		return err
 	})
 	if err != nil {
@@ -132,7 +169,7 @@ func (t *Transport) tryDial(ctx context.Context, to Member, address string, kind
 	}
 	hello, err := answer.answered(address)
 	if err == nil {
-		err = to.check(hello)
+		err = to.Member.check(hello)
 	}
 	if err == nil && t.cfg.Expect != nil {
 		channel, _ := frame{kind: kind}.channel()

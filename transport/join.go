@@ -41,7 +41,7 @@ func (t *Transport) Join(ctx context.Context, address string) (Admission, Hello,
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	var a Admission
-	c, hello, err := t.dial(ctx, address, kindJoin)
+	c, hello, err := t.dial(ctx, Target{Address: address}, kindJoin)
 	if err != nil {
 		return a, hello, err
 	}

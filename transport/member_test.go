@@ -17,13 +17,13 @@ func TestDial_NamedMember_IsRefusedByOtherNodes(t *testing.T) {
 			cfg.Self = func() Hello { return Hello{ID: "n2", Incarnation: "a"} }
 		})
 		for _, to := range []Member{{}, {ID: "n2"}, {ID: "n2", Incarnation: "a"}} {
-			if _, err := n1.ProbeMember(soon(t), to, "at:1"); err != nil {
+			if _, err := n1.ProbeTarget(soon(t), Target{Member: to, Address: "at:1"}); err != nil {
 				t.Errorf("probe of %+v: %v", to, err)
 			}
 		}
 		for _, to := range otherMembers {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			_, probeErr := n1.ProbeMember(ctx, to, "at:1")
+			_, probeErr := n1.ProbeTarget(ctx, Target{Member: to, Address: "at:1"})
 			_, raftErr := n1.DialRaft(ctx, to, "at:1")
 			cancel()
 			for _, err := range []error{probeErr, raftErr} {
@@ -45,7 +45,7 @@ func TestDial_NamedMember_ChecksWhoResponds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m, n1, _ := openPair(t)
 			answerWith(t, m, "old:1", string(accepted.bytes()))
-			_, err := n1.ProbeMember(soon(t), to, "old:1")
+			_, err := n1.ProbeTarget(soon(t), Target{Member: to, Address: "old:1"})
 			if want := (to == Member{ID: "n2", Incarnation: "a"}); (err == nil) != want {
 				t.Errorf("probe of %+v: got %v, want success: %v", to, err, want)
 			}

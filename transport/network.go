@@ -24,7 +24,10 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interv
 
 type tcp struct{}
 
-var _ Network = tcp{}
+var (
+	_ Network  = tcp{}
+	_ Resolver = tcp{}
+)
 
 // TCP is the network of the operating system. Small packets leave at once
 // (TCP_NODELAY, which is Go's default), and hosts that vanished are noticed.
@@ -38,4 +41,8 @@ func (tcp) Listen(address string) (net.Listener, error) {
 func (tcp) Dial(ctx context.Context, address string) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: keepAlive}
 	return dialer.DialContext(ctx, "tcp", address)
+}
+
+func (tcp) LookupHost(ctx context.Context, host string) ([]string, error) {
+	return net.DefaultResolver.LookupHost(ctx, host)
 }

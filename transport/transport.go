@@ -55,6 +55,7 @@ type Transport struct {
 	raft     *subListener
 	http     *subListener
 	warnings warnings
+	names    names
 	links    *faulty.Links // nil but in a lab
 
 	// ctx ends when Close begins, and with it dials and pauses.

@@ -1,0 +1,163 @@
+package cluster_test
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/transport"
+)
+
+// nameServer resolves the host of every node to itself, and the name "all" to a list of hosts.
+type nameServer struct {
+	all []string
+
+	mu    sync.Mutex // guards delay
+	delay time.Duration
+}
+
+func (s *nameServer) setDelay(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.delay = d
+}
+
+func (s *nameServer) LookupHost(ctx context.Context, host string) ([]string, error) {
+	s.mu.Lock()
+	delay := s.delay
+	s.mu.Unlock()
+	select {
+	case <-time.After(delay):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	switch host {
+	case "all":
+		return s.all, nil
+	case "unknown":
+		return nil, &net.DNSError{Name: host, IsNotFound: true}
+	}
+	return []string{host}, nil
+}
+
+// options gives every node this name server, and then applies configure.
+func (s *nameServer) options(configure func(*cluster.Config)) clustertest.Options {
+	return clustertest.Options{Configure: func(cfg *cluster.Config) {
+		cfg.Network = struct {
+			transport.Network
+			transport.Resolver
+		}{cfg.Network, s}
+		if configure != nil {
+			configure(cfg)
+		}
+	}}
+}
+
+func TestNames_SlowNameServer_ClusterFormsServesAndGrows(t *testing.T) {
+	for _, delay := range []time.Duration{600 * time.Millisecond, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			names := &nameServer{delay: delay}
+			c := clustertest.New(t, 3, names.options(nil))
+			mustAcquire(t, c.Leader(), acquire("job", "alice", "1", time.Hour))
+			c.Add("n4")
+			c.Start("n4")
+			c.Until("n4 is ready", func() bool { return c.Node("n4").Ready() == nil })
+			mustKeepLeading(t, c.Leader())
+		})
+	}
+}
+
+func TestNames_NameServerHangs_KnownAddressesAreUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var names nameServer
+		var p port
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			p.options().Configure(cfg)
+			names.options(nil).Configure(cfg)
+		}})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		names.setDelay(time.Hour)
+		p.set(false) // the others have to dial n1 again
+		time.Sleep(time.Minute)
+		p.set(false) // and again after their lookups have failed
+		mustKeepLeading(t, n1)
+		if err := c.Node("n2").Ready(); err != nil {
+			t.Errorf("a follower is not ready: %v", err)
+		}
+	})
+}
+
+// Each round trip is within the limit of a probe, but a dial takes more than one.
+func TestBootstrap_LongRoundTrips_ClusterForms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.Prepare(t, 3, clustertest.Options{})
+		c.DelayAll(150 * time.Millisecond)
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Start(id)
+		}
+		mustAcquire(t, c.Leader(), acquire("job", "alice", "1", time.Hour))
+		c.Heal()
+	})
+}
+
+func TestJoin_NameOfAllNodes_EveryAddressCounts(t *testing.T) {
+	for name, all := range map[string][]string{
+		"own address first":    {"n4", "n1", "n2", "n3"},
+		"silent machine first": {"off", "n2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				names := &nameServer{all: all}
+				c := clustertest.New(t, 3, names.options(func(cfg *cluster.Config) {
+					if cfg.ID == "n4" {
+						cfg.Join = []string{"all:8000"}
+					}
+				}))
+				c.Leader()
+				c.Net.Cut("n4:8000", "off:8000")
+				c.Add("n4")
+				c.Start("n4")
+				c.Until("n4 is ready", func() bool { return c.Node("n4").Ready() == nil })
+			})
+		})
+	}
+}
+
+// The silent machine may belong to the cluster that this node was in before it lost its disk.
+func TestBootstrap_NameOfJoinWithASilentAddress_FormsNothing(t *testing.T) {
+	for silent, forms := range map[string]bool{"off": false, "::1": true} {
+		synctest.Test(t, func(t *testing.T) {
+			names := &nameServer{all: []string{"n1", silent}}
+			c := clustertest.New(t, 1, names.options(func(cfg *cluster.Config) { cfg.Join = []string{"all:8000"} }))
+			time.Sleep(time.Minute)
+			if s := c.Node("n1").Status(); (s.Role == cluster.Leader) != forms {
+				t.Errorf("with %s silent, n1 is %s: %s", silent, s.Role, s.Waiting)
+			}
+			c.Close("n1")
+		})
+	}
+}
+
+func TestBootstrap_Waiting_GivesAReasonForEachMissingMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.Prepare(t, 3, new(nameServer).options(func(cfg *cluster.Config) {
+			cfg.Founders = append(cfg.Founders[:3:3], cluster.Peer{ID: "n4", Address: "unknown:8000"})
+		}))
+		c.Cut("n1", "n3")
+		n1 := c.Start("n1")
+		time.Sleep(5 * time.Second)
+		for _, want := range []string{"n2: connection refused", "n3: no response within 500ms", "n4: the name unknown is unknown"} {
+			if got := n1.Status().Waiting; !strings.Contains(got, want) {
+				t.Errorf("%q lacks %q", got, want)
+			}
+		}
+		c.Close("n1")
+	})
+}
