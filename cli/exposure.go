@@ -21,7 +21,7 @@ func (f serveFlags) exposure() string {
 	case f.keys == "":
 		return reached + "whoever reaches it may do everything: give --keys"
 	case f.tls.Cert == "":
-		return reached + "whoever is on the way can read the keys, or speak as a node: give " + tls
+		return reached + "whoever can read the traffic or the keys file can act as a node and do everything: give " + tls
 	}
 	return ""
 }
@@ -50,7 +50,7 @@ func guardRemarks(nodes []node) (remarks []string) {
 			remarks = append(remarks, n.ID+": "+n.status.Warning)
 		}
 		if n.status.Keys != nodes[0].status.Keys {
-			remarks = append(remarks, fmt.Sprintf("%s has %s, %s has %s: give every node the same file (--keys), or clients are locked out when another leads",
+			remarks = append(remarks, fmt.Sprintf("%s has %s, %s has %s: give every node the same file (--keys), or clients are locked out when another leads, and without TLS Raft connections need no credential",
 				nodes[0].ID, name(nodes[0]), n.ID, name(n)))
 		}
 	}

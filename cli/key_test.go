@@ -77,3 +77,22 @@ func TestServe_Exposure(t *testing.T) {
 		}
 	}
 }
+
+func TestKeys_OnlyANodeWithTheSameKeysJoins(t *testing.T) {
+	t.Parallel()
+	keys := filepath.Join(t.TempDir(), "keys")
+	ops, _ := addKey(t, keys, "ops", "admin")
+	n1 := start(t, filepath.Join(t.TempDir(), "data"), dead(t), "--keys", keys)
+	join := func(id string, flags ...string) *server {
+		address := dead(t)
+		return begin(t, filepath.Join(t.TempDir(), "data"), address, append(flags, "--id", id, "--cluster", id+"="+address, "--join", n1.address)...)
+	}
+	stranger := join("stranger")
+	stranger.until(t, "it is refused", func() bool { return strings.Contains(stranger.stderr.String(), "this cluster uses API keys") })
+	n2 := join("n2", "--keys", keys)
+	members := func() string { return run(t, n1.address, "members", "--key-file", ops).stdout }
+	n2.until(t, "it has joined", func() bool { return strings.Contains(members(), n2.address) })
+	if got := members(); strings.Contains(got, "stranger") {
+		t.Errorf("the members are:\n%s", got)
+	}
+}

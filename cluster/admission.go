@@ -18,6 +18,11 @@ import (
 
 // admit decides whether a node may connect to this one.
 func (m *membership) admit(channel string, from transport.Hello) error {
+	if channel == transport.ChannelJoin {
+		if err := checkApplicant(from); err != nil {
+			return err
+		}
+	}
 	m.noteClaim(from)
 	n, me := m.node, m.node.identity()
 	switch {
@@ -35,7 +40,16 @@ func (m *membership) admit(channel string, from transport.Hello) error {
 	if channel == transport.ChannelRaft && !n.started() {
 		return fmt.Errorf("%s does not take part in a cluster yet: %s", me.ID, n.waitingFor())
 	}
-	return nil
+	return m.checkCredential(channel, from)
+}
+
+// checkApplicant refuses a hello that is unfit to become part of the configuration, from where its
+// fields reach redirects and logs.
+func checkApplicant(from transport.Hello) error {
+	if err := checkID(from.Incarnation); err != nil {
+		return fmt.Errorf("invalid incarnation %.80q", from.Incarnation)
+	}
+	return errors.Join(checkID(from.ID), checkAddress("the address of the node", from.Address))
 }
 
 // checkCurrent refuses a node that the committed configuration shows to be removed or stale. This

@@ -43,6 +43,9 @@ func (n *Node) hello() transport.Hello {
 	if id.Address != n.cfg.Address {
 		h.MovingFrom = id.Address
 	}
+	if n.cfg.Keys != nil {
+		h.Keys = n.cfg.Keys().ID
+	}
 	if n.started() {
 		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
 		// The term is read last: whoever asks relies on its being no older than the rest.

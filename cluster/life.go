@@ -100,7 +100,7 @@ func (m *membership) noteClaim(from transport.Hello) {
 	if from.To.ID == "" { // earlier versions do not say whom they dial
 		named = from.Formed && from.Listed[me.ID] == me.Address
 	}
-	if !named || !from.Running || !isRival(me, from) || !m.isLoneFounder() {
+	if !named || !from.Running || !isRival(me, from) || !m.isLoneFounder() || checkApplicant(from) != nil {
 		return
 	}
 	select {

@@ -3,8 +3,12 @@ package keys
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"leasehold/utf8text"
@@ -16,6 +20,8 @@ type Ring struct {
 	// have the same one.
 	ID     string
 	byName map[string]*Key
+
+	nodeCredential string
 }
 
 // Parse reads a file of keys. One without a key is refused: it is a file that somebody is
@@ -59,7 +65,24 @@ func parse(text []byte) (*Ring, error) {
 		}
 		r.byName[k.Name], lines[k.Name] = k, number
 	}
+	digest := sha256.New()
+	io.WriteString(digest, "leasehold node credential\n")
+	for _, name := range slices.Sorted(maps.Keys(r.byName)) {
+		k := r.byName[name]
+		fmt.Fprintf(digest, "%s %s %x\n", k.Name, k.May(), k.hash)
+	}
+	r.nodeCredential = hex.EncodeToString(digest.Sum(nil))
 	return r, nil
+}
+
+// NodeCredential returns the secret by which nodes with the same keys recognize each other. It is a
+// hash of all keys, so a client cannot compute it unless it has them all. Comments, line ends and
+// the order of the lines do not change it. Nodes of different versions must agree on it.
+func (r *Ring) NodeCredential() string { return r.nodeCredential }
+
+// IsNodeCredential compares a credential with [Ring.NodeCredential] in constant time.
+func (r *Ring) IsNodeCredential(credential string) bool {
+	return credential != "" && subtle.ConstantTimeCompare([]byte(credential), []byte(r.nodeCredential)) == 1
 }
 
 // Find gives the key whose secret a client has sent; nil if there is none. The name before

@@ -63,3 +63,27 @@ func TestParse_Broken(t *testing.T) {
 		}
 	}
 }
+
+func TestRing_NodeCredential_DependsOnTheKeysAlone(t *testing.T) {
+	credential := func(text string) string {
+		ring, err := Parse([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return ring.NodeCredential()
+	}
+	ops, job := "ops admin "+sum("ops.1"), "job write jobs/ "+sum("job.2")
+	want := credential(ops + "\n" + job)
+	// Nodes of different versions compare the value, so it must never change.
+	if released := sum("leasehold node credential\n" + job + "\n" + ops + "\n"); want != released {
+		t.Errorf("the credential is %s, want %s", want, released)
+	}
+	if got := credential("\ufeff# comment\r\n" + job + "\r\n  " + ops + "\r\n"); got != want {
+		t.Error("the layout of the file changes the credential")
+	}
+	for _, other := range []string{ops, job, ops + "\n" + strings.Replace(job, "jobs/", "", 1)} {
+		if credential(other) == want {
+			t.Errorf("%q has the same credential", other)
+		}
+	}
+}

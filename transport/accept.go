@@ -134,11 +134,12 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 		}
 	}
 	if t.cfg.TLS != nil && !c.Encrypted() {
-		return errors.Join(errPlainNode, t.refuse(c, errPlainNode))
+		// The dialer has shown no certificate, so it learns nothing about the cluster but that there is one.
+		return errors.Join(errPlainNode, refuse(c, errPlainNode, Hello{Formed: t.cfg.Self().Formed}))
 	}
 	channel, from, err := t.admit(preamble)
 	if err != nil {
-		return errors.Join(err, t.refuse(c, err))
+		return errors.Join(err, refuse(c, err, t.cfg.Self()))
 	}
 	if err := t.sendHello(c); err != nil {
 		return err
@@ -173,8 +174,8 @@ func (t *Transport) admit(preamble frame) (channel string, from Hello, err error
 	return channel, from, from.To.check(t.cfg.Self())
 }
 
-func (t *Transport) refuse(c *conn, reason error) error {
-	f, err := newRefusal(reason, t.cfg.Self())
+func refuse(c *conn, reason error, self Hello) error {
+	f, err := newRefusal(reason, self)
 	if err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (t *Transport) answerProbes(c *conn, from Hello) error {
 			return err
 		}
 		if err := t.cfg.Admit(ChannelProbe, from); err != nil {
-			return errors.Join(err, t.refuse(c, err))
+			return errors.Join(err, refuse(c, err, t.cfg.Self()))
 		}
 		if err := t.sendHello(c); err != nil {
 			return err

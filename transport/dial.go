@@ -190,6 +190,9 @@ func (t *Transport) tryDial(ctx context.Context, to Target, kind byte) (*conn, H
 func (t *Transport) handshake(c *conn, to Member, kind byte) (frame, error) {
 	self := t.cfg.Self()
 	self.To = to
+	if kind != kindProbe && t.cfg.Credential != nil { // probes also go to addresses that strangers have named
+		self.Credential = t.cfg.Credential()
+	}
 	preamble, err := newFrame(kind, self)
 	if err != nil {
 		return frame{}, err

@@ -64,6 +64,6 @@
 // whole preamble for a node. At most 1,024 connections may be in that state,
 // fewer where the process may open few files; one more closes the oldest of them, if
 // that is at least a second old.
-// Without TLS peers are not authenticated: whoever reaches the port and knows the cluster
-// id can speak Raft.
+// Without TLS the transport does not authenticate peers. That is left to Admit, which sees the
+// credential in their preamble.
 package transport

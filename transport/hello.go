@@ -27,6 +27,11 @@ type Hello struct {
 	MovingFrom string `json:"moving_from,omitempty"`
 	// To is the member that the node means to reach. Only a preamble has it.
 	To Member `json:"to,omitzero"`
+	// Credential is the result of [Config.Credential]. Only the preamble of a Raft or join connection has it.
+	Credential string `json:"credential,omitempty"`
+	// Keys is the ID of the node's keys file. It is empty if the node has none, or runs a version
+	// that sends no Credential.
+	Keys string `json:"keys,omitempty"`
 	// Formed: the node has Raft state, so it may have voted.
 	Formed bool `json:"formed,omitempty"`
 	// Running: Raft runs, and Term and LastIndex are its own.

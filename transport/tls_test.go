@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -103,6 +104,10 @@ func TestTransport_TLS_Strangers(t *testing.T) {
 			if _, err := c.from.Raft().Dial(raft.ServerAddress(c.to), dialPause/2); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("from %s to %s: got %v, want %q", c.from.Addr(), c.to, err, c.want)
 			}
+		}
+		_, err := plain.Probe(soon(t), "n1:1")
+		if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.From.ID != "" || refused.From.ClusterID != "" {
+			t.Errorf("a node without TLS gets %#v", err)
 		}
 
 		// A preamble of somebody who trusts the nodes, and is none.

@@ -29,6 +29,8 @@ type Config struct {
 	// Self returns this node's current Hello. It is called for every preamble
 	// and every answer, from several goroutines, and must not block.
 	Self func() Hello
+	// Credential returns a secret for the Admit of other nodes. It may be nil.
+	Credential func() string
 	// Admit says whether the peer that sent this Hello may use the channel,
 	// [ChannelRaft], [ChannelProbe] or [ChannelJoin]. The text of an error is sent to the peer.
 	// It is called from several goroutines and must not block.

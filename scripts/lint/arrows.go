@@ -26,7 +26,7 @@ var arrows = map[string][]string{
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
-	"cluster":      {"cluster/expiry", "cluster/disk", "fsm", "transport"},
+	"cluster":      {"cluster/expiry", "cluster/disk", "fsm", "keys", "transport"},
 	"metrics":      {"cluster"},
 	"fsm":          {"lease"},
 	"transport":    {"transport/faulty", "certs"},
