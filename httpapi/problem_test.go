@@ -230,6 +230,15 @@ func TestServer_Redirect(t *testing.T) {
 	}
 }
 
+func TestServer_Redirect_EscapesAnIPv6Zone(t *testing.T) {
+	b := newFake()
+	b.err = &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "[fe80::1%eth0]:8001"}}
+	to, err := url.Parse(do(t, newServer(t, b), "GET", "/v1/leases/a", "").Header().Get("Location"))
+	if err != nil || to.Host != "[fe80::1%eth0]:8001" {
+		t.Errorf("got %v, %v", to, err)
+	}
+}
+
 // curl -L and Go's client both repeat a POST with its body at the new address.
 func TestServer_RedirectIsFollowed(t *testing.T) {
 	leader, follower := newFake(), newFake()
