@@ -23,6 +23,9 @@ import (
 //	  │                     └── some wait ──────┤
 //	  └──────────────────────── none waits ─────┘
 //
+// All calls that have been gathered are sent immediately, in several requests if one is too small.
+// So no call waits longer than maxBlocking, however many are ahead of it.
+//
 // A call that is gathered alone is sent as if there were no collector, by its own goroutine.
 // What it means if the context of a call ends:
 //
@@ -156,19 +159,29 @@ func (c *collector) next() {
 	defer c.mu.Unlock()
 	calls := c.takeLocked()
 	c.crowded = len(calls) > 1
-	switch len(calls) {
-	case 0: // they have left
-		c.busy = false
-	case 1:
-		calls[0].turn <- turn{sent: c.beginLocked()}
-	default:
-		ctx, cancel := context.WithCancel(context.Background()) // not that of one of them
-		s := &sharedRequest{calls: calls, left: len(calls), cancel: cancel}
-		for _, call := range calls {
-			call.within = s
-		}
-		go c.send(ctx, s, c.beginLocked())
+	for len(c.waiting) > 0 { // this request is full, so the calls behind it gain nothing by waiting
+		c.dispatchLocked(calls, func() {})
+		calls = c.takeLocked()
 	}
+	if len(calls) == 0 { // they have left
+		c.busy = false
+		return
+	}
+	c.dispatchLocked(calls, c.beginLocked())
+}
+
+// dispatchLocked sends calls in one request. end is called when the request has ended.
+func (c *collector) dispatchLocked(calls []*sharedCall, end func()) {
+	if len(calls) == 1 {
+		calls[0].turn <- turn{sent: end}
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background()) // the request belongs to no single caller
+	s := &sharedRequest{calls: calls, left: len(calls), cancel: cancel}
+	for _, call := range calls {
+		call.within = s
+	}
+	go c.send(ctx, s, end)
 }
 
 // gather lets other goroutines run until they bring no more calls: an answer wakes many at
@@ -221,9 +234,6 @@ func (c *collector) beginLocked() (end func()) {
 			go c.next()
 		}
 	})
-	if len(c.waiting) > 0 {
-		c.boundLocked()
-	}
 	return c.unblock
 }
 

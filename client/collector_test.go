@@ -62,7 +62,7 @@ func TestAPI_SharesRequests(t *testing.T) {
 			t.Error("calls that came alone were sent as batches")
 		}
 		acquireMany(t, api, 400)
-		if !slices.Equal(g.shared, []int{256, 143}) { // the first went at once
+		if !slices.Equal(slices.Sorted(slices.Values(g.shared)), []int{143, 256}) { // the first went at once
 			t.Errorf("the requests had %v calls", g.shared)
 		}
 		var calls sync.WaitGroup
@@ -287,6 +287,30 @@ func TestAPI_SharedRequest_HedgesRenewals(t *testing.T) {
 		calls.Wait()
 		if took := time.Since(begun); took > hedgeAfter+searchTimeout+2*maxBlocking {
 			t.Errorf("it took %v", took)
+		}
+	})
+}
+
+// A call waits at most maxBlocking for its turn, however many full requests are ahead of it.
+func TestAPI_SharedRequest_BacklogDoesNotDelayACall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 60 * time.Millisecond
+		api := network{"a:1": takes(roundTrip/2, newGrants())}.client(t, Config{Servers: []string{"a:1"}})
+		var backlog sync.WaitGroup
+		defer backlog.Wait()
+		for i := range 300 {
+			backlog.Go(func() {
+				a := acquireOf(i)
+				a.Value = strings.Repeat("v", 4000)
+				if _, err := api.Acquire(t.Context(), a); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(time.Millisecond)
+		begun := time.Now()
+		if _, err := api.Acquire(t.Context(), acquireOf(300)); err != nil || time.Since(begun) > maxBlocking+roundTrip {
+			t.Errorf("the call took %v: %v", time.Since(begun), err)
 		}
 	})
 }
