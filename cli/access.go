@@ -68,9 +68,11 @@ func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(st
 // access is how a command reaches the cluster, and how it prints what it learns.
 type access struct {
 	credentials
-	servers urfave.StringSlice
-	timeout millis
-	json    bool
+	servers     urfave.StringSlice
+	clusterID   string
+	noDiscovery bool
+	timeout     millis
+	json        bool
 }
 
 func newAccess() *access {
@@ -83,6 +85,8 @@ func (a *access) flags() []urfave.Flag {
 			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or " + defaultServers,
 			Usage: "nodes to ask, as `HOST:PORT`, several with commas or by repeating the flag",
 		},
+		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID`"},
+		&urfave.BoolFlag{Name: "no-discovery", Destination: &a.noDiscovery, Usage: "contact only the addresses in --server"},
 		&urfave.GenericFlag{
 			Name: "timeout", Value: &a.timeout,
 			Usage: "how long to go on asking while no node can serve, as `DURATION`",
@@ -112,7 +116,7 @@ func (p *program) config(c *urfave.Context, a *access) (client.Config, error) {
 	if _, err := readVariable(p.env, serversVariable); err != nil && len(a.servers.Value()) == 0 {
 		return client.Config{}, acceptable(c, err)
 	}
-	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration()}
+	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration(), ClusterID: a.clusterID, DisableDiscovery: a.noDiscovery}
 	return cfg, acceptable(c, a.addTo(c.Context, &cfg, p.env))
 }
 

@@ -33,11 +33,9 @@ const noticeAfter = 500 * time.Millisecond
 func (p *program) askNodes(ctx context.Context, a *access, cl *client.API) []node {
 	limit := min(a.timeout.duration(), client.DefaultTryTimeout)
 	ask := func(ctx context.Context, server string) (wire.Status, error) {
-		ctx, cancel := context.WithTimeoutCause(ctx, limit, &timeoutError{server, limit})
-		defer cancel()
-		status, err := cl.Status(ctx, server)
-		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			err = context.Cause(ctx)
+		status, err := cl.Status(ctx, server) // the client applies the limit, after its DNS lookup
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+			err = &timeoutError{server, limit}
 		}
 		return status, err
 	}

@@ -17,13 +17,21 @@ const maxAnswer = 64 << 20
 // usualAnswer is how much room is made for an answer because its header says so.
 const usualAnswer = 256 << 10
 
-// answer is an HTTP response that has been read to its end.
+// answer is an HTTP response that has been read to its end, unless it is a stream.
 type answer struct {
 	status   int
 	location string
 	origin   origin
 	body     []byte
-	value    any // what the body says, nil if it is not decoded
+	value    any           // what the body says, nil if it is not decoded
+	stream   io.ReadCloser // the unread body, if the request asked for a stream and got it
+}
+
+// discard closes the stream of a response that is not used.
+func (a answer) discard() {
+	if a.stream != nil {
+		_ = a.stream.Close()
+	}
 }
 
 func readAnswer(resp *http.Response) (answer, error) {
@@ -72,7 +80,19 @@ func (a answer) redirect(from string) (server, target string, ok bool) {
 	if err != nil || a.location == "" || to.Host == "" {
 		return "", "", false
 	}
-	return to.Scheme + "://" + to.Host, to.String(), true
+	// A redirect may stay at the same IP address of a name, but cannot choose an address.
+	if to.User = nil; to.Host == base.Host {
+		to.User = base.User
+	}
+	return (&url.URL{Scheme: to.Scheme, User: to.User, Host: to.Host}).String(), to.String(), true
+}
+
+// judged returns the outcome of an exchange after its response, if there is one, has been judged.
+func (o outcome) judged(server string, r request) outcome {
+	if o.err != nil {
+		return o
+	}
+	return o.judge(server, r)
 }
 
 // judge says what the answer of a server means for the request. Another service may have
@@ -80,12 +100,16 @@ func (a answer) redirect(from string) (server, target string, ok bool) {
 // the name of the product would say less: a proxy may drop it.
 func (a answer) judge(server string, r request) outcome {
 	if a.status >= 200 && a.status <= 299 {
+		if r.stream != nil && a.stream == nil {
+			what := fmt.Sprintf("%s (the content type is not %s)", excerpt(a.body), r.stream.contentType)
+			return outcome{answer: a, verdict: notLeasehold, err: unexpected(server, a.status, what)}
+		}
 		if r.fits != nil && !r.fits(&a) {
 			return outcome{answer: a, verdict: notLeasehold, err: unexpected(server, a.status, excerpt(a.body))}
 		}
 		return outcome{answer: a, verdict: answered}
 	}
-	e := &Error{Server: server}
+	e := &Error{Server: withoutIP(server)}
 	known := json.Unmarshal(a.body, &e.Problem) == nil && e.Code != ""
 	if !known {
 		e = unexpected(server, a.status, excerpt(a.body))

@@ -5,11 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
@@ -25,16 +22,21 @@ const (
 	DefaultTryTimeout = 3 * time.Second
 )
 
-// dialTimeout bounds the making of a connection. It is shorter than a try, so
-// that a host that does not answer is known to have received nothing.
-const dialTimeout = time.Second
-
 // Config of a [Client] or an [API].
 type Config struct {
 	// Servers of one cluster to ask, each as host:port, http://host:port or
 	// https://host:port, in any order. One is enough to find the others' leader; all of them keep the
 	// client working when that one is down.
+	//
+	// If a name has several IP addresses, each counts as a server, unless HTTPClient is set.
 	Servers []string
+	// ClusterID, if set, is the only cluster that the client uses, from its first request on. Calls
+	// fail with [ErrUnavailable] while no server belongs to it.
+	ClusterID string
+	// DisableDiscovery restricts the client to Servers: it does not learn the other members, and
+	// follows no redirect to any other address. Servers must then lead to every node that may
+	// become the leader, directly or through a load balancer.
+	DisableDiscovery bool
 	// HTTPClient carries the requests. Nil means one of the client's own, which
 	// keeps connections open. Its redirect policy is not used, and its Timeout bounds a
 	// try, as TryTimeout does: no wait and no watch.
@@ -52,7 +54,7 @@ type Config struct {
 	// TLS says whom to trust, if the servers speak it: host:port means https then. Not
 	// beside an HTTPClient, which has its own.
 	TLS *tls.Config
-	// Key that is sent with every request, if the servers ask for one.
+	// Key that is sent with every request, if the servers ask for one. [API.SetKey] replaces it.
 	Key string
 	// OnError, if set, receives the errors that no call of a [Client] returns: a renewal that
 	// failed, a lease that was lost, a wait that no server serves, and an abandoned grant that
@@ -83,8 +85,11 @@ func (c Config) Validate() error {
 	if c.TLS != nil && c.HTTPClient != nil {
 		return errors.New("TLS and HTTPClient are given: it is the transport of the HTTPClient that has to know whom to trust")
 	}
-	if strings.ContainsFunc(c.Key, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return errors.New("the key has a space or another character that no key has") // and is not shown
+	if err := checkKey(c.Key); err != nil {
+		return err
+	}
+	if !isToken(c.ClusterID) {
+		return fmt.Errorf("invalid cluster ID %q: must be printable ASCII without spaces", c.ClusterID)
 	}
 	if c.Holder != "" {
 		return lease.CheckHolder(c.Holder)
@@ -112,46 +117,15 @@ func (c Config) scheme() string {
 	return "http"
 }
 
-// parseServer returns the base URL of a server, without a slash at its end.
-func parseServer(server, scheme string) (string, error) {
-	bad := func(why string) (string, error) {
-		return "", fmt.Errorf("server %q: %s; a server is written host:port, http://host:port or https://host:port", server, why)
+// checkKey returns an error, which does not show the key, if the key cannot be sent.
+func checkKey(key string) error {
+	if !isToken(key) {
+		return errors.New("the key has a space or another character that no key has")
 	}
-	text := server
-	if !strings.Contains(text, "://") {
-		text = scheme + "://" + text
-	}
-	u, err := url.Parse(text)
-	switch {
-	case err != nil:
-		return bad("it cannot be read as an address")
-	case u.Scheme != "http" && u.Scheme != "https":
-		return bad("its scheme is " + u.Scheme)
-	case u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return bad("it has more than a host and a port")
-	}
-	host, port, err := net.SplitHostPort(u.Host)
-	if err != nil || host == "" || port == "" {
-		return bad("host or port is missing")
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return bad("the port is not a number from 1 to 65535")
-	}
-	return u.Scheme + "://" + u.Host, nil
+	return nil
 }
 
-// newHTTPClient returns an HTTP client that keeps a connection open for each of
-// many concurrent callers. No proxy: the address of a node is also its identity,
-// and a proxy that answers in its place would make up answers of its own.
-func newHTTPClient(trust *tls.Config) *http.Client {
-	return &http.Client{Transport: &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-		TLSClientConfig:     trust.Clone(),
-		TLSHandshakeTimeout: DefaultTryTimeout,
-		MaxIdleConnsPerHost: 1024,
-		// Below the 2 minutes after which a server closes an idle connection, so
-		// that no request is sent into a closing one.
-		IdleConnTimeout:    90 * time.Second,
-		DisableCompression: true,
-	}}
+// isToken reports whether s has only printable ASCII characters and no space.
+func isToken(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }

@@ -14,6 +14,9 @@ func TestParseServer(t *testing.T) {
 		{"http://n1.example:80/", "http://n1.example:80"},
 		{"https://n1.example:443", "https://n1.example:443"},
 		{"[::1]:8001", "http://[::1]:8001"},
+		{"[fe80::1%eth0]:8001", "http://[fe80::1%25eth0]:8001"},
+		{"[fe80::1%25]:8001", "http://[fe80::1%2525]:8001"},
+		{"https://[fe80::1%25eth0]:8001", "https://[fe80::1%25eth0]:8001"},
 		{"", ""},
 		{"n1", ""},
 		{":8001", ""},
@@ -39,6 +42,7 @@ func TestNewAPI_RefusesABadConfig(t *testing.T) {
 	for name, config := range map[string]Config{
 		"no server":        {},
 		"bad server":       {Servers: []string{"n1:1", "n2"}},
+		"bad cluster ID":   {Servers: []string{"n1:1"}, ClusterID: "c1\n"},
 		"negative timeout": {Servers: []string{"n1:1"}, Timeout: -time.Second},
 		"negative try":     {Servers: []string{"n1:1"}, TryTimeout: -time.Second},
 	} {

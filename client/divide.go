@@ -38,7 +38,7 @@ func (a answer) part(r request, one result) answer {
 		_ = json.Unmarshal(one.Problem, &p) // the judge will see what is no problem
 		a.status, a.body = p.Status, one.Problem
 		if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
-			a.location = "//" + p.Leader.Address + r.path // with the scheme of this server
+			a.location = "//" + escapeZone(p.Leader.Address) + r.path // with the scheme of this server
 		}
 	case r.call == "acquire" && one.Acquire != nil:
 		a.value = *one.Acquire

@@ -104,6 +104,8 @@ type Error struct {
 	// Cause is the error of the connection or the context, if there is one.
 	Cause error
 
+	source string // the server that was unreachable, with its IP address
+
 	unsent       bool // no server has had the request
 	otherTryOpen bool // another try may still take effect
 	waited       bool // for a lease, until the context ended
@@ -182,7 +184,7 @@ const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 func unreachable(server string, cause error) *Error {
 	return &Error{
 		Problem: wire.Problem{Code: codeUnreachable, Detail: host(server) + ": " + reason(cause)},
-		Server:  server, Cause: cause,
+		Server:  withoutIP(server), Cause: cause, source: server,
 	}
 }
 
@@ -194,7 +196,7 @@ func outcomeUnknown(server string, cause error) *Error {
 			Detail: fmt.Sprintf("%s: %s; the request may or may not have taken effect",
 				host(server), reason(cause)),
 		},
-		Server: server, Cause: cause,
+		Server: withoutIP(server), Cause: cause,
 	}
 }
 
@@ -205,12 +207,8 @@ func unexpected(server string, status int, what string) *Error {
 			Status: status, Code: codeUnexpected,
 			Detail: fmt.Sprintf("%s: answered %d %s: %s", host(server), status, http.StatusText(status), what),
 		},
-		Server: server,
+		Server: withoutIP(server),
 	}
-}
-
-func host(server string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(server, "http://"), "https://")
 }
 
 // reason says what went wrong with a connection, without the URL and the verb

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 )
 
@@ -82,14 +81,5 @@ func (h *healthCheck) run(api *API, server string) {
 func (api *API) ping(ctx context.Context, server string) bool {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/livez", nil)
-	if err != nil {
-		return false
-	}
-	resp, err := api.send(req)
-	if err != nil {
-		return false
-	}
-	_, _ = readAnswer(resp) // to its end, so that the next check finds the connection open
-	return true
+	return api.roundTrip(ctx, server, server+"/livez", get("/livez", nil)).err == nil
 }

@@ -33,7 +33,7 @@ const (
 // hedge makes a try at a server, and others where others can answer sooner. Tries that are
 // over without an answer of the cluster are added to t.
 func (api *API) hedge(ctx context.Context, server string, r request, t *tries) outcome {
-	onlyServer := api.Leader() == "" && len(api.servers.all()) == 1 // as far as is known
+	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as is known
 	if r.notIdempotent && !onlyServer && !api.servers.answeredWithin(maxSearchPause) {
 		// It cannot be sent a second time, so look where it should go before it is.
 		searching, cancel := context.WithDeadline(ctx, r.deadline)
@@ -66,7 +66,11 @@ func (api *API) hedge(ctx context.Context, server string, r request, t *tries) o
 	}
 	h := <-begun
 	h.outcomes <- o
-	return <-h.result
+	o = <-h.result
+	for len(h.outcomes) > 0 { // the attempts that lost the race have all ended
+		(<-h.outcomes).discard()
+	}
+	return o
 }
 
 // hedge is the tries of one request that are made side by side. The first one is made by the

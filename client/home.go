@@ -30,6 +30,9 @@ import (
 // if no member of the home has responded to anything since the roll call began. A successor is
 // another life of the same cluster, or a cluster that a majority of the given servers name.
 //
+// A name with several addresses has one vote, for the cluster that at least half of its responding
+// addresses name. With Config.ClusterID the same rules choose among the lives of that one cluster.
+//
 // Calls share one roll call. It continues when they leave, so that callers with short timeouts
 // reach the successor eventually. Closing the API ends it without a move.
 
@@ -69,7 +72,8 @@ func (o origin) matches(other origin) bool {
 
 // home decides which responses a client accepts.
 type home struct {
-	given []string // base URLs; never changes
+	servers  *servers
+	required string // Config.ClusterID; never changes
 
 	mu       sync.Mutex // guards what follows
 	origin   origin     // zero while unknown
@@ -85,8 +89,39 @@ type rollCall struct {
 	done   chan struct{}
 }
 
-func newHome(given []string) *home {
-	return &home{given: given, settled: len(given) == 1, origins: make(map[string]origin), sizes: make(map[origin]int)}
+func newHome(list *servers, required string) *home {
+	return &home{servers: list, required: required, origins: make(map[string]origin), sizes: make(map[origin]int)}
+}
+
+// excludes reports whether Config.ClusterID rules out an origin.
+func (h *home) excludes(o origin) bool {
+	return h.required != "" && o.cluster != "" && o.cluster != h.required
+}
+
+// checkRequiredCluster returns an error unless the server may belong to the cluster that
+// Config.ClusterID names. It asks the server before the first request, because a node of an older
+// version ignores the cluster that a request names, and a proxy may drop that header.
+func (api *API) checkRequiredCluster(ctx context.Context, server string) *Error {
+	h := api.home
+	if h.required == "" || h.lastOrigin(server).cluster == h.required {
+		return nil
+	}
+	r := get("/v1/status", nil)
+	o := api.roundTrip(ctx, server, server+r.path, r)
+	if o.err != nil {
+		return o.err
+	}
+	if h.observe(server, o.origin); h.excludes(o.origin) {
+		return h.refusal(server, o.origin)
+	}
+	return nil
+}
+
+// lastOrigin returns what a server said about itself last.
+func (h *home) lastOrigin(server string) origin {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.origins[server]
 }
 
 // checkOrigin returns an error unless a response comes from the home. It waits for the search or
@@ -116,7 +151,8 @@ func (api *API) joinRollCall(successor origin) *rollCall {
 	h := api.home
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if successor.matches(h.origin) || successor.cluster != h.origin.cluster && 2*h.countLocked(successor) <= len(h.given) {
+	if successor.matches(h.origin) || h.excludes(successor) ||
+		successor.cluster != h.origin.cluster && 2*h.countLocked(successor) <= len(h.servers.given) {
 		return nil
 	}
 	if h.rollCall != nil {
@@ -175,10 +211,14 @@ func (h *home) observe(server string, from origin) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.origins[server] = from
+	if h.excludes(from) {
+		return false
+	}
 	if h.origin.cluster == "" || !h.settled && !from.matches(h.origin) &&
 		cmp.Or(h.countLocked(from)-h.countLocked(h.origin), h.sizes[from]-h.sizes[h.origin]) > 0 {
 		h.origin = from
 	}
+	h.settled = h.settled || h.servers.isSingle()
 	if !from.matches(h.origin) {
 		return false
 	}
@@ -196,17 +236,25 @@ func (h *home) refusal(server string, from origin) *Error {
 	if from.cluster == "" || from.matches(h.origin) {
 		return nil
 	}
-	detail := fmt.Sprintf("%s: is a node of cluster %s, not of cluster %s", host(server), from.cluster, h.origin.cluster)
+	detail := fmt.Sprintf("%s: is a node of cluster %s, not of cluster %s", host(server), from.cluster, cmp.Or(h.required, h.origin.cluster))
 	if from.cluster == h.origin.cluster {
 		detail = fmt.Sprintf("%s: belongs to life %s of the cluster, not to life %s", host(server), from.life, h.origin.life)
 	}
-	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: detail}, Server: server}
+	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: detail}, Server: withoutIP(server), source: server}
 }
 
 // countLocked returns how many of the given servers have named the origin.
 func (h *home) countLocked(o origin) (n int) {
-	for _, server := range h.given {
-		if h.origins[server].matches(o) {
+	for _, given := range h.servers.given {
+		agree, differ := 0, 0
+		for _, server := range h.servers.behind(given) {
+			if said, known := h.origins[server]; said.matches(o) {
+				agree++
+			} else if known {
+				differ++
+			}
+		}
+		if agree > 0 && agree >= differ {
 			n++
 		}
 	}
@@ -225,8 +273,8 @@ func (h *home) setSize(o origin, nodes int) {
 func (h *home) mayChange(pending int) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, server := range h.given {
-		if o, known := h.origins[server]; known && !o.matches(h.origin) {
+	for server, o := range h.origins {
+		if h.servers.isGiven(server) && !o.matches(h.origin) {
 			pending++
 		}
 	}
@@ -236,7 +284,7 @@ func (h *home) mayChange(pending int) bool {
 func (h *home) isSettled() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.settled
+	return h.settled || h.servers.isSingle()
 }
 
 // searched records the end of a search, which settles the home if any server has named one.
@@ -250,5 +298,5 @@ func (h *home) searched() {
 func (h *home) clusterID() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.origin.cluster
+	return cmp.Or(h.required, h.origin.cluster)
 }

@@ -17,28 +17,33 @@ const membersTimeout = time.Second
 // Members reads the members of the cluster as the leader sees them; while there is none, as
 // some other server does.
 func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
+	api.awaitGiven(ctx, time.Now().Add(api.timeout))
+	var mu sync.Mutex // guards what follows
+	var latest wire.Status
+	var informant string // the server that sent latest
 	quickly, cancel := context.WithTimeout(ctx, membersTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards latest
-	var latest wire.Status
 	inParallel(16, api.servers.order(), func(server string) {
-		s, err := api.Status(quickly, server)
+		s, err := askServer[wire.Status](quickly, api, server, get("/v1/status", nil), membersTimeout)
 		mu.Lock()
 		defer mu.Unlock()
-		if err == nil && s.Leader != nil && s.Term >= latest.Term {
-			latest = s
+		if err == nil && s.Leader != nil && (s.Term > latest.Term || s.Term == latest.Term && latest.Role != "leader") {
+			latest, informant = s, server
 		}
 	})
-	if latest.Leader == nil {
-		return api.Cluster(ctx)
+	var best []string // the leader, then the server that knows the most
+	if latest.Leader != nil {
+		if latest.Role != "leader" {
+			best = append(best, baseURL(api.servers.scheme, latest.Leader.Address))
+		}
+		best = append(best, informant)
 	}
-	quickly, cancel = context.WithTimeout(ctx, membersTimeout)
-	defer cancel()
-	c, err := ask[wire.Cluster](quickly, api, latest.Leader.Address, clusterRequest())
-	if err != nil {
-		c, err = ask[wire.Cluster](ctx, api, latest.Address, clusterRequest())
+	for _, server := range best {
+		if c, err := askServer[wire.Cluster](ctx, api, server, clusterRequest(), membersTimeout); err == nil {
+			return c, nil
+		}
 	}
-	return c, err
+	return api.Cluster(ctx)
 }
 
 // RemoveNode takes a member out of the cluster, for good. It is refused if that could stop
@@ -81,8 +86,9 @@ func (c *Client) learnMembers(leader string) {
 	}
 	go func() {
 		defer c.inFlight.Done()
-		if cluster, err := ask[wire.Cluster](c.ctx, c.api, leader, clusterRequest()); err == nil {
+		if cluster, err := askServer[wire.Cluster](c.ctx, c.api, leader, clusterRequest(), c.api.tryTimeout); err == nil {
 			c.api.servers.learn(leader, cluster.Members)
+			c.api.prefetch(c.api.servers.all()) // a failover must not wait for a slow name server
 		}
 	}()
 }
@@ -92,7 +98,7 @@ func (s *servers) shouldRefreshMembers(leader string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	since := time.Since(s.learned)
-	if since < learnFirst || leader == s.learnedFrom && since < learnAgain {
+	if s.onlyGiven || since < learnFirst || leader == s.learnedFrom && since < learnAgain {
 		return false
 	}
 	s.learned, s.learnedFrom = time.Now(), leader
@@ -107,15 +113,15 @@ func (s *servers) learn(from string, members []wire.Member) {
 	}
 	var addresses []string
 	for _, m := range members {
-		addresses = append(addresses, base.Scheme+"://"+m.Address)
+		addresses = append(addresses, baseURL(base.Scheme, m.Address))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool {
-		return !slices.Contains(s.given, server) && !slices.Contains(addresses, server)
+		return !s.isGiven(server) && !slices.Contains(addresses, server)
 	})
 	for _, server := range addresses {
-		if !slices.Contains(s.ranked, server) {
+		if !s.isGiven(server) && !slices.Contains(s.ranked, server) {
 			s.ranked = append(s.ranked, server)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"leasehold/httpapi/wire"
 )
 
 // request is one call in a form that can be sent any number of times.
@@ -42,6 +44,12 @@ type request struct {
 	fits func(*answer) bool
 	// anyCluster: the answer of a server counts, whichever cluster it belongs to.
 	anyCluster bool
+	// cluster, if set, is the only cluster that may apply the request, even if the client moves.
+	cluster string
+	// named is set if the caller has chosen the server, and so its scheme.
+	named bool
+	// stream, if set, describes a successful response that is returned unread.
+	stream *streaming
 }
 
 // fits returns the check of an answer of one type.
@@ -70,8 +78,8 @@ func (r request) left() time.Duration {
 	return max(time.Until(r.waitUntil), 0)
 }
 
-// httpRequest returns the request for a URL. cluster names the one that it is for, empty if any.
-func (r request) httpRequest(ctx context.Context, url, cluster string) (*http.Request, error) {
+// httpRequest returns the request for a URL. An empty key is not sent.
+func (r request) httpRequest(ctx context.Context, url, key string) (*http.Request, error) {
 	body := r.body
 	if r.waitBody != nil {
 		body = r.waitBody(r.left())
@@ -83,11 +91,17 @@ func (r request) httpRequest(ctx context.Context, url, cluster string) (*http.Re
 	if r.writes() {
 		req.Header.Set("Content-Type", "application/json")
 	}
+	if r.stream != nil {
+		req.Header.Set("Accept", r.stream.contentType)
+	}
 	if r.unrenewedSince != 0 {
 		req.Header.Set(unrenewedHeader, strconv.FormatUint(r.unrenewedSince, 10))
 	}
-	if cluster != "" {
-		req.Header.Set(clusterHeader, cluster)
+	if r.cluster != "" {
+		req.Header.Set(clusterHeader, r.cluster)
+	}
+	if key != "" {
+		req.Header.Set(wire.KeyHeader, key)
 	}
 	return req, nil
 }

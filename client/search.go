@@ -136,7 +136,7 @@ func (api *API) askAll(ctx context.Context) found {
 		api.home.observe(v.server, v.origin)
 		seen = append(seen, v)
 		if l := v.status.Leader; l != nil && l.Address != "" && v.status.Role != "leader" {
-			if named, err := parseServer(l.Address, api.servers.scheme); err == nil && !slices.ContainsFunc(asked, sameHost(named)) {
+			if named := baseURL(api.servers.scheme, l.Address); !slices.ContainsFunc(asked, sameHost(named)) {
 				ask(named)
 			}
 		}
@@ -166,14 +166,13 @@ func (api *API) evaluate(seen []view) (f found) {
 }
 
 func sameHost(server string) func(string) bool {
-	return func(other string) bool { return host(other) == host(server) }
+	return func(other string) bool { return host(withoutIP(other)) == host(server) }
 }
 
 // viewOf asks one server how it sees itself.
 func (api *API) viewOf(ctx context.Context, server string) view {
 	r := get("/v1/status", nil)
-	r.anyCluster = true
-	o := api.exchangeAlone(ctx, server, server+r.path, r)
+	o := api.roundTrip(ctx, server, server+r.path, r)
 	if o.err != nil {
 		return view{server: server, err: o.err}
 	}

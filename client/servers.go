@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -9,10 +10,15 @@ import (
 // servers is the list of servers to ask, and which of them is taken for the
 // leader.
 type servers struct {
-	given  []string // base URLs; never changes
-	scheme string   // of a server that is known by its address
+	given     []string // base URLs; never changes
+	scheme    string   // of a server that is known by its address
+	onlyGiven bool     // discovery is off
+	onlyHTTPS bool     // every given server uses TLS
 
 	mu sync.Mutex // guards what follows
+	// split has, for each given server, the servers that it stands for: itself, or one for each IP
+	// address of its name.
+	split map[string][]string
 	// ranked are the given ones and the members that a leader has told of, in the order
 	// in which to ask: one that failed goes to the end, so that a silent one does not delay
 	// every call.
@@ -29,20 +35,78 @@ type servers struct {
 	newLeader chan struct{}
 }
 
-func newServers(addresses []string, scheme string) (*servers, error) {
-	s := &servers{scheme: scheme, learned: time.Now(), newLeader: make(chan struct{})}
-	for _, address := range addresses {
-		base, err := parseServer(address, scheme)
+func newServers(config Config) (*servers, error) {
+	s := &servers{
+		scheme: config.scheme(), onlyGiven: config.DisableDiscovery, onlyHTTPS: true,
+		split: make(map[string][]string), learned: time.Now(), newLeader: make(chan struct{}),
+	}
+	for _, address := range config.Servers {
+		base, err := parseServer(address, s.scheme)
 		if err != nil {
 			return nil, err
 		}
 		if !slices.Contains(s.given, base) {
 			s.given = append(s.given, base)
+			s.split[base] = []string{base}
+			s.onlyHTTPS = s.onlyHTTPS && isHTTPS(base)
 		}
 	}
 	s.ranked = slices.Clone(s.given)
 	return s, nil
 }
+
+var (
+	errNotGiven  = errors.New("discovery is off, and it is not one of the given servers")
+	errPlaintext = errors.New("the key would be sent without TLS")
+)
+
+// checkServer returns an error if a request must not be sent to the server.
+func (s *servers) checkServer(server string, hasKey bool) error {
+	switch {
+	case s.onlyGiven && !s.isGiven(server):
+		return errNotGiven
+	case hasKey && s.onlyHTTPS && !isHTTPS(server):
+		return errPlaintext
+	}
+	return nil
+}
+
+// checkRedirect returns an error if a redirect must not be followed.
+func (s *servers) checkRedirect(from, to, key string) error {
+	if key != "" && isHTTPS(from) && !isHTTPS(to) {
+		return errPlaintext
+	}
+	return s.checkServer(to, key != "")
+}
+
+func (s *servers) isGiven(server string) bool { return slices.Contains(s.given, withoutIP(server)) }
+
+// setIPs records the IP addresses of a name. Servers that remain keep their rank.
+func (s *servers) setIPs(name string, ips []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, given := range s.given {
+		if hostname(given) != name {
+			continue
+		}
+		now := splitByIP(given, ips)
+		s.split[given] = now
+		fromName := func(server string) bool { return withoutIP(server) == given }
+		added := slices.DeleteFunc(slices.Clone(now), func(server string) bool { return slices.Contains(s.ranked, server) })
+		s.ranked = slices.Insert(s.ranked, slices.IndexFunc(s.ranked, fromName), added...)
+		s.ranked = slices.DeleteFunc(s.ranked, func(server string) bool { return fromName(server) && !slices.Contains(now, server) })
+	}
+}
+
+// behind returns the servers that a given server stands for.
+func (s *servers) behind(given string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.split[given]
+}
+
+// isSingle reports whether one server was given, and it is one host.
+func (s *servers) isSingle() bool { return len(s.given) == 1 && len(s.behind(s.given[0])) == 1 }
 
 // order returns the servers in the order in which to ask them: the leader first.
 func (s *servers) order() []string {
@@ -64,7 +128,10 @@ func (s *servers) order() []string {
 func (s *servers) all() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := slices.Clone(s.given)
+	var all []string
+	for _, given := range s.given {
+		all = append(all, s.split[given]...)
+	}
 	for _, server := range s.ranked {
 		if !slices.Contains(all, server) {
 			all = append(all, server)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -37,56 +36,43 @@ type stream struct {
 // run follows one server until its stream ends. If the verdict is answered, no
 // other server would say anything else.
 func (s *stream) run(ctx context.Context) (*Error, verdict) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	watchdog := time.AfterFunc(heartbeatTimeout, func() { cancel(errNoHeartbeat) })
-	defer watchdog.Stop()
-
-	req, e := http.NewRequestWithContext(ctx, http.MethodGet, s.server+s.watch.path(), nil)
-	if e != nil {
-		return unreachable(s.server, e), answered
-	}
-	req.Header.Set("Accept", "text/event-stream")
-	resp, e := s.watch.api.send(req)
-	if e != nil {
-		return s.lost(ctx, e), nothing
-	}
-	defer resp.Body.Close()
-	from := originOf(resp.Header, nil)
-	s.life = from.life
-	if err, v := s.checkCluster(ctx, from); err != nil {
+	r := get("/v1/events", s.watch.query())
+	r.stream = &streaming{ctx: ctx, contentType: "text/event-stream", idleTimeout: heartbeatTimeout}
+	opening, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errAttemptTimeout)
+	o := s.watch.api.try(opening, s.server, r)
+	cancel()
+	defer o.discard()
+	s.life = o.origin.life
+	if err, v := s.checkCluster(o.origin.cluster); err != nil {
 		return err, v
 	}
-	if kind := resp.Header.Get("Content-Type"); resp.StatusCode != http.StatusOK || !strings.HasPrefix(kind, "text/event-stream") {
-		return s.refused(ctx, resp)
+	switch {
+	case o.err != nil && errors.Is(o.err, ErrCompacted):
+		return o.err, nothing // another server may keep more events
+	case o.err != nil:
+		return o.err, o.verdict
 	}
 	start := time.Now()
 	s.leaderAt = start
-	for frames := newFrames(resp.Body); ; {
+	for frames := newFrames(o.stream); ; {
 		f, e := frames.next()
 		if e != nil {
-			return s.lost(ctx, e), nothing
+			return s.lost(e), nothing
 		}
-		watchdog.Stop() // the loop may take its time
 		first := s.lasted == 0
 		s.lasted = max(time.Since(start), 1)
 		if first && s.watch.lost != nil && s.watch.moved != nil {
-			s.watch.moved(s.server, s.watch.lost)
+			s.watch.moved(withoutIP(s.server), s.watch.lost)
 		}
 		if err, v := s.handle(ctx, f); err != nil || s.watch.ended {
 			return err, v
 		}
-		watchdog.Reset(heartbeatTimeout)
 	}
 }
 
-// checkCluster checks that the server belongs to the client's home, and that the index of the
-// watch belongs to the same cluster.
-func (s *stream) checkCluster(ctx context.Context, from origin) (*Error, verdict) {
-	w, cluster := s.watch, from.cluster
-	if err := w.api.checkOrigin(ctx, s.server, from); err != nil {
-		return err, nothing
-	}
+// checkCluster checks that the index of the watch belongs to the cluster of the server.
+func (s *stream) checkCluster(cluster string) (*Error, verdict) {
+	w := s.watch
 	switch {
 	case cluster == "" || cluster == w.cluster:
 		return nil, answered
@@ -94,7 +80,7 @@ func (s *stream) checkCluster(ctx context.Context, from origin) (*Error, verdict
 		w.cluster = cluster
 		return nil, answered
 	}
-	recreated := &Error{Server: s.server, Problem: wire.Problem{
+	recreated := &Error{Server: withoutIP(s.server), source: s.server, Problem: wire.Problem{
 		Code: codeUnreachable, Detail: fmt.Sprintf("cluster %s is gone, cluster %s was created in its place", w.cluster, cluster),
 	}}
 	if w.sinceGiven {
@@ -115,7 +101,7 @@ func (s *stream) handle(ctx context.Context, f frame) (*Error, verdict) {
 			return s.heartbeat(ctx, beat)
 		}
 	case f.event == "compacted":
-		e := &Error{Server: s.server}
+		e := &Error{Server: withoutIP(s.server)}
 		if err = f.decode(&e.Problem); err == nil {
 			return e, nothing
 		}
@@ -138,6 +124,9 @@ func (s *stream) event(ev wire.Event) *Error {
 		return unexpected(s.server, http.StatusOK, "an event came before the first heartbeat")
 	case ev.Index <= w.index:
 		return nil
+	case w.until != nil && ev.Index > *w.until: // the entry at until had no event that matches
+		w.ended = true
+		return nil
 	case len(s.entry) > 0 && s.entry[0].Index != ev.Index:
 		return unexpected(s.server, http.StatusOK, fmt.Sprintf("more of index %d was announced, but index %d came", s.entry[0].Index, ev.Index))
 	}
@@ -156,10 +145,14 @@ func (s *stream) event(ev wire.Event) *Error {
 }
 
 func (s *stream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, verdict) {
-	if err, v := s.checkCluster(ctx, origin{beat.ClusterID, s.life}); err != nil {
+	w := s.watch
+	// Older nodes name their cluster only in heartbeats.
+	if err := w.api.checkOrigin(ctx, s.server, origin{beat.ClusterID, s.life}); err != nil {
+		return err, nothing
+	}
+	if err, v := s.checkCluster(beat.ClusterID); err != nil {
 		return err, v
 	}
-	w := s.watch
 	if !w.indexKnown || beat.Since > w.index {
 		w.index, w.indexKnown = beat.Since, true
 	}
@@ -173,35 +166,16 @@ func (s *stream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, ve
 	case now.Sub(s.leaderAt) >= leaderTimeout && (w.needLeader || len(w.api.servers.all()) > 1):
 		return &Error{
 			Problem: wire.Problem{Code: "no_leader", Detail: fmt.Sprintf("%s: has known no leader for %v", host(s.server), leaderTimeout)},
-			Server:  s.server,
+			Server:  withoutIP(s.server), source: s.server,
 		}, nothing
 	}
 	return nil, answered
 }
 
-// refused reads an answer that is no stream.
-func (s *stream) refused(ctx context.Context, resp *http.Response) (*Error, verdict) {
-	body, e := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if e != nil {
-		return s.lost(ctx, e), nothing
-	}
-	a := answer{status: resp.StatusCode, body: body}
-	o := a.judge(s.server, request{})
-	switch {
-	case o.err == nil:
-		return unexpected(s.server, a.status, "it is no stream of events"), notLeasehold
-	case errors.Is(o.err, ErrCompacted):
-		return o.err, nothing // but another may keep more
-	}
-	return o.err, o.verdict
-}
-
-var errNoHeartbeat = errors.New("it says nothing")
-
 // lost is the error of a stream that has ended.
-func (s *stream) lost(ctx context.Context, cause error) *Error {
+func (s *stream) lost(cause error) *Error {
 	switch {
-	case errors.Is(context.Cause(ctx), errNoHeartbeat):
+	case errors.Is(cause, context.DeadlineExceeded):
 		cause = fmt.Errorf("no heartbeat for %v", heartbeatTimeout)
 	case s.lasted > 0 && errors.Is(cause, io.EOF):
 		cause = errors.New("it has ended the stream")

@@ -34,12 +34,12 @@ func (t *tries) add(o outcome) {
 		t.unknown = o.err
 	case o.err.Status != 0:
 		t.refused = o.err
-	case t.unanswered[o.err.Server] == nil || !errors.Is(o.err, context.DeadlineExceeded):
+	case t.unanswered[o.err.source] == nil || !errors.Is(o.err, context.DeadlineExceeded):
 		// That time ran out says less than what had been wrong before.
 		if t.unanswered == nil {
 			t.unanswered = make(map[string]*Error)
 		}
-		t.unanswered[o.err.Server] = o.err
+		t.unanswered[o.err.source] = o.err
 	}
 }
 

@@ -1,40 +1,62 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"leasehold/httpapi/wire"
 )
 
-// try asks one server, and the leader that it names, if it names one. At most
-// one redirect is followed: a second one means that leadership is moving, and the call
-// asks again in the next round. The context is that of the try, see [API.tryContext].
+// Every request, including a snapshot and a watch, takes the path in this file:
+//
+//	try            follows a redirect, and records who leads and who has failed
+//	exchange       lets the request share a batch with others
+//	exchangeAlone  checks that the response comes from the client's cluster and life
+//	roundTrip      checks that the server may be contacted, adds the key and reads the response
+
+// balancerAttempts is how many requests one round sends to the given servers, in total, while they
+// respond with redirects that cannot be followed. A load balancer may pick the leader next time.
+const balancerAttempts = 8
+
+// errAttemptTimeout is the cause when the client's own timeout ends an attempt.
+var errAttemptTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
+
+// try sends a request to one server, and to the leader that it names. At most one redirect is
+// followed: a second one means that leadership is moving, and the call retries in the next round.
+// The context is the attempt's, see [API.tryContext].
 func (api *API) try(ctx context.Context, server string, r request) outcome {
 	o, redirected := api.exchange(ctx, server, server+r.path, r), false
-	if o.err == nil && o.status == http.StatusTemporaryRedirect {
+	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
 		leader, target, ok := o.redirect(server + r.path)
 		if !ok {
 			return outcome{verdict: answered, err: unexpected(server, o.status, "it names no server to ask instead")}
 		}
-		if api.key != "" && strings.HasPrefix(server, "https:") && !strings.HasPrefix(leader, "https:") {
-			return outcome{verdict: answered, err: unexpected(server, o.status, "it names "+leader+", where the key would go in the clear")}
-		}
-		api.servers.setLeader(leader)
-		server = leader
-		o = api.exchange(ctx, server, target, r)
 		redirected = true
+		err := api.servers.checkRedirect(server, leader, *api.key.Load())
+		if err == nil {
+			api.servers.setLeader(leader)
+			server = leader
+			o = api.exchange(ctx, server, target, r)
+			break
+		}
+		if sent >= balancerAttempts/len(api.servers.given) {
+			return outcome{verdict: nothing, err: redirectRefused(server, leader, err), redirected: true}
+		}
+		o = api.exchange(ctx, server, server+r.path, r)
 	}
-	if o.err == nil {
-		o = o.judge(server, r)
-	}
+	o = o.judged(server, r)
 	o.redirected = redirected
 	switch {
-	case errors.Is(ctx.Err(), context.Canceled): // which tells nothing about the server
+	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
+		// The caller has left or has run out of time, which says nothing about the server.
 	case o.verdict != answered:
 		api.servers.failed(server)
 	case r.leaderOnly:
@@ -46,21 +68,32 @@ func (api *API) try(ctx context.Context, server string, r request) outcome {
 	return o
 }
 
-// tryContext bounds a try, also by the deadline of the whole call. So a call that is answered at
-// the first try needs one context and not two, which is a good part of its cost.
+// redirectRefused is the error of an attempt that ended at a follower.
+func redirectRefused(server, leader string, why error) *Error {
+	return &Error{Server: withoutIP(server), Problem: wire.Problem{
+		Status: http.StatusTemporaryRedirect, Code: "not_leader",
+		Detail: fmt.Sprintf("%s: the redirect to %s was not followed: %v", host(server), withoutIP(leader), why),
+	}}
+}
+
+// tryContext bounds an attempt, also by the deadline of the whole call. A call that succeeds at
+// the first attempt then needs one context instead of two, which is a good part of its cost.
 func (api *API) tryContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
 	deadline := time.Now().Add(api.tryTimeout + r.left())
 	if r.deadline.Before(deadline) {
 		deadline = r.deadline
 	}
-	return context.WithDeadline(ctx, deadline)
+	if callers, ok := ctx.Deadline(); ok && !callers.After(deadline) {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadlineCause(ctx, deadline, errAttemptTimeout)
 }
 
 // exchange sends the request to a URL and reads the answer, which is not judged yet. Without
 // one there is an error, and the verdict says whether the request can have had an effect.
 func (api *API) exchange(ctx context.Context, server, target string, r request) outcome {
 	if err := ctx.Err(); err != nil { // a shared request would not notice it
-		return outcome{verdict: nothing, err: unreachable(server, err)}
+		return api.notSent(server, err)
 	}
 	if c := api.collectorFor(server, target, r); c != nil {
 		return c.exchange(ctx, target, r)
@@ -68,11 +101,36 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 	return api.exchangeAlone(ctx, server, target, r)
 }
 
-// exchangeAlone is exchange by a request of its own.
+// exchangeAlone is exchange with an HTTP request of its own.
 func (api *API) exchangeAlone(ctx context.Context, server, target string, r request) outcome {
-	cluster := ""
-	if !r.anyCluster {
-		cluster = api.home.clusterID()
+	if r.anyCluster {
+		return api.roundTrip(ctx, server, target, r)
+	}
+	if err := api.checkRequiredCluster(ctx, server); err != nil {
+		return outcome{verdict: nothing, err: err}
+	}
+	r.cluster = cmp.Or(r.cluster, api.home.clusterID())
+	o := api.roundTrip(ctx, server, target, r)
+	if o.err != nil {
+		return o
+	}
+	if err := api.checkOrigin(ctx, server, o.origin); err != nil {
+		o.discard()
+		// Another life, or an older node of another cluster, may have applied the request. That
+		// has no effect at home, but the client may move there before the next attempt.
+		if r.notIdempotent && o.status == http.StatusOK {
+			return lostAnswer(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
+		}
+		return outcome{verdict: nothing, err: err}
+	}
+	return o
+}
+
+// roundTrip makes one HTTP request, and accepts the response from any cluster.
+func (api *API) roundTrip(ctx context.Context, server, target string, r request) outcome {
+	key := *api.key.Load()
+	if err := api.servers.checkServer(server, key != "" && !r.named); err != nil {
+		return outcome{verdict: nothing, err: unreachable(server, err)}
 	}
 	if r.waitBody != nil {
 		var stop func()
@@ -80,36 +138,53 @@ func (api *API) exchangeAlone(ctx context.Context, server, target string, r requ
 		defer stop()
 	}
 	var conn connTrace
-	req, err := r.httpRequest(httptrace.WithClientTrace(ctx, conn.trace()), target, cluster)
+	req, err := r.httpRequest(httptrace.WithClientTrace(ctx, conn.trace()), target, key)
 	if err != nil {
 		return outcome{verdict: nothing, err: unreachable(server, err)}
 	}
-	var a answer
-	resp, err := api.send(req)
-	if err == nil {
-		a, err = readAnswer(resp)
-	}
+	a, err := api.receive(req, r.stream)
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
 	}
 	switch {
 	case err != nil && conn.neverConnected(err, api.tracesConns):
-		return outcome{verdict: nothing, err: unreachable(server, err)}
+		return api.notSent(server, err)
 	case err != nil:
 		return lostAnswer(server, r, err)
-	}
-	if r.anyCluster {
-		return outcome{answer: a, verdict: answered}
-	}
-	if err := api.checkOrigin(ctx, server, a.origin); err != nil {
-		// Another life, or an older node of another cluster, may have applied the request. That
-		// has no effect at home, but the client may move there before the next attempt.
-		if r.notIdempotent && a.status == http.StatusOK {
-			return lostAnswer(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
-		}
-		return outcome{verdict: nothing, err: err}
+	case a.status == http.StatusUnauthorized && key != *api.key.Load():
+		return outcome{verdict: nothing, err: a.judge(server, r).err} // the next attempt has the new key
 	}
 	return outcome{answer: a, verdict: answered}
+}
+
+// receive sends a request and reads its response, unless that is the requested stream.
+func (api *API) receive(req *http.Request, stream *streaming) (answer, error) {
+	if stream != nil {
+		return stream.roundTrip(req, api.send)
+	}
+	resp, err := api.send(req)
+	if err != nil {
+		return answer{}, err
+	}
+	return readAnswer(resp)
+}
+
+// send passes a request to the HTTP client for its server.
+func (api *API) send(req *http.Request) (*http.Response, error) {
+	ip := req.URL.User // see withIP
+	if ip == nil {
+		return api.http.Do(req)
+	}
+	req.URL.User = nil
+	return api.dialer.clientFor(req.URL.Hostname(), ip.Username()).Do(req)
+}
+
+// notSent is the outcome of a request that did not get a connection.
+func (api *API) notSent(server string, cause error) outcome {
+	if errors.Is(cause, context.DeadlineExceeded) && api.dialer != nil && api.dialer.isWaitingFor(hostname(server)) {
+		cause = errLookupPending
+	}
+	return outcome{verdict: nothing, err: unreachable(server, cause)}
 }
 
 // connTrace records whether a request got a connection at all. Until then nothing has been

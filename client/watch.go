@@ -105,6 +105,7 @@ func (w *watch) follow(ctx context.Context) error {
 	var t tries
 	var compacted *Error
 	lastAlive := time.Now()
+	w.api.awaitGiven(ctx, lastAlive.Add(w.api.timeout))
 	for at, failures, otherServices := 0, 0, 0; !w.ended; at++ {
 		servers := w.api.servers.all()
 		s := &stream{watch: w, server: servers[at%len(servers)]}
@@ -175,7 +176,7 @@ func (w *watch) filter(entry []wire.Event) []wire.Event {
 	return entry
 }
 
-func (w *watch) path() string {
+func (w *watch) query() url.Values {
 	query := url.Values{}
 	if w.prefix != "" {
 		query.Set("prefix", w.prefix)
@@ -183,5 +184,5 @@ func (w *watch) path() string {
 	if w.indexKnown {
 		query.Set("since", strconv.FormatUint(w.index, 10))
 	}
-	return get("/v1/events", query).path
+	return query
 }

@@ -133,7 +133,7 @@ func TestAPI_Watch_Until(t *testing.T) {
 		}{
 			{10, 12, "[11 granted 12 released 12 granted]"},
 			{10, 13, "[11 granted 12 released 12 granted]"},
-			{10, 15, "[11 granted 12 released 12 granted 16 renewed]"},
+			{10, 15, "[11 granted 12 released 12 granted]"},
 			{10, 11, "[11 granted]"},
 			{10, 10, "[]"},
 			{10, 9, "[]"},
@@ -272,7 +272,7 @@ func TestAPI_Watch_Ends(t *testing.T) {
 				t.Errorf("got %v, want %s", err, want)
 			}
 		}
-		if _, _, err = watching(t, network{"a:1": respond(200, "{}")}, WatchOptions{}, 1, "a:1"); !strings.Contains(err.Error(), "no stream of events") {
+		if _, _, err = watching(t, network{"a:1": respond(200, "{}")}, WatchOptions{}, 1, "a:1"); !strings.Contains(err.Error(), "the content type is not text/event-stream") {
 			t.Errorf("no stream: %v", err)
 		}
 		if took := time.Since(began); took != 0 {
