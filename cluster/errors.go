@@ -14,7 +14,7 @@ import (
 //
 //	it took effect        a value, no error
 //	it was refused        *Refusal: an entry of the log says no
-//	nothing happened      *NotLeader, *Unavailable, *LimitError, *lease.FieldError
+//	nothing happened      *NotLeader, *Unavailable, *LimitError, *RenewedError, *lease.FieldError
 //	nobody knows          *Unknown
 //	it has its place      *Queued: in the queue of its lease, and the next leader answers it
 //

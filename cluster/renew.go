@@ -6,7 +6,7 @@ import (
 	"leasehold/lease"
 )
 
-// Renew keeps a grant alive.
+// Renew keeps a grant alive. If c.UnrenewedSince does not hold, the error is a *RenewedError.
 func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
 	if err := n.checkRenew(c); err != nil {
 		return Outcome{}, err

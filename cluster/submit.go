@@ -122,23 +122,27 @@ func (n *Node) submit(batch []*proposal) <-chan struct{} {
 
 // commit passes a batch to Raft, and finishes each proposal when its outcome is known.
 func (n *Node) commit(batch []*proposal) {
+	n.withholdOvertaken(batch)
 	handed := time.Now()
 	for i, future := range n.applyAll(batch) {
 		p := batch[i]
-		if future != nil {
+		switch {
+		case future != nil:
 			p.await(future)
 			if p.err == nil {
 				n.cfg.Meter.Proposed(handed.Sub(p.made), time.Since(handed))
 			}
-		} else {
+		case p.withheld:
+			p.finish(lease.Result{}, n.withheldError(p))
+		default:
 			p.finish(lease.Result{}, n.stillLeads(p.term))
 		}
 		n.proposals.leave()
 	}
 }
 
-// applyAll returns a future for each proposal, nil for one without a command or of a term in
-// which this node no longer leads.
+// applyAll returns a future for each proposal, or nil if the proposal has no command, is withheld,
+// or is of a term in which this node no longer leads.
 //
 // Raft begins to write with what it finds, and the rest costs a second flush on every node. So
 // nothing is done between the first Apply and the last that can be done before or after. Apply
@@ -152,7 +156,7 @@ func (n *Node) applyAll(batch []*proposal) []raft.ApplyFuture {
 	}
 	futures := make([]raft.ApplyFuture, len(batch))
 	for i, p := range batch {
-		if p.command != nil && n.stillLeads(p.term) == nil {
+		if p.command != nil && !p.withheld && n.stillLeads(p.term) == nil {
 			futures[i] = n.shim.ApplyInTerm(p.term, entries[i])
 		}
 	}

@@ -69,11 +69,9 @@ func (s *Server) renew(c *call) (answer, error) {
 	if err := c.mayWrite(cmd.Name); err != nil {
 		return answer{}, err
 	}
-	done, err := s.checkUnrenewed(c, cmd)
-	if err != nil {
+	if cmd.UnrenewedSince, err = c.unrenewedSince(); err != nil {
 		return answer{}, err
 	}
-	defer done()
 	if err := c.checkConnected(); err != nil {
 		return answer{}, err
 	}

@@ -72,7 +72,8 @@ paths:
       summary: Keep a lease.
       description: >-
         The TTL begins again. To repeat a renew does no harm. One that changes something may name the index of an earlier answer about the grant, in a header
-        `X-Leasehold-Unrenewed-Since`. It is refused if the grant has been renewed since: so a try that was held up on its way does not bring an old value or TTL back.
+        `X-Leasehold-Unrenewed-Since`. The renew is refused if the grant has been renewed in any way since then, so a delayed attempt cannot bring back an old value or TTL.
+        Every other call refuses this header with 400.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:

@@ -3,7 +3,9 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,58 +16,75 @@ import (
 	"leasehold/lease"
 )
 
-// slowRenew is a node that holds up the renewals with one value for a moment, as a busy machine
-// may.
-type slowRenew struct {
-	*cluster.Node
-	value string
-	by    time.Duration
-}
+// slowCondition is a node that delays conditional renewals by a second, as a busy machine may.
+type slowCondition struct{ *cluster.Node }
 
-func (b slowRenew) Renew(ctx context.Context, c lease.Renew) (cluster.Outcome, error) {
-	if *c.Value == b.value {
-		time.Sleep(b.by)
+func (b slowCondition) Renew(ctx context.Context, c lease.Renew) (cluster.Outcome, error) {
+	if c.Value != nil && *c.Value == "old" {
+		time.Sleep(time.Second)
 	}
 	return b.Node.Renew(ctx, c)
 }
 
-// A renew that is held up after it was found to be the latest does not undo a newer one. If it
-// is held up for long, the newer one does not wait for it.
-func TestServer_Renew_UnrenewedSince(t *testing.T) {
-	for _, tc := range []struct {
-		slow   time.Duration
-		status int
-		value  string
-	}{
-		{100 * time.Millisecond, 412, "old"},
-		{time.Second, 503, "old"},
+func conditional(method, target, body string, since ...string) *http.Request {
+	r := httptest.NewRequest(method, target, strings.NewReader(body))
+	r.Header[unrenewedHeader] = since
+	return r
+}
+
+func TestUnrenewedSince_HoldsAgainstEveryKindOfRenewal(t *testing.T) {
+	for _, other := range []struct{ method, target, body string }{
+		{"POST", "/v1/renew", `{"name":"ns/a","holder":"h","token":%d}`},
+		{"POST", "/v1/renew-many", `{"holder":"h","renewals":[{"name":"ns/a","token":%d}]}`},
+		{"POST", "/v1/batch", `{"calls":[{"renew":{"name":"ns/a","holder":"h","token":%d}}]}`},
+		{
+			"PUT", "/apis/coordination.k8s.io/v1/namespaces/ns/leases/a",
+			`{"metadata":{"name":"a","uid":"%d"},"spec":{"holderIdentity":"h","leaseDurationSeconds":60}}`,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			node := clustertest.New(t, 1, clustertest.Options{}).Leader()
-			s := newServer(t, slowRenew{node, "old", tc.slow})
-			out, err := node.Acquire(t.Context(), lease.Acquire{Name: "a", Holder: "h", TTL: time.Minute, RequestID: "r"})
+			s := newServer(t, slowCondition{node})
+			out, err := node.Acquire(t.Context(), lease.Acquire{Name: "ns/a", Holder: "h", TTL: time.Minute, RequestID: "r"})
 			if err != nil {
 				t.Fatal(err)
 			}
 			token := out.Result.Entry.Index
-			renew := func(value string) int {
-				r := httptest.NewRequest("POST", "/v1/renew", strings.NewReader(fmt.Sprintf(`{"name":"a","holder":"h","token":%d,"value":%q}`, token, value)))
-				r.Header.Set(unrenewedHeader, fmt.Sprint(token))
-				return recorded(s, r).Code
+			late := make(chan *httptest.ResponseRecorder, 1)
+			go func() {
+				body := fmt.Sprintf(`{"name":"ns/a","holder":"h","token":%d,"value":"old"}`, token)
+				late <- recorded(s, conditional("POST", "/v1/renew", body, fmt.Sprint(token)))
+			}()
+			time.Sleep(time.Second / 2)
+			if w := askPage(s, other.method, other.target, fmt.Sprintf(other.body, token)); w.Code != 200 {
+				t.Errorf("%s: got %d %s", other.target, w.Code, w.Body)
 			}
-			first := make(chan int, 1)
-			go func() { first <- renew("old") }()
-			time.Sleep(50 * time.Millisecond)
-			if status := renew("new"); status != tc.status {
-				t.Errorf("the newer one got %d, want %d", status, tc.status)
-			}
-			if status := <-first; status != 200 {
-				t.Errorf("the older one got %d", status)
-			}
-			view, _, err := node.Lease(t.Context(), "a", cluster.Linearizable)
-			if err != nil || view.Lease.Grant.Value != tc.value {
-				t.Errorf("the value is %q, %v, want %q", view.Lease.Grant.Value, err, tc.value)
+			if w := <-late; w.Code != 412 || !strings.Contains(w.Body.String(), fmt.Sprintf(`"index":%d`, token+1)) {
+				t.Errorf("after %s: got %d %s, want 412 with index %d", other.target, w.Code, w.Body, token+1)
 			}
 		})
+	}
+}
+
+func TestUnrenewedSince_IsNeverIgnored(t *testing.T) {
+	b := newFake()
+	s := newServer(t, b)
+	refused := func(r *http.Request) {
+		t.Helper()
+		w := httptest.NewRecorder()
+		if s.ServeHTTP(w, r); w.Code != 400 || !strings.Contains(w.Body.String(), unrenewedHeader) {
+			t.Errorf("%s %s with %q: got %d %.200s", r.Method, r.URL, r.Header[unrenewedHeader], w.Code, w.Body)
+		}
+	}
+	for _, rt := range slices.Concat(routes, kubeRoutes) {
+		if rt.pattern != renewPath {
+			refused(conditional(rt.method, strings.NewReplacer("{$}", "", "{", "", "}", "", "...", "").Replace(rt.pattern), "", "1"))
+		}
+	}
+	for _, values := range [][]string{{""}, {"-1"}, {"1, 2"}, {"1", "2"}} {
+		refused(conditional("POST", renewPath, `{"name":"a","holder":"h","token":1}`, values...))
+	}
+	if len(b.calls) != 0 {
+		t.Errorf("the backend was called: %v", b.calls)
 	}
 }

@@ -87,6 +87,10 @@ type Renew struct {
 	TTL time.Duration
 	// Value replaces the published value, unless it is nil.
 	Value *string
+	// UnrenewedSince, unless it is nil, refuses the renewal if the grant was renewed after that
+	// index. The field is not stored in the log and the table ignores it: the leader checks it,
+	// and keeps a refused renewal out of the log.
+	UnrenewedSince *uint64
 }
 
 // RenewMany renews grants of one holder, each as a [Renew] by itself would, in one
