@@ -41,7 +41,8 @@ type Config struct {
 	// keeps connections open. Its redirect policy is not used, and its Timeout bounds a
 	// try, as TryTimeout does: no wait and no watch.
 	HTTPClient *http.Client
-	// Timeout of one call with all its tries. 0 means [DefaultTimeout].
+	// Timeout of one call with all its tries. 0 means [DefaultTimeout]. It begins when the
+	// client has the IP address of a server, for which it also waits at most this long.
 	Timeout time.Duration
 	// TryTimeout of one try at one server, so that a server that takes a request
 	// and never answers does not use up the whole call. 0 means

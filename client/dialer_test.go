@@ -196,6 +196,9 @@ func TestAPI_SlowLookup_DelaysOnlyTheFirstConnection(t *testing.T) {
 					}
 					api.Close() // the next call needs new connections
 				}
+				if _, err := call(m.client(Config{Servers: []string{"n1.test:1"}})); err != nil {
+					t.Errorf("with a second lookup after a redirect: %v", err)
+				}
 				if _, err := m.client(config).Status(t.Context(), "n2.test:1"); err != nil {
 					t.Errorf("status: %v", err)
 				}

@@ -17,7 +17,7 @@ const membersTimeout = time.Second
 // Members reads the members of the cluster as the leader sees them; while there is none, as
 // some other server does.
 func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
-	api.awaitGiven(ctx, time.Now().Add(api.timeout))
+	api.awaitGiven(ctx)
 	var mu sync.Mutex // guards what follows
 	var latest wire.Status
 	var informant string // the server that sent latest

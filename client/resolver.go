@@ -185,9 +185,17 @@ func (api *API) awaitAddresses(ctx context.Context, deadline time.Time, servers 
 	return false
 }
 
-// awaitGiven is awaitAddresses for the given servers. After its first success it does nothing.
-func (api *API) awaitGiven(ctx context.Context, deadline time.Time) {
-	if !api.resolved.Load() && api.awaitAddresses(ctx, deadline, api.servers.given...) {
-		api.resolved.Store(true)
+// awaitGiven is awaitAddresses for the given servers, and does nothing after its first success. It
+// returns how long a successful lookup took. That time does not count against Config.Timeout,
+// because a redirect may need a second lookup.
+func (api *API) awaitGiven(ctx context.Context) time.Duration {
+	if api.resolved.Load() {
+		return 0
 	}
+	begun := time.Now()
+	if !api.awaitAddresses(ctx, begun.Add(api.timeout), api.servers.given...) {
+		return 0
+	}
+	api.resolved.Store(true)
+	return time.Since(begun)
 }

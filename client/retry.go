@@ -16,7 +16,7 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 	}
 	r.waitUntil = time.Now().Add(r.wait)
 	r.deadline = r.waitUntil.Add(api.timeout)
-	api.awaitGiven(ctx, r.deadline)
+	r.deadline = r.deadline.Add(api.awaitGiven(ctx))
 	var t tries
 	pause := pauses{api.servers.nextLeader()}
 	trouble := newTrouble(ctx, r)

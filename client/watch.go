@@ -105,7 +105,7 @@ func (w *watch) follow(ctx context.Context) error {
 	var t tries
 	var compacted *Error
 	lastAlive := time.Now()
-	w.api.awaitGiven(ctx, lastAlive.Add(w.api.timeout))
+	lastAlive = lastAlive.Add(w.api.awaitGiven(ctx))
 	for at, failures, otherServices := 0, 0, 0; !w.ended; at++ {
 		servers := w.api.servers.all()
 		s := &stream{watch: w, server: servers[at%len(servers)]}
