@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leasehold/lease"
+	"leasehold/utf8text"
 )
 
 const (
@@ -56,6 +57,7 @@ type Config struct {
 	// beside an HTTPClient, which has its own.
 	TLS *tls.Config
 	// Key that is sent with every request, if the servers ask for one. [API.SetKey] replaces it.
+	// It may be the contents of a key file: a byte-order mark and surrounding white space are ignored.
 	Key string
 	// OnError, if set, receives the errors that no call of a [Client] returns: a renewal that
 	// failed, a lease that was lost, a wait that no server serves, and an abandoned grant that
@@ -86,7 +88,7 @@ func (c Config) Validate() error {
 	if c.TLS != nil && c.HTTPClient != nil {
 		return errors.New("TLS and HTTPClient are given: it is the transport of the HTTPClient that has to know whom to trust")
 	}
-	if err := checkKey(c.Key); err != nil {
+	if _, err := parseKey(c.Key); err != nil {
 		return err
 	}
 	if !isToken(c.ClusterID) {
@@ -118,12 +120,16 @@ func (c Config) scheme() string {
 	return "http"
 }
 
-// checkKey returns an error, which does not show the key, if the key cannot be sent.
-func checkKey(key string) error {
-	if !isToken(key) {
-		return errors.New("the key has a space or another character that no key has")
+// parseKey returns the key as it is sent. Its errors do not show the key.
+func parseKey(text string) (string, error) {
+	key, err := utf8text.Value(text)
+	if err != nil {
+		return "", fmt.Errorf("the key %w", err)
 	}
-	return nil
+	if !isToken(key) {
+		return "", errors.New("the key has a space or another character that no key has")
+	}
+	return key, nil
 }
 
 // isToken reports whether s has only printable ASCII characters and no space.

@@ -33,7 +33,9 @@ need() {
 # ask CURL-ARGUMENTS...: curl for scripts. It ignores the user's own settings and
 # proxies, which must not come between us and a node on this machine.
 ask() {
-  curl -q --silent --noproxy '*' --max-time 1 ${LEASEHOLD_KEY:+--header "X-Leasehold-Key: $LEASEHOLD_KEY"} "$@"
+  local key=${LEASEHOLD_KEY:-}
+  key=${key#$'\xef\xbb\xbf'} # a value from a file may have a byte-order mark and a line ending
+  curl -q --silent --noproxy '*' --max-time 1 ${key:+--header "X-Leasehold-Key: ${key//[[:space:]]/}"} "$@"
 }
 
 # field JSON NAME: prints the value of that name in the first object of the text, a

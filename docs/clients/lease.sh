@@ -66,7 +66,8 @@ end_job() { # TERM, and KILL after five seconds or when the lease is over
 }
 
 if (($# < 3)) || ! LC_ALL=C printf -v ttl %.0f "$2e3"; then fail 2 "usage: lease.sh NAME TTL_SECONDS COMMAND…"; fi
-IFS=, read -ra servers <<<"${LEASEHOLD_SERVER:-127.0.0.1:8001}"
+list=${LEASEHOLD_SERVER:-127.0.0.1:8001} # may come from a file, with a byte-order mark and CRLF
+IFS=$', \r' read -ra servers <<<"${list#$'\xef\xbb\xbf'}"
 # The holder is also the request ID, so it must be unique: containers share host names and process IDs.
 read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/kernel/random/uuid"; holder=bash-$HOSTNAME-$uuid
 grant="{\"name\":\"$1\",\"holder\":\"$holder\""
