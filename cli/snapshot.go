@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -78,6 +79,9 @@ func (p *program) printBackup(state *lease.Table, asJSON bool) error {
 	return t.flush()
 }
 
+// standardStream, as the name of a backup, means standard output or standard input.
+const standardStream = "-"
+
 // oneFile returns the only argument of a command, which names a backup.
 func oneFile(c *urfave.Context) (string, error) {
 	if c.NArg() != 1 || c.Args().First() == "" {
@@ -99,7 +103,8 @@ func (p *program) snapshotSaveCommand() *urfave.Command {
 		Usage:     "write a backup into a file",
 		UsageText: "leasehold snapshot save [--stale | --data FOLDER] FILE",
 		Description: "Gets the state from the leader, and gives FILE its name when it can be read back. A file that is there is replaced.\n" +
-			"When a majority is lost for good, --data takes the state from the folder of a node that was stopped.",
+			"When a majority is lost for good, --data takes the state from the folder of a node that was stopped.\n" +
+			"If FILE is -, the backup is checked and then written to standard output, and the summary to standard error.",
 		Flags: append([]urfave.Flag{
 			&urfave.BoolFlag{Name: "stale", Destination: &f.stale, Usage: "take what any node has, also without a leader"},
 			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "read the `FOLDER` of a stopped node instead"},
@@ -124,11 +129,32 @@ func (p *program) snapshotSave(c *urfave.Context, f *snapshotSaveFlags) error {
 		}
 		write = func(out io.Writer) error { return fsm.WriteSnapshot(out, state) }
 	}
+	if path == standardStream {
+		return p.saveToStdout(write, f.json)
+	}
 	state, err := cluster.SaveBackup(path, write)
 	if err != nil {
 		return fmt.Errorf("%s was not written: %w", path, err)
 	}
 	return p.printBackup(state, f.json)
+}
+
+// saveToStdout writes nothing until the whole backup has been checked, because a pipe cannot take
+// back a partial one.
+func (p *program) saveToStdout(write func(io.Writer) error, asJSON bool) error {
+	var data bytes.Buffer
+	if err := write(&data); err != nil {
+		return err
+	}
+	state, err := cluster.ReadBackup(bytes.NewReader(data.Bytes()))
+	if err != nil {
+		return fmt.Errorf("the backup was not written: %w", err)
+	}
+	if _, err := data.WriteTo(p.stdout); err != nil {
+		return err
+	}
+	summary := &program{stdout: p.stderr}
+	return summary.printBackup(state, asJSON)
 }
 
 // download copies the state of the cluster.
@@ -163,7 +189,7 @@ func (p *program) snapshotInspectCommand() *urfave.Command {
 			if err != nil {
 				return err
 			}
-			state, err := readBackup(c.Context, path)
+			state, err := p.readBackup(c.Context, path)
 			if err != nil {
 				return err
 			}
@@ -172,16 +198,20 @@ func (p *program) snapshotInspectCommand() *urfave.Command {
 	}
 }
 
-func readBackup(ctx context.Context, path string) (*lease.Table, error) {
+func (p *program) readBackup(ctx context.Context, path string) (*lease.Table, error) {
 	return interruptible(ctx, func() (*lease.Table, error) {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, err
+		in, name := p.stdin, "standard input"
+		if path != standardStream {
+			file, err := os.Open(path)
+			if err != nil {
+				return nil, err
+			}
+			defer file.Close()
+			in, name = file, path
 		}
-		defer file.Close()
-		state, err := cluster.ReadBackup(file)
+		state, err := cluster.ReadBackup(in)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		return state, nil
 	})
@@ -211,7 +241,7 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	if err := cmp.Or(err, required(c, "id"), required(c, "address"), required(c, "data")); err != nil {
 		return err
 	}
-	backup, err := readBackup(c.Context, path)
+	backup, err := p.readBackup(c.Context, path)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -166,5 +167,31 @@ func TestSnapshot_AllDisksLost(t *testing.T) {
 	_, err := x.api.Renew(t.Context(), wire.RenewRequest{Name: "jobs/0", Holder: "h0", Token: highest})
 	if !errors.Is(err, client.ErrLost) {
 		t.Errorf("a holder from before renews: %v", err)
+	}
+}
+
+func TestSnapshot_DashIsAStandardStream(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	held := s.acquire(t, "jobs/a")
+	p := launchCommand(t, asLeasehold(s.address), "sh", "-c", `"$0" snapshot save - | "$0" snapshot inspect -`, os.Args[0])
+	if line, code := p.line(t), p.code(t); code != exitDone || !strings.Contains(line, held.ClusterID) || !strings.Contains(p.stderr.String(), held.ClusterID) {
+		t.Errorf("exit code %d, first line %q", code, line)
+	}
+}
+
+func TestSnapshot_ReplacedFileKeepsItsOwner(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "backup")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chmod(file, 0o640)); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chown(file, 1234, 4321); err != nil {
+		t.Skipf("NOT TESTED: only root can give a file away: %v", err)
+	}
+	save(t, alone(t).address, file)
+	var stat syscall.Stat_t
+	if err := syscall.Stat(file, &stat); err != nil || stat.Uid != 1234 || stat.Gid != 4321 || stat.Mode&0o777 != 0o640 {
+		t.Errorf("the backup belongs to %d:%d with mode %o, error %v", stat.Uid, stat.Gid, stat.Mode&0o777, err)
 	}
 }

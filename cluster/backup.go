@@ -72,7 +72,7 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 			return err
 		}
 		if exists {
-			if err := file.Chmod(old.Mode().Perm()); err != nil {
+			if err := keepAccess(file, old); err != nil {
 				return err
 			}
 		}
