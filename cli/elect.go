@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"syscall"
 
 	urfave "github.com/urfave/cli/v2"
@@ -41,6 +42,7 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 		return err
 	}
 	p.signals.Forward()
+	p.signals.StandBy()
 	cl, err := p.holderClient(c, f.access, f.holder)
 	if err != nil {
 		return err
@@ -96,13 +98,14 @@ func (p *program) observe(c *urfave.Context, f *runFlags) error {
 	}
 	defer cl.Close()
 	p.exitOnClosedPipe()
+	var last error // Observe ends by itself only after an error that a retry cannot fix
 	for seen, err := range cl.Observe(c.Context, name) {
 		if stopped := context.Cause(c.Context); stopped != nil {
 			return &stoppedError{stopped}
 		}
-		if err != nil {
-			if exitCode(err) == exitUsage {
-				return err
+		if last = err; err != nil {
+			if exitCode(err) == exitUsage || isKeyRefused(err) {
+				break
 			}
 			fmt.Fprintf(p.stderr, "leasehold: %s; looking again\n", printable(err.Error()))
 			continue
@@ -113,7 +116,12 @@ func (p *program) observe(c *urfave.Context, f *runFlags) error {
 			return err
 		}
 	}
-	return nil
+	return runError(last)
+}
+
+func isKeyRefused(err error) bool {
+	problem, ok := errors.AsType[*client.Error](err)
+	return ok && (problem.Status == http.StatusUnauthorized || problem.Status == http.StatusForbidden)
 }
 
 // holding is a line of elect --observe --json.

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"leasehold/httpapi/wire"
+
+	"leasehold/client"
 )
 
 // The command runs again with a higher token after its lease was taken away, and
@@ -135,5 +137,62 @@ func TestElect_Leftovers(t *testing.T) {
 	}
 	if strings.Count(p.stderr.String(), "leading") != 1 || s.lease(t, "a").State != "held" {
 		t.Errorf("the lease is %+v, stderr %q", s.lease(t, "a"), p.stderr.String())
+	}
+}
+
+func TestElect_ObserveFailsWhenItsKeyIsRefused(t *testing.T) {
+	t.Parallel()
+	keys := filepath.Join(t.TempDir(), "keys")
+	addKey(t, keys, "reader", "read")
+	s := begin(t, filepath.Join(t.TempDir(), "data"), dead(t), "--keys", keys)
+	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
+	r := run(t, s.address, "elect", "--observe", "x")
+	r.expect(t, exitUnavailable, "", "unauthenticated")
+	if strings.Contains(r.stderr, "looking again") {
+		t.Errorf("it announces a retry: %s", r.stderr)
+	}
+}
+
+// The garbage collector is off, because it would close forgotten files.
+func TestElect_ClosesThePipesOfEachTerm(t *testing.T) {
+	t.Parallel()
+	const terms = 5
+	p := launchCommand(t, asLeasehold(alone(t).address, "GOGC=off"), os.Args[0], "elect", "x", "--", "sh", "-c",
+		`echo >>"$0"; if [ $(wc -l <"$0") = $1 ]; then echo up; sleep 100; fi`, filepath.Join(t.TempDir(), "terms"), fmt.Sprint(terms))
+	p.line(t)
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.cmd.Process.Pid))
+	pipes := 0
+	for _, file := range files {
+		if target, _ := os.Readlink(file); strings.HasPrefix(target, "pipe:") {
+			pipes++
+		}
+	}
+	// Stdout and stderr, three to the helpers, and whatever the test itself has inherited.
+	if pipes < 5 || pipes >= 5+terms-1 {
+		t.Errorf("%d pipes are open in term %d", pipes, terms)
+	}
+}
+
+func TestElect_StandbySurvivesAReload(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	held := s.acquire(t, "x")
+	p := launchCommand(t, asLeasehold(s.address), "setsid", "--fork", "--wait", os.Args[0], "elect", "x", "--", "sh", "-c", "echo leads; exit 3")
+	s.until(t, "elect waits", func() bool {
+		l, err := s.api(t).Lease(t.Context(), "x", client.Linearizable)
+		return err == nil && l.Waiters > 0
+	})
+	standby := onlyChild(t, p.cmd.Process.Pid)
+	defer func() {
+		if t.Failed() {
+			_ = syscall.Kill(standby, syscall.SIGKILL)
+		}
+	}()
+	if err := syscall.Kill(standby, syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	revoke(t, s.address, "x", number(held.Token))
+	if line, code := p.line(t), p.code(t); line != "leads" || code != 3 {
+		t.Errorf("after HUP the standby printed %q and ended with %d", line, code)
 	}
 }

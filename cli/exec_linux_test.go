@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -246,4 +247,19 @@ func TestExec_LeavesNothingBehind(t *testing.T) {
 	}
 	p.allGone(t, soon())
 	s.wasReleased(t, "a")
+}
+
+func TestExec_RunsAScriptWithoutShebang(t *testing.T) {
+	t.Parallel()
+	s, file := alone(t), filepath.Join(t.TempDir(), "job")
+	for text, want := range map[string]int{`exit "$1"`: 7, "\x7fELF\x00\nexit 7": 126} {
+		if err := os.WriteFile(file, []byte(text), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		// The shell copies the file, so no fork of this process can hold the program open for writing.
+		p := launchCommand(t, asLeasehold(s.address), "sh", "-c", `cp "$1" "$1.copy" && exec "$0" exec a -- "$1.copy" 7`, os.Args[0], file)
+		if code := p.code(t); code != want {
+			t.Errorf("%q: exit code %d, want %d", text, code, want)
+		}
+	}
 }

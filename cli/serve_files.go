@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"net"
 
 	"github.com/hashicorp/go-hclog"
@@ -35,6 +36,20 @@ func (f serveFlags) openFiles(logger hclog.Logger, counted *metrics.Metrics) (fi
 		counted.Certificate(files.certs.Ends)
 	}
 	return files, nil
+}
+
+// reloadOnRequest checks the files at each request, until ctx ends.
+func (f serveFiles) reloadOnRequest(ctx context.Context, requests <-chan struct{}, logger hclog.Logger) {
+	for {
+		select {
+		case <-requests:
+			logger.Info("received HUP; reloading certificates and keys that have changed")
+			f.keys.Reload()
+			f.certs.Reload()
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 func (f serveFiles) close() {

@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// Who manages services sends a TERM, and wants to see that all went well; so it is when a
-// terminal is closed. A person who interrupts a node stops the script around it as well.
+// Who manages services sends a TERM, and wants to see that all went well.
+// A person who interrupts a node stops the script around it as well.
 func TestServe_EndsByAnInterrupt(t *testing.T) {
 	t.Parallel()
 	for sig, want := range map[syscall.Signal]int{
-		syscall.SIGTERM: exitDone, syscall.SIGHUP: exitDone, syscall.SIGINT: exitSignal + int(syscall.SIGINT),
+		syscall.SIGTERM: exitDone, syscall.SIGINT: exitSignal + int(syscall.SIGINT),
 	} {
 		address := dead(t)
 		p := launch(t, address, "serve", "--id", "n1", "--address", address, "--data", filepath.Join(t.TempDir(), "n1"), "--cluster", "n1="+address)

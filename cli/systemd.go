@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cluster"
 )
@@ -14,6 +15,19 @@ import (
 // socketVariable names the socket on which systemd wants to hear from a service of
 // Type=notify; see sd_notify(3).
 const socketVariable = "NOTIFY_SOCKET"
+
+// flagsVariable is how the packaged service gets its flags from /etc/default/leasehold.
+const flagsVariable = "LEASEHOLD_SERVE_FLAGS"
+
+// explainServiceFlags adds the likely cause to a usage error if systemd has started the node without
+// its flags. systemd skips a file in UTF-16, and an assignment that follows a byte-order mark.
+func (p *program) explainServiceFlags(c *urfave.Context, err error) error {
+	if p.env(socketVariable) == "" || p.env(flagsVariable) != "" || c.IsSet("id") {
+		return err
+	}
+	return usagef(c, "%v, and %s is empty. Set it in /etc/default/leasehold, which systemd reads only as UTF-8 without a byte-order mark",
+		err, flagsVariable)
+}
 
 // notifySystemd says that the node has begun to serve, and from then on what it waits for.
 // A node without a leader has begun as well: one that systemd killed for waiting would

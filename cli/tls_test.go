@@ -9,9 +9,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/hashicorp/go-hclog"
+
+	"leasehold/certs"
 	"leasehold/client"
+	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/metrics"
+	"leasehold/transport/memory"
 )
 
 // certified makes a certificate by the command line, and gives the flags of a node with it
@@ -129,4 +137,38 @@ func TestTLS_Renewal(t *testing.T) {
 	s.until(t, "it serves the new certificate", func() bool { return serial() != before })
 	cancel()
 	clients.Wait()
+}
+
+func TestServe_NotReadyAfterItsChainExpires(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		issued, err := certs.Issue(dir, "n1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Until(issued.NotAfter) - 5*time.Second)
+		f := serveFlags{address: "n1:1", tls: certs.Files{Cert: issued.File, Key: filepath.Join(dir, "n1-key.pem"), CA: filepath.Join(dir, "ca.pem")}}
+		files, err := f.openFiles(hclog.NewNullLogger(), metrics.New())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer files.close()
+		cfg := cluster.DefaultConfig()
+		cfg.ID, cfg.Address, cfg.Founders = "n1", f.address, []cluster.Peer{{ID: "n1", Address: f.address}}
+		cfg.Network, cfg.TLS, cfg.Logger = memory.New().Host(f.address), files.certs, hclog.NewNullLogger()
+		cfg.Disk = &cluster.Folder{Path: filepath.Join(dir, "data"), Logger: cfg.Logger, Database: true}
+		node, err := cluster.Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer node.Close()
+		time.Sleep(4 * time.Second)
+		if err := node.Ready(); err != nil {
+			t.Errorf("before the expiry: %v", err)
+		}
+		time.Sleep(2 * time.Second)
+		if err := node.Ready(); err == nil || !strings.Contains(err.Error(), "expired") {
+			t.Errorf("after the expiry: %v", err)
+		}
+	})
 }

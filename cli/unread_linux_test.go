@@ -43,10 +43,10 @@ func unreadCluster(t *testing.T, log *os.File, flags ...string) (all string, nod
 }
 
 // Nodes whose log nobody reads serve on, be the pipe closed or full, and hand leadership
-// over when they are told to stop, or their terminal is closed.
+// over when they are told to stop.
 func TestServe_NobodyReadsTheLog(t *testing.T) {
 	t.Parallel()
-	for name, sig := range map[string]syscall.Signal{"closed": syscall.SIGTERM, "full": syscall.SIGHUP} {
+	for _, name := range []string{"closed", "full"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r, w, err := os.Pipe()
@@ -73,7 +73,7 @@ func TestServe_NobodyReadsTheLog(t *testing.T) {
 			c := &contenders{all: all, nodes: nodes}
 			id, _ := c.leader(t)
 			run(t, all, "acquire", "--ttl", "1h", "a").expect(t, exitDone, "token", "")
-			nodes[id].signal(t, sig)
+			nodes[id].signal(t, syscall.SIGTERM)
 			if code := nodes[id].code(t); code != exitDone {
 				t.Errorf("%s ended with %d", id, code)
 			}

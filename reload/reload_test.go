@@ -2,6 +2,7 @@ package reload
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -98,6 +99,27 @@ func TestFiles_HalfWritten(t *testing.T) {
 		f.reloadIfChanged()
 		if want := []string{"one\ntwo\n", "one\ntwo\nthree\n"}; !slices.Equal(inForce, want) {
 			t.Errorf("in force were %q, want %q", inForce, want)
+		}
+	})
+}
+
+func TestFiles_ReloadDoesNotWaitForThePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		name := filepath.Join(t.TempDir(), "file")
+		taken := make(chan string, 2)
+		f := &Files{Names: []string{name}, Logger: hclog.NewNullLogger(), Take: func(contents [][]byte) error {
+			taken <- string(contents[0])
+			return nil
+		}}
+		if err := errors.Join(os.WriteFile(name, []byte("old"), 0o600), f.Load(), os.WriteFile(name, []byte("new"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		<-taken
+		go f.Follow(t.Context())
+		start := time.Now()
+		f.Reload()
+		if got := <-taken; got != "new" || time.Since(start) != writeTime {
+			t.Errorf("%q was taken after %v", got, time.Since(start))
 		}
 	})
 }

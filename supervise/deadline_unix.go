@@ -28,14 +28,16 @@ const (
 // look again, and whether the guard is late: it should have killed all by now.
 func (j *job) enforce(now time.Time) (next time.Time, late bool) {
 	ttl, end := j.lease.TTL(), j.lease.Deadline()
+	next = now.Add(max(min(ttl/killShare, time.Second), 5*time.Millisecond))
 	if j.lost == nil && !j.ended {
 		if err := j.lease.Err(); err != nil {
 			j.terminate(now, err)
 		} else if risk := end.Add(-ttl / termShare); !now.Before(risk) {
 			j.terminate(now, j.renewalError())
+		} else if risk.Before(next) {
+			next = risk
 		}
 	}
-	next = now.Add(max(min(ttl/killShare, time.Second), 5*time.Millisecond))
 	if j.killed.IsZero() {
 		if j.lost != nil && !now.Before(j.killAt) {
 			j.kill()
@@ -79,6 +81,10 @@ func (j *job) terminate(now time.Time, why error) {
 }
 
 // sendDeadline tells the guard when to kill all, if that has changed.
+//
+// The lease's clock stops while the machine is suspended, and the guard's does not. A renewal that
+// is confirmed after a suspension may have been sent before it, so a suspension moves the guard's
+// deadline only from the second renewal on.
 func (j *job) sendDeadline() {
 	end := j.lease.Deadline()
 	if end.Equal(j.deadline) {
@@ -86,7 +92,8 @@ func (j *job) sendDeadline() {
 	}
 	j.deadline = end
 	// In this order: a pause between the two makes the deadline earlier, not later.
-	now := MachineTime()
+	now := MachineTime() + j.suspended
 	at := now + time.Until(end.Add(-j.lease.TTL()/guardShare))
 	j.order(orderUntil, int64(at))
+	j.suspended = suspendedTime()
 }

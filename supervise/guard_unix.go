@@ -3,7 +3,9 @@
 package supervise
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -23,6 +25,10 @@ type guard struct {
 // readTime is what the guard needs to read what was written while it was paused. The guard's
 // margin before the end of the shortest TTL, 100 ms, is more than twice that.
 const readTime = time.Millisecond
+
+// wakePeriod is the longest that the guard waits without reading the clock. Timers stop while the
+// machine is suspended, so this bounds how long the command runs on after it resumes.
+const wakePeriod = 100 * time.Millisecond
 
 // forwarded are the signals that are forwarded besides StopSignals.
 var forwarded = []syscall.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH}
@@ -52,7 +58,7 @@ func Guard(signals *Signals, args []string) error {
 		return nil
 	}
 	g.leaveGroup()
-	g.handleOrders(orders, deadline)
+	g.handleOrders(orders, deadline, bootTime)
 	if g.killAll() {
 		message{word: reportGone}.send(g.reports)
 	}
@@ -63,7 +69,7 @@ func Guard(signals *Signals, args []string) error {
 // and others with it, since one was sent. There will be no later one if the lease is lost.
 func futureDeadline(orders <-chan message) (deadline time.Duration, more bool) {
 	for order := range orders {
-		if order.word == orderUntil && time.Duration(order.number) > MachineTime() {
+		if order.word == orderUntil && time.Duration(order.number) > bootTime() {
 			return time.Duration(order.number), true
 		}
 	}
@@ -72,16 +78,16 @@ func futureDeadline(orders <-chan message) (deadline time.Duration, more bool) {
 
 // start starts the command, and reaps it and all orphans that come to this process.
 func (g *guard) start(command []string) *StartError {
-	g.command = exec.Command(command[0], command[1:]...)
-	g.command.Stdin, g.command.Stdout, g.command.Stderr = os.Stdin, os.Stdout, os.Stderr
-	g.command.SysProcAttr = &syscall.SysProcAttr{}
-	dieWithParent(g.command.SysProcAttr)
 	started := make(chan error)
 	go func() {
 		// The signal of dieWithParent comes when the thread ends that started the
 		// command, so that thread must do nothing else.
 		runtime.LockOSThread()
-		err := g.command.Start()
+		err := g.startProcess(command[0], command[1:])
+		if errors.Is(err, syscall.ENOEXEC) && isText(g.command.Path) {
+			// A script without #! is a shell script, as it is for a shell, cron and execvp(3).
+			err = g.startProcess("/bin/sh", append([]string{"--", g.command.Path}, command[1:]...))
+		}
 		if err == nil {
 			message{word: reportStarted}.send(g.reports) // before its end is
 		}
@@ -94,6 +100,27 @@ func (g *guard) start(command []string) *StartError {
 		return startError(command[0], err)
 	}
 	return nil
+}
+
+func (g *guard) startProcess(name string, args []string) error {
+	g.command = exec.Command(name, args...)
+	g.command.Stdin, g.command.Stdout, g.command.Stderr = os.Stdin, os.Stdout, os.Stderr
+	g.command.SysProcAttr = &syscall.SysProcAttr{}
+	dieWithParent(g.command.SysProcAttr)
+	return g.command.Start()
+}
+
+// isText reports whether the first line of a file is free of zero bytes. It keeps a program for
+// another architecture away from the shell.
+func isText(name string) bool {
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, err := io.ReadAll(io.LimitReader(f, 256))
+	line, _, _ := bytes.Cut(head, []byte("\n"))
+	return err == nil && bytes.IndexByte(line, 0) < 0
 }
 
 // reap returns when this process has no more children. Then it has no descendants either:
@@ -115,14 +142,14 @@ func (g *guard) reap() {
 
 // handleOrders returns when all is to be killed: the command has ended, or the last deadline
 // has passed, or there are no more orders.
-func (g *guard) handleOrders(orders <-chan message, deadline time.Duration) {
+func (g *guard) handleOrders(orders <-chan message, deadline time.Duration, now func() time.Duration) {
 	for {
 		// A timer may be late, after a pause for example. So after each wait it is the
 		// clock that decides. But if it was this process alone that was paused, a newer
 		// deadline lies in the pipe, or the command has ended long ago.
-		left := deadline - MachineTime()
+		left := deadline - now()
 		select {
-		case <-time.After(max(left, readTime)):
+		case <-time.After(min(max(left, readTime), wakePeriod)):
 			if left <= 0 {
 				message{word: reportLate}.send(g.reports)
 				return

@@ -28,12 +28,14 @@ const (
 type job struct {
 	lease       *client.Lease
 	monitor     *exec.Cmd
-	questions   *os.File // to the monitor
-	orders      *os.File // to the guard
-	reports     <-chan message
-	monitorGone chan struct{} // closed when the monitor has ended
-	guard       int           // the process, 0 until it has reported
-	deadline    time.Time     // the last one that the guard was sent
+	questions   *os.File       // to the monitor
+	orders      *os.File       // to the guard
+	reportPipe  *os.File       // from the monitor and the guard
+	reports     <-chan message // read from reportPipe
+	monitorGone chan struct{}  // closed when the monitor has ended
+	guard       int            // the process, 0 until it has reported
+	deadline    time.Time      // the last one that the guard was sent
+	suspended   time.Duration  // suspendedTime when that deadline was sent
 
 	ended    bool // the command, with status
 	status   syscall.WaitStatus
@@ -220,6 +222,7 @@ func (j *job) order(word string, number int64) { message{word: word, number: num
 // close ends the monitor. One that has got its KILL runs no more, so it is not waited for
 // if reaping it takes long.
 func (j *job) close() {
+	defer closeAll(j.reportPipe)
 	closeAll(j.questions, j.orders)
 	for range 2 {
 		select {

@@ -71,7 +71,7 @@ func TestJob_SlowGuard_HearsOfRenewals(t *testing.T) {
 	go func() { started <- j.waitForStart() }()
 	orders, late := receive(r), time.After(startTimeout)
 	var first, latest time.Duration
-	for first == 0 || MachineTime() < first {
+	for first == 0 || bootTime() < first {
 		select {
 		case order := <-orders:
 			latest = time.Duration(order.number)

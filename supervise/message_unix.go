@@ -26,7 +26,7 @@ const (
 	askAlone = "alone?" // was signal number for exec alone, or for the whole group?
 
 	// Orders of exec to the guard. When there will be no more, all is killed.
-	orderUntil   = "until"   // at number, a machineTime in nanoseconds, all is killed
+	orderUntil   = "until"   // at number, a bootTime in nanoseconds, all is killed
 	orderForward = "forward" // signal number is for the command, and for its processes in the group
 	orderAll     = "all"     // signal number is for every process
 

@@ -36,7 +36,10 @@ type Signals struct {
 	mu       sync.Mutex // guards what follows
 	stop     *SignalError
 	forwards bool                // for as long as this process lives
-	terminal bool                // there is one, so a HUP is a stop also while a job runs
+	catches  bool                // Catch was called, so the real signals of the process arrive here
+	terminal bool                // the process had a terminal at its start; see hangup.go
+	standsBy bool                // StandBy was called
+	reloads  chan struct{}       // nil unless HUP is a request to reload
 	job      chan syscall.Signal // to the job that runs, nil if none does
 }
 
@@ -55,12 +58,7 @@ func (s *Signals) Catch() {
 	if quit.Release() {
 		s.arriving <- syscall.SIGQUIT
 	}
-	// A HUP tells who sits at a terminal that it is gone, and a service to read its files
-	// again, which is a matter for the command alone.
-	if terminal, err := os.Open("/dev/tty"); err == nil {
-		terminal.Close()
-		s.terminal = true
-	}
+	s.catches, s.terminal = true, hasTerminal()
 	go func() {
 		for sig := range s.arriving {
 			s.Handle(sig.(syscall.Signal))
@@ -85,19 +83,26 @@ func (s *Signals) Handle(sig syscall.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stops := slices.Contains(StopSignals, sig) || sig == syscall.SIGPIPE
-	if sig == syscall.SIGHUP && s.job != nil {
-		stops = s.terminal
+	if sig == syscall.SIGHUP {
+		stops = s.hangUpLocked()
 	}
-	if stops && s.stop == nil {
-		s.stop = &SignalError{sig}
-		s.cancel(s.stop)
-		time.AfterFunc(repeatWindow, s.restoreDefaults)
+	if stops {
+		s.stopLocked(sig)
 	}
 	if s.job != nil {
 		select {
 		case s.job <- sig:
 		default: // a command that has 16 signals to look at needs no more
 		}
+	}
+}
+
+// stopLocked ends the context, unless an earlier signal has.
+func (s *Signals) stopLocked(sig syscall.Signal) {
+	if s.stop == nil {
+		s.stop = &SignalError{sig}
+		s.cancel(s.stop)
+		time.AfterFunc(repeatWindow, s.restoreDefaults)
 	}
 }
 

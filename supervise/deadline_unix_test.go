@@ -1,0 +1,61 @@
+//go:build unix
+
+package supervise
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/client"
+)
+
+// heldLease returns a lease with a TTL of one second. Call it inside a synctest bubble.
+func heldLease(t *testing.T) *client.Lease {
+	t.Helper()
+	c, err := client.New(client.Config{Servers: []string{"n1:1"}, Holder: "h", HTTPClient: &http.Client{Transport: renewing{}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	l, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func TestJob_WakesWhenTermIsDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := &job{lease: heldLease(t)}
+		due := j.lease.Deadline().Add(-j.lease.TTL() / termShare)
+		if next, _ := j.enforce(due.Add(-time.Millisecond)); !next.Equal(due) {
+			t.Errorf("the job wakes %v after TERM is due", next.Sub(due))
+		}
+	})
+}
+
+// The guard's clock jumps over the deadline while its timers stand still, as after a suspension.
+func TestGuard_NoticesASuspension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reports, err := os.Create(t.TempDir() + "/reports")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reports.Close()
+		var slept atomic.Int64
+		start := time.Now()
+		time.AfterFunc(time.Second, func() { slept.Store(int64(time.Hour)) })
+		(&guard{reports: reports}).handleOrders(nil, time.Minute, func() time.Duration { return time.Since(start) + time.Duration(slept.Load()) })
+		if ranOn := time.Since(start) - time.Second; ranOn < 0 || ranOn > wakePeriod+readTime {
+			t.Errorf("the command is killed %v after the machine resumed", ranOn)
+		}
+		if text, _ := os.ReadFile(reports.Name()); !strings.HasPrefix(string(text), reportLate) {
+			t.Errorf("the guard reported %q", text)
+		}
+	})
+}
