@@ -32,17 +32,11 @@ type Node struct {
 	Written func(time.Duration)
 }
 
-// logCacheSize is how many entries are kept in memory for followers.
-const logCacheSize = 4096
-
 // Guard wraps the stores of an open disk.
 func Guard(s *Stores, node Node) (*Guarded, error) {
 	with := *s
 	g := &Guarded{Stores: &with, node: node, writes: writes{written: node.Written}}
-	cache, err := raft.NewLogCache(logCacheSize, &logStore{s.Log, g})
-	if err != nil {
-		return nil, err
-	}
+	cache := &logCache{LogStore: &logStore{s.Log, g}}
 	with.Log, with.Stable = cache, raftfix.StableStore(&stableStore{s.Stable, g}, node.TermBegins, node.Voted)
 	with.Save = func(id Identity) error { return g.writes.do(func() error { return s.Save(id) }) }
 	return g, nil

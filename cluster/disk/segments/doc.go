@@ -16,5 +16,5 @@
 //
 // It also completes the change from one segment to the next, should the process have ended
 // within it (list.go), and flushes the entries that it finds. However long the log is, only a few
-// of its files are open (descriptors.go).
+// of its files are open (descriptors.go), and only the tail has buffers in memory (writers.go).
 package segments

@@ -99,7 +99,8 @@ func (l *list) repair(s types.PersistentState) error {
 }
 
 func (l *list) open(files types.VFS) (*Log, error) {
-	w, err := wal.Open(l.Dir, wal.WithMetaStore(l), wal.WithSegmentFiler(segment.NewFiler(l.Dir, files)),
+	filer := &oneWriter{SegmentFiler: segment.NewFiler(l.Dir, files)}
+	w, err := wal.Open(l.Dir, wal.WithMetaStore(l), wal.WithSegmentFiler(filer),
 		wal.WithSegmentSize(l.Size), wal.WithLogger(hclog.NewNullLogger()))
 	if err != nil {
 		return nil, err
