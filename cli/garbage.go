@@ -22,7 +22,10 @@ func relaxGarbageCollector(env func(string) string) {
 }
 
 // memoryLimit returns half of the least memory that one of the sources tells, 0 if none does.
-func memoryLimit(sources ...memlimit.Provider) int64 {
+func memoryLimit(sources ...memlimit.Provider) int64 { return leastMemory(sources...) / 2 }
+
+// leastMemory returns the smallest amount of memory that a source reports, or 0 if none does.
+func leastMemory(sources ...memlimit.Provider) int64 {
 	least := uint64(math.MaxUint64)
 	for _, source := range sources {
 		if bytes, err := source(); err == nil && bytes > 0 {
@@ -32,5 +35,5 @@ func memoryLimit(sources ...memlimit.Provider) int64 {
 	if least == math.MaxUint64 {
 		return 0
 	}
-	return int64(least / 2)
+	return int64(min(least, math.MaxInt64))
 }

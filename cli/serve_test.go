@@ -53,10 +53,11 @@ func TestServe_Defaults(t *testing.T) {
 
 // Each flag ends up in its own field.
 func TestServe_EveryFlagIsRead(t *testing.T) {
-	f, err := parseServe(t, "--id n1 --address h:1 --bind 0.0.0.0:2 --data d --log-store bolt --min-ttl 1s --max-ttl 2s --max-leases 3 "+
+	f, err := parseServe(t, "--id n1 --address h:1 --bind 0.0.0.0:2 --data d --log-store bolt --min-ttl 1s --max-ttl 2s --max-leases 3 --max-registers 10 --max-state-bytes 11MiB "+
 		"--heartbeat-timeout 4s --election-timeout 5s --snapshot-threshold 6 --snapshot-interval 7s --trailing-logs 8 --tls-cert c --tls-key p --tls-ca a --keys k --insecure --lab --lab-seed 9 --log-level warn")
 	want := serveFlags{
 		id: "n1", address: "h:1", bind: "0.0.0.0:2", data: "d", store: "bolt", minTTL: time.Second, maxTTL: 2 * time.Second, maxLeases: 3, maxWaiters: 1000,
+		maxRegisters: 10, maxStateBytes: 11 << 20,
 		heartbeatTimeout: 4 * time.Second, electionTimeout: 5 * time.Second,
 		snapshotThreshold: 6, snapshotInterval: 7 * time.Second, trailingLogs: 8, tls: certs.Files{Cert: "c", Key: "p", CA: "a"}, keys: "k", insecure: true, lab: true, labSeed: 9, logLevel: "warn",
 	}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"leasehold/cluster/expiry"
@@ -20,9 +19,6 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	defer cancel()
 	l, err := n.serve(bounded)
 	if err != nil {
-		return Outcome{}, err
-	}
-	if err := n.checkLimits(c); err != nil {
 		return Outcome{}, err
 	}
 	if c.Wait > 0 {
@@ -113,22 +109,4 @@ func (l *leadership) awaitTurn(ctx context.Context, conn *expiry.Conn) (Outcome,
 		return Outcome{}, l.refusal(out)
 	}
 	return out, nil
-}
-
-// checkLimits keeps the table within its limits. Acquires in flight are not counted, so a
-// limit may be exceeded by their number.
-func (n *Node) checkLimits(c lease.Acquire) error {
-	var full, crowded bool
-	n.machine.View(func(t *lease.Table) {
-		newLease, newWaiter := t.Adds(c)
-		full = newLease && t.Len() >= n.cfg.MaxLeases
-		crowded = newWaiter && t.Get(c.Name).Waiters >= n.cfg.MaxWaiters
-	})
-	switch {
-	case full:
-		return &LimitError{"too_many_leases", fmt.Sprintf("%d leases are in use and this server allows no more", n.cfg.MaxLeases)}
-	case crowded:
-		return &LimitError{"too_many_waiters", fmt.Sprintf("%d requests wait for %s and this server allows no more", n.cfg.MaxWaiters, c.Name)}
-	}
-	return nil
 }

@@ -39,14 +39,15 @@ type Gauges struct {
 	Voters, Reachable                 int    // by this node's knowledge, itself among them
 	Clients, Nodes                    int    // connections
 	DivergedPeers                     int    // members whose state differed from this node's at the latest comparison
+	StateBytes, MaxStateBytes         int64  // size of the state, and this node's quota (0 if it has none)
 }
 
 // Gauges returns the present measurements.
 func (n *Node) Gauges() Gauges {
-	g := Gauges{Serves: n.leading.Load().isServing()}
+	g := Gauges{Serves: n.leading.Load().isServing(), MaxStateBytes: n.cfg.MaxStateBytes}
 	n.machine.View(func(t *lease.Table) {
 		g.Held, g.Cooling, g.Waiters, g.Registers = t.Held(), t.Len()-t.Held(), t.Waiters(), t.Registers()
-		g.Applied = t.Applied().Index
+		g.Applied, g.StateBytes = t.Applied().Index, t.Usage().Bytes
 	})
 	g.Clients, g.Nodes = n.transport.Connections()
 	if !n.started() {

@@ -19,9 +19,6 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := n.checkRegisterLimit(c.Register); err != nil {
-		return Outcome{}, err
-	}
 	if err := l.checkToken(ctx, c); err != nil {
 		return Outcome{}, err
 	}
@@ -53,15 +50,4 @@ func (n *Node) Register(ctx context.Context, name string, c Consistency) (*lease
 	var reg *lease.Register
 	read, err := n.readWith(ctx, c, (*leadership).confirmAll, func(t *lease.Table, _ *leadership) { reg = t.Register(name) })
 	return reg, read, err
-}
-
-// checkRegisterLimit bounds the number of registers, which are never removed. Like
-// checkLimits it does not count what is in flight.
-func (n *Node) checkRegisterLimit(name string) error {
-	var full bool
-	n.machine.View(func(t *lease.Table) { full = t.Registers() >= n.cfg.MaxRegisters && t.Register(name) == nil })
-	if full {
-		return &LimitError{TooManyRegisters, fmt.Sprintf("there are %d registers, and this server allows no more; a register stays for good", n.cfg.MaxRegisters)}
-	}
-	return nil
 }

@@ -123,6 +123,7 @@ func (n *Node) submit(batch []*proposal) <-chan struct{} {
 // commit passes a batch to Raft, and finishes each proposal when its outcome is known.
 func (n *Node) commit(batch []*proposal) {
 	n.withholdOvertaken(batch)
+	n.checkLimits(batch)
 	handed := time.Now()
 	for i, future := range n.applyAll(batch) {
 		p := batch[i]
@@ -132,6 +133,8 @@ func (n *Node) commit(batch []*proposal) {
 			if p.err == nil {
 				n.cfg.Meter.Proposed(handed.Sub(p.made), time.Since(handed))
 			}
+		case p.overLimit != nil:
+			p.finish(lease.Result{}, p.overLimit)
 		case p.withheld:
 			p.finish(lease.Result{}, n.withheldError(p))
 		default:

@@ -36,6 +36,11 @@ groups:
         expr: process_open_fds{job="leasehold"} / process_max_fds{job="leasehold"} > 0.8
         for: 1m
         annotations: {summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the files that it may open (ulimit -n)"}
+      # Every node is checked, because its quota applies as soon as it becomes the leader.
+      - alert: LeaseholdQuotaNearlyUsed
+        expr: leasehold_state_bytes / (leasehold_state_quota_bytes > 0) > 0.8
+        for: 1m
+        annotations: {summary: "The state uses {{ $value | humanizePercentage }} of the quota of {{ $labels.instance }} (--max-state-bytes); at 100% new leases are refused"}
       - alert: LeaseholdCertificateEnds
         expr: leasehold_certificate_expires_timestamp_seconds - time() < 14 * 86400
         annotations: {summary: "The certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}

@@ -89,6 +89,7 @@ paths:
         '410': {$ref: '#/components/responses/LeaseLost'}
         '412': {$ref: '#/components/responses/Renewed'}
         '413': {$ref: '#/components/responses/LargeBody'}
+        '429': {$ref: '#/components/responses/QuotaExceeded'}
         '500': {$ref: '#/components/responses/Internal'}
         '503': {$ref: '#/components/responses/WriteUnavailable'}
         '504': {$ref: '#/components/responses/Unknown'}
@@ -1200,15 +1201,24 @@ components:
           schema:
             $ref: '#/components/schemas/Problem'
             required: [retry_after_ms, request_id]
-            properties: {status: {const: 429}, code: {enum: [too_many_leases, too_many_waiters]}}
+            properties: {status: {const: 429}, code: {enum: [too_many_leases, too_many_waiters, quota_exceeded]}}
+    QuotaExceeded:
+      description: The lease was not renewed, because the longer value would exceed the quota on the size of the state. A renewal without a longer value is never refused for this reason.
+      headers: *placeAndRetry
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+            required: [retry_after_ms]
+            properties: {status: {const: 429}, code: {enum: [quota_exceeded]}}
     TooManyRegisters:
-      description: Nothing happened. Registers stay for good and there is no room for another; write to one that exists.
+      description: Nothing happened. Either the server allows no more registers, or the write would exceed the quota on the size of the state.
       headers: *place
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
-            properties: {status: {const: 429}, code: {enum: [too_many_registers]}}
+            properties: {status: {const: 429}, code: {enum: [too_many_registers, quota_exceeded]}}
     Internal:
       description: >-
         A bug, or a disk that fails. The log of the node says more. After a write its outcome is unknown, as with 504.
@@ -1959,6 +1969,7 @@ components:
         - {const: too_many_leases, description: The server is full. Ask again later.}
         - {const: too_many_waiters, description: The queue is full. Ask again later.}
         - {const: too_many_registers, description: Write to a register that exists.}
+        - {const: quota_exceeded, description: The request would grow the state beyond its quota. Retry later.}
         - {const: internal, description: A bug or a failing disk. The log of the node says more.}
         - {const: no_leader, description: 'An election is under way, or the redirect led to a node that does not lead. Ask again.'}
         - {const: no_quorum, description: This node reaches no majority. Ask another.}

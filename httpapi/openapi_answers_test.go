@@ -303,6 +303,19 @@ func playLimits(t *testing.T) []answered {
 	x.say(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000,"wait_ms":1000}`, 429)
 	x.say(node, "PUT /v1/registers/a", `{"value":"v"}`, 200)
 	x.say(node, "PUT /v1/registers/b", `{"value":"v"}`, 429)
+	return append(x.answers, playQuota(t)...)
+}
+
+// playQuota has a node whose quota has room for one small lease.
+func playQuota(t *testing.T) []answered {
+	x := newScene(t, 1, func(c *cluster.Config) { c.MaxStateBytes = 600 })
+	node := x.cluster.Leader().ID()
+	x.say(node, "POST /v1/acquire", `{"name":"a","holder":"h","ttl_ms":60000}`, 200)
+	renew := fmt.Sprintf(`{"name":"a","holder":"h","token":%d,"value":%q}`, x.cluster.Leader().Applied().Index, strings.Repeat("v", 100))
+	x.say(node, "POST /v1/acquire", `{"name":"b","holder":"h","ttl_ms":60000}`, 429)
+	x.say(node, "POST /v1/renew", renew, 429)
+	x.say(node, "POST /v1/batch", `{"calls":[{"renew":`+renew+`}]}`, 200)
+	x.say(node, "PUT /v1/registers/a", `{"value":"v"}`, 429)
 	return x.answers
 }
 

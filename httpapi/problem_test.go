@@ -175,6 +175,7 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 		fmt.Errorf("%w: x", errBodyTooLarge), fmt.Errorf("%w: x", errNoHop), fmt.Errorf("%w: x", errNotReady), errPanic,
 		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive,
 		&revokeError{lease.ErrLost}, &cluster.LimitError{Code: cluster.TooManyRegisters},
+		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
 		&compactedError{}, &otherClusterError{}, &cluster.RenewedError{},
 		lease.ErrCooling, cluster.ErrWaitTimeout,
 		&cluster.Queued{Err: &cluster.Unavailable{}}, &cluster.Unsafe{},

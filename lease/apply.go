@@ -69,12 +69,16 @@ func (t *Table) ResolveReclaim(c Acquire) Acquire {
 // a waiter to the queue of one. One that repeats a request adds neither.
 func (t *Table) Adds(c Acquire) (newLease, newWaiter bool) {
 	l := t.Get(c.Name)
-	known := l.HeldBy(c.Holder, c.RequestID) || t.waiters.find(c.request()) != nil ||
-		t.ended.byRequest(c.Name, c.Holder, c.RequestID) != nil
-	if known || c.reclaims(l) {
+	if t.knows(c) || c.reclaims(l) {
 		return false, false
 	}
 	return l == nil, l != nil && c.Wait > 0
+}
+
+// knows reports whether c repeats a request that is granted, is queued or has ended.
+func (t *Table) knows(c Acquire) bool {
+	return t.Get(c.Name).HeldBy(c.Holder, c.RequestID) || t.waiters.find(c.request()) != nil ||
+		t.ended.byRequest(c.Name, c.Holder, c.RequestID) != nil
 }
 
 func (c Renew) apply(t *Table, e Entry) Result { return t.renew(e, c, nil) }

@@ -32,6 +32,7 @@ func (w *Waiter) request() request { return request{w.Name, w.Holder, w.RequestI
 type waitQueue struct {
 	byPlace   btree.Map[string, *Waiter]
 	byRequest map[request]*Waiter
+	bytes     int64 // size of all waiters; see size.go
 }
 
 // placeKey sorts by name, then by place. A name has no byte 0, so the places of
@@ -46,11 +47,13 @@ func (q *waitQueue) add(w *Waiter) {
 	}
 	q.byPlace.Set(placeKey(w.Name, w.Place), w)
 	q.byRequest[w.request()] = w
+	q.bytes += w.size()
 }
 
 func (q *waitQueue) remove(w *Waiter) {
 	q.byPlace.Delete(placeKey(w.Name, w.Place))
 	delete(q.byRequest, w.request())
+	q.bytes -= w.size()
 }
 
 // find returns the waiter of that request, nil if it is in no queue.

@@ -51,6 +51,13 @@ const (
 //   - the token is live: at this entry its holder holds the lease. Only a
 //     resource inside the same log can know.
 func (c Write) apply(t *Table, e Entry) Result {
+	r := c.outcome(t, e)
+	t.putRegister(r.Register)
+	return r
+}
+
+// outcome returns the result that c has at entry e, without changing the table.
+func (c Write) outcome(t *Table, e Entry) Result {
 	old, _ := t.registers.Get(c.Register)
 	if old == nil {
 		old = &Register{Name: c.Register}
@@ -81,15 +88,16 @@ func (c Write) apply(t *Table, e Entry) Result {
 	kept := old.Writes[max(0, len(old.Writes)+1-WritesKept):]
 	reg.Writes = append(slices.Clone(kept), write)
 
-	t.putRegister(&reg)
 	r.Register, r.Events = &reg, []Event{ev}
 	return r
 }
 
 func (t *Table) putRegister(reg *Register) {
-	if old, replaced := t.registers.Set(reg.Name, reg); replaced {
+	old, replaced := t.registers.Set(reg.Name, reg)
+	if replaced {
 		t.hash.remove(old)
 	}
+	t.bytes += reg.size() - old.size()
 	t.hash.add(reg)
 }
 

@@ -49,6 +49,7 @@ type Table struct {
 	registers btree.Map[string, *Register]
 	ended     endedRing
 	requests  requestIndex
+	bytes     int64 // size of the leases and registers; see size.go
 
 	clusterID string
 	leader    Lead  // the latest
@@ -144,6 +145,7 @@ func (t *Table) put(l *Lease) {
 		old, _ = t.leases.Set(l.Name, updated)
 	}
 	t.hash += stateHash(updated.hash) - stateHash(old.hash)
+	t.bytes += l.size() - old.size()
 	if old.State() == Held {
 		t.held--
 	}

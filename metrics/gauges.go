@@ -14,6 +14,7 @@ type gauges struct {
 	waiters, registers, streams   prometheus.Gauge
 	leader, term, applied, behind prometheus.Gauge
 	voters, reachable, diverged   prometheus.Gauge
+	stateBytes, quota             prometheus.Gauge
 }
 
 func newGauges(r *prometheus.Registry) gauges {
@@ -27,6 +28,8 @@ func newGauges(r *prometheus.Registry) gauges {
 		leases:      by("state", "leases", "Leases that are held or cooling."),
 		waiters:     one("waiters", "Requests in the queues of all leases."),
 		registers:   one("registers", "Registers that were ever written to."),
+		stateBytes:  one("state_bytes", "Estimated size of all leases, waiters and registers, as counted against the quota."),
+		quota:       one("state_quota_bytes", "The quota that this node enforces while it leads (--max-state-bytes), or 0 if it has none."),
 		leader:      one("leader", "1 if this node leads and serves, else 0."),
 		term:        one("term", "The term of Raft in which this node is."),
 		applied:     one("applied_index", "The entry of the log up to which this node has come."),
@@ -48,6 +51,8 @@ func (x *gauges) set(g cluster.Gauges, streams int) {
 	x.leases.WithLabelValues("cooling").Set(float64(g.Cooling))
 	x.waiters.Set(float64(g.Waiters))
 	x.registers.Set(float64(g.Registers))
+	x.stateBytes.Set(float64(g.StateBytes))
+	x.quota.Set(float64(g.MaxStateBytes))
 	x.leader.Set(float64(leader))
 	x.term.Set(float64(g.Term))
 	x.applied.Set(float64(g.Applied))

@@ -88,6 +88,7 @@ func TestMetrics_Count(t *testing.T) {
 			`leasehold_leader 1`,
 			`leasehold_leases{state="held"} 1`,
 			`leasehold_registers 1`,
+			`leasehold_state_quota_bytes 0`,
 			`leasehold_voters 1`,
 			`leasehold_voters_reachable 1`,
 			`leasehold_behind_entries 0`,

@@ -41,4 +41,5 @@ const (
 	CodeTooManyLeases    = "too_many_leases"
 	CodeTooManyWaiters   = "too_many_waiters"
 	CodeTooManyRegisters = "too_many_registers"
+	CodeQuotaExceeded    = "quota_exceeded"
 )

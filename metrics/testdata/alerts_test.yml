@@ -43,6 +43,12 @@ tests:
       - {series: 'process_open_fds{job="leasehold",instance="n1"}', values: 801x80}
       - {series: 'process_max_fds{job="leasehold",instance="n1"}', values: 1000x80}
       - {series: 'leasehold_certificate_expires_timestamp_seconds{instance="n1"}', values: 1123200x80}
+      - {series: 'leasehold_state_bytes{instance="n1"}', values: 801x80}
+      - {series: 'leasehold_state_quota_bytes{instance="n1"}', values: 1000x80}
+      - {series: 'leasehold_state_bytes{instance="n2"}', values: 801x80}
+      - {series: 'leasehold_state_quota_bytes{instance="n2"}', values: 0x80}
+      - {series: 'leasehold_state_bytes{instance="n3"}', values: 801x80}
+      - {series: 'leasehold_state_quota_bytes{instance="n3"}', values: 1002x80}
       - {series: 'leasehold_reload_errors_total{instance="n1",file="keys"}', values: 0+15x80}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -56,6 +62,7 @@ tests:
           - {labels: '{alertname="LeaseholdBehind"}', value: 1}
           - {labels: '{alertname="LeaseholdStarved"}', value: 1}
           - {labels: '{alertname="LeaseholdFileDescriptors"}', value: 1}
+          - {labels: '{alertname="LeaseholdQuotaNearlyUsed"}', value: 1}
           - {labels: '{alertname="LeaseholdCertificateEnds"}', value: 1}
           - {labels: '{alertname="LeaseholdReloadFailed"}', value: 1}
           - {labels: '{alertname="LeaseholdStaleWriter"}', value: 1}

@@ -1,0 +1,87 @@
+package lease_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"leasehold/lease"
+)
+
+// A forecast that starts at any state agrees with the table after any commands, and leaves its own
+// table unchanged. Growth reports every increase, and a restored table has the same usage.
+func TestForecast_AgreesWithTable(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m, table, base := newModel(), &lease.Table{}, &lease.Table{}
+		e := lease.Entry{Index: 1, Term: 1}
+		m.apply(e, lease.Lead{})
+		table.Apply(e, lease.Lead{})
+		base.Apply(e, lease.Lead{})
+		next := func() lease.Command {
+			e.Index++
+			c := drawCommand(t, m, e)
+			m.apply(e, c)
+			return c
+		}
+		for i := range rapid.IntRange(0, 4).Draw(t, "queued requests") {
+			e.Index++
+			c := lease.Acquire{Name: "a", Holder: "alice", RequestID: strings.Repeat("q", i+1), TTL: time.Second, Wait: time.Second}
+			m.apply(e, c)
+			table.Apply(e, c)
+			base.Apply(e, c)
+		}
+		for range rapid.IntRange(0, 40).Draw(t, "steps before") {
+			c := next()
+			table.Apply(e, c)
+			base.Apply(e, c)
+		}
+		forecast, hash, usage := base.Forecast(), base.Hash(), base.Usage()
+		for range rapid.IntRange(1, 40).Draw(t, "steps") {
+			c := next()
+			growth, before := forecast.Growth(c), table.Usage()
+			forecast.Add(c)
+			table.Apply(e, c)
+			after := table.Usage()
+			if got := forecast.Usage(); got != after {
+				t.Fatalf("after %+v the forecast is %+v, want %+v", c, got, after)
+			}
+			want := lease.Usage{
+				Leases: max(after.Leases-before.Leases, 0), Waiters: max(after.Waiters-before.Waiters, 0),
+				Registers: after.Registers - before.Registers, Bytes: max(after.Bytes-before.Bytes, 0),
+			}
+			if growth != want {
+				t.Fatalf("the growth of %+v is %+v, want %+v", c, growth, want)
+			}
+		}
+		for _, name := range modelNames {
+			if got, want := forecast.Waiters(name), len(slices.Collect(table.WaitersOf(name))); got != want {
+				t.Fatalf("the forecast has %d waiters for %s, want %d", got, name, want)
+			}
+		}
+		if base.Hash() != hash || base.Usage() != usage {
+			t.Fatal("the forecast has changed its table")
+		}
+		if got := checkRebuilds(t, table).Usage(); got != table.Usage() {
+			t.Fatalf("the restored table has usage %+v, want %+v", got, table.Usage())
+		}
+	})
+}
+
+func TestMaxGrowth_IsThatOfTheLargestWaiter(t *testing.T) {
+	c := lease.Acquire{
+		Name: strings.Repeat("n", lease.MaxNameLen), Holder: strings.Repeat("h", lease.MaxHolderLen), RequestID: "first",
+		Value: strings.Repeat("v", lease.MaxValueLen), TTL: time.Second, Wait: time.Second,
+	}
+	var table lease.Table
+	table.Apply(lease.Entry{Index: 1}, c)
+	c.RequestID = strings.Repeat("r", lease.MaxRequestIDLen)
+	if got := table.Forecast().Growth(c).Bytes; got != lease.MaxGrowth {
+		t.Errorf("the largest waiter adds %d bytes, want %d", got, lease.MaxGrowth)
+	}
+	if got := table.Forecast().Growth(lease.Write{Register: c.Name, Value: c.Value}).Bytes; got > lease.MaxGrowth {
+		t.Errorf("the largest register adds %d bytes, want at most %d", got, lease.MaxGrowth)
+	}
+}
