@@ -3,8 +3,23 @@ package fence
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strconv"
 )
+
+// SetHeader sets the headers that [Middleware] checks, on a request to a fenced resource:
+//
+//	fence.SetHeader(r.Header, l.Token(), l.ClusterID())
+//
+// An empty clusterID removes [ClusterHeader]. A resource that pins its cluster refuses such a request.
+func SetHeader(h http.Header, token uint64, clusterID string) {
+	h.Set(TokenHeader, strconv.FormatUint(token, 10))
+	if clusterID == "" {
+		h.Del(ClusterHeader)
+	} else {
+		h.Set(ClusterHeader, clusterID)
+	}
+}
 
 // ParseToken reads a token as it stands in a header: decimal digits, no sign, no
 // leading zero, 1 … 2⁶⁴-1. Its error wraps [ErrToken].

@@ -127,16 +127,23 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 // Extend keeps a claim for ttl from now, and gives the item with its new Until. It
 // may come late, as long as nobody else has claimed the row. Errors:
 // [*ItemError], [ErrRetry], and those of the database.
+//
+// The item is returned with an error too, so that the caller can retry or complete it. Its Until
+// is then the earlier of the old and the new time, since the statement may have taken effect.
+// After an [*ItemError] the claim has ended, and Until is zero.
 func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.Duration) (Item[K], error) {
 	if ttl < time.Millisecond {
-		return Item[K]{}, fmt.Errorf("sqlfence: cannot claim for %v, the least is 1ms", ttl)
+		return item, fmt.Errorf("sqlfence: cannot claim for %v, the least is 1ms", ttl)
 	}
 	until := time.Now().Add(ttl)
-	if err := t.change(ctx, q, item, "lease_until = "+t.Dialect.after(4), millis(ttl)); err != nil {
-		return Item[K]{}, err
+	err := t.change(ctx, q, item, "lease_until = "+t.Dialect.after(4), millis(ttl))
+	switch {
+	case errors.Is(err, ErrItemLost):
+		item.Until = time.Time{}
+	case err == nil, until.Before(item.Until):
+		item.Until = until
 	}
-	item.Until = until
-	return item, nil
+	return item, err
 }
 
 // millis rounds up: the database must not give a row to another before [Item.Until].

@@ -28,6 +28,26 @@ func TestItems_Claim_Answers(t *testing.T) {
 	}
 }
 
+// A failed extension returns the claim, with the earliest time at which it may end.
+func TestItems_Extend_KeepsTheClaimAfterAnError(t *testing.T) {
+	broken := exchange{err: errors.New("connection reset")}
+	db, _ := play(t, broken, broken, exchange{n: 0}, exchange{})
+	claim := sqlfence.Item[string]{Key: "x", Fence: 3, Until: time.Now().Add(time.Hour)}
+	for _, ttl := range []time.Duration{0, 2 * time.Hour} {
+		if item, err := items.Extend(t.Context(), db, claim, ttl); err == nil || item != claim {
+			t.Errorf("extending for %v returned %+v, %v; want the unchanged item and an error", ttl, item, err)
+		}
+	}
+	item, err := items.Extend(t.Context(), db, claim, time.Minute)
+	if err == nil || item.Fence != 3 || item.Until.IsZero() || time.Until(item.Until) > time.Minute {
+		t.Errorf("shortening returned %+v, %v; want the shorter time and an error", item, err)
+	}
+	item, err = items.Extend(t.Context(), db, claim, time.Minute)
+	if !errors.Is(err, sqlfence.ErrItemLost) || item.Key != "x" || !item.Until.IsZero() {
+		t.Errorf("extending a lost claim returned %+v, %v; want no time left", item, err)
+	}
+}
+
 // TestItems_Refuses ensures that what cannot be right never gets to the database.
 func TestItems_Refuses(t *testing.T) {
 	db, _ := play(t)
