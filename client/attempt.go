@@ -12,11 +12,11 @@ import (
 // Acquire gets a lease, which is then renewed until it is released or lost. It
 // waits as long as the options say, and no longer than ctx.
 //
-// Errors: [ErrNotAcquired] if the lease is not to be had, which is [ErrHeld] or
-// [ErrCooling] now, [ErrWaitTimeout] within the wait, or the end of ctx; [ErrLost] or [ErrRequestEnded] if the
-// answer came so late that the grant was over, [ErrUnavailable], [ErrUnknown],
-// [ErrClosed], and others of the server as *[Error]. If ctx ends the error has its
-// cause.
+// Errors: [ErrNotAcquired] if the lease is taken, which is [ErrHeld] or [ErrCooling] without a
+// wait, and [ErrWaitTimeout] or the end of ctx with a wait; [ErrLost] or [ErrRequestEnded] if the
+// grant ended before its response arrived; [ErrUnavailable], [ErrUnknown], [ErrClosed], and other
+// refusals as *[Error]. If ctx ends, the error wraps its cause. If no server was serving the
+// request at that time, the error also wraps the reason and is not [ErrNotAcquired].
 //
 // Without an error the lease is held. After an error no further attempt is sent. If one that
 // was sent may have been granted, the client looks the request up in the background for a few
@@ -38,52 +38,52 @@ func (c *Client) Acquire(ctx context.Context, name string, o AcquireOptions) (*L
 		return nil, err
 	}
 	begun := time.Now()
+	var reported time.Time // when a limit was last reported
 	for round := 0; ; round++ {
-		l, err := c.attempt(ctx, name, o, o.nextWait(ctx, begun))
-		if c.releasedLeftover(ctx, err) {
-			continue
-		}
-		if err == nil || !o.keepsWaiting(ctx, begun, err) {
-			return l, c.nameHolder(ctx, name, o, err)
-		}
-		if !sleep(ctx, backoff(round)) {
-			return nil, c.nameHolder(ctx, name, o, cancelled(ctx))
+		q := &queueing{wait: o.nextWait(ctx, begun)}
+		l, err := c.attempt(ctx, name, o, q)
+		switch {
+		case err == nil:
+			return l, nil
+		case ctx.Err() != nil:
+			return nil, c.interrupted(ctx, name, o, q, err)
+		case c.releasedLeftover(ctx, err):
+		case !o.keepsWaiting(ctx, begun, err):
+			return nil, err
+		default:
+			if isOverLimit(err) && time.Since(reported) >= troubleAfter {
+				reported = time.Now()
+				c.reportWait(ctx, name, err)
+			}
+			if !sleep(ctx, backoff(round)) {
+				return nil, c.interrupted(ctx, name, o, q, err)
+			}
 		}
 	}
-}
-
-// attempt is one acquire, by one request id.
-type attempt struct {
-	client  *Client
-	request wire.AcquireRequest
 }
 
 // attempt acquires under a new request ID. After an error it releases what that ID was granted.
-func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, wait time.Duration) (*Lease, error) {
-	a := &attempt{c, wire.AcquireRequest{
+func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, q *queueing) (*Lease, error) {
+	request := wire.AcquireRequest{
 		Name: name, Holder: c.holder, TTLMillis: o.ttl().Milliseconds(), RequestID: rand.Text(), Value: o.Value,
-		WaitMillis: wait.Milliseconds(), LockDelayMillis: o.LockDelay.Milliseconds(), Reclaim: o.Reclaim,
-	}}
+		WaitMillis: waitMillis(q.wait), LockDelayMillis: roundUp(o.LockDelay).Milliseconds(), Reclaim: o.Reclaim,
+	}
 	if ctx.Err() != nil {
 		return nil, cancelled(ctx)
 	}
-	begun := time.Now()
-	g, err := c.api.acquire(ctx, a.request)
+	begun, asking := time.Now(), ctx
+	if q.wait > 0 {
+		asking = WithTrouble(ctx, func(err error) { c.reportWait(ctx, name, err) })
+	}
+	g, err := c.api.acquire(asking, request, q)
 	if err != nil {
 		if mayHaveLeftovers(err) {
-			c.abandon(a.request)
-		}
-		if ctx.Err() != nil {
-			err = cancelled(ctx)
+			c.abandon(request)
 		}
 		return nil, err
 	}
 	l := newLease(c, ctx, g, o.ttl(), begun)
-	// The grant is no older than the request, so counting from begun is always safe.
-	// It is of use only if little time has passed.
-	if time.Since(begun) > o.ttl()/10 {
-		err = a.confirm(ctx, l)
-	}
+	err = l.confirmIfOld(ctx)
 	switch {
 	case err != nil:
 	case ctx.Err() != nil:
@@ -94,21 +94,25 @@ func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, wai
 	if err != nil {
 		l.end(err)
 		c.cleanUp(func(background context.Context) {
-			_ = c.releaseGrant(background, wire.ReleaseRequest{Name: name, Holder: c.holder, Token: g.Token}, releaseTimeout)
+			c.reportLeftover(name, c.releaseGrant(background, wire.ReleaseRequest{Name: name, Holder: c.holder, Token: g.Token}, releaseTimeout))
 		})
 		return nil, err
 	}
 	return l, nil
 }
 
-// confirm renews a grant whose deadline is not known, until it is confirmed or
-// lost.
-func (a *attempt) confirm(ctx context.Context, l *Lease) error {
-	ctx, cancel := context.WithTimeout(ctx, a.client.api.timeout)
+// confirmIfOld prepares a new Lease for its caller. The lease counts from before its request was
+// first sent, which is always safe but leaves little time if the call took long. In that case it is
+// renewed until a renewal is confirmed in time, or the lease is lost.
+func (l *Lease) confirmIfOld(ctx context.Context) error {
+	if from, ttl := l.basis(); time.Since(from) <= ttl/10 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.client.api.timeout)
 	defer cancel()
 	for round := 0; ; round++ {
 		sent := time.Now()
-		g, err := a.renewOnce(ctx, l)
+		g, err := l.renewOnce(ctx)
 		if refusal, ok := isLoss(err); ok {
 			return lostByServer(l.name, l.token, refusal)
 		}
@@ -125,10 +129,10 @@ func (a *attempt) confirm(ctx context.Context, l *Lease) error {
 	}
 }
 
-func (a *attempt) renewOnce(ctx context.Context, l *Lease) (wire.Grant, error) {
+func (l *Lease) renewOnce(ctx context.Context) (wire.Grant, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.TTL()) // later an answer proves nothing
 	defer cancel()
-	return a.client.api.renew(ctx, wire.RenewRequest{Name: l.name, Holder: a.request.Holder, Token: l.token}, false)
+	return l.client.api.renew(ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, untilAnswered)
 }
 
 // cancelled is the error of a call whose context has ended.

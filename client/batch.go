@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"sync"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -29,13 +31,16 @@ type batch struct {
 	cancel  context.CancelFunc
 	live    int     // of its leases, those that are not over; guarded by the renewer's mutex
 	jitter  float64 // of the backoff after a failure, see retryAt
+	// persistence is allAtOnce if one of the leases is close to its deadline, else oneRound.
+	persistence persistence
+	failed      sync.Once // reports one failure, even if the leases are renewed one by one
 }
 
 // batchesLocked divides leases into batches. Their names are distinct within one.
-func (r *renewer) batchesLocked(due []*Lease) (all []*batch) {
+func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*batch) {
 	for len(due) > 0 {
 		var later []*Lease
-		b, bytes := &batch{renewer: r, jitter: rand.Float64()}, 0
+		b, bytes := &batch{renewer: r, jitter: rand.Float64(), persistence: oneRound}, 0
 		for i, l := range due {
 			// Of the body: {"name":"…","token":18446744073709551615},
 			if bytes += len(l.name) + 41; len(b.leases) == maxBatch || bytes > maxBatchBytes {
@@ -46,7 +51,11 @@ func (r *renewer) batchesLocked(due []*Lease) (all []*batch) {
 		}
 		ttl := time.Duration(0)
 		for _, l := range b.leases {
-			ttl = max(ttl, l.TTL())
+			from, own := l.basis()
+			if isUrgent(now, from, own) {
+				b.persistence = allAtOnce
+			}
+			ttl = max(ttl, own)
 			l.plan.batches = append(l.plan.batches, b)
 		}
 		b.live = len(b.leases)
@@ -70,7 +79,7 @@ func (b *batch) run() {
 	for _, l := range b.leases {
 		many.Renewals = append(many.Renewals, wire.Renewal{Name: l.name, Token: l.token})
 	}
-	answer, err := b.renewer.client.api.renewMany(b.ctx, many, true)
+	answer, err := b.renewer.client.api.renewMany(b.ctx, many, b.persistence)
 	switch {
 	case err != nil && refusesAll(err):
 		// This server does not know the call, or something is wrong with one of the
@@ -87,6 +96,21 @@ func (b *batch) run() {
 	}
 }
 
+// report passes the failure of a renewal to Config.OnError. A loss is reported when the lease
+// ends, and a renewal that was cancelled because its leases have ended has not failed.
+func (b *batch) report(l *Lease, err error) {
+	if _, lost := isLoss(err); err == nil || lost || errors.Is(b.ctx.Err(), context.Canceled) {
+		return
+	}
+	b.failed.Do(func() {
+		what := l.name
+		if len(b.leases) > 1 {
+			what = fmt.Sprintf("%s (in a batch of %d leases)", l.name, len(b.leases))
+		}
+		b.renewer.client.reporter.report(fmt.Errorf("renew %s: %w", what, err))
+	})
+}
+
 // refusesAll reports whether the server has refused a whole batch and will again.
 func refusesAll(err error) bool {
 	var e *Error
@@ -95,7 +119,7 @@ func refusesAll(err error) bool {
 
 func (b *batch) renewOne(l *Lease) {
 	sent := time.Now()
-	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, true)
+	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, b.persistence)
 	b.renewer.finished(l, b, renewal{sent, g.TTLMillis, g.Index, err})
 }
 

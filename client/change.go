@@ -26,25 +26,54 @@ const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 // codeRenewed is that of a renewal which another one has overtaken.
 const codeRenewed = "renewed"
 
-// Refresh changes the TTL of the lease, in whole milliseconds, and renews it. Errors: a
-// *[LostError], [ErrUnknown], [ErrUnavailable], a [FieldError].
+// Refresh changes the TTL of the lease, rounded up to whole milliseconds, and renews it. Errors: a
+// *[LostError], [ErrUnknown], [ErrUnavailable], a [FieldError]. The call ends when the lease ends.
 //
 // A shorter TTL counts from the moment it is sent. After an error it keeps counting until a later
 // Refresh or [Lease.SetValue] succeeds, because a proxy may have delivered a copy of the request
 // other than the one that was refused.
 func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
-	if ttl <= 0 || ttl%time.Millisecond != 0 {
-		return &FieldError{Field: "TTL", Detail: fmt.Sprintf("is %v, it must be whole milliseconds", ttl)}
+	if err := checkNewTTL(ttl); err != nil {
+		return err
 	}
 	if err := l.Err(); err != nil {
 		return err
 	}
-	_, err := l.renew(ctx, wire.RenewRequest{TTLMillis: ttl.Milliseconds()})
+	_, err := l.renew(ctx, wire.RenewRequest{TTLMillis: roundUp(ttl).Milliseconds()})
+	return l.changeError(err)
+}
+
+// minNewTTL is the shortest TTL to which a lease can be changed. The margin would take about half
+// of a shorter TTL, so merely sending it would lose the lease, even if the server refused it.
+const minNewTTL = 25 * time.Millisecond
+
+func checkNewTTL(ttl time.Duration) error {
+	if ttl < minNewTTL {
+		return &FieldError{Field: "TTL", Detail: fmt.Sprintf("is %v, it must be at least %v", ttl, minNewTTL)}
+	}
+	return nil
+}
+
+// changeError returns the error of a change that ended with err. The end of the lease takes
+// precedence, unless Close has interrupted the change.
+func (l *Lease) changeError(err error) error {
+	if errors.Is(err, ErrClosed) {
+		return err
+	}
 	return cmp.Or(l.Err(), err)
 }
 
 // renew sends a renewal for a caller, who may change the TTL and the value by it.
 func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, error) {
+	ttl := time.Duration(min(max(r.TTLMillis, -maxMillis), maxMillis)) * time.Millisecond
+	if err := checkNewTTL(ttl); ttl != 0 && err != nil {
+		return wire.Grant{}, err
+	}
+	ctx, done, err := l.begin(ctx)
+	if err != nil {
+		return wire.Grant{}, err
+	}
+	defer done()
 	r.Name, r.Holder, r.Token = l.name, l.Holder(), l.token
 	select {
 	case l.changing <- struct{}{}:
@@ -57,17 +86,17 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 			return g, err
 		}
 	}
-	l.askTTL(time.Duration(r.TTLMillis) * time.Millisecond)
+	l.askTTL(ttl)
 	g, err := l.send(ctx, r)
 	if l.changeUnknown = err != nil; l.changeUnknown {
 		return g, err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.validity.asked = ttlChange{} // servers now refuse every copy of an earlier change
-	if r.Value != nil {
-		l.value = *r.Value
-	}
+	l.update(func() {
+		l.validity.asked = ttlChange{} // servers now refuse every copy of an earlier change
+		if r.Value != nil {
+			l.value = *r.Value
+		}
+	})
 	return g, nil
 }
 
@@ -109,9 +138,6 @@ func (l *Lease) askTTL(ttl time.Duration) {
 	if ttl == 0 {
 		return
 	}
-	l.mu.Lock()
-	l.validity.ask(ttl, time.Now())
-	l.mu.Unlock()
+	l.update(func() { l.validity.ask(ttl, time.Now()) })
 	l.client.renewer.renewEarlier(l)
-	l.notify()
 }

@@ -1,20 +1,51 @@
 package client
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
-// watcher notifies the callers of Changed.
+// watcher notifies the callers of Changed. The state of a lease changes in two ways: time passes,
+// which the timer notices, or [Lease.update] changes the lease. The timer may be late, so a caller
+// can see the state Uncertain while seen is still Held. An update therefore compares the states
+// both before and after its change. Otherwise a renewal would hide that the lease was uncertain.
 type watcher struct {
-	changed chan struct{} // nil if nobody has asked since the last change
-	seen    State         // when it was asked for
-	timer   *time.Timer   // to look again when a renewal is overdue
+	changed chan struct{} // nil if Changed has not been called since the last change
+	seen    State         // the state when the channel was made
+	timer   *time.Timer   // fires when a renewal is overdue
+}
+
+// WaitHeld returns nil as soon as the lease is [Held]. Call it before each step of the work: it
+// blocks while the lease is [Uncertain], because a renewal may still be confirmed.
+//
+// If the lease is lost or released, WaitHeld returns [Lease.Err]. If ctx has ended, it returns an
+// error that wraps the error and the cause of ctx, even if the lease is held.
+func (l *Lease) WaitHeld(ctx context.Context) error {
+	for {
+		state := l.State()
+		switch {
+		case state == Lost, state == Released:
+			return l.Err()
+		case ctx.Err() != nil:
+			return cancelled(ctx)
+		case state == Held:
+			return nil
+		}
+		if changed := l.Changed(); l.State() == Uncertain {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}
 }
 
 // Changed returns a channel that is closed when State changes: when the lease becomes
-// uncertain, when it is held again, and when it is over. Get the channel first, then look at
-// the State, then wait. After a change there is a new channel.
+// uncertain, when it is held again, and when it ends. Get the channel first, then call
+// State, then wait. After a change there is a new channel.
 func (l *Lease) Changed() <-chan struct{} {
 	l = l.orNotAcquired()
-	_ = l.Err() // ends it if it is late
+	_ = l.Err() // ends the lease if its deadline has passed
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.endCause != nil {
@@ -28,19 +59,30 @@ func (l *Lease) Changed() <-chan struct{} {
 
 func (l *Lease) untilOverdueLocked() time.Duration { return time.Until(overdue(l.validity.basis())) }
 
-// notify closes the channel of Changed if the state has changed.
-func (l *Lease) notify() {
+// update calls change with the mutex held. Everything that can change the state goes through it.
+func (l *Lease) update(change func()) {
 	l.mu.Lock()
-	wanted := l.watcher.changed != nil
-	l.mu.Unlock()
-	if !wanted {
-		return
-	}
+	defer l.mu.Unlock()
+	l.notifyLocked()
+	change()
+	l.notifyLocked()
+}
+
+// notify is called by the timer of the watcher.
+func (l *Lease) notify() {
 	_ = l.Err()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch w, state := &l.watcher, l.stateLocked(); {
-	case w.changed == nil: // it has been told meanwhile
+	l.notifyLocked()
+}
+
+// notifyLocked closes the channel of Changed if the state has changed.
+func (l *Lease) notifyLocked() {
+	w := &l.watcher
+	if w.changed == nil {
+		return
+	}
+	switch state := l.stateLocked(); {
 	case state != w.seen:
 		w.timer.Stop()
 		close(w.changed)

@@ -1,6 +1,9 @@
 package client
 
 import (
+	"context"
+	"errors"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,4 +41,69 @@ func TestLease_Changed_BesideARenewal(t *testing.T) {
 			l.end(ErrReleased)
 		}
 	})
+}
+
+// A caller can see that the lease is uncertain before the timer of Changed has fired.
+func TestLease_Changed_WithALateTimer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := outage(t, nil)
+		l := mustAcquire(t, c, "x", AcquireOptions{})
+		changed := l.Changed()
+		backdate(l, DefaultTTL*6/10)
+		if state := l.State(); state != Uncertain {
+			t.Fatalf("the lease is %v", state)
+		}
+		l.renewed(renewal{sent: time.Now()})
+		select {
+		case <-changed:
+		default:
+			t.Errorf("the lease is %v again, and the channel is open", l.State())
+		}
+	})
+}
+
+func TestLease_WaitHeld_BlocksWhileUncertain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, down := outage(t, nil)
+		l := mustAcquire(t, c, "x", AcquireOptions{})
+		if err := l.WaitHeld(within(t, 0)); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("held, with a context that has ended: %v", err)
+		}
+		down.Store(true)
+		time.Sleep(DefaultTTL / 2)
+		if err := l.WaitHeld(within(t, time.Second)); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("uncertain until the context ends: %v", err)
+		}
+		time.AfterFunc(time.Second, func() { down.Store(false) })
+		if err := l.WaitHeld(t.Context()); err != nil || l.State() != Held {
+			t.Errorf("after the outage: %v, and the lease is %v", err, l.State())
+		}
+		down.Store(true)
+		time.Sleep(DefaultTTL / 2)
+		if err := l.WaitHeld(t.Context()); !errors.Is(err, ErrLost) {
+			t.Errorf("uncertain until the deadline: %v", err)
+		}
+		if err := (*Lease)(nil).WaitHeld(t.Context()); !errors.Is(err, ErrNotAcquired) {
+			t.Errorf("a nil lease: %v", err)
+		}
+	})
+}
+
+func TestLease_Err_AgreesWithTheContext(t *testing.T) {
+	c, _, _ := outage(t, nil)
+	for i := range 2000 {
+		l := newLease(c, t.Context(), granted{}.Grant, time.Hour, time.Now())
+		done := l.Done()
+		go l.Drop()
+		for spins := 1; l.Err() == nil; spins++ {
+			if spins%1000 == 0 { // rarely, since the race needs both goroutines to run in parallel
+				runtime.Gosched()
+			}
+		}
+		select {
+		case <-done:
+		default:
+			t.Fatalf("round %d: Err is %v, but the context has not ended", i, l.Err())
+		}
+	}
 }

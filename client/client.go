@@ -19,6 +19,8 @@ type Client struct {
 	api     *API
 	holder  string
 	renewer *renewer
+	// reporter passes background errors to Config.OnError.
+	reporter reporter
 	// abandoned has as its keys the IDs of the requests that are being withdrawn.
 	abandoned sync.Map
 
@@ -31,6 +33,8 @@ type Client struct {
 	cancel      context.CancelCauseFunc
 	cleanupCtx  context.Context // ends the cleanup too
 	stopCleanup context.CancelFunc
+	apiCtx      context.Context // ends the remaining calls of the API, as the last step of Close
+	stopAPI     context.CancelFunc
 }
 
 // New makes a client. It makes no connection yet, and runs nothing until it has a
@@ -40,7 +44,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{api: api, holder: config.Holder}
+	c := &Client{api: api, holder: config.Holder, reporter: reporter{hook: config.OnError}}
 	if c.holder == "" {
 		c.holder = NewHolder()
 	}
@@ -48,6 +52,7 @@ func New(config Config) (*Client, error) {
 	api.leases = c.renewer
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.cleanupCtx, c.stopCleanup = context.WithCancel(context.Background())
+	c.apiCtx, c.stopAPI = context.WithCancel(context.Background())
 	return c, nil
 }
 
@@ -57,10 +62,9 @@ func (c *Client) API() *API { return c.api }
 // Holder is what the client calls itself.
 func (c *Client) Holder() string { return c.holder }
 
-// Close ends every call under way with [ErrClosed], releases the leases that the
-// client still holds, and closes idle connections. Call it when nothing that they
-// protect goes on. It waits for what is being cleaned up, at most 2 s after the
-// releases; each of those is bounded as [Lease.Release] is.
+// Close ends every call in progress with [ErrClosed], releases the leases that the client
+// still holds, and closes idle connections. Call it after the work that they protect has ended.
+// It takes at most 7 s: 5 s for all releases together, and 2 s for the cleanup after acquires.
 func (c *Client) Close() error {
 	leases := c.renewer.close() // first, for a release that enter does not count must be that of one of these
 	c.mu.Lock()
@@ -73,6 +77,7 @@ func (c *Client) Close() error {
 	late.Stop()
 	c.stopCleanup()
 	c.api.closed.Store(true)
+	c.stopAPI()
 	return errors.Join(err, c.api.Close())
 }
 
@@ -96,8 +101,13 @@ func inParallel[T any](limit int, items []T, do func(T)) {
 
 // untilClosed returns a context that also ends when the client is closed.
 func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
+	return closeWith(ctx, c.ctx)
+}
+
+// closeWith returns a context that also ends, with the cause [ErrClosed], when closing ends.
+func closeWith(ctx, closing context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
+	stop := context.AfterFunc(closing, func() { cancel(ErrClosed) })
 	return ctx, func() {
 		stop()
 		cancel(nil)

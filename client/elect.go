@@ -31,11 +31,13 @@ const minTerm = time.Second
 // Elect campaigns for a lease again and again, and calls lead each time that it has
 // it. The context of lead ends when the lease is lost or ctx ends, with the reason
 // as its cause; lead must then come to its end. The lease goes on being renewed
-// while it does, and is released only after lead has returned.
+// while it does, and is released only after lead has returned. The Err method of that context
+// reads the clock, like the one of [Lease.Context].
 //
 // What follows depends on how lead returns: after a loss of the lease, with nil, or with
 // the error of its context, there is another campaign; any other error ends Elect, as does
-// ctx, with its cause, and so does a request that the server will never take.
+// ctx, with its cause, and so does a request that the server will never take. If lead returns
+// an error of its own after ctx has ended, the result wraps both that error and the cause.
 //
 // A Wait in the options bounds each campaign: the error is then [ErrWaitTimeout].
 func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) error {
@@ -52,10 +54,10 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 		begun := time.Now()
 		again, err := c.term(ctx, name, o, lead)
 		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
 		case !again:
 			return err
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
 		case err != nil && o.OnError != nil:
 			o.OnError(err)
 		}
@@ -72,17 +74,35 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
 	l, err := c.Acquire(ctx, name, o.AcquireOptions)
 	if err != nil {
+		if ctx.Err() != nil {
+			return false, context.Cause(ctx)
+		}
 		return mayRepeat(err), err
 	}
 	defer func() { _ = l.Release() }() // also if lead panics
 	err, ended := leadWith(ctx, l, o.StepDown, lead)
+	if ctx.Err() != nil {
+		return false, joinOwn(context.Cause(ctx), err)
+	}
 	if lost := l.Err(); errors.Is(lost, ErrLost) {
-		return true, lost
+		return true, joinOwn(lost, err)
 	}
 	if ended != nil && (err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ended)) {
 		return true, ended
 	}
 	return err == nil, err
+}
+
+// joinOwn returns the reason why the context of lead has ended, together with the error of lead
+// unless that only repeats the reason.
+func joinOwn(reason, err error) error {
+	switch {
+	case err == nil, err == context.Canceled, errors.Is(reason, err):
+		return reason
+	case errors.Is(err, reason):
+		return err
+	}
+	return errors.Join(reason, err)
 }
 
 // leadWith calls lead with a context that ends with the campaign's or with the lease, or
@@ -99,7 +119,7 @@ func leadWith(ctx context.Context, l *Lease, stepDown <-chan struct{}, lead func
 		case <-leading.Done():
 		}
 	}()
-	err = lead(leading, l)
+	err = lead(leasesContext{leading, Leases{l}, cancel}, l)
 	return err, context.Cause(leading)
 }
 

@@ -34,7 +34,7 @@ var (
 
 var (
 	// ErrNotAcquired: the lease was not to be had, now or within the wait. That is so with
-	// [ErrHeld], [ErrCooling], [ErrWaitTimeout], and a wait that its context has ended.
+	// [ErrHeld], [ErrCooling], [ErrWaitTimeout], and a wait in the queue that its context ended.
 	// [Error.Holder] tells who has it. It is also what a nil [Lease] answers.
 	ErrNotAcquired = errors.New("the lease was not acquired")
 	// ErrUnavailable: no server could be reached, or none of them could serve.

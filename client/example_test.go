@@ -86,24 +86,8 @@ func ExampleClient_Acquire_errors() {
 	// Output: held by worker-2, ask again in 1.5s
 }
 
-// mayBegin reports whether the next step of the work may begin. While the lease is
-// uncertain it waits: a renewal may still come.
-func mayBegin(ctx context.Context, l *client.Lease) bool {
-	for {
-		changed := l.Changed() // before the look at the state, so that nothing is missed
-		if l.State() != client.Uncertain || ctx.Err() != nil {
-			return ctx.Err() == nil && l.State() == client.Held
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done(): // this program is to stop
-		}
-	}
-}
-
-// Work in steps: each begins only while the lease is held, has the context of the
-// lease, and passes the token on.
-func ExampleLease_State() {
+// Work in steps: each step begins only while the lease is held, and passes the token on.
+func ExampleLease_WaitHeld() {
 	server := standIn()
 	defer server.Close()
 	c := dial(server)
@@ -115,15 +99,19 @@ func ExampleLease_State() {
 		fmt.Println(err)
 		return
 	}
-	for step := 1; step <= 2 && mayBegin(ctx, l); step++ {
+	for step := 1; step <= 2; step++ {
+		if err := l.WaitHeld(ctx); err != nil { // blocks while the lease is uncertain
+			fmt.Println("the work is incomplete:", err)
+			return
+		}
 		fmt.Println("step", step, "with token", l.Token())
 	}
 	_ = l.Release()
-	fmt.Println("another step:", mayBegin(ctx, l))
+	fmt.Println("another step:", l.WaitHeld(ctx))
 	// Output:
 	// step 1 with token 42
 	// step 2 with token 42
-	// another step: false
+	// another step: the lease was released
 }
 
 // One of several copies of a program leads, for as long as it has the lease.

@@ -23,7 +23,7 @@ func (c *Client) Keep(ctx context.Context, name string, token uint64) (*Lease, e
 		return l, nil
 	}
 	sent := time.Now()
-	g, err := c.api.renew(ctx, wire.RenewRequest{Name: name, Holder: c.holder, Token: token}, false)
+	g, err := c.api.renew(ctx, wire.RenewRequest{Name: name, Holder: c.holder, Token: token}, untilAnswered)
 	if refusal, ok := isLoss(err); ok {
 		return nil, lostByServer(name, token, refusal)
 	}
@@ -31,7 +31,10 @@ func (c *Client) Keep(ctx context.Context, name string, token uint64) (*Lease, e
 		return nil, err
 	}
 	l := newLease(c, ctx, g, time.Duration(g.TTLMillis)*time.Millisecond, sent)
-	if err := c.renewer.add(l); err != nil {
+	if err = l.confirmIfOld(ctx); err == nil {
+		err = c.renewer.add(l)
+	}
+	if err != nil {
 		l.end(err)
 		if same := c.api.ownLease(name, token); same != nil { // of another Keep at the same time
 			return same, nil

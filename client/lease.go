@@ -164,6 +164,9 @@ func (l *Lease) Done() <-chan struct{} { return l.Context().Done() }
 // cause. It ends before the server could grant the lease to another by expiry. It
 // has the values of the context that Acquire was called with, but neither its end
 // nor its deadline.
+//
+// Its Err method reads the clock, so it reports the loss even immediately after a pause of
+// the process. A context derived from it ends a moment later, when a timer has fired.
 func (l *Lease) Context() context.Context {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -185,24 +188,43 @@ func (c leaseContext) Err() error {
 
 // SetValue publishes another value with the lease, at most 4 KiB, and renews it by
 // that. Errors: a *[LostError]; [ErrUnknown] if the value may or may not have been
-// set; [ErrUnavailable] if it was not.
+// set; [ErrUnavailable] if it was not. The call ends when the lease ends.
 func (l *Lease) SetValue(ctx context.Context, value string) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
 	_, err := l.renew(ctx, wire.RenewRequest{Value: &value})
-	return cmp.Or(l.Err(), err)
+	return l.changeError(err)
 }
 
 // Write writes a value to a register, at most 4 KiB. It is accepted only while the
 // token is the live one of the lease and no higher one has been seen. Errors: a
 // *[LostError]; [ErrStaleToken]; [ErrUnknown], after which the register must be
-// read to learn whether the write took effect, see [API.PutRegister].
+// read to learn whether the write took effect, see [API.PutRegister]. The call ends
+// when the lease ends; if the write was in flight then, the error is also [ErrUnknown].
 func (l *Lease) Write(ctx context.Context, register, value string) (wire.Write, error) {
 	if err := l.Err(); err != nil {
 		return wire.Write{}, err
 	}
+	ctx, done, err := l.begin(ctx)
+	if err != nil {
+		return wire.Write{}, err
+	}
+	defer done()
 	return l.client.api.PutRegister(ctx, register, wire.WriteRequest{Value: value, Token: l.token, Lease: l.name})
+}
+
+// begin starts a call under the lease. Its context also ends when the lease ends or the client is
+// closed, and [Client.Close] waits until done is called.
+func (l *Lease) begin(ctx context.Context) (_ context.Context, done func(), err error) {
+	if !l.client.enter() {
+		return nil, nil, ErrClosed
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	stop := context.AfterFunc(l.Context(), func() { // Close ends every lease
+		cancel(cmp.Or(context.Cause(l.client.ctx), l.Err()))
+	})
+	return ctx, func() { stop(); cancel(nil); l.client.inFlight.Done() }, nil
 }
 
 // renewal is the result of one: the TTL and the index that the answer names, or an error.
@@ -219,15 +241,14 @@ func (l *Lease) renewed(r renewal) {
 		l.end(lostByServer(l.name, l.token, refusal))
 		return
 	}
-	l.mu.Lock()
-	l.renewError = r.err
-	// A confirmation proves that the grant has not ended up to now, however late it
-	// comes. But what was said to be lost stays so.
-	if r.err == nil && l.endCause == nil {
-		l.validity.confirm(r.sent, time.Duration(r.ttlMillis)*time.Millisecond, r.index)
-	}
-	l.mu.Unlock()
-	l.notify()
+	l.update(func() {
+		l.renewError = r.err
+		// A confirmation proves that the grant has not ended up to now, however late it
+		// comes. But a loss that was reported is final.
+		if r.err == nil && l.endCause == nil {
+			l.validity.confirm(r.sent, time.Duration(r.ttlMillis)*time.Millisecond, r.index)
+		}
+	})
 }
 
 // isLoss reports whether the server says that the grant is over, or was never ours.
@@ -244,17 +265,19 @@ func (l *Lease) expire() {
 	l.end(lostByTimeout(l.name, l.token, ago, failed))
 }
 
-// end ends the lease, unless it is over.
+// end ends the lease, unless it has ended already.
 func (l *Lease) end(why error) {
-	l.mu.Lock()
-	first := l.endCause == nil
-	if first {
-		l.endCause = why
+	first := false
+	l.update(func() {
+		if first = l.endCause == nil; first {
+			l.endCause = why
+			l.cancel(why) // under the mutex, so that Err and the context always agree
+		}
+	})
+	if !first {
+		return
 	}
-	l.mu.Unlock()
-	if first {
-		l.cancel(why)
-		l.client.renewer.remove(l)
-		l.notify()
+	if wasHeld := l.client.renewer.remove(l); wasHeld && errors.Is(why, ErrLost) {
+		l.client.reporter.report(why)
 	}
 }

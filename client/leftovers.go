@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -92,10 +93,19 @@ func (c *Client) abandon(a wire.AcquireRequest) {
 	c.abandoned.Store(a.RequestID, nil)
 	c.cleanUp(func(ctx context.Context) {
 		defer c.abandoned.Delete(a.RequestID)
-		if settled, _ := c.api.withdraw(ctx, ctx, a, firstLookups); !settled {
-			_, _ = c.api.withdraw(ctx, c.ctx, a, laterLookups)
+		settled, err := c.api.withdraw(ctx, ctx, a, firstLookups)
+		if !settled && c.ctx.Err() == nil {
+			_, err = c.api.withdraw(ctx, c.ctx, a, laterLookups)
 		}
+		c.reportLeftover(a.Name, err)
 	})
+}
+
+// reportLeftover passes the failure of a cleanup to Config.OnError.
+func (c *Client) reportLeftover(name string, err error) {
+	if err != nil && !errors.Is(err, ErrLost) && !errors.Is(err, ErrClosed) {
+		c.reporter.report(fmt.Errorf("withdraw an abandoned acquire of %s: %w", name, err))
+	}
 }
 
 // releasedLeftover reports whether an acquire was refused only because of a grant that this client

@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -66,35 +65,6 @@ func TestClient_Elect_TellsThatNobodyAnswers(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A wait may be longer than the longest that a server takes.
-func TestClient_Acquire_LongWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g, begun := newGrants(), time.Now()
-		var waits []int64
-		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path != "/v1/acquire" || time.Since(begun) >= 25*time.Minute {
-				return g.RoundTrip(r)
-			}
-			var a wire.AcquireRequest
-			body, _ := io.ReadAll(r.Body)
-			_ = json.Unmarshal(body, &a)
-			waits = append(waits, a.WaitMillis)
-			time.Sleep(time.Duration(a.WaitMillis) * time.Millisecond)
-			return reply(wire.Problem{Status: 409, Code: "wait_timeout"})
-		}}, "a:1")
-		defer c.Close()
-		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 21 * time.Minute}); !errors.Is(err, ErrWaitTimeout) || time.Since(begun) > 21*time.Minute+time.Second {
-			t.Errorf("after %v: %v", time.Since(begun), err)
-		}
-		if len(waits) != 3 || waits[0] != 600_000 || waits[2] > 60_000 {
-			t.Errorf("the server was asked to wait %v ms", waits)
-		}
-		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 30 * time.Minute}); err != nil {
-			t.Errorf("after %v: %v", time.Since(begun), err)
-		}
-	})
 }
 
 // A write that broke something in a node, or was passed on by a mesh that then lost the

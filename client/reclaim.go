@@ -18,15 +18,15 @@ import (
 //     has another holder or is cooling, the acquire waits like any other.
 //  3. A node of an older version rejects the token. It gets a reclaim without one, which ends
 //     whichever grant the holder has when the request arrives.
-func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
-	wait := validWait(a)
+func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, q *queueing) (wire.Grant, error) {
+	wait := q.wait
 	waitUntil := time.Now().Add(wait)
 	step := a
-	step.Reclaim, step.WaitMillis = false, a.WaitMillis-wait.Milliseconds() // the server rejects an invalid wait
-	var tried uint64                                                        // the token that was named last
-	open := false                                                           // an attempt of some step may still take effect
+	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait) // the server rejects an invalid wait
+	var tried uint64                                                     // the token that was named last
+	open := false                                                        // an attempt of some step may still take effect
 	for {
-		g, err := api.acquireOnce(ctx, step, wait)
+		g, err := api.acquireOnce(ctx, step, wait, q)
 		refusal, ok := errors.AsType[*Error](err)
 		if !ok {
 			return g, err
@@ -49,7 +49,7 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 		}
 		if wait > 0 {
 			wait = max(time.Until(waitUntil).Truncate(time.Millisecond), time.Millisecond)
-			step.WaitMillis = wait.Milliseconds()
+			step.WaitMillis = waitMillis(wait)
 		}
 	}
 }

@@ -27,32 +27,45 @@ func (l *Lease) Release() error {
 	if l == nil {
 		return nil
 	}
-	return l.releaseOnce(l.release)
+	if finish := l.beginRelease(); finish != nil {
+		finish(context.Background())
+	}
+	return l.awaitRelease()
 }
 
-// releaseOnce is a sync.Once whose other callers wait on a channel. In a bubble of
-// testing/synctest time stands still while somebody waits for a mutex, and this takes time.
-func (l *Lease) releaseOnce(release func() error) error {
-	if l.releasing.CompareAndSwap(false, true) {
-		l.releaseErr = release()
-		close(l.released)
+// beginRelease ends the lease in this process. The caller must then call finish, which tells the
+// server. If another caller has begun to release or drop the lease, finish is nil.
+func (l *Lease) beginRelease() (finish func(context.Context)) {
+	if !l.releasing.CompareAndSwap(false, true) {
+		return nil
 	}
+	entered := l.client.enter() // first, because Close does not find a lease that has ended
+	before := l.Err()
+	l.end(ErrReleased)
+	return func(ctx context.Context) {
+		l.releaseErr = l.sendRelease(ctx, before)
+		close(l.released)
+		if entered {
+			l.client.inFlight.Done()
+		}
+	}
+}
+
+// awaitRelease returns the result of the one release of the lease. It waits on a channel instead
+// of a sync.Once, because time stands still in a testing/synctest bubble while a mutex is awaited.
+func (l *Lease) awaitRelease() error {
 	<-l.released
 	return l.releaseErr
 }
 
-func (l *Lease) release() error {
-	if l.client.enter() { // first, for once it has ended Close does not find it among its leases
-		defer l.client.inFlight.Done()
-	}
-	before := l.Err()
-	l.end(ErrReleased)
+// sendRelease releases the grant at the server. before is the error of the lease before the release.
+func (l *Lease) sendRelease(ctx context.Context, before error) error {
 	if lost, ok := errors.AsType[*LostError](before); ok && lost.How != "" {
 		return before
 	}
 	from, ttl := l.basis()
 	timeout := min(max(time.Until(from.Add(ttl)), lostTimeout), releaseTimeout)
-	err := l.client.releaseGrant(context.Background(), wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
+	err := l.client.releaseGrant(ctx, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
 	if before != nil {
 		return before
 	}
@@ -81,8 +94,10 @@ func (l *Lease) Drop() {
 	if l == nil {
 		return
 	}
-	_ = l.releaseOnce(func() error {
+	if l.releasing.CompareAndSwap(false, true) {
 		l.end(ErrReleased)
-		return l.Err()
-	})
+		l.releaseErr = l.Err()
+		close(l.released)
+	}
+	<-l.released
 }

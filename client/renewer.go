@@ -23,7 +23,8 @@ import (
 // Leases that are due together, or will be in a moment, are renewed by one request.
 // Each request has a goroutine of its own, so that one that is stuck delays no
 // other. One that is not answered in TTL/4 goes on beside the next: a cluster that is
-// slow has renewed the lease all the same, and a late answer proves it.
+// slow has renewed the lease all the same, and a late answer proves it. Close to
+// the deadline there are further renewals, see lastcall.go.
 type renewer struct {
 	client *Client
 	wake   chan struct{} // the top of the heap has changed
@@ -38,10 +39,12 @@ type renewer struct {
 // plan is when a lease is renewed next, and what is under way for it.
 type plan struct {
 	at        time.Time // when something must be done
+	covered   time.Time // the latest renewal stands in for the last calls up to this time
 	trying    bool      // a renewal has been sent, and is not overdue
 	batches   []*batch  // that it is in, the latest last
 	failures  int       // since the last confirmed renewal
 	heapIndex int       // in the heap, -1 if it is not there
+	added     bool      // the renewer has accepted the lease, now or earlier
 }
 
 func newRenewer(c *Client) *renewer {
@@ -86,7 +89,7 @@ func (r *renewer) replace(l *Lease) (older *Lease, err error) {
 	}
 	r.removeLocked(older)
 	r.byName[l.name] = l
-	l.plan.at = renewAt(l.basis())
+	l.plan.at, l.plan.added = renewAt(l.basis()), true
 	heap.Push(&r.leases, l)
 	if !r.running {
 		r.running = true
@@ -98,14 +101,15 @@ func (r *renewer) replace(l *Lease) (older *Lease, err error) {
 	return older, nil
 }
 
-// remove stops renewing a lease.
-func (r *renewer) remove(l *Lease) {
+// remove stops renewing a lease. It reports whether the lease was ever added.
+func (r *renewer) remove(l *Lease) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removeLocked(l)
 	if len(r.leases) == 0 {
 		r.wakeUp()
 	}
+	return l.plan.added
 }
 
 // removeLocked takes a lease out. A request that has no other left is given up.
@@ -169,34 +173,45 @@ func (r *renewer) run() {
 func (r *renewer) dueNow(now time.Time) (lost []*Lease, batches []*batch, next time.Time, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var due []*Lease
+	var due, expiring []*Lease
 	for len(r.leases) > 0 {
 		l := r.leases[0]
 		from, ttl := l.basis()
-		early := len(due) > 0 && !l.plan.trying && !now.Add(batchWindow(ttl)).Before(l.plan.at)
+		end, window := deadline(from, ttl), batchWindow(ttl)
+		if l.plan.trying {
+			window = lastCallWindow(ttl)
+		}
+		early := len(due) > 0 && !now.Add(window).Before(l.plan.at)
 		if now.Before(l.plan.at) && !early {
 			break
 		}
-		end := deadline(from, ttl)
 		if !now.Before(end) {
 			lost = append(lost, l)
 			heap.Pop(&r.leases) // expire does the rest
 			continue
 		}
+		if now.Before(l.plan.at) && !l.plan.at.Before(end) { // only its deadline is left, but leases behind it may join the batch
+			expiring = append(expiring, heap.Pop(&r.leases).(*Lease))
+			continue
+		}
 		due = append(due, l)
-		l.plan.trying = true
-		l.plan.at = earlier(end, now.Add(renewalTimeout(ttl)))
+		l.plan.trying, l.plan.covered = true, now.Add(lastCallWindow(ttl))
+		l.plan.at = earlier(now.Add(renewalTimeout(ttl)), nextLastCall(l.plan.covered, from, ttl))
 		heap.Fix(&r.leases, 0)
+	}
+	for _, l := range expiring {
+		heap.Push(&r.leases, l)
 	}
 	if len(r.leases) == 0 {
 		r.running = false
 		return lost, nil, next, false
 	}
-	return lost, r.batchesLocked(due), r.leases[0].plan.at, true
+	return lost, r.batchesLocked(now, due), r.leases[0].plan.at, true
 }
 
 // finished records what came of a lease in a batch, and plans its next renewal.
 func (r *renewer) finished(l *Lease, b *batch, result renewal) {
+	b.report(l, result.err)
 	l.renewed(result) // if that ends the lease it is removed
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -230,9 +245,11 @@ func (r *renewer) renewEarlier(l *Lease) {
 	}
 }
 
-// moveLocked plans to do something about a lease at a time, at its deadline at the latest.
+// moveLocked plans the next step for a lease at a time, or at its next last call or its deadline
+// if that is earlier.
 func (r *renewer) moveLocked(l *Lease, at time.Time) {
-	l.plan.at = earlier(at, l.Deadline())
+	from, ttl := l.basis()
+	l.plan.at = earlier(at, nextLastCall(l.plan.covered, from, ttl))
 	heap.Fix(&r.leases, l.plan.heapIndex)
 	if l.plan.heapIndex == 0 {
 		r.wakeUp()

@@ -350,8 +350,8 @@ func TestClient_Renew_LateAnswersCount(t *testing.T) {
 				t.Fatal("the server has let it run out, and the client believes that it holds it")
 			}
 		}
-		if n := most.Load(); n < 2 || n > 4 {
-			t.Errorf("%d renewals were on their way at a time, want 2 to 4", n)
+		if n := most.Load(); n < 2 || n > 8 { // the regular ones, and at most six last calls
+			t.Errorf("%d renewals were on their way at a time, want 2 to 8", n)
 		}
 		if err := l.Release(); err != nil {
 			t.Error(err)

@@ -14,7 +14,7 @@ import (
 // call answer 404.
 func (api *API) RenewMany(ctx context.Context, many wire.RenewManyRequest) (wire.RenewMany, error) {
 	sent := time.Now()
-	answer, err := api.renewMany(ctx, many, false)
+	answer, err := api.renewMany(ctx, many, untilAnswered)
 	for i, r := range answer.Results {
 		if l := api.ownLease(r.Name, r.Token); l != nil && l.Holder() == many.Holder {
 			l.renewed(resultOf(answer, i, sent))
@@ -24,7 +24,7 @@ func (api *API) RenewMany(ctx context.Context, many wire.RenewManyRequest) (wire
 	return answer, err
 }
 
-func (api *API) renewMany(ctx context.Context, many wire.RenewManyRequest, oneRound bool) (wire.RenewMany, error) {
+func (api *API) renewMany(ctx context.Context, many wire.RenewManyRequest, p persistence) (wire.RenewMany, error) {
 	texts := []string{many.Holder}
 	for _, one := range many.Renewals {
 		texts = append(texts, one.Name)
@@ -33,7 +33,7 @@ func (api *API) renewMany(ctx context.Context, many wire.RenewManyRequest, oneRo
 	if err != nil {
 		return wire.RenewMany{}, err
 	}
-	r.isRenewal, r.oneRound = true, oneRound
+	r.isRenewal, r.persistence = true, p
 	r.fits = fits(func(answer wire.RenewMany) bool {
 		return slices.EqualFunc(answer.Results, many.Renewals, func(r wire.RenewResult, asked wire.Renewal) bool {
 			return r.Name == asked.Name && r.Token == asked.Token

@@ -28,6 +28,8 @@ type request struct {
 	wait      time.Duration
 	waitUntil time.Time
 	waitBody  func(left time.Duration) []byte
+	// queueing is set together with waitBody.
+	queueing *queueing
 	// deadline of all tries together.
 	deadline time.Time
 	// leaderOnly: no other node answers this call, so who answers it leads.
@@ -38,8 +40,8 @@ type request struct {
 	isRenewal bool
 	// endsGrant: a retry may find the grant ended by an earlier try.
 	endsGrant bool
-	// oneRound: the caller tries again by itself if no server could serve.
-	oneRound bool
+	// persistence says whether the call retries, or leaves that to its caller.
+	persistence persistence
 	// fits reports whether this is an answer to the request, and decodes it. Nil: any is.
 	fits func(*answer) bool
 	// anyCluster: the answer of a server counts, whichever cluster it belongs to.

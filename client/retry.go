@@ -8,14 +8,31 @@ import (
 	"leasehold/httpapi/wire"
 )
 
+// persistence is how a call goes through the servers.
+type persistence int
+
+const (
+	untilAnswered persistence = iota // one server after the other, in round after round
+	oneRound                         // one server after the other, once; the caller retries
+	allAtOnce                        // all servers concurrently, once; see [API.broadcast]
+)
+
 // retry asks the servers, the leader first, in round after round, until the cluster has
 // answered the request or time is up.
 func (api *API) retry(ctx context.Context, r request) (answer, error) {
 	if api.closed.Load() {
 		return answer{}, ErrClosed
 	}
+	if api.leases != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = closeWith(ctx, api.leases.client.apiCtx)
+		defer cancel()
+	}
 	r.waitUntil = time.Now().Add(r.wait)
 	r.deadline = r.waitUntil.Add(api.timeout)
+	if r.persistence == allAtOnce {
+		return api.broadcast(ctx, r)
+	}
 	r.deadline = r.deadline.Add(api.awaitGiven(ctx))
 	var t tries
 	pause := pauses{api.servers.nextLeader()}
@@ -61,7 +78,7 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 				}
 			}
 		}
-		if r.oneRound || !pause.after(ctx, round) {
+		if r.persistence == oneRound || !pause.after(ctx, round) {
 			return answer{}, t.err(ctx, r)
 		}
 	}

@@ -5,8 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
+
+	"leasehold/httpapi/wire"
 )
 
 // Leases that are needed together, as those of [Client.AcquireAll]. Any others can be put
@@ -29,7 +30,7 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, o AcquireOption
 	var got Leases
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if o.Wait > 0 {
-			o.Wait = max(time.Until(until).Truncate(time.Millisecond), 0)
+			o.Wait = max(time.Until(until), 0)
 		}
 		l, err := c.Acquire(ctx, name, o)
 		if err == nil {
@@ -85,19 +86,25 @@ func (all Leases) err() (err error) {
 	return err
 }
 
-// Release releases all of them. See [Lease.Release].
+// Release releases all leases as [Lease.Release] does. It first ends all their contexts, and takes
+// at most 5 s however many leases there are.
 func (all Leases) Release() error {
-	var mu sync.Mutex
-	var errs []error
-	inParallel(releasers, all, func(l *Lease) {
-		if err := l.Release(); err != nil {
-			mu.Lock()
-			defer mu.Unlock()
-			errs = append(errs, err)
+	all = slices.DeleteFunc(slices.Clone(all), func(l *Lease) bool { return l == nil })
+	var begun []func(context.Context)
+	for _, l := range all {
+		if finish := l.beginRelease(); finish != nil {
+			begun = append(begun, finish)
 		}
-	})
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	inParallel(releasers, begun, func(finish func(context.Context)) { finish(ctx) })
+	var errs []error
+	for _, l := range all {
+		errs = append(errs, l.awaitRelease())
+	}
 	return errors.Join(errs...)
 }
 
-// releasers is how many releases go out at the same time.
-const releasers = 32
+// releasers is how many releases are in flight at a time: enough to fill two shared requests.
+const releasers = 2 * wire.MaxCalls

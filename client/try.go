@@ -95,6 +95,9 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 	if err := ctx.Err(); err != nil { // a shared request would not notice it
 		return api.notSent(server, err)
 	}
+	if r.queueing != nil {
+		return api.exchangeWaiting(ctx, server, target, r)
+	}
 	if c := api.collectorFor(server, target, r); c != nil {
 		return c.exchange(ctx, target, r)
 	}

@@ -30,18 +30,36 @@ func (c *Client) waitsForItself(ctx context.Context, name string, o AcquireOptio
 // holderTimeout bounds the read of who has the lease.
 const holderTimeout = 100 * time.Millisecond
 
-// nameHolder adds to the error of a wait that its context has ended who has the lease.
-func (c *Client) nameHolder(ctx context.Context, name string, o AcquireOptions, err error) error {
-	e, ok := errors.AsType[*Error](err)
-	if !ok || o.Wait == 0 || ctx.Err() == nil || c.ctx.Err() != nil {
-		return err
+// interrupted returns the error of an Acquire whose context has ended. last is the error of its
+// last attempt, and q the state of that attempt.
+//
+// The error is [ErrNotAcquired] only with evidence that the request was waiting for a lease that is
+// taken. A server does not acknowledge that it has queued a request, so the evidence is a connection
+// that stayed open at a healthy server, or a read of the lease. Without it the error wraps last.
+func (c *Client) interrupted(ctx context.Context, name string, o AcquireOptions, q *queueing, last error) error {
+	e := cancelled(ctx)
+	if c.ctx.Err() != nil {
+		return e
 	}
-	e.waited = true
-	reading, cancel := context.WithTimeout(c.ctx, holderTimeout)
-	defer cancel()
-	if l, failed := c.api.Lease(reading, name, Linearizable); failed == nil && l.Token != 0 {
-		e.Lease = &l
-		e.Detail += fmt.Sprintf("; %s is held by %s, with token %d", name, l.Holder, l.Token)
+	if o.Wait != 0 {
+		e.waited = q.served.Load() || errors.Is(last, ErrNotAcquired)
+		inFlight, timeout := errors.Is(last, ErrUnknown), holderTimeout
+		if inFlight && !e.waited {
+			timeout = searchTimeout // the read decides, so a distant server gets time to respond
+		}
+		reading, cancel := context.WithTimeout(c.ctx, timeout)
+		defer cancel()
+		if l, err := c.api.Lease(reading, name, Linearizable); err == nil {
+			e.waited = e.waited || inFlight || l.State != wire.StateFree
+			if l.Token != 0 {
+				e.Lease = &l
+				e.Detail += fmt.Sprintf("; %s is held by %s, with token %d", name, l.Holder, l.Token)
+			}
+		}
+	}
+	if isOverLimit(last) || !e.waited && (errors.Is(last, ErrUnavailable) || errors.Is(last, ErrUnknown)) {
+		e.Detail += "; " + last.Error()
+		e.Cause = errors.Join(e.Cause, last)
 	}
 	return e
 }

@@ -1,0 +1,161 @@
+package client
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// silence is an outage that begins just before the first renewal arrives.
+type silence struct {
+	kind         string
+	ttl, length  time.Duration
+	responseTime time.Duration // of a renewal after the silence
+}
+
+// leastLeft returns the least time that was left until the deadline of a lease during the silence.
+func (s silence) leastLeft(t *testing.T) (least time.Duration) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		var from atomic.Pointer[time.Time]
+		var held atomic.Pointer[Lease]
+		var left atomic.Pointer[time.Duration] // when the first renewal was confirmed
+		node := func(oldLeader bool) endpoint {
+			return func(r *http.Request) (*http.Response, error) {
+				renews := r.URL.Path == "/v1/renew"
+				if renews {
+					from.CompareAndSwap(nil, new(time.Now()))
+				}
+				begun := from.Load()
+				silent := begun != nil && time.Since(*begun) < s.length
+				switch {
+				case s.kind == "frozen leader" && oldLeader && begun != nil, s.kind == "dropped" && silent:
+					return hang(r)
+				case silent && r.URL.Path == "/v1/status":
+					return reply(wire.Status{Role: "candidate"})
+				case silent:
+					return reply(wire.Problem{Status: 503, Code: "no_leader"})
+				case renews:
+					if !sleep(r.Context(), s.responseTime) {
+						return hang(r)
+					}
+					left.CompareAndSwap(nil, new(time.Until(held.Load().Deadline())))
+				}
+				return g.RoundTrip(r)
+			}
+		}
+		c := holding(t, map[string]endpoint{"a:1": node(true), "b:2": node(false), "c:3": node(false)}, "a:1", "b:2", "c:3")
+		defer c.Close()
+		l := mustAcquire(t, c, "x", AcquireOptions{TTL: s.ttl})
+		held.Store(l)
+		time.Sleep(s.ttl)
+		if l.Err() == nil {
+			least = *left.Load()
+		}
+	})
+	return least
+}
+
+func mustAcquire(t *testing.T, c *Client, name string, o AcquireOptions) *Lease {
+	t.Helper()
+	l, err := c.Acquire(t.Context(), name, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// The table "Choose a TTL" is true, with the corrections for slower responses that follow it.
+func TestClient_Renew_SurvivesTheDocumentedSilences(t *testing.T) {
+	page, err := os.ReadFile("../docs/CLIENT.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := regexp.MustCompile(`(?m)^\| \**(\d+) s[^|]*\|[^|]*\| ([\d.]+) s \| ([\d.]+) s \|`)
+	rows := row.FindAllStringSubmatch(string(page), -1)
+	if len(rows) != 6 {
+		t.Fatalf("found %d rows of the table, want 6", len(rows))
+	}
+	seconds := func(text string) time.Duration {
+		d, _ := time.ParseDuration(text + "s") // the pattern has matched a number
+		return d
+	}
+	runs := 10 // the time of the first renewal is random
+	if testing.Short() {
+		runs = 2
+	}
+	for _, row := range rows {
+		ttl := seconds(row[1])
+		for response, less := range map[time.Duration]time.Duration{ttl / 400: 0, ttl / 60: ttl / 50, min(ttl/12, 2*time.Second): ttl / 10} {
+			for length, needed := range map[time.Duration]time.Duration{seconds(row[2]): 0, seconds(row[3]): ttl / 4} {
+				for _, kind := range []string{"no leader", "frozen leader", "dropped"} {
+					s := silence{kind, ttl, length - less, response}
+					for range runs {
+						if left := s.leastLeft(t); left <= needed {
+							t.Errorf("TTL %v, %s for %v, responses in %v: %v were left, want more than %v", ttl, kind, s.length, response, left, needed)
+							break
+						}
+					}
+				}
+			}
+		}
+	}
+}
+
+// Leases with different deadlines share their last calls.
+func TestClient_Renew_LastCallsShareRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		var requests atomic.Int64
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			if !strings.Contains(r.URL.Path, "renew") {
+				return g.RoundTrip(r)
+			}
+			requests.Add(1)
+			return hang(r)
+		}}, "a:1")
+		defer c.Close()
+		const leases = 1000
+		for i := range leases {
+			mustAcquire(t, c, fmt.Sprint("x", i), AcquireOptions{})
+			time.Sleep(100 * time.Microsecond)
+		}
+		time.Sleep(DefaultTTL)
+		if n := requests.Load(); n > leases/5 {
+			t.Errorf("%d requests for %d leases", n, leases)
+		}
+	})
+}
+
+// A last call reaches the leader once, although the followers redirect to it. A leader that the
+// client does not know yet is reached by a redirect.
+func TestAPI_Broadcast_FollowsOnlyRedirectsToUnknownServers(t *testing.T) {
+	for _, servers := range [][]string{{"a:1", "b:2", "c:3"}, {"a:1"}} {
+		synctest.Test(t, func(t *testing.T) {
+			var arrived atomic.Int64
+			follower := func(r *http.Request) (*http.Response, error) {
+				resp, err := reply(wire.Problem{Status: http.StatusTemporaryRedirect, Code: "not_leader"})
+				resp.Header = http.Header{"Location": {"http://c:3" + r.URL.Path}}
+				return resp, err
+			}
+			leader := func(*http.Request) (*http.Response, error) {
+				arrived.Add(1)
+				time.Sleep(time.Millisecond)
+				return reply(wire.Grant{Name: "x", Holder: "h", Token: 1})
+			}
+			api := network{"a:1": follower, "b:2": follower, "c:3": leader}.client(t, Config{Servers: servers})
+			_, err := api.renew(t.Context(), wire.RenewRequest{Name: "x", Holder: "h", Token: 1}, allAtOnce)
+			if err != nil || arrived.Load() != 1 || api.Leader() != "http://c:3" {
+				t.Errorf("servers %v: %v, %d renewals arrived, the leader is %q", servers, err, arrived.Load(), api.Leader())
+			}
+		})
+	}
+}

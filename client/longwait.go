@@ -1,0 +1,150 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leasehold/lease"
+)
+
+// A server lets a connection wait for at most [lease.MaxWait]. But it keeps a request in the queue
+// until the latest deadline of all connections with that request ID. So a longer wait keeps its
+// position by sending the same request on a second connection before the first wait ends:
+//
+//	first   ├────────────── MaxWait ──────────────┤ closed by the client
+//	second                              ├─overlap─┼───────── MaxWait ── …
+//
+// An exchange is in one of two states:
+//
+//	          the wait of the connection is about to end
+//	single ─────────────────────────────────────────────▶ overlapping
+//	       ◀─────────────────────────────────────────────
+//	          the second connection has lasted for the overlap, or either connection fails
+//
+// Races, and who wins:
+//
+//   - The lease is granted. The server reports the grant on every connection, and replays it to one
+//     that arrives later. The first success ends the exchange. Closing the other connection gives up
+//     nothing: the request has left the queue, and even an older server, which takes back a grant
+//     that it could not deliver, has delivered this one.
+//   - The second connection fails, for example at a limit on connections. The first one still holds
+//     the position, so the second is retried. If none succeeds in time, the first ends with
+//     wait_timeout, and [Client.Acquire] joins the end of the queue under a new request ID.
+//   - The first connection fails. The second one takes over.
+//   - The leader changes. Both connections fail, and the exchange returns the later failure. The
+//     call retries at the next leader with the same request ID and a full wait, as at any other time.
+//   - The caller leaves. Both connections are closed, and the exchange waits for their goroutines, so
+//     no request begins after the call has returned. A grant on either connection is withdrawn by the
+//     request ID, see leftovers.go.
+//   - The process is paused for the whole overlap. The position is lost, as if the second had failed.
+
+// overlap is how long both connections are open. A leader needs at most 2 s to queue a request or
+// to refuse it.
+const overlap = 5 * time.Second
+
+// queueing is the state of a wait under one request ID, shared by all its connections.
+type queueing struct {
+	// wait is the whole time to wait.
+	wait time.Duration
+	// overlapped is set once a second connection was opened. From then on, the refusal on one
+	// connection does not prove that the other was not granted.
+	overlapped atomic.Bool
+	// served is set if the call was interrupted while it waited at a healthy server.
+	served atomic.Bool
+}
+
+// waitMillis returns as much of a wait as one request can carry.
+func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWait)).Milliseconds() }
+
+// exchangeWaiting is [API.exchange] for a request that joins the queue.
+func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
+	begun := time.Now()
+	var o outcome
+	if r.left() > lease.MaxWait {
+		o = exchangeOverlapping(ctx, r, func(ctx context.Context) outcome { return api.exchangeAlone(ctx, server, target, r) })
+	} else {
+		o = api.exchangeAlone(ctx, server, target, r)
+	}
+	// A server that cannot queue a request says so, and a silent server fails its health check.
+	if ctx.Err() != nil && o.verdict == unknown && time.Since(begun) > healthInterval+healthTimeout {
+		r.queueing.served.Store(true)
+	}
+	return o
+}
+
+// waitConn is one connection of a long wait.
+type waitConn struct {
+	outcome chan outcome // has room for the outcome
+	close   context.CancelFunc
+	// extendAt is when to open the next connection. It is zero if this one covers the whole wait.
+	extendAt time.Time
+}
+
+// exchangeOverlapping keeps a request in the queue by overlapping calls of send.
+func exchangeOverlapping(ctx context.Context, r request, send func(context.Context) outcome) outcome {
+	var conns sync.WaitGroup
+	defer conns.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	open := func() waitConn {
+		ctx, cancel := context.WithCancel(ctx)
+		c := waitConn{outcome: make(chan outcome, 1), close: cancel}
+		if r.left() > lease.MaxWait {
+			c.extendAt = time.Now().Add(lease.MaxWait - overlap)
+		}
+		conns.Go(func() {
+			defer cancel()
+			c.outcome <- send(ctx)
+		})
+		return c
+	}
+	first := open()
+	var earlier *outcome // the latest failure of a connection that reached the server
+	for failures := 0; ; {
+		if o, ended := first.awaitExtension(ctx); ended {
+			if o.verdict == nothing && earlier != nil {
+				return *earlier // it says more, and may mean that the request is still queued
+			}
+			return o
+		}
+		r.queueing.overlapped.Store(true)
+		second := open()
+		select {
+		case o := <-first.outcome:
+			if o.status == http.StatusOK {
+				return o
+			}
+			first, failures = second, 0
+			if o.verdict != nothing {
+				earlier = &o
+			}
+		case o := <-second.outcome:
+			if o.status == http.StatusOK {
+				return o
+			}
+			first.extendAt = time.Now().Add(backoff(failures))
+			failures++
+		case <-time.After(overlap):
+			first.close()
+			first, failures = second, 0
+		}
+	}
+}
+
+// awaitExtension waits until the next connection must be opened, or until this one has ended.
+func (c waitConn) awaitExtension(ctx context.Context) (_ outcome, ended bool) {
+	if !c.extendAt.IsZero() {
+		select {
+		case o := <-c.outcome:
+			return o, true
+		case <-time.After(time.Until(c.extendAt)):
+			if ctx.Err() == nil {
+				return outcome{}, false
+			}
+		}
+	}
+	return <-c.outcome, true
+}

@@ -1,0 +1,164 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
+)
+
+// waitServer records the connections of a waiting request, and lets a test decide their responses.
+type waitServer struct {
+	// respond returns the body for connection n, counted from 1, and its delay. A nil body means
+	// that the connection waits until the client closes it.
+	respond func(n int, a wire.AcquireRequest) (body any, after time.Duration)
+
+	mu         sync.Mutex // guards what follows
+	requests   []wire.AcquireRequest
+	open, most int
+	lookups    int
+}
+
+func (s *waitServer) serve(r *http.Request) (*http.Response, error) {
+	if r.URL.Path != "/v1/acquire" {
+		if r.URL.Query().Has("name") {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.lookups++
+			return reply([]wire.Request{})
+		}
+		return reply(longGrant)
+	}
+	var a wire.AcquireRequest
+	_ = json.NewDecoder(r.Body).Decode(&a)
+	s.mu.Lock()
+	s.requests = append(s.requests, a)
+	s.open++
+	s.most = max(s.most, s.open)
+	body, after := s.respond(len(s.requests), a)
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.open--
+	}()
+	if body == nil || !sleep(r.Context(), after) {
+		return hang(r)
+	}
+	return reply(body)
+}
+
+var (
+	longGrant   = wire.Grant{Name: "x", Holder: "h", Token: 7}
+	waitTimeout = wire.Problem{Status: 409, Code: "wait_timeout"}
+)
+
+func TestClient_Acquire_LongWait_Races(t *testing.T) {
+	const inOverlap = lease.MaxWait - overlap/2
+	noLeader := wire.Problem{Status: 503, Code: "no_leader"}
+	type response struct {
+		body  any
+		after time.Duration
+	}
+	for name, script := range map[string][]response{
+		"granted on the first connection":  {{longGrant, inOverlap}, {}},
+		"granted on the second connection": {{}, {longGrant, time.Second}},
+		"granted after three overlaps":     {{}, {}, {}, {longGrant, time.Minute}},
+		"the second connection is refused": {{}, {wire.Problem{Status: 429, Code: "too_many_connections"}, 0}, {noLeader, 0}, {longGrant, time.Minute}},
+		"the first connection fails":       {{noLeader, inOverlap}, {longGrant, time.Minute}},
+		"both connections fail":            {{noLeader, inOverlap}, {noLeader, overlap * 3 / 4}, {longGrant, time.Minute}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &waitServer{respond: func(n int, _ wire.AcquireRequest) (any, time.Duration) {
+					r := script[min(n, len(script))-1]
+					return r.body, r.after
+				}}
+				c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+				defer c.Close()
+				if _, err := c.Acquire(within(t, 2*time.Hour), "x", AcquireOptions{Wait: Forever}); err != nil {
+					t.Fatal(err)
+				}
+				if len(s.requests) != len(script) || s.most != 2 || s.open != 0 {
+					t.Errorf("%d connections, %d at a time, %d still open; want %d, 2, 0", len(s.requests), s.most, s.open, len(script))
+				}
+				for _, a := range s.requests {
+					if a != s.requests[0] {
+						t.Errorf("sent %+v after %+v", a, s.requests[0])
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestClient_Acquire_LongWait_EndsOnTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &waitServer{respond: func(_ int, a wire.AcquireRequest) (any, time.Duration) {
+			return waitTimeout, time.Duration(a.WaitMillis) * time.Millisecond
+		}}
+		c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+		defer c.Close()
+		begun := time.Now()
+		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 21 * time.Minute}); !errors.Is(err, ErrWaitTimeout) || time.Since(begun) != 21*time.Minute {
+			t.Errorf("after %v: %v", time.Since(begun), err)
+		}
+		var waits []int64
+		for _, a := range s.requests {
+			waits = append(waits, a.WaitMillis)
+		}
+		if !slices.Equal(waits, []int64{600_000, 600_000, 70_000}) {
+			t.Errorf("the requests waited for %v ms", waits)
+		}
+	})
+}
+
+// Around the overlap, a caller that leaves closes all connections and opens no further one.
+func TestClient_Acquire_LongWait_SendsNothingAfterReturning(t *testing.T) {
+	for _, after := range []time.Duration{lease.MaxWait - overlap, lease.MaxWait - time.Second, lease.MaxWait} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &waitServer{respond: func(int, wire.AcquireRequest) (any, time.Duration) { return nil, 0 }}
+			c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+			defer c.Close()
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(after, cancel)
+			if _, err := c.Acquire(ctx, "x", AcquireOptions{Wait: Forever}); !errors.Is(err, ErrNotAcquired) || s.open != 0 {
+				t.Errorf("cancelled after %v: %v, with %d open connections", after, err, s.open)
+			}
+			sent := len(s.requests)
+			time.Sleep(time.Hour)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if len(s.requests) != sent || s.lookups == 0 {
+				t.Errorf("cancelled after %v: %d later acquires and %d lookups", after, len(s.requests)-sent, s.lookups)
+			}
+		})
+	}
+}
+
+// If no second connection is accepted, the wait continues at the end of the queue.
+func TestClient_Acquire_LongWait_RejoinsIfItCannotExtend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := new(waitServer)
+		s.respond = func(n int, a wire.AcquireRequest) (any, time.Duration) {
+			switch {
+			case n == 1:
+				return waitTimeout, lease.MaxWait
+			case a.RequestID == s.requests[0].RequestID:
+				return wire.Problem{Status: 429, Code: "too_many_connections"}, 0
+			}
+			return longGrant, 0
+		}
+		c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+		defer c.Close()
+		mustAcquire(t, c, "x", AcquireOptions{Wait: time.Hour})
+	})
+}
