@@ -6,6 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
 )
 
 // inspect decodes a folder both ways, and fails the test unless that changes
@@ -74,6 +77,22 @@ func TestInspect_Running(t *testing.T) {
 		t.Errorf("%+v", in)
 	}
 	s.holds(t, g)
+	s.stop(t)
+}
+
+func TestInspect_RunningNodeWithMoreThanOnePageOfLog(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "data")
+	s := start(t, path, dead(t))
+	g, api, value := s.acquire(t, "jobs/a"), s.api(t), strings.Repeat(`"`, lease.MaxValueLen)
+	for range 140 {
+		if _, err := api.Renew(t.Context(), wire.RenewRequest{Name: g.Name, Holder: g.Holder, Token: g.Token, Value: &value}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, in := inspect(t, path); uint64(len(in.Log.Entries)) != in.Log.Last {
+		t.Errorf("got %d of %d entries", len(in.Log.Entries), in.Log.Last)
+	}
 	s.stop(t)
 }
 

@@ -16,7 +16,7 @@ import (
 // heartbeatPeriod is how often a stream of events sends a heartbeat.
 const heartbeatPeriod = time.Second
 
-// eventsPerWrite is how many entries of the log are sent in one write. It is small, so
+// eventsPerWrite is the most log entries that are sent in one write. It is small, so
 // that a write that blocks means a slow reader.
 const eventsPerWrite = 64
 
@@ -123,8 +123,7 @@ var closedChan = func() chan struct{} {
 	return c
 }()
 
-// sendPage sends the events of a page that match, in one write, and after them a
-// heartbeat if one is due.
+// sendPage sends the events of a page that match, and after them a heartbeat if one is due.
 func (sub *subscription) sendPage(out *stream, page fsm.EventPage, due bool) error {
 	sub.sent = max(sub.sent, page.UpTo)
 	if len(page.Entries) == 1 && !due {
@@ -135,6 +134,12 @@ func (sub *subscription) sendPage(out *stream, page fsm.EventPage, due bool) err
 	b.Reset()
 	for _, e := range page.Entries {
 		b.Write(sub.frames(e))
+		if b.Len() >= writePiece { // one entry may have hundreds of events
+			if err := out.sendUpTo(e.Index, b.Bytes()); err != nil {
+				return err
+			}
+			b.Reset()
+		}
 	}
 	if due {
 		b.Write(sub.heartbeat(b.AvailableBuffer(), page))

@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
+	"io"
+	"reflect"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
@@ -138,13 +141,8 @@ func (s *Server) leases(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	body := wire.Leases{
-		Leases: make([]wire.Lease, 0, len(page.Leases)), Next: page.Next,
-		Index: read.Index, StaleRead: staleRead(read),
-	}
-	for _, view := range page.Leases {
-		body.Leases = append(body.Leases, LeaseOf(view))
-	}
+	body := wire.Leases{Index: read.Index, StaleRead: staleRead(read)}
+	body.Leases, body.Next = leasesWithinBudget(page)
 	return answer{body: body, at: position{read.Term, read.Index}}, nil
 }
 
@@ -167,9 +165,30 @@ func (s *Server) requests(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	body := make([]wire.Request, 0, len(views))
-	for _, view := range views {
-		body = append(body, requestOf(view))
+	// This list has no pages, and clients take a missing item for a request without effect. So it
+	// is sent whole, but never rendered whole.
+	return answer{
+		encode:      func(w io.Writer) error { return encodeRequests(w, views) },
+		retained:    cap(views) * int(reflect.TypeFor[cluster.RequestView]().Size()),
+		contentType: "application/json", at: position{read.Term, read.Index},
+	}, nil
+}
+
+func encodeRequests(w io.Writer, views []cluster.RequestView) error {
+	b := bytes.NewBufferString("[")
+	for i, view := range views {
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		encodeJSON(b, requestOf(view))
+		b.Truncate(b.Len() - len("\n"))
+		if b.Len() >= writePiece {
+			if _, err := b.WriteTo(w); err != nil {
+				return err
+			}
+		}
 	}
-	return answer{body: body, at: position{read.Term, read.Index}}, nil
+	b.WriteString("]\n")
+	_, err := b.WriteTo(w)
+	return err
 }

@@ -35,12 +35,18 @@ func TestServer_Page(t *testing.T) {
 	if got := w.Header().Get("Content-Type"); got != "text/html; charset=utf-8" {
 		t.Fatalf("a browser gets %s", got)
 	}
+	if got := w.Header().Get("Content-Security-Policy"); got != "frame-ancestors 'none'" {
+		t.Errorf("other sites may frame the page: its policy header is %q", got)
+	}
 	parts := regexp.MustCompile(`(?:src|href)="([^"]+)"`).FindAllStringSubmatch(w.Body.String(), -1)
 	if len(parts) < 3 {
 		t.Errorf("the page names %d parts, want a style, a script and an icon", len(parts))
 	}
 	for _, part := range parts {
-		if w := askPage(s, http.MethodGet, part[1], ""); w.Code != 200 || w.Header().Get("Content-Type") == "" {
+		if strings.HasPrefix(part[1], "/") {
+			t.Errorf("%s is an absolute path, which fails under a path prefix", part[1])
+		}
+		if w := askPage(s, http.MethodGet, "/"+part[1], ""); w.Code != 200 || w.Header().Get("Content-Type") == "" {
 			t.Errorf("%s: got %d %s", part[1], w.Code, w.Header().Get("Content-Type"))
 		}
 	}

@@ -30,7 +30,7 @@ const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 export class Feed {
   constructor(callbacks) {
     Object.assign(this, callbacks);
-    this.home = { id: '', url: location.origin };
+    this.home = { id: '', url: new URL('.', location.href).href.slice(0, -1) }; // a proxy may add a path prefix
     this.waits = 0; // requests that wait for a lease
     this.refused = null; // a prefix that no name can have
     this.cutOff = false; // there are more leases than the page lists
@@ -134,6 +134,10 @@ export class Feed {
           }
           this.dispatch({ type: 'status', body: answer.body, date: answer.date });
           if (signal.aborted) return; // that was news of a new cluster
+          if (id === this.home.id && answer.body.id !== id) { // a proxy has switched to another node
+            this.home.id = answer.body.id;
+            return this.begin();
+          }
           this.followOthers(signal);
           // It has neither events nor a log of this cluster while it is in another one, or in none yet.
           const { cluster_id: cluster } = answer.body;
@@ -210,8 +214,15 @@ export class Feed {
     const last = entries.at(-1);
     if (last?.index === status.last_index && last.term === status.term) return;
     const from = Math.max(1, status.last_index - logLength + 1);
-    const answer = await this.ask(id, `/v1/log?from=${from}&limit=${Math.max(1, status.last_index - from + 1)}`, { signal });
-    if (answer.ok) this.dispatch({ type: 'log', id, entries: answer.body.entries });
+    const read = [];
+    let next = from;
+    do { // a page of large entries ends before the limit
+      const answer = await this.ask(id, `/v1/log?from=${next}&limit=${Math.max(1, status.last_index - next + 1)}`, { signal });
+      if (!answer.ok) return;
+      read.push(...answer.body.entries);
+      next = (answer.body.entries.at(-1)?.index ?? Infinity) + 1;
+    } while (next <= status.last_index);
+    this.dispatch({ type: 'log', id, entries: read });
   }
 
   // isGuide: one node is enough to name the members, the leader if there is one.
@@ -314,8 +325,10 @@ export class Feed {
   async listAll(signal) {
     const { prefix } = this.window();
     let after = '';
-    for (let listed = 0; listed < maxLeases; listed += 1000) {
-      after = await this.listPart({ prefix, after, limit: 1000, signal });
+    let listed = 0;
+    const count = (leases) => { listed += leases.length; }; // a page of large leases ends before the limit
+    while (listed < maxLeases) {
+      after = await this.listPart({ prefix, after, limit: Math.min(1000, maxLeases - listed), signal, count });
       if (after === null) return false;
       if (after === '') break;
     }
@@ -325,7 +338,7 @@ export class Feed {
 
   // listPart returns after which name to go on, empty at the end, null if it failed. Without
   // a leader to ask it takes what another node knows, which has no remaining TTLs.
-  async listPart({ prefix, after, limit, signal }) {
+  async listPart({ prefix, after, limit, signal, count }) {
     if (prefix === this.refused) return '';
     const query = new URLSearchParams({ prefix, after, limit }).toString().replaceAll('+', '%20');
     const leader = leaderOf(this.state());
@@ -337,6 +350,7 @@ export class Feed {
     if (answer.status === 400) this.refused = prefix;
     if (!answer.ok) return null;
     const { leases, next, index } = answer.body;
+    count?.(leases);
     this.dispatch({ type: 'list', prefix, after, upTo: next, index, leases });
     return next;
   }
