@@ -1,0 +1,270 @@
+package docs_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// deployment is three real nodes with keys, for the reverse proxy of OPERATIONS.md.
+type deployment struct {
+	haproxy, dir       string
+	adminKey, proxyKey string
+	nodes              []*node
+	nodeScheme         string
+	tls                *tls.Config
+	client             *http.Client // follows no redirect
+}
+
+type node struct {
+	id, address string
+	process     *os.Process
+	down        bool // killed or frozen
+}
+
+func needHAProxy(t *testing.T) string {
+	t.Helper()
+	for _, name := range []string{"haproxy", "/usr/sbin/haproxy"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	if os.Getenv("CI") != "" {
+		t.Fatal("haproxy is not installed, and CI must test the reverse proxy of OPERATIONS.md")
+	}
+	t.Skip("NOT TESTED: the reverse proxy of OPERATIONS.md, because haproxy is not installed")
+	return ""
+}
+
+// lastPort counts up from below the range in which the system chooses ports for clients.
+var lastPort = func() *atomic.Int32 {
+	var port atomic.Int32
+	port.Store(10000 + rand.Int32N(9000))
+	return &port
+}()
+
+func freeAddress(t *testing.T) string {
+	t.Helper()
+	for range 100 {
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", lastPort.Add(1))); err == nil {
+			l.Close()
+			return l.Addr().String()
+		}
+	}
+	t.Fatal("found no free port")
+	return ""
+}
+
+// deploy starts the nodes and waits for a leader.
+func deploy(t *testing.T, haproxy, program string, nodesUseTLS bool) *deployment {
+	t.Helper()
+	d := &deployment{haproxy: haproxy, dir: t.TempDir(), nodeScheme: "http"}
+	run := func(name string, args ...string) string {
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Dir = d.dir
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s %v: %v", name, args, err)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	d.adminKey = run(program, "key", "--keys", "node.keys", "ops", "admin")
+	d.proxyKey = run(program, "key", "--keys", "node.keys", "proxy", "read")
+	run(program, "cert", "--out", ".", "127.0.0.1")
+	run("sh", "-c", "cat 127.0.0.1.pem 127.0.0.1-key.pem > leasehold.pem")
+	d.tls = &tls.Config{RootCAs: x509.NewCertPool()}
+	d.tls.RootCAs.AppendCertsFromPEM([]byte(run("cat", "ca.pem")))
+	d.client = &http.Client{
+		Transport:     &http.Transport{TLSClientConfig: d.tls},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       2 * time.Minute,
+	}
+	t.Cleanup(d.client.CloseIdleConnections)
+
+	var members []string
+	for _, id := range []string{"n1", "n2", "n3"} {
+		n := &node{id: id, address: freeAddress(t)}
+		d.nodes, members = append(d.nodes, n), append(members, id+"="+n.address)
+	}
+	flags := []string{"--cluster", strings.Join(members, ","), "--keys", "node.keys", "--lab"}
+	if nodesUseTLS {
+		d.nodeScheme = "https"
+		flags = append(flags, "--tls-cert", "127.0.0.1.pem", "--tls-key", "127.0.0.1-key.pem", "--tls-ca", "ca.pem")
+	}
+	for _, n := range d.nodes {
+		n.process = d.start(t, exec.Command(program, append([]string{"serve", "--id", n.id, "--address", n.address, "--data", n.id}, flags...)...))
+	}
+	d.leader(t)
+	return d
+}
+
+// start runs a process until the test ends.
+func (d *deployment) start(t *testing.T, cmd *exec.Cmd) *os.Process {
+	t.Helper()
+	var log bytes.Buffer
+	cmd.Dir, cmd.Stdout, cmd.Stderr = d.dir, &log, &log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have been killed before
+		_ = cmd.Wait()
+		if t.Failed() {
+			t.Logf("%s:\n%s", cmd, log.Bytes()[max(0, log.Len()-1500):])
+		}
+	})
+	return cmd.Process
+}
+
+// proxyConfig returns the configuration as OPERATIONS.md prints it, and the whole section.
+func proxyConfig(t *testing.T) (config, section string) {
+	t.Helper()
+	page, err := os.ReadFile("OPERATIONS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ = strings.Cut(string(page), "## Behind a reverse proxy\n")
+	_, config, _ = strings.Cut(section, "```haproxy\n")
+	config, _, found := strings.Cut(config, "```")
+	if !found {
+		t.Fatal("OPERATIONS.md has no HAProxy configuration")
+	}
+	return config, section
+}
+
+// startProxy runs the configuration with this deployment's addresses and directory, and returns
+// the proxy's URL. Edits are pairs of old and new text.
+func (d *deployment) startProxy(t *testing.T, edits ...string) string {
+	t.Helper()
+	config, _ := proxyConfig(t)
+	address := freeAddress(t)
+	edits = append(edits, "bind :443", "bind "+address, "/etc/haproxy", d.dir)
+	for i, n := range d.nodes {
+		edits = append(edits, fmt.Sprintf("10.0.0.%d:8001", i+1), n.address)
+	}
+	for i := 0; i < len(edits); i += 2 {
+		if !strings.Contains(config, edits[i]) {
+			t.Fatalf("the configuration does not contain %q", edits[i])
+		}
+		config = strings.ReplaceAll(config, edits[i], edits[i+1])
+	}
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(d.haproxy, "-f", file)
+	cmd.Env = append(os.Environ(), "LEASEHOLD_KEY="+d.proxyKey)
+	d.start(t, cmd)
+	url := "https://" + address
+	eventually(t, "the proxy responds", func() bool { return d.send(t.Context(), "GET", url+"/livez", "").status == 200 })
+	return url
+}
+
+func (d *deployment) url(n *node) string { return d.nodeScheme + "://" + n.address }
+
+func (d *deployment) leader(t *testing.T) (leader *node) {
+	t.Helper()
+	eventually(t, "a node leads", func() bool {
+		for _, leader = range d.nodes {
+			if !leader.down && d.send(t.Context(), "GET", d.url(leader)+"/v1/leases/any", "").status == 200 {
+				return true
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+// awaitRouting waits until the proxy sends several requests in a row to the leader.
+func (d *deployment) awaitRouting(t *testing.T, proxy string) {
+	t.Helper()
+	inARow := 0
+	eventually(t, "the proxy sends every request to the leader", func() bool {
+		if inARow++; d.send(t.Context(), "GET", proxy+"/v1/leases/any", "").status != 200 {
+			inARow = 0
+		}
+		return inARow == 20
+	})
+}
+
+// response has the status 0 and an error in its body if the request failed.
+type response struct {
+	status int
+	header http.Header
+	body   string
+}
+
+// open sends a request with the admin key. Headers are pairs of name and value.
+func (d *deployment) open(ctx context.Context, method, url, body string, headers ...string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set(wire.KeyHeader, d.adminKey)
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	r.Host = cmp.Or(r.Header.Get("Host"), r.Host)
+	return d.client.Do(r)
+}
+
+func (d *deployment) send(ctx context.Context, method, url, body string, headers ...string) response {
+	resp, err := d.open(ctx, method, url, body, headers...)
+	if err != nil {
+		return response{body: err.Error()}
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return response{body: err.Error()}
+	}
+	return response{resp.StatusCode, resp.Header, string(text)}
+}
+
+func (r response) expect(t *testing.T, status int, inBody string) response {
+	t.Helper()
+	if r.status != status || !strings.Contains(r.body, inBody) {
+		t.Fatalf("got %d %.300s, want %d with %q", r.status, r.body, status, inBody)
+	}
+	return r
+}
+
+func (r response) token(t *testing.T) uint64 {
+	t.Helper()
+	var g wire.Grant
+	if err := json.Unmarshal([]byte(r.expect(t, 200, "token").body), &g); err != nil {
+		t.Fatal(err)
+	}
+	return g.Token
+}
+
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	poll, deadline := time.Tick(20*time.Millisecond), time.After(30*time.Second)
+	for !ok() {
+		select {
+		case <-poll:
+		case <-deadline:
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
