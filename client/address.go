@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"leasehold/utf8text"
 )
 
 // A server is identified by its base URL, which has no trailing slash. If a given name has several
@@ -19,7 +21,10 @@ func parseServer(server, scheme string) (string, error) {
 	bad := func(why string) (string, error) {
 		return "", fmt.Errorf("server %q: %s; a server is written host:port, http://host:port or https://host:port", server, why)
 	}
-	text := server
+	text, err := utf8text.Value(server) // it may come from a file or a variable
+	if err != nil {
+		return bad("it " + err.Error())
+	}
 	if !strings.Contains(text, "://") {
 		text = scheme + "://" + text
 	}

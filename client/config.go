@@ -114,7 +114,8 @@ func NewHolder() string {
 // scheme is what host:port alone stands for. Nodes name each other so, and all speak TLS or
 // none.
 func (c Config) scheme() string {
-	if c.TLS != nil || strings.HasPrefix(c.Servers[0], "https://") {
+	first, _ := parseServer(c.Servers[0], "http") // Validate has checked it
+	if c.TLS != nil || strings.HasPrefix(first, "https://") {
 		return "https"
 	}
 	return "http"

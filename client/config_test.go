@@ -28,7 +28,7 @@ func TestParseServer(t *testing.T) {
 		{"http://n1:1/v1", ""},
 		{"http://n1:1?x=1", ""},
 		{"http://u:p@n1:1", ""},
-		{"n1:1 ", ""},
+		{"n1: 1", ""},
 	} {
 		got, err := parseServer(tt.server, "http")
 		if got != tt.want || (err == nil) != (tt.want != "") {

@@ -41,7 +41,7 @@ func parse(text []byte) (*Ring, error) {
 		return nil, fmt.Errorf("the file %w", err)
 	}
 	number, lines := 0, make(map[string]int)
-	for line := range strings.Lines(string(plain)) {
+	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(plain))) {
 		number++
 		// Concatenation leaves a byte-order mark, or UTF-16, at the start of a later line.
 		if line, err = utf8text.Value(line); err != nil {

@@ -87,3 +87,12 @@ func TestRing_NodeCredential_DependsOnTheKeysAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestParse_LineEndingsAndConcatenatedFiles(t *testing.T) {
+	first, second := "a read "+hash("a.1")+" # a comment", "b read "+hash("b.2")
+	for _, between := range []string{"\r", "\r\n", "\r\n\ufeff"} {
+		if r, err := Parse([]byte(first + between + second)); err != nil || r.Find("a.1") == nil || r.Find("b.2") == nil {
+			t.Errorf("with %q between two keys: got %+v, %v", between, r, err)
+		}
+	}
+}

@@ -20,3 +20,13 @@ func TestConfig_KeyMayBeTheContentsOfAFile(t *testing.T) {
 		t.Errorf("UTF-16: got %v", err)
 	}
 }
+
+func TestConfig_ServerMayComeFromAFile(t *testing.T) {
+	const server = "\ufeffhttps://n1:1\r\n"
+	if base, err := parseServer(server, "http"); err != nil || base != "https://n1:1" {
+		t.Errorf("got %q, %v", base, err)
+	}
+	if scheme := (Config{Servers: []string{server}}).scheme(); scheme != "https" {
+		t.Errorf("the other nodes are reached by %s", scheme)
+	}
+}
