@@ -108,6 +108,9 @@ func (s *Shim) checkNotCandidate() error {
 // and never sent, because a leader gets none. Its type is one on which the library would panic.
 func (l logStore) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
+	if err == nil {
+		l.shim.limitBacklog(entry)
+	}
 	if !errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}

@@ -26,6 +26,8 @@ type Config struct {
 	// Floor returns the term and index of a committed log that includes this node's latest move. The
 	// term is 0 if there is none. The result does not change while Raft runs.
 	Floor func() (term, index uint64)
+	// AwaitApplied returns when the state machine has applied the entry at index, or ctx has ended.
+	AwaitApplied func(ctx context.Context, index uint64) error
 	// ElectionTimeout is the configured election timeout. Slow votes extend the timeout up to
 	// MaxElectionTimeout.
 	ElectionTimeout, MaxElectionTimeout time.Duration
@@ -61,6 +63,8 @@ type Shim struct {
 	futures    futures
 
 	snapshotBytes atomic.Uint64 // see SnapshotBytesSent
+	backlog       atomic.Int64  // see limitBacklog
+	batchSize     uint64        // most entries that Raft passes to the state machine together; set before raft
 }
 
 var (
@@ -87,7 +91,7 @@ func New(cfg Config) *Shim {
 // Start is raft.NewRaft with the workarounds in place. It may be called once, and not
 // concurrently with [Shim.Shutdown].
 func (s *Shim) Start(cfg *raft.Config, fsm raft.FSM, log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
-	s.id, s.log = cfg.LocalID, log
+	s.id, s.log, s.batchSize = cfg.LocalID, log, uint64(cfg.MaxAppendEntries)
 	r, err := raft.NewRaft(cfg, fsm, logStore{log, s}, stable, snapshots, s)
 	if err != nil {
 		return nil, err
