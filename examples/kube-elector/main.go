@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -11,7 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	coordination "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -43,6 +46,8 @@ func run(kubeconfig, name string) error {
 	me := fmt.Sprintf("%s-%d-%d", host, os.Getpid(), time.Now().UnixNano()) // new for each process
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	ctx, resign := context.WithCancelCause(ctx)
+	defer resign(nil)
 	leaderelection.RunOrDie(ctx, leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{
 			LeaseMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
@@ -50,26 +55,41 @@ func run(kubeconfig, name string) error {
 		},
 		LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: 2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{
-			OnStartedLeading: func(ctx context.Context) { lead(ctx, leases, name, me) },
+			OnStartedLeading: func(ctx context.Context) { resign(lead(ctx, leases, name, me)) },
 			OnStoppedLeading: func() { fmt.Println(me, "has stopped") },
 		},
 	})
+	if err := context.Cause(ctx); errors.Is(err, errGrantEnded) {
+		return err
+	}
 	return nil
 }
 
-// lead works as the leader. The token goes along with each write, so that a resource can
-// refuse a leader that was replaced and does not know it yet.
-func lead(ctx context.Context, leases coordination.LeaseInterface, name, me string) {
-	for ctx.Err() == nil {
+var errGrantEnded = errors.New("the grant has ended, so its token is no longer valid")
+
+// lead works as the leader until ctx ends or the grant does. The token goes along with each write,
+// so that a resource can refuse a leader that was replaced and does not know it yet.
+//
+// If the grant is revoked, client-go creates the Lease again, with a new UID and token, and calls no
+// callback. So lead has to check the UID itself.
+func lead(ctx context.Context, leases coordination.LeaseInterface, name, me string) error {
+	var grant types.UID
+	for {
 		l, err := leases.Get(ctx, name, metav1.GetOptions{})
-		if err == nil && l.Spec.HolderIdentity != nil && *l.Spec.HolderIdentity == me {
+		switch {
+		case apierrors.IsNotFound(err):
+			return errGrantEnded
+		case err != nil: // the elector cancels ctx if the server stays unreachable
+		case l.Spec.HolderIdentity == nil || *l.Spec.HolderIdentity != me, grant != "" && l.UID != grant:
+			return errGrantEnded
+		case grant == "":
+			grant = l.UID
 			fmt.Println(me, "leads with token", l.Annotations["leasehold/token"])
-			<-ctx.Done()
-			return
 		}
 		select {
 		case <-time.After(time.Second):
 		case <-ctx.Done():
+			return nil
 		}
 	}
 }
