@@ -13,7 +13,7 @@ import (
 // A request to a node ends in one of five ways, and a client must know which:
 //
 //	it took effect        a value, no error
-//	it was refused        *Refusal: an entry of the log says no
+//	it was refused        *Refusal: the replicated state forbids it
 //	nothing happened      *NotLeader, *Unavailable, *LimitError, *RenewedError, *lease.FieldError
 //	nobody knows          *Unknown
 //	it has its place      *Queued: in the queue of its lease, and the next leader answers it

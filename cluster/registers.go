@@ -22,7 +22,30 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err := l.checkToken(ctx, c); err != nil {
 		return Outcome{}, err
 	}
+	if err := l.checkFirstWrite(ctx, c); err != nil {
+		return Outcome{}, err
+	}
 	return l.write(ctx, c, nil)
+}
+
+// checkFirstWrite returns a *Refusal, without a log entry, for a write that would be refused and
+// would create its register. The refusal rests on a linearizable read, because a deposed leader may
+// not know the grant. If the grant ends between this check and the entry, the register is created;
+// that writer held the lease and could have created it a moment earlier.
+func (l *leadership) checkFirstWrite(ctx context.Context, c lease.Write) error {
+	var r lease.Result
+	refused := false
+	check := func(t *lease.Table) { r, refused = t.RefuseFirstWrite(c) }
+	if l.node.machine.View(check); !refused {
+		return nil
+	}
+	if err := l.confirm(ctx); err != nil {
+		return err
+	}
+	if l.node.machine.View(check); !refused {
+		return nil
+	}
+	return l.refusal(l.outcome(r))
 }
 
 // checkToken refuses a token that no grant can have yet, because the log has not reached

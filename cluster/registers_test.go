@@ -161,6 +161,29 @@ func TestNode_Write_TooManyRegisters(t *testing.T) {
 	})
 }
 
+func TestNode_Write_RefusedFirstWriteCreatesNoRegister(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n := c.Leader()
+		old := mustAcquire(t, n, acquire("a", "h", "1", time.Minute))
+		mustRelease(t, n, "a", old)
+		_, err := n.Write(ctx, write("new", "v", old.Token, "a"))
+		refused, ok := errors.AsType[*cluster.Refusal](err)
+		if !ok || !errors.Is(err, lease.ErrNotLive) || refused.Result.Ended == nil || refused.Result.Ended.Token != old.Token {
+			t.Errorf("got %v, want a refusal that names the released grant", err)
+		}
+		if got := n.Status().Registers; got != 0 {
+			t.Errorf("there are %d registers, want 0", got)
+		}
+
+		// A leader that is cut off cannot know whether its successor has granted the token.
+		c.Isolate(n.ID())
+		if _, err := n.Write(ctx, write("new", "v", old.Token+10, "a")); err == nil || errors.Is(err, lease.ErrNotLive) {
+			t.Errorf("at an isolated leader: got %v, want no verdict", err)
+		}
+	})
+}
+
 // What must not be in the log is refused before it is proposed, whoever calls.
 func TestNode_Write_RefusesWhatMustNotGetIntoTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1149,7 +1149,7 @@ components:
       content: {application/problem+json: {schema: {$ref: '#/components/schemas/Compacted'}}}
     StaleToken:
       description: >-
-        Nothing was written, and the register counts a refusal. A newer token has written, or the token is not the live one of the lease; `how` and `index` then say how its grant ended, if that
+        Nothing was written. If the register exists, it counts a refusal. A newer token has written, or the token is not the live one of the lease; `how` and `index` then say how its grant ended, if that
         is known. Whoever sent this no longer holds the lease and stops.
       headers: *place
       content:

@@ -92,6 +92,18 @@ func (c Write) outcome(t *Table, e Entry) Result {
 	return r
 }
 
+// RefuseFirstWrite returns the refusal that c would get if its register does not exist yet and its
+// token is not live. Applying c would create the register all the same, and old logs rely on that. So
+// the leader responds with this result, at the latest entry, instead of proposing c.
+func (t *Table) RefuseFirstWrite(c Write) (r Result, refused bool) {
+	if t.Register(c.Register) != nil {
+		return Result{}, false
+	}
+	r = c.outcome(t, Entry{Index: t.applied.Index + 1})
+	r.Entry, r.Register = t.applied, &Register{Name: c.Register}
+	return r, r.Err != nil
+}
+
 func (t *Table) putRegister(reg *Register) {
 	old, replaced := t.registers.Set(reg.Name, reg)
 	if replaced {

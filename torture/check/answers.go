@@ -64,6 +64,12 @@ func (r *run) explain(o *history.Operation) string {
 	case history.Lookup:
 		return wrongLookup(o, r.replay.lease(o.Name, o.Answer.Index))
 	}
+	if r.refusedWithoutEntry(o) {
+		if o.Guard == "" || r.replay.lease(o.Guard, o.Answer.Index).Live(o.Token) != nil {
+			return fmt.Sprintf("the first write of %s to %s was refused at index %d, where the log would accept it", o.Client, o.Register, o.Answer.Index)
+		}
+		return ""
+	}
 	s := r.replay.at(o.Answer.Index)
 	res, own := resultFor(o, s)
 	switch {
@@ -77,6 +83,12 @@ func (r *run) explain(o *history.Operation) string {
 		return fmt.Sprintf("%s was told that its %s took effect at index %d, where the log refuses it: %v", o.Client, o.Kind, s.entry.Index, res.Err)
 	}
 	return wrongDetail(o, res)
+}
+
+// refusedWithoutEntry reports whether o is a refused write to a register that did not exist. The
+// leader decides that by a read.
+func (r *run) refusedWithoutEntry(o *history.Operation) bool {
+	return o.Kind == history.Write && o.Outcome == history.Refused && r.replay.register(o.Register, o.Answer.Index) == nil
 }
 
 // resultFor is the result of a step as far as it concerns an operation; own says
@@ -229,7 +241,7 @@ func (r *run) checkRealTime(f *finding) {
 		if highest == nil {
 			continue
 		}
-		if o.Answer.Index < highest.Answer.Index || o.Answer.Index == highest.Answer.Index && !o.Kind.Reads() {
+		if o.Answer.Index < highest.Answer.Index || o.Answer.Index == highest.Answer.Index && !o.Kind.Reads() && !r.refusedWithoutEntry(o) {
 			f.violated(newViolation(fmt.Sprintf("index %d had been answered before %s called, and its answer comes from index %d", highest.Answer.Index, o.Client, o.Answer.Index), highest, o))
 		}
 	}

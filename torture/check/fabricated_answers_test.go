@@ -85,6 +85,21 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
+		"P14", "a first write refused for a live token", "the first write of x to r was refused at index 2", nil,
+		func(s *story, broken bool) {
+			o, at := s.logAcquire("a", "x", 0)
+			s.op(0, 10*ms, o)
+			write := history.Operation{
+				Client: "x", Kind: history.Write, Register: "r", Value: new("v"), Token: at, Guard: "b",
+				Outcome: history.Refused, Code: "stale_token", Answer: history.Answer{Index: at},
+			}
+			if broken {
+				write.Guard = "a"
+			}
+			s.op(20*ms, 30*ms, write)
+		},
+	},
+	{
 		"P14", "two redirects", "was redirected 2 times", nil,
 		func(s *story, broken bool) {
 			o, _ := s.logAcquire("a", "x", 0)
