@@ -747,6 +747,10 @@ paths:
       tags: [node]
       summary: The version of this node.
       parameters:
+        - name: timeout
+          in: query
+          description: Has no effect. Kubernetes clients send it with every discovery request.
+          schema: {type: string}
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
@@ -756,7 +760,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Version'}
               examples:
-                built: {value: {"version":"dev","go":"go1.26.8"}}
+                built: {value: {"version":"dev","go":"go1.26.8","gitVersion":"v0.0.0-leasehold"}}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
   /openapi.yaml:
@@ -1908,6 +1912,7 @@ components:
       properties:
         version: {type: string}
         go: {type: string}
+        gitVersion: {type: string, description: "A constant for Kubernetes clients, which require a semantic version in this field."}
     Live:
       type: object
       required: [live]

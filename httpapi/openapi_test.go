@@ -143,7 +143,7 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 	case name == "acquire", name == "renew", name == "release": // the bodies of other calls, see wireFaults
 	case name == "consistency":
 		return differ(where+": consistency", texts(s["enum"]), []string{string(cluster.Linearizable), string(cluster.Stale)})
-	case name == via:
+	case name == via, name == "timeout":
 		check("type", "string")
 	default:
 		text, known := textBoundsOf[name]

@@ -2,6 +2,10 @@ package kube
 
 import "encoding/json"
 
+// GitVersion is what `kubectl version` shows for the server. It must be a semantic version, and it
+// claims no release of Kubernetes.
+const GitVersion = "v0.0.0-leasehold"
+
 // What kubectl asks for first, and electors ask for beside their Lease.
 var (
 	Groups = json.RawMessage(`{"kind":"APIGroupList","apiVersion":"v1","groups":[{"name":"coordination.k8s.io",` +

@@ -50,6 +50,8 @@ type Spec struct {
 	LeaseDurationSeconds int64  `json:"leaseDurationSeconds,omitempty"`
 	AcquireTime          string `json:"acquireTime,omitempty"`
 	RenewTime            string `json:"renewTime,omitempty"`
+	// LeaseTransitions is always 0, because a Lease ends with its grant. The Java elector requires it.
+	LeaseTransitions int32 `json:"leaseTransitions"`
 }
 
 // Of returns the Lease of a grant.

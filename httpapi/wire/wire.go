@@ -249,6 +249,8 @@ type LogEntry struct {
 type Version struct {
 	Version string `json:"version"`
 	Go      string `json:"go"`
+	// GitVersion is a constant in the format that Kubernetes clients parse. Only a node sets it.
+	GitVersion string `json:"gitVersion,omitempty"`
 }
 
 // Live answers GET /livez.
