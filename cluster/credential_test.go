@@ -68,7 +68,7 @@ func TestJoin_NeedsTheKeysOfTheMembers(t *testing.T) {
 			c := clustertest.New(t, 3, files.options())
 			c.Add("n4")
 			n4 := c.Start("n4")
-			time.Sleep(30 * time.Second)
+			time.Sleep(2 * time.Second)
 			if s := n4.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, reason) {
 				t.Errorf("n4 is %s: %s", s.Role, s.Waiting)
 			}

@@ -14,6 +14,9 @@ import (
 	"leasehold/transport"
 )
 
+// pastWithdrawal is longer than the 10 s after which an unreachable leader steps down.
+const pastWithdrawal = 15 * time.Second
+
 // nameServer resolves the host of every node to itself, and the name "all" to a list of hosts.
 type nameServer struct {
 	all []string
@@ -68,7 +71,7 @@ func TestNames_SlowNameServer_ClusterFormsServesAndGrows(t *testing.T) {
 			c.Add("n4")
 			c.Start("n4")
 			c.Until("n4 is ready", func() bool { return c.Node("n4").Ready() == nil })
-			mustKeepLeading(t, c.Leader())
+			mustKeepLeadingFor(t, c.Leader(), pastWithdrawal)
 		})
 	}
 }
@@ -85,9 +88,9 @@ func TestNames_NameServerHangs_KnownAddressesAreUsed(t *testing.T) {
 		time.Sleep(time.Second)
 		names.setDelay(time.Hour)
 		p.set(false) // the others have to dial n1 again
-		time.Sleep(time.Minute)
-		p.set(false) // and again after their lookups have failed
-		mustKeepLeading(t, n1)
+		time.Sleep(31 * time.Second)
+		p.set(false) // and again after their lookups have timed out
+		mustKeepLeadingFor(t, n1, pastWithdrawal)
 		if err := c.Node("n2").Ready(); err != nil {
 			t.Errorf("a follower is not ready: %v", err)
 		}

@@ -68,8 +68,13 @@ func (n portNetwork) Dial(ctx context.Context, address string) (net.Conn, error)
 // mustKeepLeading fails the test unless the node still serves in the same term after a minute.
 func mustKeepLeading(t *testing.T, leader *cluster.Node) {
 	t.Helper()
+	mustKeepLeadingFor(t, leader, time.Minute)
+}
+
+func mustKeepLeadingFor(t *testing.T, leader *cluster.Node, d time.Duration) {
+	t.Helper()
 	term := leader.Status().Term
-	time.Sleep(time.Minute)
+	time.Sleep(d)
 	if s := leader.Status(); s.Role != cluster.Leader || s.Term != term || leader.Ready() != nil {
 		t.Errorf("the leader of term %d is now %s in term %d: %v", term, s.Role, s.Term, leader.Ready())
 	}
