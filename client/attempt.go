@@ -94,7 +94,7 @@ func (c *Client) attempt(ctx context.Context, name string, o AcquireOptions, q *
 	if err != nil {
 		l.end(err)
 		c.cleanUp(func(background context.Context) {
-			c.reportLeftover(name, c.releaseGrant(background, wire.ReleaseRequest{Name: name, Holder: c.holder, Token: g.Token}, releaseTimeout))
+			c.reportLeftover(name, c.releaseGrant(background, g.ClusterID, wire.ReleaseRequest{Name: name, Holder: c.holder, Token: g.Token}, releaseTimeout))
 		})
 		return nil, err
 	}

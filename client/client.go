@@ -134,11 +134,11 @@ func (c *Client) enter() bool {
 	return !c.closed
 }
 
-// releaseGrant releases a grant. The caller makes Close wait.
-func (c *Client) releaseGrant(ctx context.Context, r wire.ReleaseRequest, timeout time.Duration) error {
+// releaseGrant releases a grant of the given cluster. The caller makes Close wait.
+func (c *Client) releaseGrant(ctx context.Context, cluster string, r wire.ReleaseRequest, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := c.api.Release(ctx, r)
+	_, err := c.api.release(ctx, cluster, r)
 	return err
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"runtime"
@@ -106,6 +107,7 @@ func (api *API) collectorFor(server, target string, r request) *collector {
 
 // exchange is [API.exchange] for a call that may share its request.
 func (c *collector) exchange(ctx context.Context, target string, r request) outcome {
+	r.cluster = cmp.Or(r.cluster, c.api.home.clusterID())
 	call := &sharedCall{request: r, turn: make(chan turn, 1)}
 	c.mu.Lock()
 	c.waiting = append(c.waiting, call)
@@ -159,7 +161,7 @@ func (c *collector) next() {
 	defer c.mu.Unlock()
 	calls := c.takeLocked()
 	c.crowded = len(calls) > 1
-	for len(c.waiting) > 0 { // this request is full, so the calls behind it gain nothing by waiting
+	for len(c.waiting) > 0 { // no more calls fit into this request, so those behind it need not wait
 		c.dispatchLocked(calls, func() {})
 		calls = c.takeLocked()
 	}
@@ -202,11 +204,12 @@ func (c *collector) gather() {
 	}
 }
 
-// takeLocked takes as many calls as fit into a request, in the order in which they came.
+// takeLocked takes as many calls as fit into a request, in the order in which they came. A
+// request names one cluster, so all of its calls must be for that cluster.
 func (c *collector) takeLocked() []*sharedCall {
 	n, size := 0, 0
 	for n < min(len(c.waiting), wire.MaxCalls) {
-		if size += c.waiting[n].request.size(); size > maxBatchBytes {
+		if size += c.waiting[n].request.size(); size > maxBatchBytes || c.waiting[n].request.cluster != c.waiting[0].request.cluster {
 			break
 		}
 		n++
@@ -287,5 +290,5 @@ func batchOf(calls []*sharedCall) request {
 		body = append(append(body, `{"`...), call.request.call...)
 		body = append(append(append(body, `":`...), call.request.body...), '}')
 	}
-	return request{method: http.MethodPost, path: batchPath, body: append(body, `]}`...)}
+	return request{method: http.MethodPost, path: batchPath, cluster: calls[0].request.cluster, body: append(body, `]}`...)}
 }

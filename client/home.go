@@ -117,6 +117,18 @@ func (api *API) checkRequiredCluster(ctx context.Context, server string) *Error 
 	return nil
 }
 
+// checkNotLeft returns the loss of a grant if the client has moved away from its cluster.
+func (h *home) checkNotLeft(cluster string) *Error {
+	if cluster == "" {
+		return nil
+	}
+	if now := h.clusterID(); now != "" && now != cluster {
+		detail := fmt.Sprintf("the grant belongs to cluster %s, which cluster %s has replaced", cluster, now)
+		return &Error{Problem: wire.Problem{Code: "lease_lost", Detail: detail}}
+	}
+	return nil
+}
+
 // lastOrigin returns what a server said about itself last.
 func (h *home) lastOrigin(server string) origin {
 	h.mu.Lock()

@@ -168,3 +168,42 @@ func TestAPI_StartedBeforeItsServers_ChoosesTheMajority(t *testing.T) {
 		}
 	})
 }
+
+// Tokens start again in a new cluster, so an old lease may have the name, holder and token of a
+// new grant there.
+func TestLease_Release_DoesNotReachAnotherCluster(t *testing.T) {
+	for name, whileRetrying := range map[string]bool{"after the move": false, "during the move": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var recreated atomic.Bool
+				second := grantsOf("c2")
+				node := replaced(&recreated, of("c1", grantsOf("c1").RoundTrip), of("c2", second.RoundTrip))
+				c := holding(t, map[string]endpoint{"a:1": node}, "a:1")
+				defer c.Close()
+				old, err := c.Acquire(t.Context(), "x", AcquireOptions{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				recreated.Store(true)
+				released := make(chan error, 1)
+				if whileRetrying {
+					go func() { released <- old.Release() }()
+					synctest.Wait()
+				}
+				current, err := c.Acquire(t.Context(), "x", AcquireOptions{})
+				if err != nil || current.Token() != old.Token() {
+					t.Fatalf("token %d after token %d: %v", current.Token(), old.Token(), err)
+				}
+				if !whileRetrying {
+					released <- old.Release()
+				}
+				if err := <-released; !errors.Is(err, ErrLost) {
+					t.Errorf("the release of the old lease returned %v", err)
+				}
+				if current.Err() != nil || second.until("x").IsZero() {
+					t.Errorf("the new grant has ended: %v", current.Err())
+				}
+			})
+		})
+	}
+}

@@ -119,5 +119,5 @@ func (c *Client) releasedLeftover(ctx context.Context, err error) bool {
 	if _, abandoned := c.abandoned.Load(l.RequestID); !abandoned {
 		return false
 	}
-	return c.releaseGrant(ctx, wire.ReleaseRequest{Name: l.Name, Holder: l.Holder, Token: l.Token}, releaseTimeout) == nil
+	return c.releaseGrant(ctx, l.ClusterID, wire.ReleaseRequest{Name: l.Name, Holder: l.Holder, Token: l.Token}, releaseTimeout) == nil
 }

@@ -65,7 +65,7 @@ func (l *Lease) sendRelease(ctx context.Context, before error) error {
 	}
 	from, ttl := l.basis()
 	timeout := min(max(time.Until(from.Add(ttl)), lostTimeout), releaseTimeout)
-	err := l.client.releaseGrant(ctx, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
+	err := l.client.releaseGrant(ctx, l.clusterID, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
 	if before != nil {
 		return before
 	}

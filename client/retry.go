@@ -44,6 +44,9 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 			if ctx.Err() != nil {
 				break
 			}
+			if err := api.home.checkNotLeft(r.cluster); err != nil {
+				return answer{}, err
+			}
 			trouble.trying()
 			o := api.hedge(ctx, server, r, &t)
 			if o.verdict == answered && o.err == nil {
