@@ -188,7 +188,7 @@ func TestKube_ParametersAreUnderstoodOrRefused(t *testing.T) {
 		}
 		for _, query := range []string{
 			"watch=yes", "allowWatchBookmarks=2", "sendInitialEvents=true", "resourceVersion=x", "resourceVersionMatch=Exact",
-			"timeoutSeconds=-1", "timeout=soon", "includeObject=All", "fieldValidation=strict", "continue=a//b", "continue=a/b&watch=1",
+			"timeoutSeconds=-1", "timeout=soon", "includeObject=All", "fieldValidation=strict", "continue=a//b", "continue=a/b&watch=1&timeoutSeconds=1",
 			"fieldSelector=spec.holderIdentity%3Dh", "fieldSelector=metadata.name", "fieldSelector=metadata.name%3Db,x%3Dy",
 		} {
 			name, _, _ := strings.Cut(query, "=")
