@@ -47,6 +47,7 @@ func (m *stateMachine) Restore(in io.ReadCloser) error {
 	if err := m.Machine.Restore(in); err != nil {
 		return err
 	}
+	m.node.progress.advance(m.node.Applied().Index)
 	if kept, err := m.node.stores.Snapshots.List(); err == nil && len(kept) > 0 {
 		m.node.committed.set(kept[0].Configuration.Servers, kept[0].ConfigurationIndex)
 	}
