@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -17,6 +18,15 @@ import (
 //
 // A limit refuses only a command that adds to what it limits. Everything else works even if the
 // state is above the limit, as it can be after a flag was lowered.
+//
+// A deposed leader judges by an outdated state. It would refuse the retry of an acquire that its
+// successor has granted, for example. So a client gets a *LimitError only if the leadership is
+// confirmed after the decision. The request waits for that, and submitBatches does not.
+
+func isOverLimit(err error) bool {
+	_, ok := errors.AsType[*LimitError](err)
+	return ok
+}
 
 // checkLimits withholds the proposals of a batch that would exceed a limit.
 func (n *Node) checkLimits(batch []*proposal) {

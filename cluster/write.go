@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +45,11 @@ func (l *leadership) write(ctx context.Context, c lease.Command, done func()) (O
 			done()
 		}
 	})
-	return l.awaitOutcome(ctx, p)
+	out, err := l.awaitOutcome(ctx, p)
+	if isOverLimit(err) {
+		err = cmp.Or(l.confirm(ctx), err) // see limits.go
+	}
+	return out, err
 }
 
 // awaitOutcome waits for the result of a client's command, and returns it as an Outcome, or as a
