@@ -28,23 +28,15 @@ func isOverLimit(err error) bool {
 	return ok
 }
 
-// checkLimits withholds the proposals of a batch that would exceed a limit.
-func (n *Node) checkLimits(batch []*proposal) {
-	n.machine.View(func(t *lease.Table) {
-		if n.cfg.hasRoomForAny(t.Usage(), batch) {
-			return
-		}
-		forecast := t.Forecast()
-		for _, p := range batch {
-			if p.command == nil || p.withheld || n.stillLeads(p.term) != nil {
-				continue // it makes no entry
-			}
-			p.overLimit = n.cfg.checkGrowth(forecast, p.command)
-			if p.withheld = p.overLimit != nil; !p.withheld {
-				forecast.Add(p.command)
-			}
-		}
-	})
+// checkLimits withholds p if it would exceed a limit, and otherwise adds it to the forecast.
+func (n *Node) checkLimits(forecast *lease.Forecast, p *proposal) {
+	if n.stillLeads(p.term) != nil {
+		return // it makes no entry
+	}
+	p.overLimit = n.cfg.checkGrowth(forecast, p.command)
+	if p.withheld = p.overLimit != nil; !p.withheld {
+		forecast.Add(p.command)
+	}
 }
 
 // hasRoomForAny reports whether the batch fits even in the worst case, which saves the forecast.

@@ -122,8 +122,7 @@ func (n *Node) submit(batch []*proposal) <-chan struct{} {
 
 // commit passes a batch to Raft, and finishes each proposal when its outcome is known.
 func (n *Node) commit(batch []*proposal) {
-	n.withholdOvertaken(batch)
-	n.checkLimits(batch)
+	n.machine.View(func(t *lease.Table) { n.withhold(t, batch) })
 	handed := time.Now()
 	for i, future := range n.applyAll(batch) {
 		p := batch[i]
@@ -141,6 +140,29 @@ func (n *Node) commit(batch []*proposal) {
 			p.finish(lease.Result{}, n.stillLeads(p.term))
 		}
 		n.proposals.leave()
+	}
+}
+
+// withhold marks the proposals of a batch that must stay out of the log: renewals that were overtaken
+// (unrenewed.go) and commands that would exceed a limit (limits.go). It decides both in one pass,
+// because a proposal that is withheld for one reason must not count for the other.
+func (n *Node) withhold(t *lease.Table, batch []*proposal) {
+	var renewed renewedGrants
+	if slices.ContainsFunc(batch, isConditional) {
+		renewed = renewedGrants{}
+	}
+	var forecast *lease.Forecast
+	if !n.cfg.hasRoomForAny(t.Usage(), batch) {
+		forecast = t.Forecast()
+	}
+	for _, p := range batch {
+		p.withheld = isConditional(p) && renewed.overtake(t, p.command.(lease.Renew))
+		if forecast != nil && p.command != nil && !p.withheld {
+			n.checkLimits(forecast, p)
+		}
+		if renewed != nil && !p.withheld {
+			renewed.add(p.command)
+		}
 	}
 }
 

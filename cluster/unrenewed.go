@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
 
 	"leasehold/lease"
 )
@@ -34,33 +33,31 @@ func isConditional(p *proposal) bool {
 	return ok && c.UnrenewedSince != nil
 }
 
-// withholdOvertaken marks the conditional renewals of a batch that must stay out of the log.
-func (n *Node) withholdOvertaken(batch []*proposal) {
-	if !slices.ContainsFunc(batch, isConditional) {
-		return
-	}
-	type grant struct {
-		name, holder string
-		token        uint64
-	}
-	renewed := make(map[grant]bool) // by an earlier proposal of the batch
-	n.machine.View(func(t *lease.Table) {
-		for _, p := range batch {
-			switch c := p.command.(type) {
-			case lease.Renew:
-				g := grant{c.Name, c.Holder, c.Token}
-				// The state machine refuses the renewal of a grant that has ended, and says why.
-				if c.UnrenewedSince != nil && !hasEnded(t, c) {
-					p.withheld = renewed[g] || checkUnrenewed(t, c) != nil
-				}
-				renewed[g] = renewed[g] || !p.withheld
-			case lease.RenewMany:
-				for _, r := range c.Renewals {
-					renewed[grant{r.Name, c.Holder, r.Token}] = true
-				}
-			}
+type grantKey struct {
+	name, holder string
+	token        uint64
+}
+
+// renewedGrants are the grants that the proposals of a batch have renewed so far.
+type renewedGrants map[grantKey]bool
+
+func (renewed renewedGrants) add(c lease.Command) {
+	switch c := c.(type) {
+	case lease.Renew:
+		renewed[grantKey{c.Name, c.Holder, c.Token}] = true
+	case lease.RenewMany:
+		for _, r := range c.Renewals {
+			renewed[grantKey{r.Name, c.Holder, r.Token}] = true
 		}
-	})
+	}
+}
+
+// overtake reports whether a conditional renewal must stay out of the log.
+func (renewed renewedGrants) overtake(t *lease.Table, c lease.Renew) bool {
+	if hasEnded(t, c) {
+		return false // the state machine refuses it, and says why
+	}
+	return renewed[grantKey{c.Name, c.Holder, c.Token}] || checkUnrenewed(t, c) != nil
 }
 
 // hasEnded reports whether the token of c can never be live again. A token beyond the applied

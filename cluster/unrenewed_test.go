@@ -126,3 +126,14 @@ func TestConditionalRenewal_HoldsAcrossAChangeOfLeader(t *testing.T) {
 		expectOvertaken(t, again, err)
 	})
 }
+
+func TestConditionalRenewal_IgnoresARenewalThatTheQuotaRefuses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(t, 1, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxStateBytes = 1000 }}).Leader()
+		g := mustAcquire(t, n, acquire("l", "a", "1", time.Hour))
+		results, err := n.Batch(ctx, []lease.Command{setValue(g, largestValue), setValueSince(g, "", g.Token)})
+		if err != nil || limitCode(results[0].Err) != "quota_exceeded" || results[1].Err != nil {
+			t.Errorf("got %+v, %v; want only the first renewal to be refused", results, err)
+		}
+	})
+}
