@@ -71,8 +71,10 @@ func TestUnrenewedSince_IsNeverIgnored(t *testing.T) {
 	s := newServer(t, b)
 	refused := func(r *http.Request) {
 		t.Helper()
+		ctx, cancel := context.WithCancel(r.Context())
+		cancel() // a stream that is not refused would never end
 		w := httptest.NewRecorder()
-		if s.ServeHTTP(w, r); w.Code != 400 || !strings.Contains(w.Body.String(), unrenewedHeader) {
+		if s.ServeHTTP(w, r.WithContext(ctx)); w.Code != 400 || !strings.Contains(w.Body.String(), unrenewedHeader) {
 			t.Errorf("%s %s with %q: got %d %.200s", r.Method, r.URL, r.Header[unrenewedHeader], w.Code, w.Body)
 		}
 	}
