@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -23,8 +24,8 @@ import (
 //
 // While the home is provisional, it is the cluster that more of the given servers name than any
 // other. A tie goes to the larger cluster, since a node that was set up again is alone. Calls wait
-// for that first search. With one given server there is nothing to compare, so the first response
-// settles the home.
+// for that first search, and one that ends earlier accepts no response. With one given server there
+// is nothing to compare, so the first response settles the home.
 //
 // A settled home changes only at the end of a roll call, which asks every known server, and only
 // if no member of the home has responded to anything since the roll call began. A successor is
@@ -33,8 +34,10 @@ import (
 // A name with several addresses has one vote, for the cluster that at least half of its responding
 // addresses name. With Config.ClusterID the same rules choose among the lives of that one cluster.
 //
-// Calls share one roll call. It continues when they leave, so that callers with short timeouts
-// reach the successor eventually. Closing the API ends it without a move.
+// Calls share the first search and the roll call. Both continue when the calls leave, so that callers
+// with short timeouts succeed eventually. Closing the API ends both without a decision.
+
+var errHomeUndecided = errors.New("it responded before the other servers had confirmed its cluster")
 
 // rollCallTimeout is how long a member may stay silent before it counts as gone.
 const rollCallTimeout = 2 * time.Second
@@ -142,8 +145,8 @@ func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Er
 	if from.cluster == "" {
 		return nil
 	}
-	if !api.home.isSettled() {
-		api.find(ctx)
+	if !api.home.isSettled() && !api.awaitFirstSearch(ctx) {
+		return unreachable(server, errHomeUndecided)
 	}
 	if api.home.observe(server, from) {
 		return nil

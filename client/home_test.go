@@ -207,3 +207,59 @@ func TestLease_Release_DoesNotReachAnotherCluster(t *testing.T) {
 		})
 	}
 }
+
+// slowBy delays each response of an endpoint.
+func slowBy(d time.Duration, e endpoint) endpoint {
+	return func(r *http.Request) (*http.Response, error) {
+		if !sleep(r.Context(), d) {
+			return nil, r.Context().Err()
+		}
+		return e(r)
+	}
+}
+
+// The first server belongs to another cluster and grants the lease. The attempt ends before the
+// search has heard from the majority.
+func TestClient_AttemptEndsDuringTheFirstSearch_AcceptsNoOtherCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours := leaderOf("c1", 1)
+		member := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/status" {
+				return slowBy(200*time.Millisecond, ours)(r)
+			}
+			return ours(r)
+		}
+		nodes := network{"a:1": leaderOf("c2", 1), "b:2": member, "c:3": member}
+		config := Config{Servers: []string{"a:1", "b:2", "c:3"}, TryTimeout: 100 * time.Millisecond, HTTPClient: &http.Client{Transport: nodes}}
+		c, err := New(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if l := mustAcquire(t, c, "x", AcquireOptions{}); l.ClusterID() != "c1" {
+			t.Errorf("got a lease of cluster %s, want c1", l.ClusterID())
+		}
+	})
+}
+
+// Each call ends before the first search does. The search continues, so a later call succeeds.
+func TestAPI_CallsEndDuringTheFirstSearch(t *testing.T) {
+	for name, calls := range map[string]int{"the search completes": 4, "Close ends the search": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				api := network{"a:1": leaderOf("c1", 1), "b:2": hang, "c:3": hang}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
+				defer api.Close() // the bubble fails if a search remains
+				_, err := api.Acquire(within(t, 150*time.Millisecond), acquireOf(0))
+				if !errors.Is(err, ErrUnknown) {
+					t.Errorf("the first call returned %v, want ErrUnknown", err)
+				}
+				for i := 1; i < calls; i++ {
+					_, err = api.Acquire(within(t, 150*time.Millisecond), acquireOf(i))
+				}
+				if calls > 1 && err != nil {
+					t.Errorf("the last call returned %v", err)
+				}
+			})
+		})
+	}
+}

@@ -22,7 +22,8 @@ const (
 // search asks all servers at the same time who leads. Calls that look for the
 // leader at the same time share one.
 type search struct {
-	sharing int // calls; guarded by the API's mutex
+	sharing int  // calls; guarded by the API's mutex
+	kept    bool // it continues without calls; guarded by the API's mutex
 	cancel  context.CancelFunc
 	done    chan struct{} // closed when found is set
 	found   found
@@ -47,6 +48,33 @@ func (api *API) find(ctx context.Context) found {
 	}
 }
 
+// awaitFirstSearch waits for a search that can settle the home, and reports whether it has ended.
+// The search continues if ctx ends first.
+func (api *API) awaitFirstSearch(ctx context.Context) bool {
+	s := api.joinSearch()
+	defer api.leaveSearch(s)
+	api.mu.Lock()
+	s.kept = true
+	api.mu.Unlock()
+	select {
+	case <-s.done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// dropKeptSearch makes the search in progress end with its last call, or now if it has none.
+func (api *API) dropKeptSearch() {
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	if s := api.search; s != nil {
+		if s.kept = false; s.sharing == 0 {
+			api.endSearchLocked(s)
+		}
+	}
+}
+
 func (api *API) joinSearch() *search {
 	api.mu.Lock()
 	defer api.mu.Unlock()
@@ -68,11 +96,11 @@ func (api *API) joinSearch() *search {
 	return s
 }
 
-// leaveSearch ends the search with the last call that shared it.
+// leaveSearch ends the search with the last call that shared it, unless it is kept.
 func (api *API) leaveSearch(s *search) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
-	if s.sharing--; s.sharing == 0 {
+	if s.sharing--; s.sharing == 0 && !s.kept {
 		api.endSearchLocked(s)
 	}
 }

@@ -119,6 +119,9 @@ func (api *API) exchangeAlone(ctx context.Context, server, target string, r requ
 	}
 	if err := api.checkOrigin(ctx, server, o.origin); err != nil {
 		o.discard()
+		if errors.Is(err, errHomeUndecided) { // the server may well be a member
+			return lostAnswer(server, r, errHomeUndecided)
+		}
 		// Another life, or an older node of another cluster, may have applied the request. That
 		// has no effect at home, but the client may move there before the next attempt.
 		if r.notIdempotent && o.status == http.StatusOK {
