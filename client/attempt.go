@@ -118,7 +118,7 @@ func (l *Lease) confirmIfOld(ctx context.Context) error {
 		}
 		l.renewed(renewal{sent, g.TTLMillis, g.Index, err})
 		if err == nil && time.Now().Before(l.Deadline()) {
-			return nil // nobody else has the lease yet
+			return l.Err() // nil, unless the client has left the cluster of the grant
 		}
 		if !sleep(ctx, backoff(round)) {
 			if err == nil {

@@ -107,6 +107,7 @@ func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, 
 	if err != nil {
 		return wire.Grant{}, err
 	}
+	r.cluster = l.clusterID
 	for round, unknown := 0, false; ; round++ {
 		l.mu.Lock()
 		r.unrenewedSince = max(r.unrenewedSince, l.validity.index)

@@ -263,3 +263,37 @@ func TestAPI_CallsEndDuringTheFirstSearch(t *testing.T) {
 		})
 	}
 }
+
+// The new cluster has a grant with the name and token of an old lease. The old lease must neither
+// act under that grant nor take it for its own.
+func TestLease_DoesNotContinueInAnotherCluster(t *testing.T) {
+	for name, use := range map[string]func(*testing.T, *Lease) error{
+		"Write": func(t *testing.T, l *Lease) error {
+			_, err := l.Write(t.Context(), "r", "v")
+			return err
+		},
+		"Refresh": func(t *testing.T, l *Lease) error { return l.Refresh(t.Context(), 5*time.Second) },
+		"renewal": func(_ *testing.T, l *Lease) error {
+			time.Sleep(DefaultTTL * 2 / 3)
+			return l.Err()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var recreated atomic.Bool
+				second := grantsOf("c2")
+				second.answer(http.MethodPost, "/v1/acquire", []byte(`{"name":"x","holder":"h","ttl_ms":10000}`))
+				c := holding(t, map[string]endpoint{"a:1": replaced(&recreated, leaderOf("c1", 1), of("c2", second.RoundTrip))}, "a:1")
+				defer c.Close()
+				old := mustAcquire(t, c, "x", AcquireOptions{})
+				recreated.Store(true)
+				if _, lost := errors.AsType[*LostError](use(t, old)); !lost || old.State() != Lost {
+					t.Errorf("no loss was returned, or the old lease is not lost: it is %v", old.State())
+				}
+				if name != "renewal" && second.count("/v1/registers/r")+second.count("/v1/renew") > 0 {
+					t.Error("the new cluster has applied the call")
+				}
+			})
+		})
+	}
+}

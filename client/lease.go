@@ -211,7 +211,12 @@ func (l *Lease) Write(ctx context.Context, register, value string) (wire.Write, 
 		return wire.Write{}, err
 	}
 	defer done()
-	return l.client.api.PutRegister(ctx, register, wire.WriteRequest{Value: value, Token: l.token, Lease: l.name})
+	written, err := l.client.api.putRegister(ctx, l.clusterID, register, wire.WriteRequest{Value: value, Token: l.token, Lease: l.name})
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == "lease_lost" { // the client has left its cluster
+		l.end(lostByServer(l.name, l.token, refusal))
+		return written, l.Err()
+	}
+	return written, err
 }
 
 // begin starts a call under the lease. Its context also ends when the lease ends or the client is
@@ -237,6 +242,9 @@ type renewal struct {
 
 // renewed records the result of a renewal, also the answer to one that was sent long ago.
 func (l *Lease) renewed(r renewal) {
+	if left := l.client.api.home.checkNotLeft(l.clusterID); left != nil {
+		r.err = left // a success would be about another grant with the same token
+	}
 	if refusal, ok := isLoss(r.err); ok {
 		l.end(lostByServer(l.name, l.token, refusal))
 		return

@@ -18,9 +18,9 @@ func (r *renewer) find(name string) *Lease {
 	return r.byName[name]
 }
 
-// ownLease returns the lease that the client holds under that token, nil if it does not.
+// ownLease returns the lease that the client holds under that token in its current cluster, or nil.
 func (api *API) ownLease(name string, token uint64) *Lease {
-	if l := api.leases.find(name); l != nil && l.token == token {
+	if l := api.leases.find(name); l != nil && l.token == token && api.home.checkNotLeft(l.clusterID) == nil {
 		return l
 	}
 	return nil

@@ -20,11 +20,16 @@ import (
 // does not tell what came of the first. Read the register to learn it, or write
 // again if no one else can have written. Tries that had no effect are repeated.
 func (api *API) PutRegister(ctx context.Context, name string, write wire.WriteRequest) (wire.Write, error) {
+	return api.putRegister(ctx, "", name, write)
+}
+
+// putRegister is [API.PutRegister] with a token of the given cluster, or of any if that is empty.
+func (api *API) putRegister(ctx context.Context, cluster, name string, write wire.WriteRequest) (wire.Write, error) {
 	r, err := post(namePath("/v1/registers/", name), write, write.Value, write.Lease)
 	if err != nil {
 		return wire.Write{}, err
 	}
-	r.method, r.notIdempotent = http.MethodPut, true
+	r.method, r.notIdempotent, r.cluster = http.MethodPut, true, cluster
 	r.fits = fits(func(w wire.Write) bool { return w.Name == name && w.Index != 0 })
 	written, err := call[wire.Write](ctx, api, r)
 	if refused, ok := errors.AsType[*Error](err); ok && errors.Is(err, ErrStaleToken) && refused.How != "" { // by the guard
