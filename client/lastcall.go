@@ -53,7 +53,7 @@ func isUrgent(now, from time.Time, ttl time.Duration) bool {
 }
 
 // broadcast sends a renewal to all servers concurrently, and returns the first response of the
-// cluster.
+// cluster. One server's refusal of a key, or at a limit, counts only if no other server does better.
 func (api *API) broadcast(ctx context.Context, r request) (answer, error) {
 	var attempts sync.WaitGroup
 	defer attempts.Wait() // no attempt outlives its call
@@ -65,16 +65,22 @@ func (api *API) broadcast(ctx context.Context, r request) (answer, error) {
 		attempts.Go(func() { outcomes <- api.tryAmong(tryCtx, server, servers, r) })
 	}
 	var t tries
+	var refused *Error
 	for range servers {
 		o := <-outcomes
 		switch {
 		case o.verdict != answered:
 			t.add(o)
+		case o.err != nil && isLocalRefusal(o.status):
+			refused = o.err
 		case o.err != nil:
 			return answer{}, o.err
 		default:
 			return o.answer, nil
 		}
+	}
+	if refused != nil {
+		return answer{}, refused
 	}
 	return answer{}, t.err(ctx, r)
 }
@@ -91,8 +97,13 @@ func (api *API) tryAmong(ctx context.Context, server string, servers []string, r
 			return api.try(ctx, server, r)
 		}
 	}
-	if o = o.judge(server, r); o.verdict == answered {
+	if o = o.judge(server, r); o.verdict == answered && !isLocalRefusal(o.status) {
 		api.servers.leaderAnswered(server)
 	}
 	return o
+}
+
+// isLocalRefusal reports whether a status depends on the keys or the load of one server.
+func isLocalRefusal(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusTooManyRequests
 }

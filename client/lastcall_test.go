@@ -159,3 +159,28 @@ func TestAPI_Broadcast_FollowsOnlyRedirectsToUnknownServers(t *testing.T) {
 		})
 	}
 }
+
+// A follower refuses every request at once, while the leader needs a moment to commit a renewal.
+func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
+	for _, refusal := range []wire.Problem{{Status: 401, Code: "unauthenticated"}, {Status: 429, Code: "too_many_connections"}} {
+		t.Run(refusal.Code, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var silent, refuses atomic.Bool
+				leader := replaced(&silent, slowBy(5*time.Millisecond, leaderOf("c1", 1)), hang)
+				follower := replaced(&refuses, followerOf("http://a:1"), func(*http.Request) (*http.Response, error) { return reply(refusal) })
+				c := holding(t, map[string]endpoint{"a:1": leader, "b:2": follower}, "a:1", "b:2")
+				defer c.Close()
+				l := mustAcquire(t, c, "x", AcquireOptions{})
+				silent.Store(true)
+				time.Sleep(DefaultTTL * 55 / 100)
+				refuses.Store(true)
+				time.Sleep(DefaultTTL * 15 / 100)
+				silent.Store(false)
+				time.Sleep(DefaultTTL * 3 / 10)
+				if err := l.Err(); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
