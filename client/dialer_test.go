@@ -217,3 +217,16 @@ func TestAPI_FailedLookup_IsNamed(t *testing.T) {
 		})
 	}
 }
+
+// The names are resolved only during the first search, which has asked them by name.
+func TestAPI_NamesResolvedDuringTheFirstSearch_KeepTheirVotes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours := leaderOf("c1", 1)
+		nodes := map[string]endpoint{"10.0.0.1": ours, "10.0.0.2": ours, "10.0.0.9": leaderOf("c2", 1)}
+		api := machines{t, nodes, always(10*time.Millisecond, "10.0.0.1", "10.0.0.2")}.
+			client(Config{Servers: []string{"10.0.0.9:1", "a.test:1", "b.test:1"}})
+		if g, err := api.Acquire(t.Context(), acquireOf(1)); err != nil || g.ClusterID != "c1" {
+			t.Errorf("got a grant of cluster %q (%v), want c1", g.ClusterID, err)
+		}
+	})
+}

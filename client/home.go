@@ -269,7 +269,8 @@ func (h *home) countLocked(o origin) (n int) {
 				differ++
 			}
 		}
-		if agree > 0 && agree >= differ {
+		// A name is asked as a whole until its addresses are known.
+		if agree > 0 && agree >= differ || agree+differ == 0 && h.origins[given].matches(o) {
 			n++
 		}
 	}
