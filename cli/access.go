@@ -85,8 +85,8 @@ func (a *access) flags() []urfave.Flag {
 			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or " + defaultServers,
 			Usage: "nodes to ask, as `HOST:PORT`, several with commas or by repeating the flag",
 		},
-		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID`"},
-		&urfave.BoolFlag{Name: "no-discovery", Destination: &a.noDiscovery, Usage: "contact only the addresses in --server"},
+		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID` (cluster_id in leasehold status --json)"},
+		&urfave.BoolFlag{Name: "no-discovery", Destination: &a.noDiscovery, Usage: "contact only the addresses in --server, which must reach the leader; for use behind a proxy"},
 		&urfave.GenericFlag{
 			Name: "timeout", Value: &a.timeout,
 			Usage: "how long to go on asking while no node can serve, as `DURATION`",

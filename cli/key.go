@@ -14,8 +14,9 @@ func (p *program) keyCommand() *urfave.Command {
 		Name:      "key",
 		Usage:     "make a key for a client, and add it to the file of keys",
 		UsageText: "leasehold key --keys FILE NAME read | write [PREFIX] | admin",
-		Description: "Prints the key, once: the file has only its hash. Put the same file on every node, which reads it within a second\n" +
-			"(serve --keys). To end a key, take its line out. The client sends it with --key-file or LEASEHOLD_KEY.\n" +
+		Description: "Prints the new key once; the file stores only its hash. A client sends the key with --key-file or LEASEHOLD_KEY.\n" +
+			"Put the same file on every node (serve --keys); a node reloads it within a second. To withdraw a key, delete its line.\n" +
+			"Keep the file private, because it also lets a node join the cluster.\n" +
 			"  read           everything but a snapshot\n" +
 			"  write PREFIX   read, and leases and registers whose names begin with PREFIX; without one, all\n" +
 			"  admin          everything",

@@ -180,10 +180,11 @@ func (p *program) download(c *urfave.Context, f *snapshotSaveFlags, out io.Write
 func (p *program) snapshotInspectCommand() *urfave.Command {
 	var asJSON bool
 	return &urfave.Command{
-		Name:      "inspect",
-		Usage:     "show what a backup holds, and whether it is whole",
-		UsageText: "leasehold snapshot inspect FILE",
-		Flags:     []urfave.Flag{&urfave.BoolFlag{Name: "json", Destination: &asJSON, Usage: "print one JSON object"}},
+		Name:        "inspect",
+		Usage:       "show what a backup holds, and whether it is whole",
+		UsageText:   "leasehold snapshot inspect FILE",
+		Description: "If FILE is -, the backup is read from standard input.",
+		Flags:       []urfave.Flag{&urfave.BoolFlag{Name: "json", Destination: &asJSON, Usage: "print one JSON object"}},
 		Action: func(c *urfave.Context) error {
 			path, err := oneFile(c)
 			if err != nil {
@@ -225,7 +226,7 @@ func (p *program) snapshotRestoreCommand() *urfave.Command {
 		UsageText: "leasehold snapshot restore --id ID --address HOST:PORT --data NEW [--above TOKEN] FILE",
 		Description: "All leases are revoked, registers keep their values, and tokens go on above all that were ever granted. For that the\n" +
 			"clock of this machine has to be right. Stop the nodes of the old cluster first; then start this one, and others\n" +
-			"on empty folders with --join.",
+			"on empty directories with --join. If FILE is -, the backup is read from standard input.",
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "id", Destination: &to.Node.ID, Usage: "the `ID` of the node"},
 			&urfave.StringFlag{Name: "address", Destination: &to.Node.Address, Usage: "the `HOST:PORT` where clients and the other nodes reach it"},
