@@ -18,7 +18,7 @@ import (
 // parseServe returns what serve makes of a command line.
 func parseServe(t *testing.T, line string) (serveFlags, error) {
 	t.Helper()
-	p := &program{stdout: io.Discard, stderr: io.Discard}
+	p := &program{stdout: io.Discard, stderr: io.Discard, env: func(string) string { return "" }}
 	app := p.app()
 	var got serveFlags
 	command := p.serveCommand(func(_ context.Context, f serveFlags) error { got = f; return nil })
