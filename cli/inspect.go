@@ -107,17 +107,7 @@ func (p *program) runningLog(ctx context.Context, address string, f *inspectFlag
 		return wire.Log{}, err
 	}
 	defer cl.Close()
-	log, err := cl.Log(ctx, address, f.from, f.limit)
-	// A page of large entries ends before the limit.
-	for page := log; err == nil && len(page.Entries) > 0 && len(log.Entries) < f.limit; {
-		next := page.Entries[len(page.Entries)-1].Index + 1
-		if next > log.Last {
-			break
-		}
-		page, err = cl.Log(ctx, address, next, f.limit-len(log.Entries))
-		log.Entries = append(log.Entries, page.Entries...)
-	}
-	return log, err
+	return cl.Log(ctx, address, f.from, f.limit)
 }
 
 func inspectionOf(in cluster.Inspection) inspection {

@@ -80,7 +80,7 @@ func TestInspect_Running(t *testing.T) {
 	s.stop(t)
 }
 
-func TestInspect_RunningNodeWithMoreThanOnePageOfLog(t *testing.T) {
+func TestInspect_RunningNodeWithLargeEntries(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "data")
 	s := start(t, path, dead(t))

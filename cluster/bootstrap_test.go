@@ -159,16 +159,15 @@ func TestFormation_LateFounder_AddressChanged(t *testing.T) {
 			c.Start(id)
 			c.Leader("n1", "n2")
 		}
-		err := failure(t, c.Start("n3"))
+		err := endOf(t, c, "n3")
 		for _, part := range []string{"the cluster was formed", "n3=n3:8000", "n3=moved:8000"} {
 			if !strings.Contains(err.Error(), part) {
 				t.Errorf("n3 stops with %q, want %q in it", err, part)
 			}
 		}
-		if s := c.Node("n3").Status(); s.Role != cluster.Starting {
-			t.Errorf("it has taken part: %+v", s)
+		if id := c.Disk("n3").Identity(); id.Formed {
+			t.Errorf("it has taken part: %+v", id)
 		}
-		c.Close("n3")
 		moved = false
 		late := c.Start("n3")
 		c.Until("it has caught up", func() bool { return token(late, "a") == g.Token })

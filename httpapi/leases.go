@@ -1,11 +1,8 @@
 package httpapi
 
 import (
-	"bytes"
 	"crypto/rand"
 	"fmt"
-	"io"
-	"reflect"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
@@ -141,9 +138,8 @@ func (s *Server) leases(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	body := wire.Leases{Index: read.Index, StaleRead: staleRead(read)}
-	body.Leases, body.Next = leasesWithinBudget(page)
-	return answer{body: body, at: position{read.Term, read.Index}}, nil
+	envelope := wire.Leases{Leases: []wire.Lease{}, Next: page.Next, Index: read.Index, StaleRead: staleRead(read)}
+	return viewsAnswer(envelope, page.Leases, LeaseOf, position{read.Term, read.Index}), nil
 }
 
 func (s *Server) requests(c *call) (answer, error) {
@@ -165,30 +161,5 @@ func (s *Server) requests(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	// This list has no pages, and clients take a missing item for a request without effect. So it
-	// is sent whole, but never rendered whole.
-	return answer{
-		encode:      func(w io.Writer) error { return encodeRequests(w, views) },
-		retained:    cap(views) * int(reflect.TypeFor[cluster.RequestView]().Size()),
-		contentType: "application/json", at: position{read.Term, read.Index},
-	}, nil
-}
-
-func encodeRequests(w io.Writer, views []cluster.RequestView) error {
-	b := bytes.NewBufferString("[")
-	for i, view := range views {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		encodeJSON(b, requestOf(view))
-		b.Truncate(b.Len() - len("\n"))
-		if b.Len() >= writePiece {
-			if _, err := b.WriteTo(w); err != nil {
-				return err
-			}
-		}
-	}
-	b.WriteString("]\n")
-	_, err := b.WriteTo(w)
-	return err
+	return viewsAnswer([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
 }

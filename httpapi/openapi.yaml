@@ -835,7 +835,7 @@ components:
     Limit:
       name: limit
       in: query
-      description: The most items in a page. A page also ends at about 1 MiB, so it may have fewer even if more follow.
+      description: The most items in a page.
       schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
 
   headers:

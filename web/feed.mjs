@@ -214,15 +214,8 @@ export class Feed {
     const last = entries.at(-1);
     if (last?.index === status.last_index && last.term === status.term) return;
     const from = Math.max(1, status.last_index - logLength + 1);
-    const read = [];
-    let next = from;
-    do { // a page of large entries ends before the limit
-      const answer = await this.ask(id, `/v1/log?from=${next}&limit=${Math.max(1, status.last_index - next + 1)}`, { signal });
-      if (!answer.ok) return;
-      read.push(...answer.body.entries);
-      next = (answer.body.entries.at(-1)?.index ?? Infinity) + 1;
-    } while (next <= status.last_index);
-    this.dispatch({ type: 'log', id, entries: read });
+    const answer = await this.ask(id, `/v1/log?from=${from}&limit=${Math.max(1, status.last_index - from + 1)}`, { signal });
+    if (answer.ok) this.dispatch({ type: 'log', id, entries: answer.body.entries });
   }
 
   // isGuide: one node is enough to name the members, the leader if there is one.
@@ -325,10 +318,8 @@ export class Feed {
   async listAll(signal) {
     const { prefix } = this.window();
     let after = '';
-    let listed = 0;
-    const count = (leases) => { listed += leases.length; }; // a page of large leases ends before the limit
-    while (listed < maxLeases) {
-      after = await this.listPart({ prefix, after, limit: Math.min(1000, maxLeases - listed), signal, count });
+    for (let listed = 0; listed < maxLeases; listed += 1000) {
+      after = await this.listPart({ prefix, after, limit: 1000, signal });
       if (after === null) return false;
       if (after === '') break;
     }
@@ -338,7 +329,7 @@ export class Feed {
 
   // listPart returns after which name to go on, empty at the end, null if it failed. Without
   // a leader to ask it takes what another node knows, which has no remaining TTLs.
-  async listPart({ prefix, after, limit, signal, count }) {
+  async listPart({ prefix, after, limit, signal }) {
     if (prefix === this.refused) return '';
     const query = new URLSearchParams({ prefix, after, limit }).toString().replaceAll('+', '%20');
     const leader = leaderOf(this.state());
@@ -350,7 +341,6 @@ export class Feed {
     if (answer.status === 400) this.refused = prefix;
     if (!answer.ok) return null;
     const { leases, next, index } = answer.body;
-    count?.(leases);
     this.dispatch({ type: 'list', prefix, after, upTo: next, index, leases });
     return next;
   }

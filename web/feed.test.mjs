@@ -55,20 +55,3 @@ test('the page asks its own node under the path at which it was opened', () => {
     assert.equal(new Feed({}).urlOf(''), want);
   }
 });
-
-test('short pages of the log and of the leases are followed to their end', async () => {
-  globalThis.location = new URL('http://127.0.0.1:8001/');
-  const n1 = { id: 'n1', role: 'follower', heard: 0, entries: [], status: { last_index: 3 } };
-  const messages = [];
-  const ask = (id, path) => {
-    const query = new URL(path, location).searchParams;
-    const name = Number(query.get('after')) + 1;
-    return { ok: true, body: { entries: [{ index: Number(query.get('from')) }], leases: [{ name }], next: name < 20 ? `${name}` : '' } };
-  };
-  const feed = new Feed({ state: () => ({ ...initial, nodes: { n1 } }), dispatch: (m) => messages.push(m), window: () => ({ prefix: '' }), ask });
-  await feed.readLog('n1');
-  assert.deepEqual(messages.pop().entries.map((e) => e.index), [1, 2, 3]);
-  await feed.listAll();
-  assert.equal(messages.length, 20);
-  assert.equal(feed.cutOff, false);
-});

@@ -28,49 +28,34 @@ func withLargeLeases(t *testing.T, count int) *Server {
 	return newServer(t, node)
 }
 
-func getPage[T any](t *testing.T, s *Server, target string) (page T) {
+// getInPieces decodes a response, and fails the test if a single write was large.
+func getInPieces[T any](t *testing.T, s *Server, target string) (body T) {
 	t.Helper()
-	w := askPage(s, "GET", target, "")
-	if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || w.Code != 200 || w.Body.Len() > maxPageBytes+200 {
-		t.Fatalf("%s: got %d with %d bytes, %v", target, w.Code, w.Body.Len(), err)
+	w := &largestWrite{ResponseRecorder: httptest.NewRecorder()}
+	s.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
+	if err := json.Unmarshal(w.Body.Bytes(), &body); err != nil || w.Code != 200 || w.bytes > 2*writePiece {
+		t.Fatalf("%s: got %d in writes of up to %d bytes, %v", target, w.Code, w.bytes, err)
 	}
-	return page
+	return body
 }
 
-func TestPaging_LargeItemsShortenPagesAndNoneIsLost(t *testing.T) {
+func TestLists_LargeItemsAreCompleteAndSentInPieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 150
 		s := withLargeLeases(t, count)
-		seen := 0
-		expectNext := func(name string) {
-			if want := fmt.Sprintf("l%04d", seen); name != want {
-				t.Fatalf("got %s, want %s", name, want)
-			}
-			seen++
+		if page := getInPieces[wire.Leases](t, s, "/v1/leases?limit=149"); len(page.Leases) != count-1 || page.Next != "l0148" {
+			t.Errorf("got %d leases, and the next page is after %q", len(page.Leases), page.Next)
 		}
-		for after, more := "", true; more; more = after != "" {
-			page := getPage[wire.Leases](t, s, "/v1/leases?limit=1000&after="+after)
-			for _, l := range page.Leases {
-				expectNext(l.Name)
+		for _, limit := range []int{1, logStep, logStep + 1, 2 * logStep, 1000} {
+			page := getInPieces[wire.Log](t, s, fmt.Sprint("/v1/log?from=1&limit=", limit))
+			if page.Last < count || len(page.Entries) != min(limit, int(page.Last)) {
+				t.Errorf("limit %d: got %d of %d entries", limit, len(page.Entries), page.Last)
 			}
-			after = page.Next
-		}
-		listed := seen
-		seen = 0
-		for from, last := uint64(1), uint64(1); from <= last; {
-			page := getPage[wire.Log](t, s, fmt.Sprint("/v1/log?limit=1000&from=", from))
-			for _, e := range page.Entries {
-				if e.Kind == "acquire" {
-					expectNext(e.Name)
+			for i, e := range page.Entries {
+				if e.Index != uint64(i+1) {
+					t.Fatalf("limit %d: entry %d has index %d", limit, i+1, e.Index)
 				}
 			}
-			from, last = page.Entries[len(page.Entries)-1].Index+1, page.Last
-		}
-		if listed != count || seen != count {
-			t.Errorf("the list has %d leases and the log %d, want %d", listed, seen, count)
-		}
-		if page := getPage[wire.Log](t, s, fmt.Sprint("/v1/log?limit=", logStep+1)); len(page.Entries) != logStep+1 {
-			t.Errorf("got %d entries, want the limit of %d", len(page.Entries), logStep+1)
 		}
 	})
 }
@@ -92,11 +77,8 @@ func TestRequests_LongListIsCompleteAndSentInPieces(t *testing.T) {
 	for i := range 3000 {
 		b.views = append(b.views, cluster.RequestView{Name: fmt.Sprint(i), Holder: "h", Grant: fakeGrant})
 	}
-	w := &largestWrite{ResponseRecorder: httptest.NewRecorder()}
-	newServer(t, b).ServeHTTP(w, httptest.NewRequest("GET", "/v1/requests/r1", nil))
-	var got []wire.Request
-	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || len(got) != len(b.views) || w.bytes > 2*writePiece {
-		t.Errorf("got %d of %d requests in writes of up to %d bytes, %v", len(got), len(b.views), w.bytes, err)
+	if got := getInPieces[[]wire.Request](t, newServer(t, b), "/v1/requests/r1"); len(got) != len(b.views) {
+		t.Errorf("got %d of %d requests", len(got), len(b.views))
 	}
 }
 

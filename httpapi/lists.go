@@ -1,0 +1,87 @@
+package httpapi
+
+import (
+	"bytes"
+	"io"
+	"iter"
+	"reflect"
+
+	"leasehold/cluster"
+)
+
+// A limit on the number of items is a poor bound on a response, because one item may take 100 bytes
+// or 100 kB. Lists are not shortened either, because clients may take a short list for the end. So
+// each item is encoded only when the client has read the items before it.
+
+// listAnswer responds with the JSON of envelope, whose first empty array is filled with the items.
+// retained is the number of bytes that items keeps in memory. An error aborts the response.
+func listAnswer(envelope any, items iter.Seq2[any, error], retained int, at position) answer {
+	encode := func(w io.Writer) error {
+		b := new(bytes.Buffer)
+		encodeJSON(b, envelope)
+		split := bytes.Index(b.Bytes(), []byte("[]")) + len("[")
+		tail := bytes.Clone(b.Bytes()[split:])
+		b.Truncate(split)
+		separator := ""
+		for item, err := range items {
+			if err != nil {
+				return err
+			}
+			b.WriteString(separator)
+			separator = ","
+			encodeJSON(b, item)
+			b.Truncate(b.Len() - len("\n"))
+			if b.Len() >= writePiece {
+				if _, err := b.WriteTo(w); err != nil {
+					return err
+				}
+			}
+		}
+		b.Write(tail)
+		_, err := b.WriteTo(w)
+		return err
+	}
+	return answer{encode: encode, retained: retained, contentType: "application/json", at: at}
+}
+
+// viewsAnswer is listAnswer for views of the state, which share their strings with it.
+func viewsAnswer[View, Item any](envelope any, views []View, render func(View) Item, at position) answer {
+	items := func(yield func(any, error) bool) {
+		for _, view := range views {
+			if !yield(render(view), nil) {
+				return
+			}
+		}
+	}
+	return listAnswer(envelope, items, cap(views)*int(reflect.TypeFor[View]().Size()), at)
+}
+
+// logStep is how many log entries are decoded at a time.
+const logStep = 16
+
+// logEntries yields the entries of a page and those after it, at most limit in all. It ends at the
+// page's last index, or earlier if the log is compacted or truncated meanwhile.
+func (s *Server) logEntries(page cluster.LogPage, limit int) iter.Seq2[any, error] {
+	return func(yield func(any, error) bool) {
+		for last := page.Last; len(page.Entries) > 0; {
+			var next uint64
+			for _, e := range page.Entries {
+				if !yield(logEntryOf(e), nil) {
+					return
+				}
+				next, limit = e.Index+1, limit-1
+			}
+			if limit <= 0 || next > last || len(page.Entries) < logStep {
+				return
+			}
+			var err error
+			if page, err = s.backend.Log(next, min(logStep, limit, int(last-next+1))); err != nil {
+				yield(nil, err)
+				return
+			}
+			if page.First > next {
+				return
+			}
+		}
+	}
+}
