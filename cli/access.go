@@ -116,6 +116,9 @@ func (p *program) config(c *urfave.Context, a *access) (client.Config, error) {
 	if _, err := readVariable(p.env, serversVariable); err != nil && len(a.servers.Value()) == 0 {
 		return client.Config{}, acceptable(c, err)
 	}
+	if c.IsSet("cluster-id") && a.clusterID == "" { // an unset variable must not turn the check off
+		return client.Config{}, usagef(c, "--cluster-id is empty")
+	}
 	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration(), ClusterID: a.clusterID, DisableDiscovery: a.noDiscovery}
 	return cfg, acceptable(c, a.addTo(c.Context, &cfg, p.env))
 }

@@ -50,7 +50,7 @@ func guardRemarks(nodes []node) (remarks []string) {
 			remarks = append(remarks, n.ID+": "+n.status.Warning)
 		}
 		if n.status.Keys != nodes[0].status.Keys {
-			remarks = append(remarks, fmt.Sprintf("%s has %s, %s has %s: give every node the same file (--keys), or clients are locked out when another leads, and without TLS Raft connections need no credential",
+			remarks = append(remarks, fmt.Sprintf("%s has %s, %s has %s: give every node the same file (--keys), or clients may be locked out when another node leads, and without TLS Raft connections need no credential",
 				nodes[0].ID, name(nodes[0]), n.ID, name(n)))
 		}
 	}

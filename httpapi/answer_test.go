@@ -214,7 +214,7 @@ func TestServer_Log(t *testing.T) {
 		`{"index":12,"term":2,"at":"","kind":"write","token":8,"value":"0","register":"c","lease":"a"}`,
 		`{"index":13,"term":2,"at":"","kind":"write","value":"","register":"c"}`,
 	}, ",")+`]}`, "40")
-	want := []any{[]any{"log", uint64(0), 100}, []any{"log", uint64(1<<64 - 1), 1}}
+	want := []any{[]any{"log", uint64(0), logStep}, []any{"log", uint64(1<<64 - 1), 1}}
 	if !reflect.DeepEqual(b.calls, want) {
 		t.Errorf("the backend was asked %v, want %v", b.calls, want)
 	}
