@@ -28,8 +28,8 @@ func streams(asked *[]string, scripts ...script) func(*http.Request) (*http.Resp
 		stop := context.AfterFunc(r.Context(), func() { in.CloseWithError(context.Cause(r.Context())) })
 		go func() {
 			defer stop()
-			defer out.Close()
 			play(r, out)
+			out.CloseWithError(context.Cause(r.Context())) // io.EOF unless the request was cancelled
 		}()
 		header := http.Header{"Content-Type": {"text/event-stream"}}
 		return &http.Response{StatusCode: 200, Header: header, Body: in}, nil

@@ -241,7 +241,7 @@ func (r *run) checkRealTime(f *finding) {
 		if highest == nil {
 			continue
 		}
-		if o.Answer.Index < highest.Answer.Index || o.Answer.Index == highest.Answer.Index && !o.Kind.Reads() && !r.refusedWithoutEntry(o) {
+		if o.Answer.Index < highest.Answer.Index || o.Answer.Index == highest.Answer.Index && hasOwnEntry(o) {
 			f.violated(newViolation(fmt.Sprintf("index %d had been answered before %s called, and its answer comes from index %d", highest.Answer.Index, o.Client, o.Answer.Index), highest, o))
 		}
 	}

@@ -94,7 +94,7 @@ func (r *run) around(from, to uint64) []history.Operation {
 		if !o.Answered() || o.Answer.Index == 0 || o.Kind == history.StaleGet {
 			continue
 		}
-		if o.Answer.Index <= from && !o.Kind.Reads() && (latest == nil || o.Call > latest.Call) {
+		if o.Answer.Index <= from && hasOwnEntry(o) && (latest == nil || o.Call > latest.Call) {
 			latest = o
 		}
 		if o.Answer.Index >= to && (first == nil || o.Return < first.Return) {

@@ -73,6 +73,23 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
+		"P8", "expired early, beside a write that a read refused", "token 2 of a expired at index 3", nil,
+		func(s *story, broken bool) {
+			o, token := s.logAcquire("a", "x", 0)
+			s.op(0, 10*ms, o)
+			s.op(500*ms, 510*ms, history.Operation{ // it reports the index of the grant, which is older
+				Client: "y", Kind: history.Write, Register: "r", Value: new("v"), Token: token, Guard: "b",
+				Outcome: history.Refused, Code: "stale_token", Answer: history.Answer{Index: token},
+			})
+			end := s.entry(lease.Expire{Name: "a", Token: token, Renewal: token, Term: 1})
+			known := 1010 * ms
+			if broken {
+				known = 900 * ms
+			}
+			s.op(known-10*ms, known, read("a", "free", "", 0, end))
+		},
+	},
+	{
 		"P8", "expired early under a new leader", "token 2 of a expired at index 4, no more than 900ms after index 3", nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)

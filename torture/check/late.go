@@ -25,7 +25,7 @@ func checkLate(r *run, f *finding) {
 		}
 		l := r.replay.lease(o.Name, o.Answer.Index)
 		began, span := clockOf(l)
-		if span == 0 || began == o.Answer.Index && !o.Kind.Reads() { // it began the span itself
+		if span == 0 || began == o.Answer.Index && hasOwnEntry(o) { // it began the span itself
 			r.lateHandOver(f, o, l)
 			continue
 		}

@@ -37,6 +37,12 @@ type moment struct {
 
 const never = time.Duration(math.MaxInt64)
 
+// hasOwnEntry reports whether the index in a response is certainly that of an entry which was
+// appended after the call. A read reports an older entry, and the leader may refuse a write by a read.
+func hasOwnEntry(o *history.Operation) bool {
+	return !o.Kind.Reads() && (o.Kind != history.Write || o.Outcome != history.Refused)
+}
+
 func newPlacement(h *history.History, log history.Log) placement {
 	var p placement
 	for i := range h.Operations {
@@ -50,7 +56,7 @@ func newPlacement(h *history.History, log history.Log) placement {
 			continue
 		}
 		p.answers = append(p.answers, seen)
-		if !o.Kind.Reads() {
+		if hasOwnEntry(o) {
 			p.calls = append(p.calls, moment{o.Answer.Index, o.Call})
 		}
 	}
