@@ -5,6 +5,7 @@ NODES ?= 3
 SEEDS ?= 2000
 GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
 STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
+TYPED_PYTHON := scripts/memory.py
 # The race detector needs cgo with a C compiler. Where there is none, the tests
 # still run, without it.
 RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
@@ -126,6 +127,9 @@ lint: ## check format, mistakes, import arrows and forbidden calls
 	check 'arrows and calls' go run ./scripts/lint; \
 	if command -v shellcheck >/dev/null; then check shellcheck shellcheck -x scripts/*.sh scripts/labs/*.sh docs/clients/*.sh .ci/run; \
 	else echo 'lint: shellcheck is not installed, the scripts are not checked'; fi; \
+	if command -v ruff >/dev/null && command -v mypy >/dev/null; then \
+	check ruff ruff check --no-cache $(TYPED_PYTHON); check mypy mypy --strict --cache-dir /dev/null $(TYPED_PYTHON); \
+	else echo 'lint: ruff or mypy is not installed, the Python code is not checked'; fi; \
 	exit $$failed
 
 fmt: ## format the Go code
