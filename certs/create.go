@@ -36,8 +36,8 @@ const (
 // addresses, and puts it into the folder under the first: HOST.pem and HOST-key.pem. One
 // that is there is replaced. It also is good for this machine's own use, as localhost. The
 // authority is made with the first one, and used again for all others.
-func Create(folder string, hosts ...string) (certFile string, err error) {
-	issued, err := Issue(folder, hosts...)
+func Create(dir string, hosts ...string) (certFile string, err error) {
+	issued, err := Issue(dir, hosts...)
 	return issued.File, err
 }
 
@@ -49,7 +49,7 @@ type Issued struct {
 }
 
 // Issue is like [Create], and also reports how long the certificate lasts.
-func Issue(folder string, hosts ...string) (Issued, error) {
+func Issue(dir string, hosts ...string) (Issued, error) {
 	if err := CheckHosts(hosts...); err != nil {
 		return Issued{}, err
 	}
@@ -67,18 +67,18 @@ func Issue(folder string, hosts ...string) (Issued, error) {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Issued{}, err
 	}
 	// Two that made the authority at the same time would leave the key of one and the
 	// certificate of the other.
-	making, err := os.Open(folder)
+	making, err := os.Open(dir)
 	if err != nil {
 		return Issued{}, err
 	}
 	defer making.Close()
 	reload.Lock(making)
-	ca, err := authority(folder)
+	ca, err := authority(dir)
 	if err != nil {
 		return Issued{}, err
 	}
@@ -87,7 +87,7 @@ func Issue(folder string, hosts ...string) (Issued, error) {
 	if shortened {
 		template.NotAfter = ca.Leaf.NotAfter
 	}
-	base := filepath.Join(folder, hosts[0])
+	base := filepath.Join(dir, hosts[0])
 	return Issued{base + ".pem", template.NotAfter, shortened}, sign(template, ca.Leaf, ca.PrivateKey, base)
 }
 
@@ -116,8 +116,8 @@ func isHostName(name string) bool {
 }
 
 // authority reads that of the folder, or makes it.
-func authority(folder string) (tls.Certificate, error) {
-	base := filepath.Join(folder, authorityName)
+func authority(dir string) (tls.Certificate, error) {
+	base := filepath.Join(dir, authorityName)
 	_, errCert := os.Stat(base + ".pem")
 	_, errKey := os.Stat(base + "-key.pem")
 	if errors.Is(errCert, fs.ErrNotExist) && errors.Is(errKey, fs.ErrNotExist) {

@@ -11,7 +11,7 @@ import (
 )
 
 func (p *program) certCommand() *urfave.Command {
-	var folder string
+	var dir string
 	return &urfave.Command{
 		Name:      "cert",
 		Usage:     "make the certificate of a node",
@@ -20,20 +20,20 @@ func (p *program) certCommand() *urfave.Command {
 			"year; the same command makes the next, which the node takes within a second. ca.pem, which signs them, and its key are\n" +
 			"made with the first one. Whoever has ca-key.pem can make nodes: keep it off the nodes.",
 		Flags: []urfave.Flag{
-			&urfave.PathFlag{Name: "out", Value: ".", Destination: &folder, Usage: "the `FOLDER` of the certificates"},
+			&urfave.PathFlag{Name: "out", Value: ".", Destination: &dir, Usage: "the `FOLDER` of the certificates"},
 		},
-		Action: func(c *urfave.Context) error { return p.cert(c, folder) },
+		Action: func(c *urfave.Context) error { return p.cert(c, dir) },
 	}
 }
 
-func (p *program) cert(c *urfave.Context, folder string) error {
+func (p *program) cert(c *urfave.Context, dir string) error {
 	if c.NArg() == 0 {
 		return usagef(c, "the HOST of the node is missing")
 	}
 	if err := certs.CheckHosts(c.Args().Slice()...); err != nil {
 		return acceptable(c, err)
 	}
-	issued, err := certs.Issue(folder, c.Args().Slice()...)
+	issued, err := certs.Issue(dir, c.Args().Slice()...)
 	if err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func (p *program) snapshotSaveCommand() *urfave.Command {
 		Usage:     "write a backup into a file",
 		UsageText: "leasehold snapshot save [--stale | --data FOLDER] FILE",
 		Description: "Gets the state from the leader, and gives FILE its name when it can be read back. A file that is there is replaced.\n" +
-			"When a majority is lost for good, --data takes the state from the folder of a node that was stopped.\n" +
+			"If a majority is permanently lost, --data reads the state from the data directory of a stopped node.\n" +
 			"If FILE is -, the backup is checked and then written to standard output, and the summary to standard error.",
 		Flags: append([]urfave.Flag{
 			&urfave.BoolFlag{Name: "stale", Destination: &f.stale, Usage: "take what any node has, also without a leader"},
