@@ -72,6 +72,9 @@ func (api *API) broadcast(ctx context.Context, r request) (answer, error) {
 		case o.verdict != answered:
 			t.add(o)
 		case o.err != nil && isLocalRefusal(o.status):
+			if o.status == http.StatusForbidden && r.path == "/v1/renew-many" {
+				return answer{}, o.err // batch.run then renews each lease separately, which must not wait
+			}
 			refused = o.err
 		case o.err != nil:
 			return answer{}, o.err

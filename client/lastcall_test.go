@@ -1,7 +1,9 @@
 package client
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -177,6 +179,43 @@ func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
 				time.Sleep(DefaultTTL * 15 / 100)
 				silent.Store(false)
 				time.Sleep(DefaultTTL * 3 / 10)
+				if err := l.Err(); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// The old leader hangs. The new one refuses a batch because the key no longer covers one of its leases.
+func TestClient_LastCalls_SplitARefusedBatchDespiteASilentServer(t *testing.T) {
+	for _, ttl := range []time.Duration{2 * time.Second, 5 * time.Second, 10 * time.Second} {
+		t.Run(ttl.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var silent, elected atomic.Bool
+				leader := leaderOf("c1", 1)
+				successor := func(r *http.Request) (*http.Response, error) {
+					if r.Body != nil {
+						body, _ := io.ReadAll(r.Body)
+						if bytes.Contains(body, []byte(`"forbidden"`)) {
+							return reply(wire.Problem{Status: 403, Code: "forbidden"})
+						}
+						r.Body = io.NopCloser(bytes.NewReader(body))
+					}
+					return leader(r)
+				}
+				c := holding(t, map[string]endpoint{
+					"a:1":     replaced(&silent, leader, hang),
+					"other:9": refuse,
+					"b:2":     replaced(&elected, followerOf("http://a:1"), successor),
+				}, "a:1", "b:2")
+				defer c.Close()
+				l := mustAcquire(t, c, "x", AcquireOptions{TTL: ttl})
+				mustAcquire(t, c, "forbidden", AcquireOptions{TTL: ttl})
+				silent.Store(true)
+				time.Sleep(ttl * 80 / 100)
+				elected.Store(true)
+				time.Sleep(ttl * 25 / 100)
 				if err := l.Err(); err != nil {
 					t.Error(err)
 				}
