@@ -1,21 +1,37 @@
 #!/usr/bin/env bash
-# Measures leasehold beside etcd and ZooKeeper on this machine, three nodes each, and prints
-# the medians as a Markdown table. It takes 9 minutes, in which nothing else should run, and
-# longer the first time, to build etcd.
+# Measures leasehold beside etcd and ZooKeeper on this machine, and prints two Markdown tables:
+# operations per second, and the gap in service after the leader fails. It takes 12 minutes, in
+# which nothing else should run, and longer the first time, to build etcd.
 #
+#   PEERS      which systems are measured ("etcd zookeeper leasehold"); only those are needed
+#   BASELINE   another leasehold program, to measure beside the current one (none)
+#   NODES      the size of each cluster ("3")
+#   TLS        1 runs leasehold and the baseline with TLS; the others never use it ("0")
 #   ROUNDS     how often each of them is measured ("3")
-#   WORKS      what clients do ("cycle renew queue"), see bench/peers/doc.go
-#   CLIENTS    how many do it at the same time, several runs ("1 64 256"); 8 and 64 queue
+#   WORKS      the workloads ("cycle renew queue crash freeze"), see bench/peers/doc.go
+#   CLIENTS    the numbers of clients in cycle and renew, one run each ("1 64 256"); 8 and 64 queue
 #   DURATION   how long each run takes ("4s")
+#   BUSY       the numbers of busy clients in crash and freeze, one row each ("1")
+#   TRIALS     how often the leader is crashed, and frozen, in each round ("2")
 #   ZOOKEEPER  its Java classpath ("/usr/share/java/zookeeper.jar", as Debian has it); for an
 #              unpacked release it is "FOLDER/lib/*"
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
+peers=${PEERS:-etcd zookeeper leasehold}
+nodes=${NODES:-3}
+[[ $nodes =~ ^[3-9]$ ]] || die "invalid NODES \"$nodes\": must be a number from 3 to 9"
+[[ ${TLS:-0} == [01] ]] || die "invalid TLS \"$TLS\": must be 0 or 1"
+[[ -z ${BASELINE:-} || (-f $BASELINE && -x $BASELINE) ]] || die "BASELINE names $BASELINE, which is not a program that can be run"
+[[ ${BASELINE:-/} == /* ]] || BASELINE=$PWD/$BASELINE
+
+# measures PEER: reports whether PEERS names it.
+measures() { [[ ${peers,,} =~ (^|[[:space:],])$1($|[[:space:],]) ]]; }
+
 zookeeper=${ZOOKEEPER:-/usr/share/java/zookeeper.jar}
-if ! command -v java || ! compgen -G "$zookeeper"; then
+if measures zookeeper && ! { command -v java && compgen -G "$zookeeper"; }; then
   die "ZooKeeper is needed, with Java, and there is no ${zookeeper} or no java.
-For example: sudo apt-get install zookeeper, or unpack a release and set ZOOKEEPER='FOLDER/lib/*'"
+Install it (sudo apt-get install libzookeeper-java default-jre-headless), set ZOOKEEPER='DIRECTORY/lib/*' for an unpacked release, or leave it out with PEERS='etcd leasehold'."
 fi >/dev/null
 
 etcd_version=3.6.16
@@ -31,14 +47,15 @@ build_etcd() {
   rm -rf -- "$module"
 }
 
-# The table alone goes to stdout.
+# Only the tables go to stdout.
 {
   if [[ ${LEASEHOLD:-} ]]; then build_if_missing; else make -C "$repo" --no-print-directory build; fi
-  [[ -x $etcd ]] || build_etcd
+  if measures etcd && [[ ! -x $etcd ]]; then build_etcd; fi
   go -C "$repo/bench/peers" build -o "$repo/bin/peers" .
 } >&2
 mkdir -p "$repo/data"
 tell_if_in_memory "$repo/data" >&2
-port=$(free_base_port 9)
+port=$(free_base_port $((3 * nodes)))
 exec "$repo/bin/peers" -etcd "$etcd" -zookeeper "$zookeeper" -leasehold "$binary" -port "$port" -dir "$repo/data" \
+  -peers "$peers" -nodes "$nodes" -tls="${TLS:-0}" ${BASELINE:+-baseline "$BASELINE"} ${BUSY:+-busy "$BUSY"} ${TRIALS:+-trials "$TRIALS"} \
   ${ROUNDS:+-rounds "$ROUNDS"} ${WORKS:+-works "$WORKS"} ${CLIENTS:+-clients "$CLIENTS"} ${DURATION:+-duration "$DURATION"}

@@ -8,49 +8,109 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
+	"syscall"
 )
 
-// start makes a new cluster of a peer, with its files in a folder below parent. If a node ends,
-// or cannot start, the context ends too, and its cause says why. After stop no process is left,
-// and no file.
-func start(ctx context.Context, p peer, parent string) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var running sync.WaitGroup
-	dir, err := os.MkdirTemp(parent, "peers.")
-	for node := 0; node < nodes && err == nil; node++ {
-		var wait func() error
-		if wait, err = startNode(ctx, p, node, filepath.Join(dir, fmt.Sprint("n", node+1))); err == nil {
-			running.Go(func() { cancel(wait()) })
-		}
-	}
-	if err != nil {
-		cancel(fmt.Errorf("%s: %w", p, err))
-	}
-	return ctx, func() {
-		cancel(nil)
-		running.Wait()
-		os.RemoveAll(dir)
-	}
+// A cluster is the processes of one peer. One goroutine calls its methods, and each process has
+// another that waits for its exit.
+//
+// A process is running, frozen or ended. It may end in two ways: crash marks it and kills it, or
+// the context ends, which kills every process with SIGKILL, even a frozen one. Any other exit
+// cancels the context, with the output of the process as the cause.
+type cluster struct {
+	peer      peer
+	ports     ports
+	dir       string
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	processes []*process // the latest process of each node
+	running   sync.WaitGroup
 }
 
-// startNode starts a process that is killed when ctx ends. wait tells how it ended, and what it
-// has said last.
-func startNode(ctx context.Context, p peer, node int, dir string) (wait func() error, err error) {
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, err
-	}
-	args, err := p.command(node, dir)
-	if err != nil {
-		return nil, err
-	}
-	var said bytes.Buffer
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = &said, &said
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	return func() error {
-		err := cmd.Wait()
-		return fmt.Errorf("node %d of %s has ended (%v): %s", node+1, p, err, said.Bytes()[max(0, said.Len()-1000):])
-	}, nil
+type process struct {
+	*os.Process
+	crashed atomic.Bool   // set before crash sends its signal
+	ended   chan struct{} // closed when the process has exited
 }
+
+// start creates a cluster with its files in a new directory below parent. If a node cannot start,
+// or exits unexpectedly, the returned context ends and its cause says why.
+func start(ctx context.Context, p peer, ports ports, parent string) (context.Context, *cluster) {
+	c := &cluster{peer: p, ports: ports, processes: make([]*process, ports.nodes)}
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	var err error
+	c.dir, err = os.MkdirTemp(parent, "peers.")
+	for node := 0; node < ports.nodes && err == nil; node++ {
+		err = c.startNode(node)
+	}
+	if err != nil {
+		c.cancel(fmt.Errorf("%s: %w", p, err))
+	}
+	return c.ctx, c
+}
+
+// stop ends all processes and removes their files.
+func (c *cluster) stop() {
+	c.cancel(nil)
+	c.running.Wait()
+	os.RemoveAll(c.dir)
+}
+
+// startNode starts a node, with the data of its previous process if there was one.
+func (c *cluster) startNode(node int) error {
+	dir := filepath.Join(c.dir, fmt.Sprint("n", node+1))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	args, err := c.peer.command(c.ports, node, dir)
+	if err != nil {
+		return err
+	}
+	var output bytes.Buffer
+	cmd := exec.CommandContext(c.ctx, args[0], args[1:]...)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &output, &output, dieWithParent()
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p := &process{Process: cmd.Process, ended: make(chan struct{})}
+	c.processes[node] = p
+	c.running.Go(func() {
+		defer close(p.ended)
+		if err := cmd.Wait(); !p.crashed.Load() {
+			c.cancel(fmt.Errorf("node %d of %s has ended (%v): %s", node+1, c.peer, err, output.Bytes()[max(0, output.Len()-1000):]))
+		}
+	})
+	return nil
+}
+
+// crash kills a node and returns when its process has exited.
+func (c *cluster) crash(node int) error {
+	p := c.processes[node]
+	p.crashed.Store(true)
+	if err := p.Kill(); err != nil {
+		return err
+	}
+	<-p.ended
+	return nil
+}
+
+// freeze stops a node and returns when all its threads have stopped. On a busy machine they can
+// serve requests for some milliseconds after the signal.
+func (c *cluster) freeze(node int) error {
+	p := c.processes[node]
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	var status syscall.WaitStatus
+	if _, err := syscall.Wait4(p.Pid, &status, syscall.WUNTRACED, nil); err != nil {
+		return fmt.Errorf("wait for node %d to stop: %w", node+1, err)
+	}
+	if status.Exited() || status.Signaled() {
+		return fmt.Errorf("node %d ended instead of stopping", node+1)
+	}
+	return nil
+}
+
+// resume continues a frozen node.
+func (c *cluster) resume(node int) error { return c.processes[node].Signal(syscall.SIGCONT) }

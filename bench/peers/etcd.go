@@ -12,17 +12,16 @@ import (
 
 type etcd struct {
 	program string
-	ports   ports
 }
 
 func (etcd) String() string { return "etcd" }
 
-func (e etcd) command(node int, dir string) ([]string, error) {
+func (e etcd) command(ports ports, node int, dir string) ([]string, error) {
 	var cluster []string
-	for i, address := range e.ports.addresses(forNodes) {
+	for i, address := range ports.addresses(forNodes) {
 		cluster = append(cluster, fmt.Sprintf("n%d=http://%s", i+1, address))
 	}
-	clients, peers := "http://"+e.ports.address(node, forClients), "http://"+e.ports.address(node, forNodes)
+	clients, peers := "http://"+ports.address(node, forClients), "http://"+ports.address(node, forNodes)
 	return []string{
 		e.program, "--name", fmt.Sprint("n", node+1), "--data-dir", dir, "--log-level", "warn",
 		"--listen-client-urls", clients, "--advertise-client-urls", clients,
@@ -31,8 +30,8 @@ func (e etcd) command(node int, dir string) ([]string, error) {
 	}, nil
 }
 
-func (e etcd) connect(ctx context.Context, count int) ([]client, error) {
-	shared, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: e.ports.addresses(forClients), Logger: zap.NewNop()})
+func (etcd) connect(ctx context.Context, servers []string, count int) ([]client, error) {
+	shared, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: servers, Logger: zap.NewNop()})
 	if err != nil {
 		return nil, err
 	}
@@ -41,6 +40,19 @@ func (e etcd) connect(ctx context.Context, count int) ([]client, error) {
 		session, err := concurrency.NewSession(shared, concurrency.WithTTL(int(ttl.Seconds())), concurrency.WithContext(ctx))
 		return &etcdClient{api: shared, session: session}, err
 	})
+}
+
+func (etcd) status(ctx context.Context, server string) (status, error) {
+	c, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: []string{server}, Logger: zap.NewNop()})
+	if err != nil {
+		return status{}, err
+	}
+	defer c.Close()
+	s, err := c.Status(ctx, server)
+	if err != nil {
+		return status{}, err
+	}
+	return status{leads: s.Leader == s.Header.MemberId, term: s.RaftTerm, applied: s.RaftAppliedIndex}, nil
 }
 
 // etcdClient has an etcd lease for as long as it is open, and locks with that.
@@ -64,5 +76,9 @@ func (c *etcdClient) renew(ctx context.Context, _ string) error {
 }
 
 func (c *etcdClient) release(ctx context.Context, _ string) error { return c.lock.Unlock(ctx) }
+
+func (c *etcdClient) probe(ctx context.Context, name string) error {
+	return concurrency.NewMutex(c.session, name).Lock(ctx)
+}
 
 func (c *etcdClient) close() { c.session.Close() }

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,53 +14,120 @@ import (
 
 // comparison is what the command line asks for.
 type comparison struct {
-	peers    []peer
+	peers    []peer // in the order of the columns
+	ports    ports
 	works    []work
+	faults   []fault
+	busy     []int // numbers of clients that work during a fault
 	rounds   int
+	trials   int           // of each fault in each round
 	measured time.Duration // in each run
 	dir      string        // for the files of the nodes
+	program  string        // of leasehold
+	certs    string        // directory for the certificates of leasehold; empty without TLS
 }
 
-func parse() (c comparison, err error) {
-	etcdProgram := flag.String("etcd", "etcd", "`program` of etcd")
-	classpath := flag.String("zookeeper", "", "`classpath` of ZooKeeper")
-	program := flag.String("leasehold", "leasehold", "`program` of leasehold")
-	base := flag.Int("port", 20000, "`number` before nine free ports")
-	names := flag.String("works", "cycle renew queue", "what clients do")
-	clients := flag.String("clients", "1 64 256", "how many do it at the same time; 8 and 64 queue")
-	flag.IntVar(&c.rounds, "rounds", 3, "how often each peer is measured")
-	flag.DurationVar(&c.measured, "duration", 4*time.Second, "of each run")
-	flag.StringVar(&c.dir, "dir", ".", "`folder` on a disk, for the files of the nodes")
-	flag.Parse()
-	if c.rounds < 1 || c.measured <= 0 || flag.NArg() > 0 {
-		return c, errors.New("rounds and duration must be positive, and there are no arguments")
+func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
+	peers := flags.String("peers", "etcd zookeeper leasehold", "`names` of the peers to measure")
+	etcdProgram := flags.String("etcd", "etcd", "`program` of etcd")
+	classpath := flags.String("zookeeper", "", "`classpath` of ZooKeeper")
+	flags.StringVar(&c.program, "leasehold", "leasehold", "`program` of leasehold")
+	baseline := flags.String("baseline", "", "another `program` of leasehold to compare with")
+	useTLS := flags.Bool("tls", false, "run leasehold and the baseline with TLS")
+	flags.IntVar(&c.ports.nodes, "nodes", 3, "`number` of nodes in each cluster")
+	flags.IntVar(&c.ports.base, "port", 20000, "`number` after which three ports for each node are free")
+	names := flags.String("works", "cycle renew queue crash freeze", "`names` of the workloads")
+	clients := flags.String("clients", "1 64 256", "`numbers` of clients in cycle and renew; 8 and 64 queue")
+	busy := flags.String("busy", "1", "`numbers` of busy clients in crash and freeze")
+	flags.IntVar(&c.rounds, "rounds", 3, "how often each peer is measured")
+	flags.IntVar(&c.trials, "trials", 2, "how often the leader is crashed, and frozen, in each round")
+	flags.DurationVar(&c.measured, "duration", 4*time.Second, "of each run")
+	flags.StringVar(&c.dir, "dir", ".", "`directory` on a disk, for the files of the nodes")
+	if err := flags.Parse(args); err != nil {
+		return c, err
 	}
-	p := ports(*base)
-	c.peers = []peer{etcd{*etcdProgram, p}, zookeeper{*classpath, p}, leasehold{*program, p}}
-	c.works, err = parseWorks(list(*names), list(*clients))
+	switch {
+	case flags.NArg() > 0:
+		return c, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case c.rounds < 1 || c.trials < 1 || c.measured <= 0:
+		return c, errors.New("rounds, trials and duration must be positive")
+	case c.ports.nodes < 3:
+		return c, fmt.Errorf("invalid number of nodes %d: must be at least 3", c.ports.nodes)
+	}
+	if *useTLS {
+		c.certs = filepath.Join(c.dir, "peers.certs."+rand.Text())
+	}
+	c.peers, err = choosePeers(list(*peers), etcd{*etcdProgram}, zookeeper{*classpath}, leasehold{currentName, c.program, c.certs})
+	if err != nil {
+		return c, err
+	}
+	if *baseline != "" {
+		c.peers = append(c.peers, leasehold{baselineName, *baseline, c.certs})
+	}
+	if c.busy, err = parseCounts(*busy, 0); err != nil {
+		return c, err
+	}
+	counts, err := parseCounts(*clients, 1)
+	if err != nil {
+		return c, err
+	}
+	c.works, c.faults, err = chooseWorks(list(*names), counts)
 	return c, err
 }
 
 // list splits at spaces and commas.
 func list(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
-func parseWorks(names, clients []string) (all []work, err error) {
-	counts := make([]int, len(clients))
-	for i, text := range clients {
-		if counts[i], err = strconv.Atoi(text); err != nil || counts[i] < 1 {
-			return nil, fmt.Errorf("%q is no number of clients", text)
+// choosePeers returns the peers that are named, in the order of all.
+func choosePeers(names []string, all ...peer) (chosen []peer, err error) {
+	for _, p := range all {
+		others := slices.DeleteFunc(names, func(name string) bool { return strings.EqualFold(name, p.String()) })
+		if len(others) < len(names) {
+			chosen = append(chosen, p)
 		}
+		names = others
+	}
+	switch {
+	case len(names) > 0:
+		return nil, fmt.Errorf("unknown peer %q: must be etcd, zookeeper or leasehold", names[0])
+	case len(chosen) == 0:
+		return nil, errors.New("the list of peers is empty")
+	}
+	return chosen, nil
+}
+
+func parseCounts(text string, least int) (counts []int, err error) {
+	for _, word := range list(text) {
+		count, err := strconv.Atoi(word)
+		if err != nil || count < least {
+			return nil, fmt.Errorf("invalid number of clients %q: must be an integer of at least %d", word, least)
+		}
+		counts = append(counts, count)
+	}
+	if len(counts) == 0 {
+		return nil, errors.New("a list of numbers of clients is empty")
+	}
+	return counts, nil
+}
+
+func chooseWorks(names []string, clients []int) (ws []work, fs []fault, err error) {
+	if len(names) == 0 {
+		return nil, nil, errors.New("the list of workloads is empty")
 	}
 	for _, name := range names {
+		if i := slices.IndexFunc(faults, func(f fault) bool { return f.name == name }); i >= 0 {
+			fs = append(fs, faults[i])
+			continue
+		}
 		i := slices.IndexFunc(works, func(w work) bool { return w.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no work %q, only cycle, renew and queue", name)
+			return nil, nil, fmt.Errorf("unknown workload %q: must be cycle, renew, queue, crash or freeze", name)
 		}
 		w := works[i]
 		if w.clients == nil {
-			w.clients = counts
+			w.clients = clients
 		}
-		all = append(all, w)
+		ws = append(ws, w)
 	}
-	return all, nil
+	return ws, fs, nil
 }

@@ -2,33 +2,71 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 
 	api "leasehold/client"
 	"leasehold/httpapi/wire"
 )
 
+// The names of the program that is measured, and of another version that it is compared with.
+const (
+	currentName  = "leasehold"
+	baselineName = "baseline"
+)
+
 type leasehold struct {
+	name    string
 	program string
-	ports   ports
+	certs   string // directory that createCerts has filled; empty without TLS
 }
 
-func (leasehold) String() string { return "leasehold" }
+func (l leasehold) String() string { return l.name }
 
-func (l leasehold) command(node int, dir string) ([]string, error) {
+// createCerts writes a CA, and one certificate that all nodes share, into dir.
+func createCerts(program, dir string) error {
+	if output, err := exec.Command(program, "cert", "--out", dir, "127.0.0.1").CombinedOutput(); err != nil {
+		return fmt.Errorf("create certificates: %w: %s", err, output)
+	}
+	return nil
+}
+
+func (l leasehold) command(ports ports, node int, dir string) ([]string, error) {
 	var cluster []string
-	for i, address := range l.ports.addresses(forClients) {
+	for i, address := range ports.addresses(forClients) {
 		cluster = append(cluster, fmt.Sprintf("n%d=%s", i+1, address))
 	}
-	return []string{
-		l.program, "serve", "--id", fmt.Sprint("n", node+1), "--address", l.ports.address(node, forClients),
+	args := []string{
+		l.program, "serve", "--id", fmt.Sprint("n", node+1), "--address", ports.address(node, forClients),
 		"--cluster", strings.Join(cluster, ","), "--data", dir, "--log-level", "warn",
-	}, nil
+	}
+	if l.certs != "" {
+		args = append(args, "--tls-ca", filepath.Join(l.certs, "ca.pem"),
+			"--tls-cert", filepath.Join(l.certs, "127.0.0.1.pem"), "--tls-key", filepath.Join(l.certs, "127.0.0.1-key.pem"))
+	}
+	return args, nil
 }
 
-func (l leasehold) connect(ctx context.Context, count int) ([]client, error) {
-	shared, err := api.NewAPI(api.Config{Servers: l.ports.addresses(forClients)})
+func (l leasehold) newAPI(servers ...string) (*api.API, error) {
+	config := api.Config{Servers: servers}
+	if l.certs != "" {
+		ca, err := os.ReadFile(filepath.Join(l.certs, "ca.pem"))
+		if err != nil {
+			return nil, err
+		}
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		config.TLS.RootCAs.AppendCertsFromPEM(ca)
+	}
+	return api.NewAPI(config)
+}
+
+func (l leasehold) connect(ctx context.Context, servers []string, count int) ([]client, error) {
+	shared, err := l.newAPI(servers...)
 	if err != nil {
 		return nil, err
 	}
@@ -36,6 +74,16 @@ func (l leasehold) connect(ctx context.Context, count int) ([]client, error) {
 	return open(count, func() (client, error) {
 		return &leaseholdClient{api: shared, holder: api.NewHolder()}, nil
 	})
+}
+
+func (l leasehold) status(ctx context.Context, server string) (status, error) {
+	c, err := l.newAPI(server)
+	if err != nil {
+		return status{}, err
+	}
+	defer c.Close()
+	s, err := c.Status(ctx, server)
+	return status{leads: s.Role == "leader", term: s.Term, applied: s.AppliedIndex}, err
 }
 
 type leaseholdClient struct {
@@ -66,6 +114,11 @@ func (c *leaseholdClient) renew(ctx context.Context, name string) error {
 
 func (c *leaseholdClient) release(ctx context.Context, name string) error {
 	_, err := c.api.Release(ctx, wire.ReleaseRequest{Name: name, Holder: c.holder, Token: c.token})
+	return err
+}
+
+func (c *leaseholdClient) probe(ctx context.Context, name string) error {
+	_, err := c.api.Acquire(ctx, wire.AcquireRequest{Name: name, Holder: c.holder, TTLMillis: ttl.Milliseconds()})
 	return err
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"os"
@@ -13,59 +14,93 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	c, err := parse()
+	c, err := parse(flag.CommandLine, os.Args[1:])
 	if err != nil {
 		log.Fatal("peers: ", err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	found := make(rates)
+	found, err := c.measureAll(ctx)
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	if err != nil {
+		log.Fatal("peers: ", err)
+	}
+	fmt.Print(c.tables(found))
+}
+
+// measureAll gives every peer its turn in every round.
+func (c comparison) measureAll(ctx context.Context) (results, error) {
+	if c.certs != "" {
+		defer os.RemoveAll(c.certs)
+		if err := createCerts(c.program, c.certs); err != nil {
+			return nil, err
+		}
+	}
+	found := make(results)
 	for round := range c.rounds {
 		for _, p := range c.peers {
 			log.Printf("round %d of %d: %s", round+1, c.rounds, p)
-			err := c.measure(ctx, p, found)
-			if ctx.Err() != nil {
-				err = errors.New("interrupted")
-			}
-			if err != nil {
-				log.Fatal("peers: ", err)
+			if err := c.measure(ctx, p, found); err != nil {
+				return nil, err
 			}
 		}
 	}
-	fmt.Print(found.table(c.works, c.peers))
+	return found, nil
 }
 
-// measure starts a new cluster of a peer and has it do all works. A run that fails is told, and
-// left out.
-func (c comparison) measure(ctx context.Context, p peer, found rates) error {
-	ctx, stop := start(ctx, p, c.dir)
-	defer stop()
-	if err := warmUp(ctx, p); err != nil {
+// measure starts a new cluster of a peer and runs all workloads. The faults come last, so that the
+// leases that they leave behind do not affect the rates.
+func (c comparison) measure(ctx context.Context, p peer, found results) error {
+	ctx, cluster := start(ctx, p, c.ports, c.dir)
+	defer cluster.stop()
+	servers := c.ports.addresses(forClients)
+	if err := warmUp(ctx, p, servers); err != nil {
 		return err
 	}
 	for _, w := range c.works {
 		for _, clients := range w.clients {
-			rate, err := run(ctx, p, w, clients, c.measured)
-			switch {
-			case ctx.Err() != nil:
+			rate, err := run(ctx, p, servers, w, clients, c.measured)
+			if ctx.Err() != nil {
 				return context.Cause(ctx)
-			case err != nil:
-				log.Printf("  %s, %d clients: LEFT OUT, for it failed: %v", w.counts, clients, err)
-			default:
-				log.Printf("  %s, %d clients: %.0f", w.counts, clients, rate)
-				of := cell{w.name, clients, p.String()}
-				found[of] = append(found[of], rate)
+			}
+			found.record(cell{w.counts, clients, p.String()}, rate, err)
+		}
+	}
+	for _, f := range c.faults {
+		for _, busy := range c.busy {
+			for range c.trials {
+				leader, err := cluster.awaitHealthy(ctx)
+				if err != nil {
+					return err
+				}
+				gap, err := cluster.trial(ctx, f, leader, busy)
+				if ctx.Err() != nil {
+					return context.Cause(ctx)
+				}
+				found.record(cell{f.label, busy, p.String()}, gap.Seconds()*1000, err)
 			}
 		}
 	}
 	return nil
 }
 
+// record logs a measurement, and keeps it unless it failed.
+func (r results) record(of cell, value float64, err error) {
+	if err != nil {
+		log.Printf("  %s, %d clients: LEFT OUT, because it failed: %v", of.row, of.clients, err)
+		return
+	}
+	log.Printf("  %s, %d clients: %.0f", of.row, of.clients, value)
+	r[of] = append(r[of], value)
+}
+
 // warmUp waits until the cluster serves, and keeps it busy until a JVM has compiled what it
 // needs most. All peers have that time.
-func warmUp(ctx context.Context, p peer) error {
+func warmUp(ctx context.Context, p peer, servers []string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		_, err := run(ctx, p, works[0], 64, 12*time.Second)
+		_, err := run(ctx, p, servers, works[0], 64, 12*time.Second)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)

@@ -8,13 +8,15 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A peer is a product that is measured, as a cluster of three nodes.
+// A peer is a product that is measured, as a cluster of nodes on this machine.
 type peer interface {
 	String() string
-	// command is the program of a node, 0 to 2, with its arguments. The node keeps its files in dir.
-	command(node int, dir string) ([]string, error)
+	// command returns the command line of a node, counted from 0. The node keeps its files in dir.
+	command(ports ports, node int, dir string) ([]string, error)
 	// connect opens clients that work until ctx ends, whatever they wait for then.
-	connect(ctx context.Context, count int) ([]client, error)
+	connect(ctx context.Context, servers []string, count int) ([]client, error)
+	// status returns what one server reports about itself.
+	status(ctx context.Context, server string) (status, error)
 }
 
 // A client has one lease at a time.
@@ -23,16 +25,20 @@ type client interface {
 	queue(ctx context.Context, name string) error   // the same, after all who wait for it already
 	renew(ctx context.Context, name string) error
 	release(ctx context.Context, name string) error
+	// probe acquires a free lease that is never released. Unlike the other methods, it may be
+	// called concurrently.
+	probe(ctx context.Context, name string) error
 	close()
 }
 
 // ttl is that of all leases. ZooKeeper allows 40 s at most.
 const ttl = 30 * time.Second
 
-const nodes = 3
-
-// ports are free after this number: one for each node and use.
-type ports int
+// ports assigns a port to each node and use.
+type ports struct {
+	base  int // the ports after this number are free
+	nodes int
+}
 
 // What a node uses its ports for. Those of leasehold have one for everything.
 const (
@@ -41,13 +47,13 @@ const (
 	forElections
 )
 
-func (p ports) port(node, use int) int { return int(p) + 1 + nodes*use + node }
+func (p ports) port(node, use int) int { return p.base + 1 + p.nodes*use + node }
 
 func (p ports) address(node, use int) string { return fmt.Sprintf("127.0.0.1:%d", p.port(node, use)) }
 
 // addresses are those of all nodes.
 func (p ports) addresses(use int) (all []string) {
-	for node := range nodes {
+	for node := range p.nodes {
 		all = append(all, p.address(node, use))
 	}
 	return all

@@ -9,50 +9,137 @@ import (
 	"golang.org/x/text/message"
 )
 
-// rates are those of all rounds.
-type rates map[cell][]float64
+// results are the rates per second, and the gaps in milliseconds, of all rounds.
+type results map[cell][]float64
 
 type cell struct {
-	work    string
+	row     string
 	clients int
 	peer    string
 }
 
-// table has a column for the median of each peer, and one for how many times that of the last
-// peer is that of the best other one. What was not measured is a dash.
-func (r rates) table(works []work, peers []peer) string {
-	last := len(peers) - 1
-	var b strings.Builder
-	b.WriteString("| work | clients |")
-	for _, p := range peers {
-		fmt.Fprintf(&b, " %s |", p)
-	}
-	fmt.Fprintf(&b, " %s / best other |\n|%s\n", peers[last], strings.Repeat("---|", len(peers)+3))
-	for _, w := range works {
-		for _, clients := range w.clients {
-			fmt.Fprintf(&b, "| %s | %d |", w.counts, clients)
-			medians := make([]float64, len(peers))
-			for i, p := range peers {
-				medians[i] = median(r[cell{w.name, clients, p.String()}])
-				b.WriteString(orDash("%.0f", medians[i]))
+// missing stands in a table for a figure that was not measured.
+const missing = "–"
+
+// english writes thousands as in 1,234.
+var english = message.NewPrinter(language.English)
+
+// tables returns the Markdown tables of the rates and of the gaps, as far as they were requested.
+func (c comparison) tables(found results) string {
+	var tables []string
+	if len(c.works) > 0 {
+		t := newTable(c.peers, false)
+		text := t.header("work", "clients")
+		for _, w := range c.works {
+			for _, clients := range w.clients {
+				text += t.row(found, w.counts, clients)
 			}
-			ratio := 0.0
-			if best := slices.Max(medians[:last]); best > 0 {
-				ratio = medians[last] / best
-			}
-			b.WriteString(orDash("%.2f", ratio) + "\n")
 		}
+		tables = append(tables, text)
 	}
-	return b.String()
+	if len(c.faults) > 0 {
+		t := newTable(c.peers, true)
+		text := t.header("gap in ms: median (range; trials)", "busy clients")
+		for _, f := range c.faults {
+			for _, busy := range c.busy {
+				text += t.row(found, f.label, busy)
+			}
+		}
+		tables = append(tables, text)
+	}
+	return strings.Join(tables, "\n")
 }
 
-// orDash writes thousands as in 1,234.
-func orDash(format string, value float64) string {
-	if value == 0 {
-		return " – |"
-	}
-	return " " + message.NewPrinter(language.English).Sprintf(format, value) + " |"
+// A table has a column for each peer, and one for each ratio. A ratio above 1 means that leasehold
+// is better.
+type table struct {
+	peers  []string
+	ratios []ratio
+	gaps   bool // the figures are gaps, so lower is better
 }
+
+// A ratio compares leasehold with the best of some peers.
+type ratio struct {
+	name  string
+	peers []string
+}
+
+func newTable(peers []peer, gaps bool) table {
+	t := table{gaps: gaps}
+	var others []string
+	for _, p := range peers {
+		t.peers = append(t.peers, p.String())
+		if _, ours := p.(leasehold); !ours {
+			others = append(others, p.String())
+		}
+	}
+	if !slices.Contains(t.peers, currentName) {
+		return t
+	}
+	if len(others) > 0 {
+		t.ratios = append(t.ratios, ratio{"best other", others})
+	}
+	if slices.Contains(t.peers, baselineName) {
+		t.ratios = append(t.ratios, ratio{baselineName, []string{baselineName}})
+	}
+	return t
+}
+
+func (t table) header(first ...string) string {
+	titles := slices.Concat(first, t.peers)
+	for _, r := range t.ratios {
+		if t.gaps {
+			titles = append(titles, r.name+" / "+currentName)
+		} else {
+			titles = append(titles, currentName+" / "+r.name)
+		}
+	}
+	return line(titles) + "|" + strings.Repeat("---|", len(titles)) + "\n"
+}
+
+func (t table) row(found results, label string, clients int) string {
+	cells := []string{label, fmt.Sprint(clients)}
+	medians := make(map[string]float64)
+	for _, p := range t.peers {
+		values := found[cell{label, clients, p}]
+		medians[p] = median(values)
+		cells = append(cells, t.summary(values))
+	}
+	for _, r := range t.ratios {
+		cells = append(cells, t.compare(medians, r.peers))
+	}
+	return line(cells)
+}
+
+func (t table) summary(values []float64) string {
+	switch {
+	case median(values) == 0:
+		return missing
+	case t.gaps:
+		return english.Sprintf("%.0f (%.0f–%.0f; %d)", median(values), slices.Min(values), slices.Max(values), len(values))
+	}
+	return english.Sprintf("%.0f", median(values))
+}
+
+// compare returns how many times better leasehold is than the best of the others that were measured.
+func (t table) compare(medians map[string]float64, others []string) string {
+	var factors []float64
+	for _, other := range others {
+		switch ours, theirs := medians[currentName], medians[other]; {
+		case ours == 0 || theirs == 0:
+		case t.gaps:
+			factors = append(factors, theirs/ours)
+		default:
+			factors = append(factors, ours/theirs)
+		}
+	}
+	if len(factors) == 0 {
+		return missing
+	}
+	return english.Sprintf("%.2f", slices.Min(factors))
+}
+
+func line(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
 // median is 0 if there are no values.
 func median(values []float64) float64 {

@@ -47,10 +47,10 @@ const (
 
 // run returns how often so many clients of a peer did a work in a second. It ends with the first
 // step that fails.
-func run(ctx context.Context, p peer, w work, count int, measured time.Duration) (rate float64, err error) {
+func run(ctx context.Context, p peer, servers []string, w work, count int, measured time.Duration) (rate float64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, settle+measured+runTimeout)
 	defer cancel()
-	clients, err := p.connect(ctx, count)
+	clients, err := p.connect(ctx, servers, count)
 	if err != nil {
 		return 0, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,19 +16,18 @@ import (
 
 type zookeeper struct {
 	classpath string
-	ports     ports
 }
 
 func (zookeeper) String() string { return "ZooKeeper" }
 
 // command has the memory that ZooKeeper's own script gives a node. A node takes 60 connections
 // from one address, unless it is told not to count them.
-func (z zookeeper) command(node int, dir string) ([]string, error) {
+func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) {
 	var config strings.Builder
-	fmt.Fprintf(&config, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\n", dir, z.ports.port(node, forClients))
+	fmt.Fprintf(&config, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\n", dir, ports.port(node, forClients))
 	config.WriteString("tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n")
-	for i, address := range z.ports.addresses(forNodes) {
-		fmt.Fprintf(&config, "server.%d=%s:%d\n", i+1, address, z.ports.port(i, forElections))
+	for i, address := range ports.addresses(forNodes) {
+		fmt.Fprintf(&config, "server.%d=%s:%d\n", i+1, address, ports.port(i, forElections))
 	}
 	file := filepath.Join(dir, "zoo.cfg")
 	return []string{"java", "-Xmx1000m", "-cp", z.classpath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", file}, errors.Join(
@@ -36,9 +36,9 @@ func (z zookeeper) command(node int, dir string) ([]string, error) {
 	)
 }
 
-func (z zookeeper) connect(ctx context.Context, count int) ([]client, error) {
+func (zookeeper) connect(ctx context.Context, servers []string, count int) ([]client, error) {
 	return open(count, func() (client, error) {
-		conn, events, err := zk.Connect(z.ports.addresses(forClients), ttl, zk.WithLogger(log.New(io.Discard, "", 0)))
+		conn, events, err := zk.Connect(servers, ttl, zk.WithLogger(log.New(io.Discard, "", 0)))
 		if err != nil {
 			return nil, err
 		}
@@ -50,6 +50,35 @@ func (z zookeeper) connect(ctx context.Context, count int) ([]client, error) {
 		}
 		return nil, context.Cause(ctx)
 	})
+}
+
+// status sends the command srvr. zk.FLWSrvr does the same, but rejects the version line of some builds.
+func (zookeeper) status(ctx context.Context, server string) (status, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", server)
+	if err != nil {
+		return status{}, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := io.WriteString(conn, "srvr"); err != nil {
+		return status{}, err
+	}
+	response, err := io.ReadAll(conn)
+	if err != nil {
+		return status{}, err
+	}
+	return parseSrvr(string(response))
+}
+
+// parseSrvr reads the response to srvr. The upper half of a zxid is the epoch.
+func parseSrvr(response string) (status, error) {
+	var zxid uint64
+	var mode string
+	_, rest, _ := strings.Cut(response, "Zxid: ")
+	if _, err := fmt.Sscanf(rest, "0x%x\nMode: %s", &zxid, &mode); err != nil {
+		return status{}, fmt.Errorf("unexpected response to srvr: %q", response)
+	}
+	return status{leads: mode == "leader", term: zxid >> 32, applied: zxid}, nil
 }
 
 // zookeeperClient has a session for as long as it is open, and its nodes end with that.
@@ -81,5 +110,7 @@ func (c *zookeeperClient) release(_ context.Context, name string) error {
 	}
 	return c.conn.Delete("/"+name, -1)
 }
+
+func (c *zookeeperClient) probe(ctx context.Context, name string) error { return c.acquire(ctx, name) }
 
 func (c *zookeeperClient) close() { c.conn.Close() }
