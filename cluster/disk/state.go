@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	walfs "github.com/hashicorp/raft-wal/fs"
 
 	"leasehold/cluster/disk/segments"
 )
@@ -59,7 +58,7 @@ func (f *Folder) withLog(version int, bolt *raftboltdb.BoltStore, open func(segm
 	if version != inSegments {
 		return &raftState{checksumLog{bolt}, f.path(logFile), bolt, nil}, nil
 	}
-	log, err := open(segments.Config{Dir: f.path(segmentsDir), Files: walfs.New(), Stable: bolt, Size: segmentSize})
+	log, err := open(segments.Config{Dir: f.path(segmentsDir), Files: segmentFiles(), Stable: bolt, Size: segmentSize})
 	if err != nil {
 		bolt.Close()
 		return nil, err

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package disk
+
+import (
+	walfs "github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/types"
+)
+
+// segmentFiles returns the file system of the log, in which appends are flushed by os.File.Sync.
+func segmentFiles() types.VFS { return walfs.New() }
