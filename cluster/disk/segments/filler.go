@@ -1,11 +1,30 @@
 package segments
 
-import "bytes"
+import (
+	"bytes"
+	"io"
+)
 
 // filler is what a new segment is filled with. It is not zero, because damage often is: entries
 // that were zeroed would look as if they had never been written. No frame begins with this byte,
 // so raft-wal takes it for the end, and no UTF-8 text has it.
 const filler = 0xF6
+
+// fillPiece is the size of the writes that fill a segment. Linux may cache a file in units (folios)
+// as large as the writes that created it, and each flush of an append then scans a whole unit.
+const fillPiece = 16 << 10
+
+// writeFiller fills a new segment. That also makes appends faster: where space is only reserved, the
+// file system has to record at each flush which blocks have been written since.
+func writeFiller(file io.WriterAt, size int) error {
+	piece := fill(fillPiece)
+	for at := 0; at < size; at += fillPiece {
+		if _, err := file.WriteAt(piece[:min(fillPiece, size-at)], int64(at)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // image is the file of a segment in memory.
 type image struct {

@@ -98,10 +98,7 @@ func (l *list) create(tail types.SegmentInfo) error {
 	if err != nil {
 		return err
 	}
-	// This also makes flushes quicker: where space is only reserved, the file system has to note
-	// at each flush what has been written since.
-	_, err = file.WriteAt(fill(int(tail.SizeLimit)), 0)
-	return errors.Join(err, file.Sync(), file.Close())
+	return errors.Join(writeFiller(file, int(tail.SizeLimit)), file.Sync(), file.Close())
 }
 
 // removeUnused removes a file that a change has left which was interrupted. No entry has been
