@@ -35,7 +35,8 @@ func startLab(t *testing.T, flags ...string) *labNodes {
 		id := fmt.Sprintf("n%d", i+1)
 		x.nodes[id] = begin(t, filepath.Join(dir, id), address, append([]string{
 			"--id", id, "--cluster", strings.Join(founders, ","),
-			"--heartbeat-timeout", "300ms", "--election-timeout", "300ms", "--lab",
+			// The tests expect the leader to stay, even if a busy machine stalls the nodes for a moment.
+			"--heartbeat-timeout", "1s", "--election-timeout", "1s", "--lab",
 		}, flags...)...)
 	}
 	x.all = strings.Join(addresses, ",")

@@ -81,6 +81,9 @@ func TestExec_GroupSignalAtAnyMoment(t *testing.T) {
 	for round := range rounds {
 		sig := supervise.StopSignals[round%len(supervise.StopSignals)]
 		command := []string{"exec", "elect"}[rand.N(2)]
+		if sig == syscall.SIGHUP {
+			command = "exec" // without a terminal, elect ignores HUP until its command starts
+		}
 		p := launch(t, s.address, command, "--ttl", "1h", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
 		<-time.After(rand.N(2 * usual))
 		if err := syscall.Kill(-p.cmd.Process.Pid, sig); err != nil {
