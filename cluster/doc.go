@@ -26,6 +26,7 @@
 //	start, stop   open.go, identity.go, stop.go, transfer.go
 //	members       membership.go (the states), member.go, bootstrap.go, join.go, admission.go,
 //	              change.go, promote.go, memberlist.go (what users see of them)
+//	a failover    fastfailover.go after a crash, else Raft's timers; then leadership.go
 //	stepping down transfer.go; watchdog.go ─▶ divergence.go, reachability.go, stall.go
 //	a backup      backup.go, restore.go, life.go
 //

@@ -48,6 +48,7 @@ func (n *Node) hello() transport.Hello {
 	}
 	if n.started() {
 		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
+		h.Crash = n.failover.report()
 		// The term is read last: whoever asks relies on its being no older than the rest.
 		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
 	}

@@ -155,9 +155,12 @@ func (l *leadership) propose(c lease.Command, done func(applied bool)) {
 }
 
 // serve returns the leadership under which this node may serve a request, or an error that
-// says who can. Just after an election it waits briefly, since the client would otherwise
-// retry at once.
+// says who can. It waits briefly during a fast failover and just after an election, since the
+// client would otherwise have to retry.
 func (n *Node) serve(ctx context.Context) (*leadership, error) {
+	if err := n.failover.hold(ctx); err != nil {
+		return nil, err
+	}
 	l := n.leading.Load()
 	if l == nil || n.withdrawal.reason() != nil {
 		return nil, n.notServingError()

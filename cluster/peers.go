@@ -20,8 +20,8 @@ const (
 )
 
 // peers are the other nodes as seen from this one. Each is asked for its [transport.Hello]
-// every askInterval, which tells whether it can be reached, and at once when a read needs to
-// know that there is no newer leader (readindex.go).
+// every askInterval, which shows whether it can be reached. It is probed immediately when a read
+// must rule out a newer leader (readindex.go), or the leader may have crashed (fastfailover.go).
 type peers struct {
 	node *Node
 
@@ -76,6 +76,22 @@ func (p *peers) update(ctx context.Context, wg *sync.WaitGroup) {
 		if !wanted[id] {
 			l.cancel()
 			delete(p.links, id)
+		}
+	}
+}
+
+// probeNow makes every link send a probe as soon as it can.
+func (p *peers) probeNow() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.probeNowLocked()
+}
+
+func (p *peers) probeNowLocked() {
+	for _, l := range p.links {
+		select {
+		case l.wake <- struct{}{}:
+		default: // the link has yet to act on an earlier request
 		}
 	}
 }

@@ -101,12 +101,7 @@ func (p *peers) startRoundLocked() {
 		p.endRoundLocked(r, nil)
 		return
 	}
-	for _, l := range p.links {
-		select {
-		case l.wake <- struct{}{}:
-		default: // it has yet to see the last wake-up, and will see this round
-		}
-	}
+	p.probeNowLocked()
 	r.timer = time.AfterFunc(roundTimeout, func() {
 		err := p.node.noQuorum()
 		p.mu.Lock()

@@ -28,6 +28,9 @@ type conn struct {
 	since time.Time // it came in
 	// withNode: at the other end is a node. Guarded by the transport's mutex.
 	withNode bool
+	// dialedBy is the ID of the admitted node that has dialed this open connection, or empty. It is
+	// guarded by the transport's mutex.
+	dialedBy string
 	// faulty is the Conn of a lab, else nil.
 	faulty *faulty.Conn
 	// secure is the TLS above Conn, nil if there is none. It is set before anybody but

@@ -42,6 +42,17 @@ type Hello struct {
 	Marks []Mark `json:"marks,omitempty"`
 	// Unreachable lists the IDs of the members that do not respond to the node's probes.
 	Unreachable []string `json:"unreachable,omitempty"`
+	// Crash is set for a moment after the node has found its leader gone. Older versions never set it.
+	Crash *CrashReport `json:"crash,omitempty"`
+}
+
+// CrashReport says that the leader of Term has closed all its connections to a follower, and refuses
+// new ones.
+type CrashReport struct {
+	Term uint64 `json:"term"`
+	// LastTerm and LastIndex identify the last entry in the follower's log.
+	LastTerm  uint64 `json:"last_term"`
+	LastIndex uint64 `json:"last_index"`
 }
 
 // Mark is the hash of a node's state after the log entry at Index.

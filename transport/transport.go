@@ -60,6 +60,8 @@ type Transport struct {
 	names    names
 	links    *faulty.Links // nil but in a lab
 
+	disconnects chan struct{} // buffered 1; see Disconnects
+
 	// ctx ends when Close begins, and with it dials and pauses.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -71,6 +73,7 @@ type Transport struct {
 	// undecided holds, oldest first, each *conn that came in and has not yet said
 	// what it is.
 	undecided *list.List
+	inbound   map[string]int // number of open connections that each node has dialed, by ID
 }
 
 // Open binds the address and starts to accept connections.
@@ -90,6 +93,7 @@ func Open(cfg Config) (*Transport, error) {
 		cfg: cfg, listener: listener, addr: advertised(cfg, listener),
 		warnings: warnings{logger: cfg.Logger},
 		conns:    make(map[*conn]struct{}), undecided: list.New(),
+		inbound: make(map[string]int), disconnects: make(chan struct{}, 1),
 		links: faulty.New(cfg.Lab, func() map[string]string { return cfg.Self().Listed }),
 	}
 	t.raft, t.http = newSubListener(t.addr), newSubListener(listener.Addr())
@@ -234,5 +238,6 @@ func (t *Transport) remove(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.decidedLocked(c)
+	t.removeInboundLocked(c)
 	delete(t.conns, c)
 }

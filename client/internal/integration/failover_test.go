@@ -1,0 +1,34 @@
+package integration
+
+import (
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/client"
+)
+
+// A failover by Raft's timers takes longer than such a lease has left.
+func TestClient_ShortLease_SurvivesLeaderCrashes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := newCluster(t)
+		c.DelayAll(time.Millisecond)
+		c.Leader()
+		l, err := holder(t, c, "a").Acquire(t.Context(), "job", client.AcquireOptions{TTL: time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		random := rand.New(rand.NewPCG(1, 2))
+		for crash := 1; crash <= 20; crash++ {
+			time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
+			leader := c.Leader().ID()
+			c.Crash(leader)
+			time.Sleep(time.Second)
+			if err := l.Err(); err != nil {
+				t.Fatalf("after crash %d: %v", crash, err)
+			}
+			c.Start(leader)
+		}
+	})
+}

@@ -1,0 +1,221 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/transport"
+)
+
+// When a process crashes, its kernel closes its connections and refuses new ones. Fast failover
+// starts the election on that signal instead of waiting for the heartbeat timeout. It does nothing
+// else, and Raft is safe whenever an election starts. The only risk is an unnecessary election.
+//
+// Every follower goes through these states:
+//
+//	following
+//	    │ the last connection from the leader has closed
+//	    ▼
+//	suspecting     It holds client requests, and probes all nodes at short intervals.
+//	    │ the leader's address refuses a connection
+//	    ▼
+//	reporting      Its responses to probes carry a crash report.
+//	    │ a majority of the voters reports, and this node's log is the most up-to-date of them
+//	    ▼
+//	campaigning    This ends the term, so there is at most one attempt per term.
+//
+// It returns to following when the leader reconnects, when a new leader is known, or after a
+// heartbeat timeout. Raft's timers run all the time, and take over whenever this fails. A leader
+// that is frozen, partitioned or without power sends no signal, so only the timers replace it.
+//
+// These races cost time if they are lost, but never safety:
+//
+//   - Entries may still be in flight when the leader crashes. A connection closes only after Raft
+//     has processed its last request, so a report describes the follower's final log of the term.
+//   - The kernel may close the connections before the listener. The next probe is refused then.
+//   - Two followers may see different majorities, and both campaign. So each waits briefly for the
+//     reports of all other voters, from which all of them choose the same candidate.
+//   - A new term may begin just before this node campaigns. See raftfix.Shim.Campaign.
+
+const (
+	// minSuspicionPause is the shortest pause between the probes of a suspicion. The pause grows
+	// to an eighth of the suspicion's age, so a long suspicion sends few probes.
+	minSuspicionPause = time.Millisecond
+	// reportGrace is how long a majority waits for the remaining voters. They may never report,
+	// because they are frozen, have the feature turned off, or run an older version.
+	reportGrace = 50 * time.Millisecond
+)
+
+// fastFailover runs one suspicion at a time.
+type fastFailover struct {
+	node    *Node
+	current atomic.Pointer[suspicion] // nil while following
+}
+
+// suspicion is one investigation of whether the leader of a term has crashed.
+type suspicion struct {
+	node    *Node
+	leader  string
+	term    uint64
+	began   time.Time
+	holding context.Context                       // ends when client requests no longer wait
+	report  atomic.Pointer[transport.CrashReport] // nil until the leader has refused a connection
+
+	majoritySince time.Time // zero until a majority reports; only the goroutine of run uses it
+}
+
+// run investigates each loss of contact with the leader, until ctx ends.
+func (f *fastFailover) run(ctx context.Context) {
+	n := f.node
+	for {
+		select {
+		case <-n.transport.Disconnects():
+		case <-ctx.Done():
+			return
+		}
+		term := n.raft.CurrentTerm() // read first, so that the leader is of this term or a later one
+		if leader := n.knownLeader().ID; leader != "" && leader != n.cfg.ID && !n.transport.ConnectedFrom(leader) {
+			f.investigate(ctx, leader, term)
+		}
+	}
+}
+
+func (f *fastFailover) investigate(ctx context.Context, leader string, term uint64) {
+	ctx, cancel := context.WithTimeout(ctx, f.node.cfg.HeartbeatTimeout)
+	defer cancel()
+	holding, release := context.WithTimeout(ctx, nextLeaderTimeout)
+	defer release()
+	s := &suspicion{node: f.node, leader: leader, term: term, began: time.Now(), holding: holding}
+	f.current.Store(s)
+	defer f.current.Store(nil)
+
+	for !s.isResolved() {
+		if s.mayCampaign() {
+			s.advance()
+		}
+		select {
+		case <-time.After(max(minSuspicionPause, time.Since(s.began)/8)):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// report returns what this node's Hello says about a crash of the leader, or nil.
+func (f *fastFailover) report() *transport.CrashReport {
+	if s := f.current.Load(); s != nil {
+		return s.report.Load()
+	}
+	return nil
+}
+
+// hold delays a client's request during a suspicion, so that the client is not redirected to a
+// crashed leader. It returns an error only if ctx ends first.
+func (f *fastFailover) hold(ctx context.Context) error {
+	s := f.current.Load()
+	if s == nil {
+		return nil
+	}
+	select {
+	case <-s.holding.Done():
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// isResolved reports whether there is a leader to which requests can go.
+func (s *suspicion) isResolved() bool {
+	n := s.node
+	switch leader := n.knownLeader().ID; leader {
+	case "":
+		return false
+	case n.cfg.ID:
+		return n.leading.Load() != nil
+	default:
+		return leader != s.leader || n.transport.ConnectedFrom(leader)
+	}
+}
+
+// mayCampaign reports whether the suspected leader's term lasts, and this node may lead.
+func (s *suspicion) mayCampaign() bool {
+	return s.node.raft.CurrentTerm() == s.term && s.node.withdrawal.reason() == nil
+}
+
+// advance acts on the responses so far, and asks for new ones.
+func (s *suspicion) advance() {
+	n := s.node
+	defer n.peers.probeNow()
+	if s.report.Load() == nil {
+		if !s.hasRefused(s.leader) {
+			return
+		}
+		lastTerm, lastIndex := n.shim.LastEntry()
+		s.report.Store(&transport.CrashReport{Term: s.term, LastTerm: lastTerm, LastIndex: lastIndex})
+	}
+	witnesses, voters, pending := s.collect()
+	if len(witnesses) <= voters/2 {
+		return
+	}
+	if s.majoritySince.IsZero() {
+		s.majoritySince = time.Now()
+	}
+	if pending > 0 && time.Since(s.majoritySince) < reportGrace {
+		return
+	}
+	if bestCandidate(witnesses) == n.cfg.ID && n.shim.Campaign(s.term) {
+		n.log.Warn("the leader refuses connections from a majority, starting an election early", "leader", s.leader, "term", s.term)
+	}
+}
+
+// hasRefused reports whether a node's address has refused a connection during this suspicion.
+func (s *suspicion) hasRefused(id string) bool {
+	return !s.node.peers.contact(id).refused.Before(s.began)
+}
+
+// witness is a voter that has reported the crash.
+type witness struct {
+	id string
+	transport.CrashReport
+}
+
+// collect returns the witnesses, the number of voters, and how many of those may still report.
+func (s *suspicion) collect() (witnesses []witness, voters, pending int) {
+	for _, server := range s.node.servers() {
+		if server.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		id := peerOf(server.ID, server.Address).ID
+		if report := s.reportOf(id); report != nil && report.Term == s.term {
+			witnesses = append(witnesses, witness{id, *report})
+		} else if !s.hasRefused(id) {
+			pending++
+		}
+	}
+	return witnesses, voters, pending
+}
+
+// reportOf returns the report that a node has made during this suspicion, or nil.
+func (s *suspicion) reportOf(id string) *transport.CrashReport {
+	if id == s.node.cfg.ID {
+		return s.report.Load()
+	}
+	if c := s.node.peers.contact(id); !c.heard.Before(s.began) {
+		return c.hello.Crash
+	}
+	return nil
+}
+
+// bestCandidate returns the witness for which all the others can vote: the one with the most
+// up-to-date log (section 5.4.1 of the Raft paper). The lowest ID breaks a tie.
+func bestCandidate(witnesses []witness) string {
+	return slices.MaxFunc(witnesses, func(a, b witness) int {
+		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex), cmp.Compare(b.id, a.id))
+	}).id
+}
