@@ -1,0 +1,73 @@
+package scripts_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// earlyElections counts the elections that fast failover has started, according to the logs.
+func (c *cluster) earlyElections(t *testing.T) (count int) {
+	t.Helper()
+	logs, err := filepath.Glob(filepath.Join(c.folder, "n?.log"))
+	if err != nil || len(logs) == 0 {
+		t.Fatalf("found no logs: %v", err)
+	}
+	for _, name := range logs {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		count += strings.Count(string(text), "starting an election early")
+	}
+	return count
+}
+
+func TestCluster_FastFailoverIsOffByDefault(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0, "fast failover is off", "LEASEHOLD_SERVE_FLAGS=--fast-failover scripts/cluster.sh restart")
+	c.do(t, "kill", "leader").expect(t, 0)
+	// The notice must not disturb scripts that parse the standard output.
+	if r := c.run(t, "bash", "-c", "./cluster.sh start 2>/dev/null"); r.code != 0 || strings.Contains(r.text, "failover") {
+		t.Errorf("exit code %d, standard output:\n%s", r.code, r.text)
+	}
+	if got := c.earlyElections(t); got != 0 {
+		t.Errorf("%d elections started early, want 0", got)
+	}
+
+	// The notice describes the running nodes, and its command keeps the other flags.
+	c.run(t, "env", "LEASEHOLD_SERVE_FLAGS=--lab --fast-failover", "./cluster.sh", "start").
+		expect(t, 0, "already running", "fast failover is off", "='--lab --fast-failover' scripts/cluster.sh restart")
+}
+
+func TestCluster_LaterNodesInheritFastFailover(t *testing.T) {
+	c := newCluster(t)
+	c.run(t, "env", "LEASEHOLD_SERVE_FLAGS=--fast-failover", "./cluster.sh", "start").expect(t, 0, "fast failover is on: ")
+	c.do(t, "kill", "n2").expect(t, 0)
+	c.do(t, "start", "n2").expect(t, 0, "fast failover is on: ")
+	c.do(t, "add").expect(t, 0, "fast failover is on: ")
+
+	c.do(t, "kill", "n3").expect(t, 0)
+	c.run(t, "env", "LEASEHOLD_SERVE_FLAGS=-fast-failover=0", "./cluster.sh", "start", "n3").
+		expect(t, 0, "fast failover is on for n1 n2 n4 and off for n3")
+	c.do(t, "restart").expect(t, 0, "fast failover is off, ")
+}
+
+func TestCluster_StartsBinaryWithoutFastFailover(t *testing.T) {
+	c := newCluster(t)
+	// Like a released version, this wrapper neither lists nor accepts the flag.
+	older := filepath.Join(t.TempDir(), "older")
+	script := `#!/usr/bin/env bash
+case $* in
+  *fast-failover*) echo "flag provided but not defined" >&2; exit 2 ;;
+  *--help*) "$CURRENT" "$@" | grep -v fast-failover ;;
+  *) exec "$CURRENT" "$@" ;;
+esac
+`
+	// A child process writes the file: a descriptor of this process could leak into a concurrent
+	// fork, and executing the file would then fail with ETXTBSY.
+	c.run(t, "bash", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, older, script).expect(t, 0)
+	c.env = append(c.env, "LEASEHOLD="+older, "CURRENT="+program)
+	c.do(t, "start").expect(t, 0, " leads at ", "this version of leasehold does not have it")
+}
