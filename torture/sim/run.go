@@ -35,6 +35,13 @@ const slowHeartbeat = 1500 * time.Millisecond
 
 func (c Config) hasSlowNode() bool { return c.Seed%2 == 1 }
 
+// hasFastFailover reports whether a node runs with fast failover. Of five consecutive seeds, two have
+// it on, two leave every crash to Raft's timers, and one is mixed. The period is coprime to those of
+// the other choices by seed, so that all combinations occur.
+func (c Config) hasFastFailover(id string) bool {
+	return [...]bool{false, true, false, true, id != "n2"}[c.Seed%5]
+}
+
 // faultsAllowed reports whether things may go wrong that no step of the schedule tells of.
 func (c Config) faultsAllowed(log *work.Log) func() bool {
 	from, to := time.Duration(0), c.Duration-recoveryTime-restartAfter
@@ -159,6 +166,7 @@ func (s *simulation) configure(c *cluster.Config) {
 	if s.cfg.hasSlowNode() && c.ID == "n1" {
 		c.HeartbeatTimeout, c.ElectionTimeout = slowHeartbeat, slowHeartbeat
 	}
+	c.FastFailover = s.cfg.hasFastFailover(c.ID)
 	c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 64, 16, time.Second
 	w := work.DefaultConfig()
 	c.MaxTTL, c.MaxWaiters = w.LongestTTL, w.Waiters

@@ -9,7 +9,7 @@
 //	                           network.go, disk.go ──▶ events, which trigger steps
 //	                                     │
 //	                                     ▼
-//	                     package oracle (safety), liveness.go, members.go
+//	                     package oracle (safety), liveness.go, members.go, elections.go
 //
 // The search has no recipes. It consists of single, independent actions, of events that may trigger
 // them, and of oracles. If a bug escapes it, add the action, the event or the oracle that was

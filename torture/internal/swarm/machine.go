@@ -16,6 +16,7 @@ type machine struct {
 	id, address string
 	founders    []cluster.Peer // --cluster
 	join        []string       // --join
+	fast        bool           // --fast-failover
 	directory   *directory
 	process     *process // nil while the machine is down
 	heldDown    int      // by so many steps
@@ -49,6 +50,7 @@ type process struct {
 	view      view
 	lag       lag
 	witnesses witnesses
+	campaigns campaigns
 	// staleVotersSince is when the node began to report other voters than its disk has, or 0.
 	staleVotersSince time.Duration
 }
@@ -57,6 +59,7 @@ type process struct {
 // caller has released w.mu.
 func (w *world) addMachine(address string) *machine {
 	m := &machine{id: fmt.Sprint("n", len(w.machines)+1), address: address, join: addresses, directory: newDirectory()}
+	m.fast = w.plan.FastFailover.isOn(len(w.machines))
 	w.machines = append(w.machines, m)
 	go w.start(m)
 	return m
@@ -111,7 +114,7 @@ func (w *world) start(m *machine) {
 		}
 		p = &process{world: w, machine: m, address: m.address, oracle: w.checker.Start(m.id + "@" + m.address)}
 		m.process = p
-		cfg.ID, cfg.Address, cfg.Join = m.id, m.address, m.join
+		cfg.ID, cfg.Address, cfg.Join, cfg.FastFailover = m.id, m.address, m.join, m.fast
 		cfg.Disk, cfg.Network, cfg.Logger = disk{p, m.directory}, network{w.net.Host(m.address), p}, w.logger(p)
 		// The operator drops --cluster once it no longer describes the node.
 		if slices.Contains(m.founders, cluster.Peer{ID: m.id, Address: m.address}) {
@@ -136,7 +139,7 @@ func (w *world) start(m *machine) {
 			w.stopped(p, err)
 		default:
 			p.node = node
-			w.logf("%s runs at %s", m.id, p.address)
+			w.logf("%s runs at %s, fast failover %s", m.id, p.address, onOff(m.fast))
 		}
 	})
 	w.event(NodeStarted, cause{actor: m})

@@ -24,6 +24,8 @@ const (
 	StaleDirectory oracle.Name = "stale-directory"
 	// SecondCluster reports a second cluster that forms, or goes on, in contact with the first.
 	SecondCluster oracle.Name = "second-cluster"
+	// EarlyElection reports a node that starts an early election although fast failover is off.
+	EarlyElection oracle.Name = "early-election"
 	// GoroutinesLeft reports goroutines that outlive their node.
 	GoroutinesLeft oracle.Name = "goroutines-left"
 	// Crash reports a run that panics or hangs.

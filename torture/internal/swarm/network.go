@@ -167,10 +167,14 @@ func (c *conn) sends(request any) (e Event) {
 		w.verbosef("%s sends %s the snapshot at %d in term %d", c.p.machine.id, c.to, r.LastLogIndex, r.Term)
 	case *raft.RequestVoteRequest:
 		e = SendsVote
+		c.p.requestsVote(r)
 	case *raft.RequestPreVoteRequest:
 		e = SendsPreVote
 	case *raft.TimeoutNowRequest:
 		e = SendsTimeoutNow
+		if c.peer != nil && c.peer.process != nil {
+			c.peer.process.campaigns.invitations++
+		}
 	}
 	c.isRaft = true
 	return e

@@ -19,6 +19,8 @@ type Plan struct {
 	SnapshotThreshold, TrailingLogs uint64
 	SnapshotInterval                time.Duration
 
+	FastFailover Switches `json:",omitempty"` // which nodes have cluster.Config.FastFailover set
+
 	WriteEvery time.Duration // the pause between two writes
 	Eager      bool          // a write also follows every change of the world
 	ValueSize  int           // in bytes
@@ -74,8 +76,8 @@ func (p Plan) Setting() string {
 	if p.SnapshotThreshold > 0 {
 		snapshots = fmt.Sprintf("a snapshot after %d entries (checked every %v, %d trailing)", p.SnapshotThreshold, p.SnapshotInterval.Round(time.Millisecond), p.TrailingLogs)
 	}
-	return fmt.Sprintf("%d initial members, %d joiners, latency %v, flush %v, %s, a write of %d bytes every %v (eager: %v)",
-		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Flush.Round(time.Microsecond), snapshots, p.ValueSize, p.WriteEvery.Round(time.Millisecond), p.Eager)
+	return fmt.Sprintf("%d initial members, %d joiners, latency %v, flush %v, %s, fast failover %v, a write of %d bytes every %v (eager: %v)",
+		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Flush.Round(time.Microsecond), snapshots, p.FastFailover, p.ValueSize, p.WriteEvery.Round(time.Millisecond), p.Eager)
 }
 
 func (p Plan) String() string {
@@ -102,6 +104,8 @@ func Generate(seed uint64) Plan {
 	if p.Founders == 1 {
 		p.Joiners = pick(r, 0, 1, 2, 2, 2, 3)
 	}
+	// A generator of its own keeps this draw from changing the rest of a seed's plan.
+	p.FastFailover = drawSwitches(rand.New(rand.NewPCG(seed, 0xfa57)), p.Founders+p.Joiners)
 	if r.IntN(3) > 0 {
 		p.SnapshotThreshold, p.TrailingLogs = logUniform[uint64](r, 1, 64), logUniform[uint64](r, 1, 32)
 		p.SnapshotInterval = logUniform(r, 100*time.Millisecond, 5*time.Second)

@@ -20,7 +20,7 @@ func TestGenerate_DrawsEveryKind(t *testing.T) {
 	drawn := map[any]bool{}
 	for seed := range uint64(1000) {
 		p := Generate(seed)
-		drawn[p.Founders] = true
+		drawn[p.Founders], drawn[p.FastFailover.mode()] = true, true
 		for _, s := range p.Steps {
 			drawn[s.Do], drawn[s.On] = true, true
 			if s.For > time.Minute && p.WriteEvery > s.For {
@@ -28,7 +28,7 @@ func TestGenerate_DrawsEveryKind(t *testing.T) {
 			}
 		}
 	}
-	want := []any{1, 3, 5, AnyEvent, RareEvent, "a long fault in an idle cluster"}
+	want := []any{1, 3, 5, allOn, allOff, mixed, AnyEvent, RareEvent, "a long fault in an idle cluster"}
 	for _, action := range allActions() {
 		want = append(want, action)
 	}
@@ -44,7 +44,7 @@ func TestGenerate_DrawsEveryKind(t *testing.T) {
 
 func TestShrink_KeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 	kill, move := Step{Do: Kill, On: SavesVote}, Step{Do: Move}
-	p := Plan{Founders: 5, Joiners: 2, SnapshotThreshold: 9, Steps: []Step{{Do: Burst}, kill, {Do: Join}, {Do: Move, Until: SendsJoin}, {Do: Reset}}}
+	p := Plan{Founders: 5, Joiners: 2, SnapshotThreshold: 9, FastFailover: Switches{true}, Steps: []Step{{Do: Burst}, kill, {Do: Join}, {Do: Move, Until: SendsJoin}, {Do: Reset}}}
 	got := Shrink(p, func(q Plan) bool {
 		return q.Founders == 5 && slices.Contains(q.Steps, kill) && slices.ContainsFunc(q.Steps, func(s Step) bool { return s.Do == Move })
 	})

@@ -48,7 +48,7 @@ func TestSearch(t *testing.T) {
 	default:
 		count = defaultSeeds
 	}
-	s := summary{begun: time.Now(), failed: map[oracle.Name][]uint64{}, actions: map[Action]int{}, events: map[Event]int{}}
+	s := summary{begun: time.Now(), failed: map[oracle.Name][]uint64{}, actions: map[Action]int{}, events: map[Event]int{}, modes: map[string]tally{}}
 	next := *firstSeed
 	for r := range search(t, *workers, func() (uint64, bool) {
 		next++
@@ -70,11 +70,16 @@ type summary struct {
 	failed            map[oracle.Name][]uint64 // seeds
 	actions           map[Action]int
 	events            map[Event]int
+	modes             map[string]tally // by the mode of fast failover
 }
+
+type tally struct{ seeds, earlyElections int }
 
 // add prints the first violation of each oracle with its trace, and the next few in one line.
 func (s *summary) add(t *testing.T, r result) {
 	s.seeds, s.grants, s.duration, s.claimed = s.seeds+1, s.grants+r.Grants, s.duration+r.Duration, s.claimed+r.Claimed
+	mode := Generate(r.Seed).FastFailover.mode()
+	s.modes[mode] = tally{s.modes[mode].seeds + 1, s.modes[mode].earlyElections + r.EarlyElections}
 	for action, n := range r.Actions {
 		s.actions[action] += n
 	}
@@ -104,6 +109,9 @@ const listedSeeds = 10
 func (s *summary) print(t *testing.T) {
 	t.Logf("actions: %v", s.actions)
 	t.Logf("events: %v", s.events)
+	for _, mode := range slices.Sorted(maps.Keys(s.modes)) {
+		t.Logf("fast failover %s: %d seeds, %d early elections", mode, s.modes[mode].seeds, s.modes[mode].earlyElections)
+	}
 	t.Logf("%d seeds in %v: %v of virtual time, liveness required during %v, %d grants; %d oracles violated",
 		s.seeds, time.Since(s.begun).Round(time.Second), s.duration.Round(time.Second), s.claimed.Round(time.Second), s.grants, len(s.failed))
 	for _, name := range slices.Sorted(maps.Keys(s.failed)) {
@@ -112,6 +120,9 @@ func (s *summary) print(t *testing.T) {
 	}
 	if t.Failed() || s.seeds < defaultSeeds {
 		return
+	}
+	if s.modes[allOn].earlyElections == 0 {
+		t.Error("inconclusive: fast failover never started an election")
 	}
 	for _, action := range allActions() {
 		if s.actions[action] == 0 {

@@ -24,6 +24,7 @@ type Outcome struct {
 	// required to serve.
 	Duration, Claimed time.Duration
 	Grants            int            // acknowledged
+	EarlyElections    int            // that fast failover has started
 	Actions           map[Action]int // that took effect
 	Events            map[Event]int
 }
@@ -61,6 +62,8 @@ type world struct {
 	dropped  map[oracle.Member]bool    // the members whose removal some leader has proposed
 	actions  map[Action]int
 	events   map[Event]int
+
+	earlyElections int
 }
 
 // addresses is a small pool, so that addresses are reused.
@@ -77,6 +80,7 @@ func Run(t *testing.T, plan Plan, verbose bool) (out Outcome) {
 		}
 		out.Violations, out.Trace = w.checker.Violations(), w.trace.lines
 		out.Claimed, out.Grants, out.Actions, out.Events = w.live.claimed, w.load.grants, w.actions, w.events
+		out.EarlyElections = w.earlyElections
 	}()
 	synctest.Test(t, func(*testing.T) {
 		w = newWorld(plan, verbose)
