@@ -160,6 +160,26 @@ func (p Plan) drawRound(r *rand.Rand, at time.Duration, kinds []Action, triggere
 	return round
 }
 
+// WithLeaderCrashes returns the plan with a further kill near about half of its steps. Most of the
+// kills hit the leader. The others hit the node that causes the next event, such as a candidate.
+func (p Plan) WithLeaderCrashes(seed uint64) Plan {
+	r := rand.New(rand.NewPCG(seed, 0xc7a5))
+	var steps []Step
+	for _, s := range p.Steps {
+		if r.IntN(2) == 0 { // before the step, so that the kill already waits for the step's first event
+			kill := Step{At: s.At, Do: Kill, To: Leader, For: logUniform(r, 10*time.Millisecond, still/2), Seed: r.Uint64() >> 32}
+			if kill.On = pick(r, "", AnyEvent, RareEvent); kill.On != "" {
+				kill.Skip, kill.To = pick(r, 0, 0, r.IntN(12)), pick(r, Leader, Leader, Actor)
+				kill.After = pick(r, 0, logUniform(r, p.Latency, 100*time.Millisecond))
+			}
+			steps = append(steps, kill)
+		}
+		steps = append(steps, s)
+	}
+	p.Steps = steps
+	return p
+}
+
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
 // subset returns at least two of the elements. Small subsets are as likely as large ones.

@@ -42,6 +42,22 @@ func TestGenerate_DrawsEveryKind(t *testing.T) {
 	}
 }
 
+func TestWithLeaderCrashes_OnlyAddsKills(t *testing.T) {
+	added := 0
+	for seed := range uint64(100) {
+		want := Generate(seed)
+		got := want.WithLeaderCrashes(seed)
+		all := len(got.Steps)
+		got.Steps = slices.DeleteFunc(got.Steps, func(s Step) bool { return s.Do == Kill && !slices.Contains(want.Steps, s) })
+		if added += all - len(got.Steps); !reflect.DeepEqual(got, want) {
+			t.Fatalf("without the added kills, seed %d has\n%v\nwant\n%v", seed, got, want)
+		}
+	}
+	if added < 100 {
+		t.Errorf("100 plans got %d kills, want at least one each on average", added)
+	}
+}
+
 func TestShrink_KeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 	kill, move := Step{Do: Kill, On: SavesVote}, Step{Do: Move}
 	p := Plan{Founders: 5, Joiners: 2, SnapshotThreshold: 9, FastFailover: Switches{true}, Steps: []Step{{Do: Burst}, kill, {Do: Join}, {Do: Move, Until: SendsJoin}, {Do: Reset}}}

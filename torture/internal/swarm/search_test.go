@@ -21,6 +21,7 @@ var (
 	duration  = flag.Duration("for", 0, "begin no further run after this time")
 	workers   = flag.Int("workers", 1, "search in this many processes")
 	keepGoing = flag.Bool("keep-going", false, "continue the search after a violation")
+	crashes   = flag.Bool("crashes", false, "add crashes of the leader to the plan of each seed")
 	only      = flag.String("oracle", "", "consider only the violations that this oracle reports")
 	replay    = flag.Bool("replay", false, "run the plan until a violation appears, and print the trace")
 	shrink    = flag.Bool("shrink", false, "look for a simpler plan with the same violation")
@@ -35,7 +36,21 @@ const (
 	defaultSeeds = 300
 )
 
-const command = "go test ./torture/internal/swarm -v"
+// command returns the beginning of a command line under which a seed has the same plan as now.
+func command() string {
+	if *crashes {
+		return "go test ./torture/internal/swarm -v -crashes"
+	}
+	return "go test ./torture/internal/swarm -v"
+}
+
+// planOf returns the plan of a seed under the flags.
+func planOf(seed uint64) Plan {
+	if *crashes {
+		return Generate(seed).WithLeaderCrashes(seed)
+	}
+	return Generate(seed)
+}
 
 func TestSearch(t *testing.T) {
 	count := *seeds
@@ -78,7 +93,7 @@ type tally struct{ seeds, earlyElections int }
 // add prints the first violation of each oracle with its trace, and the next few in one line.
 func (s *summary) add(t *testing.T, r result) {
 	s.seeds, s.grants, s.duration, s.claimed = s.seeds+1, s.grants+r.Grants, s.duration+r.Duration, s.claimed+r.Claimed
-	mode := Generate(r.Seed).FastFailover.mode()
+	mode := planOf(r.Seed).FastFailover.mode()
 	s.modes[mode] = tally{s.modes[mode].seeds + 1, s.modes[mode].earlyElections + r.EarlyElections}
 	for action, n := range r.Actions {
 		s.actions[action] += n
@@ -93,7 +108,7 @@ func (s *summary) add(t *testing.T, r result) {
 		s.failed[v.Oracle] = append(s.failed[v.Oracle], r.Seed)
 		if n := len(s.failed[v.Oracle]); n == 1 {
 			t.Errorf("seed %d violates %v\n%s\n%s\nTo replay: %s -run Replay -replay -seed %d -oracle %s -trace\nTo shrink: %[5]s -run Shrink -shrink -seed %[6]d -oracle %[7]s",
-				r.Seed, v, Generate(r.Seed).Setting(), strings.Join(r.Trace, "\n"), command, r.Seed, v.Oracle)
+				r.Seed, v, planOf(r.Seed).Setting(), strings.Join(r.Trace, "\n"), command(), r.Seed, v.Oracle)
 		} else if n <= listedSeeds {
 			t.Errorf("seed %d violates %v", r.Seed, v)
 		}
@@ -139,7 +154,7 @@ func (s *summary) print(t *testing.T) {
 // chosenPlan returns the plan of -plan or -seed.
 func chosenPlan(t *testing.T) (p Plan) {
 	if *planFile == "" {
-		return Generate(*firstSeed)
+		return planOf(*firstSeed)
 	}
 	text, err := os.ReadFile(*planFile)
 	if err == nil {
@@ -210,7 +225,7 @@ func TestShrink(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Errorf("%d of %d steps are enough to violate %s:\n%v\nTo replay: %s -run Replay -replay -plan %s -oracle %s -trace",
-		len(small.Steps), len(p.Steps), name, small, command, file, name)
+		len(small.Steps), len(p.Steps), name, small, command(), file, name)
 }
 
 // TestProfile runs seeds in this process, for -cpuprofile.
@@ -219,6 +234,6 @@ func TestProfile(t *testing.T) {
 		t.Skip("needs -cpuprofile")
 	}
 	for i := range uint64(max(*seeds, 1)) {
-		runWatched(t, Generate(*firstSeed+i), false)
+		runWatched(t, planOf(*firstSeed+i), false)
 	}
 }

@@ -50,7 +50,7 @@ func TestWorker(t *testing.T) {
 	}
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
 	for r := (result{}); in.Decode(&r.Seed) == nil; {
-		if r.Outcome = runWatched(t, Generate(r.Seed), false); len(r.Violations) == 0 {
+		if r.Outcome = runWatched(t, planOf(r.Seed), false); len(r.Violations) == 0 {
 			r.Trace = nil
 		}
 		if err := out.Encode(r); err != nil {
@@ -130,7 +130,7 @@ func (w *worker) start() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, "-test.run=^TestWorker$", "-test.timeout=0")
+	cmd := exec.Command(self, "-test.run=^TestWorker$", "-test.timeout=0", fmt.Sprint("-crashes=", *crashes))
 	w.stderr.Reset()
 	cmd.Env, cmd.Stderr = append(os.Environ(), workerEnv+"=1", "GOMAXPROCS=1", "GOGC=800"), &w.stderr
 	if w.seeds, err = cmd.StdinPipe(); err != nil {
