@@ -51,6 +51,7 @@ type realClient struct {
 func realRun(t *testing.T, seed uint64) *history.History {
 	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 		cfg.SnapshotThreshold, cfg.TrailingLogs, cfg.SnapshotInterval = 64, 16, 200*time.Millisecond
+		cfg.FastFailover = seed%2 == 0 // without it, the history has a second without a leader
 	}})
 	c.Leader()
 	rec, start := history.NewRecorder(nil), time.Now()
