@@ -27,7 +27,7 @@ func checkClient(r *run, f *finding) {
 			f.violated(Violation{What: fmt.Sprintf("at %s %s, with token %d of %s: %s", seconds(b.To), b.Client, b.Token, b.Name, b.Against)})
 		}
 		s := expired[b.Token]
-		if s == nil {
+		if s == nil || s.entry.Command.(lease.Expire).Name != b.Name { // P3 reports a token that two leases share
 			continue
 		}
 		g := r.replay.lease(b.Name, s.entry.Index-1).Grant
