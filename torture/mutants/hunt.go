@@ -75,7 +75,7 @@ func (h Hunt) simulate(ctx context.Context, m Mutant) (k Kill, err error) {
 	k.Mutant = m
 	begun := time.Now()
 	for seed := 1; seed <= h.Seeds && ctx.Err() == nil; seed++ {
-		k.Output, err = h.run(ctx, "-test.run=TestSim", "-test.timeout=5m", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
+		k.Output, err = h.run(ctx, "-test.run=^TestSim$", "-test.timeout=5m", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
 			"-minutes", strconv.Itoa(m.Minutes), "-out", h.Dir)
 		if k.Took = time.Since(begun); err != nil {
 			return k, err
