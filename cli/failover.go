@@ -7,7 +7,8 @@ import (
 
 // failoverWithin returns the probability that a cluster of that many voters, all of them
 // well, begins the election that replaces a dead leader within d after its last sign
-// of life. It follows the code of hashicorp/raft v1.8.0:
+// of life. It describes Raft's timers without fast failover, and follows the code of
+// hashicorp/raft v1.8.0:
 //
 //   - A follower has a timer that runs for a random time from H to 2H, H being the
 //     heartbeat timeout. A heartbeat does not start it anew (runFollower in raft.go).

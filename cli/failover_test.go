@@ -80,7 +80,7 @@ func TestFailoverWithin_AsNodesDo(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		heartbeat := cluster.DefaultConfig().HeartbeatTimeout
-		c := clustertest.New(t, 3, clustertest.Options{})
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.FastFailover = false }})
 		var took time.Duration
 		for i := range kills {
 			time.Sleep(2*heartbeat + rand.N(2*heartbeat))

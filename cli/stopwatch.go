@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
@@ -28,13 +29,14 @@ func (p *program) stopwatchCommand() *urfave.Command {
 		Category:  labs,
 		Usage:     "measure how long nobody is served when the leader dies",
 		UsageText: "leasehold stopwatch [--outages N] [--for 1m] [--heartbeat-timeout 500ms] [--json]",
-		Description: "Asks every node, a hundred times a second, for something that needs a majority, and tells of each gap from\n" +
-			"the last answer to the next. Killing the leader is up to you. A gap is\n" +
-			"  an outage  if there is a new term after it: nobody led, and another was elected\n" +
+		Description: "Sends the leader a request that needs a majority every 2 ms, and all other nodes too as soon as it stops serving.\n" +
+			"Reports each gap between two successful responses. Killing the leader is up to you. A gap is\n" +
+			"  an outage  if there is a new term after it: nobody led, and another node was elected. It is marked as a\n" +
+			"             fast failover if the leader crashed and was replaced within the heartbeat timeout\n" +
 			"  a stall    if the term is the same: the leader, its disk or this program was slow or paused\n" +
-			"  a handover if there is a new term, and no timer had time to run out: the leader gave its place away\n" +
-			"Gaps shorter than half the heartbeat timeout are ordinary, but for handovers. Ends after N outages, after the\n" +
-			"time of --for, or when you stop it, and then shows the outages beside what the timers of Raft let expect.",
+			"  a handover if there is a new term, but no crash and no time for a timer to expire: the leader transferred leadership\n" +
+			"Within a term, gaps shorter than half the heartbeat timeout are not reported. The command ends after N outages, after\n" +
+			"the time of --for, or when you stop it. It then compares the outages with a model of Raft's timers.",
 		Flags: append([]urfave.Flag{
 			&urfave.IntFlag{Name: "outages", Destination: &f.outages, DefaultText: "no end", Usage: "end after `N` outages"},
 			&urfave.GenericFlag{Name: "for", Value: &f.limit, Usage: "end after `DURATION`"},
@@ -90,30 +92,42 @@ type stopwatch struct {
 	config  client.Config // how to reach the nodes
 	members []wire.Member
 	report  func(gap) error // of what happens, at once
+	// crashed reports whether a node has crashed since a time at which it was alive.
+	crashed func(node string, alive time.Time) bool
 
-	last       response      // zero before the first
-	answers    int           // that came without a gap
-	latencySum time.Duration // by all of them together
-	outages    []time.Duration
+	last       response        // zero before the first
+	answers    int             // that came without a gap
+	latencySum time.Duration   // by all of them together
+	outages    []time.Duration // that Raft's timers ended
+	fast       []time.Duration // outages that fast failover ended
 	stalls     int
 }
 
 // run measures until there is enough. An end by the time or the number that was asked
 // for is no error.
 func (w *stopwatch) run(ctx context.Context) error {
-	served := make(chan response)
+	// The buffer lets the probes continue while the loop waits for a crash detector.
+	served := make(chan response, 4*crashGrace/probeEvery)
 	asking, stop := context.WithCancel(ctx)
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	defer stop()
+	var latest atomic.Pointer[response]
+	detectors := map[string]*crashDetector{}
 	for _, m := range w.members {
-		probes.Go(func() { newProbe(w.config, m.Address, served).run(asking) })
+		p := newProbe(w.config, m.Address, served, &latest)
+		detectors[m.ID] = p.crash
+		probes.Go(func() { p.run(asking) })
+	}
+	w.crashed = func(node string, alive time.Time) bool {
+		d, known := detectors[node]
+		return known && d.crashedSince(alive)
 	}
 	var enough <-chan time.Time
 	if w.flags.limit > 0 {
 		enough = time.After(w.flags.limit.duration())
 	}
-	for w.flags.outages == 0 || len(w.outages) < w.flags.outages {
+	for w.flags.outages == 0 || len(w.outages)+len(w.fast) < w.flags.outages {
 		select {
 		case s := <-served:
 			if err := w.observe(s); err != nil {
@@ -144,6 +158,8 @@ type gap struct {
 	TermBefore uint64  `json:"term_before,omitempty"`
 	Leader     string  `json:"leader"`
 	Term       uint64  `json:"term"`
+	// Fast marks an outage that fast failover ended.
+	Fast bool `json:"fast_failover,omitempty"`
 }
 
 // observe takes the next answer.
@@ -158,9 +174,14 @@ func (w *stopwatch) observe(s response) error {
 		GapMillis: inMillis(took), Before: before.node, TermBefore: before.term,
 		Leader: s.node, Term: s.term,
 	}
-	switch long := took >= w.flags.heartbeatTimeout.duration()/2; {
+	heartbeat := w.flags.heartbeatTimeout.duration()
+	switch long := took >= heartbeat/2; {
 	case before.term == 0:
 		return w.report(gap{Event: gapReady, Leader: s.node, Term: s.term})
+	case s.term != before.term && took < heartbeat && w.crashed(before.node, before.at.Add(-before.took)):
+		// No timer of Raft expires this soon.
+		g.Event, g.Fast = gapOutage, true
+		w.fast = append(w.fast, took)
 	case long && s.term != before.term:
 		g.Event = gapOutage
 		w.outages = append(w.outages, took)
@@ -185,8 +206,12 @@ func (p *program) printGap(g gap) error {
 	case gapStall:
 		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  %s still leads in term %d\n", g.Event, g.GapMillis, g.Leader, g.Term)
 	default:
-		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  from %s in term %d to %s in term %d\n",
-			g.Event, g.GapMillis, g.Before, g.TermBefore, g.Leader, g.Term)
+		note := ""
+		if g.Fast {
+			note = " (fast failover)"
+		}
+		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  from %s in term %d to %s in term %d%s\n",
+			g.Event, g.GapMillis, g.Before, g.TermBefore, g.Leader, g.Term, note)
 	}
 	return err
 }

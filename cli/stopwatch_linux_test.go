@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // told reads lines of a stopwatch up to one of an event.
@@ -68,5 +69,62 @@ func TestStopwatch_NoMajority_IsNoService(t *testing.T) {
 	}
 	if code := watch.code(t); code != exitSignal+int(syscall.SIGTERM) || strings.Contains(watch.stderr.String(), "signal") {
 		t.Errorf("exit code %d, stderr %q", code, watch.stderr.String())
+	}
+}
+
+// Both gaps are far shorter than the heartbeat timeout that the stopwatch assumes, so
+// their length cannot tell them apart.
+func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
+	t.Parallel()
+	for signal, want := range map[syscall.Signal]string{syscall.SIGKILL: gapOutage, syscall.SIGTERM: gapHandover} {
+		t.Run(signal.String(), func(t *testing.T) {
+			t.Parallel()
+			addresses := map[string]string{"n1": dead(t), "n2": dead(t), "n3": dead(t)}
+			members := "n1=" + addresses["n1"] + ",n2=" + addresses["n2"] + ",n3=" + addresses["n3"]
+			nodes, dir := map[string]*process{}, t.TempDir()
+			for id, address := range addresses {
+				nodes[id] = launch(t, "", "serve", "--id", id, "--address", address, "--data", filepath.Join(dir, id),
+					"--cluster", members, "--heartbeat-timeout", "1s", "--election-timeout", "1s")
+			}
+			for _, address := range addresses {
+				waitUntilReady(t, address)
+			}
+			watch := launch(t, addresses["n1"], "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "1m")
+			next := func() (g gap) {
+				if err := json.Unmarshal([]byte(watch.line(t)), &g); err != nil {
+					t.Fatal(err)
+				}
+				return g
+			}
+			leader := next().Leader
+			nodes[leader].signal(t, signal)
+			if g := next(); g.Event != want || g.Before != leader || g.Fast != (want == gapOutage) {
+				t.Fatalf("reported %+v, want event %q after %s", g, want, leader)
+			}
+			if want == gapOutage {
+				if s := watch.told(t, "summary"); s.Outages != 1 || s.Fast != 1 {
+					t.Errorf("summary %+v, want one fast failover", s)
+				}
+			}
+		})
+	}
+}
+
+// waitUntilReady waits until the node at the address knows a leader.
+func waitUntilReady(t *testing.T, address string) {
+	t.Helper()
+	c := http.Client{Timeout: time.Second}
+	for deadline := time.After(testTimeout); ; {
+		if r, err := c.Get("http://" + address + "/readyz"); err == nil {
+			r.Body.Close()
+			if r.StatusCode == http.StatusOK {
+				return
+			}
+		}
+		select {
+		case <-deadline:
+			t.Fatalf("%s is not ready after %v", address, testTimeout)
+		case <-time.After(20 * time.Millisecond):
+		}
 	}
 }

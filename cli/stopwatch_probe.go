@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"leasehold/client"
@@ -33,27 +35,41 @@ type probe struct {
 	key    string
 	client *http.Client
 	served chan<- response
+	latest *atomic.Pointer[response] // of any probe; nil before the first
+	crash  *crashDetector
 }
 
 const (
-	// probeEvery is how often a node is asked, so a gap is known to about as much.
-	probeEvery = 10 * time.Millisecond
+	// probeEvery is the interval between the requests to one node. A measured gap may be too long
+	// by that much at each end, so it must be well below the 10 ms of a quick fast failover.
+	probeEvery = 2 * time.Millisecond
+	// standbyEvery is the interval while another node serves. These requests only keep the
+	// connections open, and more of them would slow down the cluster that is being measured.
+	standbyEvery = 100 * time.Millisecond
 	// probeTimeout is longer than the 2 s in which a node answers. Giving up earlier
 	// gains nothing: a node that was paused finds the request when it wakes.
 	probeTimeout = 3 * time.Second
 )
 
-func newProbe(cfg client.Config, address string, served chan<- response) *probe {
+func newProbe(cfg client.Config, address string, served chan<- response, latest *atomic.Pointer[response]) *probe {
 	scheme := "http://"
 	if cfg.TLS != nil {
 		scheme = "https://"
 	}
-	return &probe{url: scheme + address + "/v1/renew", key: cfg.Key, served: served, client: &http.Client{
-		Timeout:   probeTimeout,
-		Transport: &http.Transport{TLSClientConfig: cfg.TLS.Clone()}, // its own connection, and no proxy
-		// The leader is asked by its own probe.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	// The probe has its own connections, and uses no proxy.
+	transport := &http.Transport{
+		TLSClientConfig: cfg.TLS.Clone(), DialContext: (&net.Dialer{Timeout: probeTimeout}).DialContext,
+		TLSHandshakeTimeout: probeTimeout, ResponseHeaderTimeout: probeTimeout,
+	}
+	return &probe{
+		url: scheme + address + "/v1/renew", key: cfg.Key, served: served, latest: latest,
+		crash: newCrashDetector(scheme+address, cfg.Key, transport),
+		client: &http.Client{
+			Timeout: probeTimeout, Transport: transport,
+			// The leader is asked by its own probe.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
 }
 
 // run asks until ctx ends.
@@ -61,11 +77,21 @@ func (p *probe) run(ctx context.Context) {
 	defer p.client.CloseIdleConnections()
 	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
+	var asked time.Time
+	var own *response // the latest response of this node
 	for {
-		if s, ok := p.ask(ctx); ok {
-			select {
-			case p.served <- s:
-			case <-ctx.Done():
+		latest := p.latest.Load()
+		anotherServes := latest != nil && latest != own && time.Since(latest.at) < 2*probeEvery
+		if !anotherServes || time.Since(asked) >= standbyEvery {
+			asked = time.Now()
+			p.crash.watch(ctx)
+			if s, ok := p.ask(ctx); ok {
+				own = &s
+				p.latest.Store(own)
+				select {
+				case p.served <- s:
+				case <-ctx.Done():
+				}
 			}
 		}
 		select {
@@ -85,15 +111,8 @@ func (p *probe) ask(ctx context.Context) (response, bool) {
 	if err != nil {
 		return response{}, false
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, p.url, bytes.NewReader(body))
-	if err != nil {
-		return response{}, false
-	}
-	if p.key != "" {
-		r.Header.Set(wire.KeyHeader, p.key)
-	}
 	asked := time.Now()
-	answer, err := p.client.Do(r)
+	answer, err := sendWithKey(ctx, p.client, p.key, http.MethodPost, p.url, body)
 	if err != nil {
 		return response{}, false
 	}
@@ -105,4 +124,16 @@ func (p *probe) ask(ctx context.Context) (response, bool) {
 	}
 	now := time.Now()
 	return response{now, now.Sub(asked), answer.Header.Get("X-Leasehold-Node"), term}, true
+}
+
+// sendWithKey sends one request, with the API key if there is one.
+func sendWithKey(ctx context.Context, c *http.Client, key, method, url string, body []byte) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if key != "" {
+		r.Header.Set(wire.KeyHeader, key)
+	}
+	return c.Do(r)
 }

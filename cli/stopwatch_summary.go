@@ -18,6 +18,11 @@ type summary struct {
 	Median  float64 `json:"median_ms,omitempty"`
 	Min     float64 `json:"min_ms,omitempty"`
 	Max     float64 `json:"max_ms,omitempty"`
+	// Fast is how many of the outages fast failover ended. If there are any, FastMedian is their
+	// median, and TimersMedian is the median of the other outages.
+	Fast         int     `json:"fast_failovers,omitempty"`
+	FastMedian   float64 `json:"fast_median_ms,omitempty"`
+	TimersMedian float64 `json:"timers_median_ms,omitempty"`
 	// Bound is the promise of docs/GUARANTEES.md, Beyond how many outages took longer.
 	Bound  int64 `json:"bound_ms"`
 	Beyond int   `json:"beyond_bound"`
@@ -25,7 +30,7 @@ type summary struct {
 	// was no ordinary gap.
 	Unended float64 `json:"unended_ms,omitempty"`
 	// Expected are the median of the computed curve and the range that 90 of 100
-	// outages fall into.
+	// outages fall into. The curve describes Raft's timers, and so no fast failover.
 	ExpectedMedian float64 `json:"expected_median_ms"`
 	ExpectedLow    float64 `json:"expected_p5_ms"`
 	ExpectedHigh   float64 `json:"expected_p95_ms"`
@@ -42,7 +47,7 @@ type bar struct {
 
 func (w *stopwatch) summary(now time.Time) summary {
 	heartbeat := w.flags.heartbeatTimeout.duration()
-	s := summary{Event: "summary", Outages: len(w.outages), Stalls: w.stalls}
+	s := summary{Event: "summary", Outages: len(w.outages) + len(w.fast), Fast: len(w.fast), Stalls: w.stalls}
 	bound := cluster.Config{HeartbeatTimeout: heartbeat}.FailoverBound()
 	s.Bound = bound.Milliseconds()
 	if silent := now.Sub(w.last.at); silent >= heartbeat/2 {
@@ -50,12 +55,15 @@ func (w *stopwatch) summary(now time.Time) summary {
 	}
 	s.ExpectedMedian = inMillis(w.expected(0.5))
 	s.ExpectedLow, s.ExpectedHigh = inMillis(w.expected(0.05)), inMillis(w.expected(0.95))
-	if len(w.outages) == 0 {
+	if s.Outages == 0 {
 		return s
 	}
-	sorted := slices.Sorted(slices.Values(w.outages))
+	sorted := slices.Sorted(slices.Values(slices.Concat(w.outages, w.fast)))
 	s.Min, s.Max = inMillis(sorted[0]), inMillis(sorted[len(sorted)-1])
-	s.Median = inMillis((sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2)
+	s.Median = medianMillis(sorted)
+	if s.Fast > 0 {
+		s.FastMedian, s.TimersMedian = medianMillis(w.fast), medianMillis(w.outages)
+	}
 	for _, took := range sorted {
 		if took > bound {
 			s.Beyond++
@@ -63,6 +71,15 @@ func (w *stopwatch) summary(now time.Time) summary {
 	}
 	s.Bars = w.histogram(sorted)
 	return s
+}
+
+// medianMillis returns the median in milliseconds, or 0 if there are no outages.
+func medianMillis(outages []time.Duration) float64 {
+	if len(outages) == 0 {
+		return 0
+	}
+	sorted := slices.Sorted(slices.Values(outages))
+	return inMillis((sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2)
 }
 
 // commitsOfElection is how many commits it takes, in time, until a new leader serves
@@ -103,15 +120,19 @@ func (w *stopwatch) voters() (n int) {
 }
 
 // histogram counts outages, and those that were to be expected, in bars that are a
-// fifth of the heartbeat timeout wide. It leaves out empty ends.
+// fifth of the heartbeat timeout wide. It leaves out empty ends. The model predicts only the
+// outages that the timers ended, so there is no histogram without such outages.
 func (w *stopwatch) histogram(sorted []time.Duration) []bar {
+	if len(w.outages) == 0 {
+		return nil
+	}
 	width := max(w.flags.heartbeatTimeout.duration()/5, time.Millisecond).Truncate(time.Millisecond)
 	latest := max(sorted[len(sorted)-1], w.expected(0.999))
 	var bars []bar
 	for from := min(sorted[0], w.expected(0.001)).Truncate(width); from <= latest; from += width {
 		to := from + width
 		b := bar{From: from.Milliseconds(), To: to.Milliseconds()}
-		expected := float64(len(sorted)) * (w.shareWithin(to) - w.shareWithin(from))
+		expected := float64(len(w.outages)) * (w.shareWithin(to) - w.shareWithin(from))
 		b.Expected = math.Round(100*expected) / 100
 		for _, took := range sorted {
 			if took >= from && took < to {
@@ -136,7 +157,13 @@ func (p *program) printSummary(s summary) error {
 		t.row("median", fmt.Sprintf("%.0f ms", s.Median))
 		t.row("range", fmt.Sprintf("%.0f to %.0f ms", s.Min, s.Max))
 	}
-	if s.ExpectedMedian > 0 {
+	if s.Fast > 0 {
+		t.row("fast", fmt.Sprintf("%d ended by fast failover, median %.0f ms", s.Fast, s.FastMedian))
+	}
+	if s.TimersMedian > 0 {
+		t.row("timers", fmt.Sprintf("%d ended by Raft's timers, median %.0f ms", s.Outages-s.Fast, s.TimersMedian))
+	}
+	if allFast := s.Fast > 0 && s.Fast == s.Outages; s.ExpectedMedian > 0 && !allFast {
 		t.row("expected", fmt.Sprintf("median %.0f ms, 90 of 100 from %.0f to %.0f ms", s.ExpectedMedian, s.ExpectedLow, s.ExpectedHigh))
 	}
 	within := "all within"

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,8 +14,9 @@ import (
 func newStopwatch() (*stopwatch, *[]gap) {
 	var told []gap
 	w := &stopwatch{
-		flags:  stopwatchFlags{heartbeatTimeout: 500},
-		report: func(g gap) error { told = append(told, g); return nil },
+		flags:   stopwatchFlags{heartbeatTimeout: 500},
+		report:  func(g gap) error { told = append(told, g); return nil },
+		crashed: func(string, time.Time) bool { return false },
 	}
 	for range 3 {
 		w.members = append(w.members, wire.Member{Suffrage: "voter"})
@@ -45,10 +48,10 @@ func TestStopwatch_TellsGapsApart(t *testing.T) {
 		}
 	}
 	want := []gap{
-		{"ready", 0, "", 0, "n1", 4},
-		{"stall", 250, "n1", 4, "n1", 4},
-		{"outage", 901, "n1", 4, "n2", 5},
-		{"handover", 40, "n2", 5, "n3", 6},
+		{"ready", 0, "", 0, "n1", 4, false},
+		{"stall", 250, "n1", 4, "n1", 4, false},
+		{"outage", 901, "n1", 4, "n2", 5, false},
+		{"handover", 40, "n2", 5, "n3", 6, false},
 	}
 	if len(*told) != len(want) {
 		t.Fatalf("told %+v, want %+v", *told, want)
@@ -64,6 +67,66 @@ func TestStopwatch_TellsGapsApart(t *testing.T) {
 	}
 	if s := w.summary(begin.Add(2450 * time.Millisecond)); s.Unended != 1000 {
 		t.Errorf("after a second without an answer the summary is %+v", s)
+	}
+}
+
+// A crash is an outage however short it is, and it is fast if no timer can have expired.
+func TestStopwatch_ShortGapAfterCrashIsFastFailover(t *testing.T) {
+	w, told := newStopwatch()
+	w.crashed = func(node string, _ time.Time) bool { return node != "n3" }
+	at := time.Now()
+	for i, ms := range []time.Duration{0, 12, 499, 12, 500} {
+		at = at.Add(ms * time.Millisecond)
+		if err := w.observe(response{at: at, node: []string{"n1", "n2", "n3"}[i%3], term: uint64(i + 1)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []gap{
+		{"ready", 0, "", 0, "n1", 1, false},
+		{"outage", 12, "n1", 1, "n2", 2, true},
+		{"outage", 499, "n2", 2, "n3", 3, true},
+		{"handover", 12, "n3", 3, "n1", 4, false},
+		{"outage", 500, "n1", 4, "n2", 5, false},
+	}
+	if !slices.Equal(*told, want) {
+		t.Errorf("reported %+v, want %+v", *told, want)
+	}
+}
+
+func TestStopwatch_ModelOfTimersExcludesFastFailovers(t *testing.T) {
+	w, _ := newStopwatch()
+	summarize := func() (summary, string) {
+		var out bytes.Buffer
+		w.last.at = time.Now()
+		s := w.summary(w.last.at)
+		if err := (&program{stdout: &out}).printSummary(s); err != nil {
+			t.Fatal(err)
+		}
+		return s, out.String()
+	}
+
+	w.fast = []time.Duration{30 * time.Millisecond, 10 * time.Millisecond, 14 * time.Millisecond}
+	const want = `outages  3
+median   14 ms
+range    10 to 30 ms
+fast     3 ended by fast failover, median 14 ms
+bound    2500 ms, all within
+`
+	if _, text := summarize(); text != want {
+		t.Errorf("printed\n%s\nwant\n%s", text, want)
+	}
+
+	w.outages = []time.Duration{900 * time.Millisecond, 1100 * time.Millisecond}
+	s, text := summarize()
+	if !strings.Contains(text, "2 ended by Raft's timers, median 1000 ms\nexpected  median 103") {
+		t.Errorf("the model is not compared with the timers' outages:\n%s", text)
+	}
+	measured, expected := 0, 0.0
+	for _, b := range s.Bars {
+		measured, expected = measured+b.Measured, expected+b.Expected
+	}
+	if s.Outages != 5 || measured != 5 || expected < 1.9 || expected > 2.1 {
+		t.Errorf("%d outages, %d in the bars, %v expected; want 5, 5 and 2", s.Outages, measured, expected)
 	}
 }
 
