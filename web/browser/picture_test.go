@@ -18,7 +18,7 @@ func TestPicture(t *testing.T) {
 	if *picture == "" {
 		t.Skip("it tests nothing")
 	}
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, "--fast-failover=false") // the page must have time to miss the leader
 	for name, holder := range map[string]string{
 		"jobs/invoices": "worker-1", "jobs/nightly": "worker-2", "leader/billing": "billing-7f9c", "leader/search": "search-0",
 	} {

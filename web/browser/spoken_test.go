@@ -18,7 +18,7 @@ const listen = `(() => {
 // A screen reader is not interrupted by a clock or by each lease. It says who leads now, and the
 // entry of the log that the arrow keys have picked.
 func TestScreenReader(t *testing.T) {
-	c := startCluster(t, 3)
+	c := startCluster(t, 3, "--fast-failover=false") // the page must have time to miss the leader
 	leader := c.leader(t)
 	p := open(t, c.url(leader))
 	p.waitForText(t, "#headline", "3 of 3 nodes answer.")
