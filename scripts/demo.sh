@@ -59,7 +59,8 @@ took=$(($(now_ms) - begin))
 must curl -s "$(url_of "$leader")/v1/status"
 expect_above "the new term" "$old_term" "$(got term)"
 say "$leader leads now, at most $took ms after the kill. The two others first had to be sure that $dead is silent," \
-  "then they voted. The term went up from $old_term to $(got term)."
+  "then they voted. The term went up from $old_term to $(got term)." \
+  "(With fast failover, which scripts/cluster.sh turns off by default, they do not wait after a crash. See lab 1.)"
 
 step "The lease is still hers"
 say "The grant is in the log of the two survivors, so alice renews with the same token $token."

@@ -5,11 +5,15 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-outages() { count_of stopwatch '^outage'; }
+watch=stopwatch # the worker that measures at the moment
+outages() { count_of "$watch" '^outage '; }
 outages_above() { (($(outages) > $1)); }
 # latest_outage: the line of the stopwatch about it.
-latest_outage() { worker_said stopwatch '^outage' | tail -n 1; }
+latest_outage() { worker_said "$watch" '^outage ' | tail -n 1; }
 latest_term() { latest_outage | sed 's/.* //'; }
+wait_for_outage_after() {
+  wait_until 15 outages_above "$1" || not_as_expected "the stopwatch" "one more outage" "$(worker_said "$watch" .)"
+}
 
 # kill_leader: kills it, waits until another one serves, and starts the dead one again.
 kill_leader() {
@@ -17,7 +21,7 @@ kill_leader() {
   before=$(outages)
   must scripts/cluster.sh kill leader
   must "$binary" list
-  wait_until 5 outages_above "$before" || not_as_expected "the stopwatch" "one more outage" "$(worker_said stopwatch .)"
+  wait_for_outage_after "$before"
   must scripts/cluster.sh start
 }
 
@@ -53,12 +57,12 @@ if ! protected; then
 fi
 
 chapter "Start a stopwatch"
-say "It asks all nodes a hundred times a second for something that needs a majority, and tells of each gap in the answers." \
+say "It sends a request that needs a majority every 2 ms, and reports each gap between the responses." \
   "Alice holds a lease meanwhile, and renews it."
 start_worker alice "$binary" hold --json --holder alice --ttl 10s jobs/site
 start_worker stopwatch "$binary" stopwatch
 holds() { [[ $(worker_said alice '"held"') ]]; }
-runs() { [[ $(worker_said stopwatch leads) ]]; }
+runs() { [[ $(worker_said "$watch" leads) ]]; }
 wait_until 10 holds || not_as_expected "alice" "a lease" "$(worker_said alice .)"
 wait_until 10 runs || not_as_expected "the stopwatch" "a leader" "$(worker_said stopwatch .)"
 token=$(field "$(worker_said alice '"held"')" token)
@@ -77,7 +81,7 @@ predict "What did the other two nodes wait for?" \
 signs="[0-9:.]+Z .*(last-leader-id=n.|since we have a leader|election won: term=$(latest_term))"
 show "grep -hoE '$signs' $LEASEHOLD_CLUSTER_DIR/n?.log | sort | sed -n '1,/won/p'"
 grep -hoE "$signs" "$LEASEHOLD_CLUSTER_DIR"/n?.log | sort | sed -n '1,/won/p'
-reveal "A dead node says nothing, and neither does one that is slow, or behind a broken switch. Only time tells them apart." \
+reveal "In the Raft paper, a follower cannot tell a crashed leader from one that is slow, or behind a broken switch." \
   "So each follower waits until it has heard nothing for a heartbeat timeout, 500 ms. It looks when its timer runs out," \
   "which takes 500 to 1000 ms and is drawn anew each time. And whoever notices first gets no vote from one that has not noticed."
 
@@ -106,4 +110,40 @@ terms=$(worker_said stopwatch '^outage ' | grep -o 'to n. in term [0-9]*' | sort
 evidence "outages" "$(count_of stopwatch '^outage ')" 10
 evidence "new terms" $((terms)) 10 # wc of macOS prints spaces
 expect "the outages beyond the bound of docs/GUARANTEES.md" "all within" "$(sed -n 's/^bound.*ms, //p' "$private_dir/stopwatch.jsonl")"
-end_lab "Ten leaders died, and the others each time waited for their timers to run out. Alice kept her lease and token $token."
+result="Ten leaders died, and the others each time waited for their timers to run out. Alice kept her lease and token $token."
+[[ $("$binary" serve --help) == *--fast-failover* ]] || end_lab "$result" # an older version
+
+chapter "Turn fast failover on"
+say "When a process crashes, its kernel closes its connections and refuses new ones. With fast failover, the followers" \
+  "start the election as soon as a majority of the nodes has seen that. It is the default outside scripts/cluster.sh."
+must env LEASEHOLD_SERVE_FLAGS=--fast-failover scripts/cluster.sh restart
+watch=fast
+start_worker fast "$binary" stopwatch
+wait_until 10 runs || not_as_expected "the stopwatch" "a leader" "$(worker_said fast .)"
+early_sign='the leader refuses connections from a majority'
+early_elections() { cat "$LEASEHOLD_CLUSTER_DIR"/n?.log | grep -c "$early_sign" || true; }
+
+predict "One leader is killed, and a later one is frozen with SIGSTOP. Which of them is replaced without waiting for the timers?" \
+  "both" "*only the killed one" "only the frozen one"
+# On a machine that stalls, the timers may be first. The logs show what happened, so no speed is checked.
+for ((i = 1; i <= 3; i++)); do
+  kill_leader
+  latest_outage
+  (($(early_elections) == 0)) || break
+done
+show "grep -h '$early_sign' $LEASEHOLD_CLUSTER_DIR/n?.log"
+grep -h "$early_sign" "$LEASEHOLD_CLUSTER_DIR"/n?.log || true
+early=$(early_elections)
+evidence "elections that started early after a crash" "$early"
+
+find_leader
+before=$(outages)
+must scripts/cluster.sh pause "$leader"
+wait_for_outage_after "$before"
+latest_outage
+expect "the elections that started early after the pause" 0 $(($(early_elections) - early))
+must scripts/cluster.sh resume "$leader"
+end_worker fast
+reveal "A crash is announced, but silence is not. The connections of a frozen process stay open, and a machine without power" \
+  "or behind a broken switch sends nothing at all. Only the timers detect those failures, so a TTL must still outlast them."
+end_lab "$result Fast failover shortened the outage after a crash, but not after a pause."
