@@ -62,7 +62,7 @@ kill_leaders() {
     "$binary" list --timeout 60s >/dev/null || true
     seen() { (($(count_of stopwatch '^outage ') >= i)); }
     wait_until 10 seen || not_as_expected "the stopwatch" "outage $i" "$(worker_said stopwatch '^outage')"
-    scripts/cluster.sh start >/dev/null
+    must scripts/cluster.sh start >/dev/null
     slow "$killed" >/dev/null
     worker_said stopwatch '^outage ' | tail -n 1
   done
