@@ -8,9 +8,9 @@
 // the workaround is safe. Three principles apply to all of them.
 //
 // The shim never speaks for Raft. Refusing, limiting or delaying a message is always safe, because
-// Raft tolerates a network that loses and delays messages. Only four workarounds do more, and they
-// deserve the closest reading: skipApplied, acceptCandidate, the response in installSnapshot, and
-// [Shim.Campaign].
+// Raft tolerates a network that loses and delays messages. Only five workarounds do more, and they
+// deserve the closest reading: skipApplied, acceptCandidate, staleLeader, the response in
+// installSnapshot, and [Shim.Campaign].
 //
 // A check that depends on Raft's state runs on Raft's main goroutine, when Raft calls a store or
 // reads a snapshot. A message waits for that goroutine, so what was true when the message arrived

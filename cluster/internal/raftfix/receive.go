@@ -44,6 +44,9 @@ func (s *Shim) dispatch(rpc raft.RPC) {
 			return
 		}
 		s.acceptCandidate(&request.RPCHeader)
+		if s.staleLeader() != "" {
+			request.LeadershipTransfer = true
+		}
 	case *raft.RequestPreVoteRequest:
 		if err := s.checkFloor(request.LastLogTerm, request.LastLogIndex); err != nil {
 			rpc.Respond(&raft.RequestPreVoteResponse{}, err)
@@ -54,6 +57,9 @@ func (s *Shim) dispatch(rpc raft.RPC) {
 			return
 		}
 		s.acceptCandidate(&request.RPCHeader)
+		if leader := s.staleLeader(); leader != "" {
+			request.Addr = []byte(leader)
+		}
 	case *raft.TimeoutNowRequest:
 		// A node that requests no votes would only depose its leader by starting a new term.
 		if err := s.cfg.Withdrawn(); err != nil {
@@ -131,4 +137,22 @@ func (s *Shim) acceptCandidate(from *raft.RPCHeader) {
 			return
 		}
 	}
+}
+
+// staleLeader returns the address of the leader that Raft remembers while it is a candidate, or "".
+//
+// The library refuses votes while it knows a leader, and only a follower's timer forgets that leader.
+// A candidate records one when it gets a snapshot, or an AppendEntries after a TimeoutNow. If that
+// leader then fails, the candidate refuses every vote forever, even if it cannot win itself. In the
+// paper a candidate has no leader.
+//
+// So requests get past this one check: a vote is marked as part of a transfer, and a pre-vote, which
+// is not saved, gets the address of that leader. The check only protects a leader from disruption
+// (section 6), so skipping it is safe, even if this node is a follower when Raft takes the request.
+func (s *Shim) staleLeader() raft.ServerAddress {
+	r := s.raft.Load()
+	if address, _ := r.LeaderWithID(); r.State() == raft.Candidate {
+		return address
+	}
+	return ""
 }
