@@ -17,9 +17,6 @@ import (
 // TimeoutNow carries no term. If it waited for Raft's main goroutine while that votes for another
 // candidate, it would depose the new leader. So it is delivered only if that goroutine is idle.
 func (s *Shim) Campaign(term uint64) bool {
-	// The library sends each vote request once, and a pooled connection may lead to a process that
-	// has been restarted since.
-	s.CloseStreams()
 	rpc := raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},
 		RespChan: make(chan raft.RPCResponse, 1),

@@ -60,3 +60,16 @@ func TestLastEntry_IsInLogOrSnapshot(t *testing.T) {
 		}
 	})
 }
+
+// Another node keeps its connection in a pool, and may need it for a pre-vote and then for a vote.
+func TestCampaign_KeepsConnectionsOfOtherNodes(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.fill(3, 3)
+		if !f.shim.Campaign(2) {
+			t.Fatal("an idle follower does not campaign")
+		}
+		for range 2 {
+			f.appendEntries(raft.AppendEntriesRequest{Term: 4}) // fails the test if the connection is closed
+		}
+	})
+}

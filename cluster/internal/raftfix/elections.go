@@ -70,9 +70,24 @@ func (s *Shim) refusesPreVote(term uint64) bool {
 	return e.candidacy == term && s.role().state == raft.Candidate
 }
 
-// RequestVote implements raft.Transport. It times the vote from the beginning of the term, without
-// the time in which the voter could not be reached.
+// RequestVote implements raft.Transport.
+//
+// The library sends each vote request once, although its pooled connections may lead to a process
+// that has been restarted since. In the paper a candidate retries (section 5.1). So a request that
+// fails early is repeated until the pool is used up. A voter grants at most one copy.
 func (s *Shim) RequestVote(id raft.ServerID, address raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
+	began := time.Now()
+	for failed := 0; ; failed++ {
+		err := s.requestVoteOnce(id, address, request, response)
+		if err == nil || failed == maxPool || time.Since(began) >= s.cfg.ElectionTimeout {
+			return err
+		}
+	}
+}
+
+// requestVoteOnce times the vote from the beginning of the term, without the time in which the
+// voter could not be reached.
+func (s *Shim) requestVoteOnce(id raft.ServerID, address raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
 	if err := cmp.Or(s.checkSender(raft.Candidate, request.Term), s.checkFloor(request.LastLogTerm, request.LastLogIndex)); err != nil {
 		return err
 	}

@@ -38,6 +38,8 @@ const (
 	// rpcTimeout bounds one dial and one exchange between nodes. It is long enough for a slow disk
 	// and a full batch; a dead peer is noticed by its heartbeats.
 	rpcTimeout = 5 * time.Second
+	// maxPool is how many idle connections the library keeps to each member.
+	maxPool = 3
 	// watchInterval is how often the shim looks for changes of members, term and leader.
 	watchInterval = 100 * time.Millisecond
 )
@@ -77,7 +79,7 @@ func New(cfg Config) *Shim {
 	s := &Shim{cfg: cfg, rpcs: make(chan raft.RPC)}
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streamLayer{cfg.Listener, s}, MaxPool: 3, Timeout: rpcTimeout,
+		Stream: streamLayer{cfg.Listener, s}, MaxPool: maxPool, Timeout: rpcTimeout,
 		// Pipelining is off, and it would bypass send.go. After a follower has rejected entries,
 		// the sender and the reader of the library's pipeline may wait for each other forever.
 		// Without a pipeline each request carries all entries that have accumulated, which is

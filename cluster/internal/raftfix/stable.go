@@ -117,8 +117,8 @@ func (s *stableStore) Set(key, value []byte) error {
 //
 // The library saves the candidate's address, and repeats the vote, without comparing logs, for any
 // candidate at that address. In the paper a vote belongs to a server, and another member may have
-// taken over the address. So a vote is never repeated. That costs nothing, because a candidate asks
-// each voter once per term.
+// taken over the address. So a vote is never repeated. That costs a vote only if its response is
+// lost, because a candidate asks again only after a failure.
 func (s *stableStore) Get(key []byte) ([]byte, error) {
 	value, err := s.StableStore.Get(key)
 	if string(key) == voteKey && value != nil {
