@@ -54,7 +54,7 @@ func TestServe_Defaults(t *testing.T) {
 // Each flag ends up in its own field.
 func TestServe_EveryFlagIsRead(t *testing.T) {
 	f, err := parseServe(t, "--id n1 --address h:1 --bind 0.0.0.0:2 --data d --log-store bolt --min-ttl 1s --max-ttl 2s --max-leases 3 --max-registers 10 --max-state-bytes 11MiB "+
-		"--heartbeat-timeout 4s --election-timeout 5s --snapshot-threshold 6 --snapshot-interval 7s --trailing-logs 8 --tls-cert c --tls-key p --tls-ca a --keys k --insecure --lab --lab-seed 9 --log-level warn")
+		"--heartbeat-timeout 4s --election-timeout 5s --fast-failover=false --snapshot-threshold 6 --snapshot-interval 7s --trailing-logs 8 --tls-cert c --tls-key p --tls-ca a --keys k --insecure --lab --lab-seed 9 --log-level warn")
 	want := serveFlags{
 		id: "n1", address: "h:1", bind: "0.0.0.0:2", data: "d", store: "bolt", minTTL: time.Second, maxTTL: 2 * time.Second, maxLeases: 3, maxWaiters: 1000,
 		maxRegisters: 10, maxStateBytes: 11 << 20,
@@ -63,6 +63,15 @@ func TestServe_EveryFlagIsRead(t *testing.T) {
 	}
 	if err != nil || !reflect.DeepEqual(f, want) {
 		t.Errorf("got %+v, %v; want %+v", f, err, want)
+	}
+}
+
+func TestServe_FastFailoverIsOnUnlessTurnedOff(t *testing.T) {
+	for flag, want := range map[string]bool{"": true, "--fast-failover=false": false} {
+		f, err := parseServe(t, "--id n1 --address h:1 --data d "+flag)
+		if got := f.config(nil).FastFailover; err != nil || got != want {
+			t.Errorf("with %q fast failover is %v, %v; want %v", flag, got, err, want)
+		}
 	}
 }
 
