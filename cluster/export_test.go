@@ -120,3 +120,9 @@ func (n *Node) ProposeInTerm(term uint64, c lease.Command) error {
 func (n *Node) ApplyInTerm(term uint64, c lease.Command) error {
 	return n.shim.ApplyInTerm(term, fsm.EncodeCommand(c)).Error()
 }
+
+// Withdraw withdraws this node until the watchdog's next check.
+func (n *Node) Withdraw() { n.withdrawal.begin(errors.New("withdrawn by a test")) }
+
+// ReportsCrash reports whether this node tells others that its leader has crashed.
+func (n *Node) ReportsCrash() bool { return n.hello().Crash != nil }

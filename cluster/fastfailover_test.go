@@ -34,6 +34,18 @@ func followersOf(c *clustertest.Cluster, leader *cluster.Node) []string {
 	return slices.DeleteFunc(c.Running(), func(id string) bool { return id == leader.ID() })
 }
 
+// slowVotes makes each write of a vote take that long.
+func slowVotes(c *clustertest.Cluster, d time.Duration) {
+	for _, id := range c.Running() {
+		c.Disk(id).SetBefore(func(w clustertest.Write) error {
+			if w == clustertest.WriteVote {
+				time.Sleep(d)
+			}
+			return nil
+		})
+	}
+}
+
 // mustFailOverFast crashes the leader, and returns its successor. That must have been elected in
 // the next term, and before any timer could fire.
 func mustFailOverFast(t *testing.T, c *clustertest.Cluster, old *cluster.Node) *cluster.Node {
@@ -90,7 +102,9 @@ func TestFastFailover_ReplacesCrashedLeaderInOneElection(t *testing.T) {
 func TestFastFailover_ReplacesSuccessorThatCrashesImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, clustertest.Options{})
-		mustFailOverFast(t, c, mustFailOverFast(t, c, settledLeader(c)))
+		old := settledLeader(c)
+		slowVotes(c, 40*time.Millisecond) // so that the successor crashes during a long pause of the first suspicion
+		mustFailOverFast(t, c, mustFailOverFast(t, c, old))
 	})
 }
 
@@ -270,6 +284,7 @@ func TestFastFailover_HoldsRequestsForNewLeader(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		old := settledLeader(c)
 		followers := followersOf(c, old)
+		slowVotes(c, 10*time.Millisecond) // so that no leader is known for a while
 		c.Net.Crash(clustertest.AddressOf(old.ID()))
 		synctest.Wait()
 		errs := make([]error, len(followers))
@@ -307,14 +322,194 @@ func TestFastFailover_HoldsRequestsOnlyBriefly(t *testing.T) {
 	})
 }
 
+func TestFastFailover_DoesNotWaitForVoterThatIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 5, clustertest.Options{})
+		old := settledLeader(c)
+		c.Crash(followersOf(c, old)[0])
+		time.Sleep(time.Second)
+		next := c.Node(followersOf(c, old)[0])
+		c.Net.Crash(clustertest.AddressOf(old.ID()))
+		time.Sleep(25 * time.Millisecond) // half of the time for which a majority waits for more reports
+		if role := next.Status().Role; role != cluster.Leader {
+			t.Errorf("%s is %s, want the leader", next.ID(), role)
+		}
+		c.Crash(old.ID())
+	})
+}
+
+func TestFastFailover_CountsOnlyVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		c.Leader()
+		c.Add("n4")
+		c.Start("n4")
+		time.Sleep(10 * time.Second)
+		c.Crash("n4")
+		mustFailOverFast(t, c, settledLeader(c))
+	})
+}
+
+func TestFastFailover_SkipsWithdrawnNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 5, clustertest.Options{})
+		old := settledLeader(c)
+		c.Node(followersOf(c, old)[0]).Withdraw()
+		mustFailOverFast(t, c, old)
+	})
+}
+
+func TestFastFailover_IgnoresEarlierRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		defer f.heal()
+		old := settledLeader(c)
+		for _, id := range followersOf(c, old) {
+			f.refuse(id, old.ID())
+		}
+		time.Sleep(time.Second)
+		mustWaitForTimers(t, c, old, func() {
+			f.failWith(syscall.EHOSTUNREACH)
+			for _, id := range followersOf(c, old) {
+				f.refuse(old.ID(), id)
+			}
+		})
+	})
+}
+
+// The first follower has seen a report of the second, but not that the leader has reconnected to it.
+func TestFastFailover_IgnoresEarlierReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		defer f.heal()
+		leader := settledLeader(c)
+		term, followers := leader.Status().Term, followersOf(c, leader)
+		f.separate(leader.ID(), followers[1])
+		time.Sleep(250 * time.Millisecond) // longer than the interval between probes
+		f.heal()
+		f.refuse(followers[0], followers[1])
+		time.Sleep(time.Second)
+		f.separate(leader.ID(), followers[0])
+		time.Sleep(time.Second)
+		if got := c.Node(followers[0]).Status().Term; got != term {
+			t.Errorf("%s is in term %d, want %d", followers[0], got, term)
+		}
+	})
+}
+
+func TestFastFailover_IgnoresReportOfEarlierTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		defer f.heal()
+		old := settledLeader(c)
+		followers := followersOf(c, old)
+		next, behind := followers[0], followers[1]
+		f.separate(behind, next)
+		f.separate(behind, old.ID())
+		time.Sleep(20 * time.Millisecond)
+		term := transfer(t, c, next).Status().Term
+		f.heal()
+		f.separate(behind, next)
+		f.separate(next, old.ID())
+		time.Sleep(100 * time.Millisecond)
+		if got := old.Status().Term; got != term {
+			t.Errorf("%s is in term %d, want %d", old.ID(), got, term)
+		}
+	})
+}
+
+func TestFastFailover_SuspicionIsShortAndSendsFewProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		defer f.heal()
+		leader := settledLeader(c)
+		follower := c.Node(followersOf(c, leader)[0])
+		f.separate(follower.ID(), leader.ID())
+		time.Sleep(earliestTimer)
+		if dials := f.refusedDials(); !follower.ReportsCrash() || dials > 100 {
+			t.Errorf("the report is %v after %d dials, want true after at most 100", follower.ReportsCrash(), dials)
+		}
+		time.Sleep(earliestTimer)
+		if follower.ReportsCrash() {
+			t.Error("the follower still reports a crash after a heartbeat timeout")
+		}
+	})
+}
+
+func TestFastFailover_StopsProbingWhenElectionBegins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		defer f.heal()
+		old := settledLeader(c)
+		slowVotes(c, 100*time.Millisecond)
+		for _, id := range followersOf(c, old) {
+			f.separate(id, old.ID())
+		}
+		time.Sleep(10 * time.Millisecond)
+		before := f.refusedDials()
+		time.Sleep(30 * time.Millisecond)
+		// The old leader and the other follower are still dialing, and the candidate no longer is.
+		if dials := f.refusedDials() - before; dials > 20 {
+			t.Errorf("%d dials were refused during the election, want at most 20", dials)
+		}
+	})
+}
+
+func TestFastFailover_EndsHoldEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		leader := settledLeader(c)
+		follower := c.Node(followersOf(c, leader)[0])
+		f.separate(follower.ID(), leader.ID())
+		synctest.Wait()
+		separated, request := time.Now(), acquire("job", "h", "1", time.Hour)
+
+		impatient, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
+		defer cancel()
+		if _, err := follower.Acquire(impatient, request); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("a request whose context ends returns %v, want the context's error", err)
+		}
+		f.heal()
+		if _, err := follower.Acquire(ctx, request); !isNotLeader(err) || time.Since(separated) >= earliestTimer {
+			t.Errorf("the request returns %v after %v, want a redirect when the leader reconnects", err, time.Since(separated))
+		}
+	})
+}
+
+func TestFastFailover_HoldsNothingWithoutLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 5, clustertest.Options{})
+		old := settledLeader(c)
+		followers := followersOf(c, old)
+		for _, id := range []string{followers[0], followers[1], old.ID()} {
+			c.Crash(id)
+		}
+		time.Sleep(3 * time.Second)
+		c.Net.Crash(clustertest.AddressOf(followers[2]))
+		synctest.Wait()
+		began := time.Now()
+		_, err := c.Node(followers[3]).Acquire(ctx, acquire("job", "h", "1", time.Hour))
+		if took := time.Since(began); !isUnavailable(err, cluster.NoQuorum) || took != 0 {
+			t.Errorf("the request returns %v after %v, want no quorum immediately", err, took)
+		}
+		c.Crash(followers[2])
+	})
+}
+
 // firewall resets and refuses the connections that one node dials to another.
 type firewall struct {
-	cause error // of a dial that is refused; nil means ECONNREFUSED
-
 	mu      sync.Mutex // guards what follows
+	cause   error      // of a dial that is refused; nil means ECONNREFUSED
 	refused map[[2]string]bool
 	open    map[[2]string][]net.Conn
 	resets  int
+	dials   int // that were refused
 }
 
 func (f *firewall) install(cfg *cluster.Config) {
@@ -345,6 +540,24 @@ func (f *firewall) refuse(from, to string) {
 	f.reset(from, to)
 }
 
+// separate is refuse in both directions.
+func (f *firewall) separate(a, b string) {
+	f.refuse(a, b)
+	f.refuse(b, a)
+}
+
+func (f *firewall) failWith(cause error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cause = cause
+}
+
+func (f *firewall) refusedDials() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.dials
+}
+
 // heal admits all connections again, and returns how many have been reset.
 func (f *firewall) heal() int {
 	f.mu.Lock()
@@ -369,6 +582,7 @@ func (n firewalled) Dial(ctx context.Context, address string) (net.Conn, error) 
 	defer f.mu.Unlock()
 	if f.refused[key] {
 		c.Close()
+		f.dials++
 		return nil, cmp.Or[error](f.cause, syscall.ECONNREFUSED)
 	}
 	if f.open == nil {

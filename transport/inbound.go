@@ -16,7 +16,7 @@ func (t *Transport) Disconnects() <-chan struct{} { return t.disconnects }
 func (t *Transport) addInbound(c *conn, id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if _, open := t.conns[c]; open && id != "" {
+	if id != "" {
 		c.dialedBy = id
 		t.inbound[id]++
 	}

@@ -38,3 +38,13 @@ func TestTransport_ConnectedFrom_EndsWithLastConnection(t *testing.T) {
 		expect("after a reconnect", true, 1)
 	})
 }
+
+func TestTransport_ConnectedFrom_IgnoresDialerWithoutID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, _, n2 := openPair(t)
+		n2.addInbound(new(conn), "")
+		if n2.ConnectedFrom("") {
+			t.Error("the connection is counted, although closing it would not undo that")
+		}
+	})
+}
