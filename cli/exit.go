@@ -168,6 +168,10 @@ func (p *program) hintServers(err error) {
 // with one dash only.
 var flagNames = regexp.MustCompile(`(flag |defined: |argument: )-(\w)`)
 
+// badBoolean matches the flag package's message about a boolean, which does not name the valid values.
+var badBoolean = regexp.MustCompile(`^invalid boolean value (".*") for (-\S+): parse error$`)
+
 func plainFlagError(err error) string {
-	return flagNames.ReplaceAllString(err.Error(), "$1--$2")
+	message := badBoolean.ReplaceAllString(err.Error(), "invalid value $1 for flag $2: must be true or false")
+	return flagNames.ReplaceAllString(message, "$1--$2")
 }

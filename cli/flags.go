@@ -31,10 +31,15 @@ func oneNameOf(c *urfave.Context, what string) (string, error) {
 
 // noArguments refuses arguments to a command that takes none.
 func noArguments(c *urfave.Context) error {
-	if c.Args().Present() {
-		return usagef(c, "no arguments are expected, but there are: %q", c.Args().Slice())
+	if !c.Args().Present() {
+		return nil
 	}
-	return nil
+	hint := ""
+	switch c.Args().First() {
+	case "false", "off", "no", "0": // a boolean flag does not consume the next word
+		hint = "; to turn a flag off, write --FLAG=false"
+	}
+	return usagef(c, "no arguments are expected, but there are: %q%s", c.Args().Slice(), hint)
 }
 
 // required refuses an empty flag. (The library's own check prints the whole help.)
