@@ -34,7 +34,8 @@ type crashDetector struct {
 
 func newCrashDetector(baseURL, key string, transport http.RoundTripper) *crashDetector {
 	d := &crashDetector{
-		url: baseURL + "/v1/events?prefix=" + neverGranted.Name, key: key, client: &http.Client{Transport: transport},
+		// Only the end of the stream matters. The slash excludes the event that each probe causes.
+		url: baseURL + "/v1/events?prefix=" + neverGranted.Name + "/", key: key, client: &http.Client{Transport: transport},
 		idle: make(chan struct{}, 1), broke: make(chan time.Time, 1),
 	}
 	d.idle <- struct{}{}

@@ -3,9 +3,13 @@ package cli
 import (
 	"io"
 	"net/http"
+	"net/url"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"leasehold/lease"
 )
 
 // pipedStreams responds to each request with a body that the test ends.
@@ -53,4 +57,19 @@ func TestCrashDetector_CountsOnlyRecentBreaks(t *testing.T) {
 			t.Error("a break that was noticed late does not count")
 		}
 	})
+}
+
+// Every probe causes an event, and sending those events would load the cluster that is measured.
+func TestCrashDetector_DoesNotSubscribeToProbes(t *testing.T) {
+	stream, err := url.Parse(newCrashDetector("http://node", "", nil).url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	prefix := stream.Query().Get("prefix")
+	if err := lease.CheckPrefix(prefix); err != nil {
+		t.Error(err)
+	}
+	if strings.HasPrefix(neverGranted.Name, prefix) {
+		t.Errorf("the prefix %q matches the probes' lease %q", prefix, neverGranted.Name)
+	}
 }
