@@ -57,23 +57,21 @@ func TestInSteps(t *testing.T) {
 func TestInSteps_LetsWritersIn(t *testing.T) {
 	const last = 11 + 8*compactionStep
 	log := newBoltLog(t, last)
-	deleted := make(chan error, 1)
-	go func() { deleted <- deleteInSteps(log, 11, last-1, log.DeleteRange) }()
-	between := 0 // writes to a log that had lost a part of its beginning
-	for next := uint64(last + 1); ; next++ {
-		select {
-		case err := <-deleted:
-			if err != nil || between == 0 {
-				t.Errorf("%d entries were written meanwhile: %v", between, err)
-			}
-			return
-		default:
-		}
-		if err := log.StoreLog(&raft.Log{Index: next, Term: 2}); err != nil {
-			t.Fatal(err)
-		}
-		if begins, err := log.FirstIndex(); err != nil || begins > 11 && begins < last {
+	next, between := uint64(last+1), 0 // writes to a log that had lost a part of its beginning
+	err := deleteInSteps(log, 11, last-1, func(from, to uint64) error {
+		if begins, err := log.FirstIndex(); err == nil && begins > 11 {
 			between++
 		}
+		if err := log.StoreLog(&raft.Log{Index: next, Term: 2}); err != nil {
+			return err
+		}
+		next++
+		return log.DeleteRange(from, to)
+	})
+	if err != nil || between != 7 {
+		t.Errorf("%d entries were written between the 8 steps, want 7: %v", between, err)
+	}
+	if begins, err := log.FirstIndex(); err != nil || begins != last {
+		t.Errorf("the log begins at %d, want %d: %v", begins, last, err)
 	}
 }
