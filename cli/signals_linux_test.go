@@ -89,7 +89,8 @@ func TestExec_GroupSignalAtAnyMoment(t *testing.T) {
 		if err := syscall.Kill(-p.cmd.Process.Pid, sig); err != nil {
 			t.Fatal(err)
 		}
-		if code := p.code(t); code != 128+int(sig) && !strings.HasPrefix(p.stderr.String(), "SIGQUIT") {
+		// Go's runtime handles a QUIT itself if it reaches one of the three processes before its init.
+		if code := p.code(t); code != 128+int(sig) && !strings.Contains(p.stderr.String(), "SIGQUIT: quit") {
 			t.Errorf("%v: exit code %d", sig, code)
 		}
 		if p.allGone(t, soon()) == "" {
