@@ -180,7 +180,9 @@ func TestServe_FolderTakenAway_Stops(t *testing.T) {
 			if err := remove(path); err != nil {
 				t.Fatal(err)
 			}
-			s.refused(t, exitError, "data folder "+path+": raft.db was deleted, moved or replaced while this node ran")
+			// The node names the first file that it misses, and RemoveAll deletes one file at a time.
+			s.refused(t, exitError, "data folder "+path+": ")
+			s.refused(t, exitError, " was deleted, moved or replaced while this node ran")
 		})
 	}
 }
