@@ -15,7 +15,8 @@
 // A check that depends on Raft's state runs on Raft's main goroutine, when Raft calls a store or
 // reads a snapshot. A message waits for that goroutine, so what was true when the message arrived
 // may be false when Raft acts on it. Other goroutines rely only on facts that stay true, such as
-// "this entry has been applied".
+// "this entry has been applied". The checks in staleLeader and Campaign are exceptions, because an
+// outdated result there affects only when an election happens.
 //
 // A connection belongs to a member, not to an address (routes.go).
 package raftfix
