@@ -111,8 +111,10 @@ func TestMutants_Page(t *testing.T) {
 		t.Fatal(err)
 	}
 	var want strings.Builder
-	want.WriteString("# Mutants\n\nleasehold with a fault in it, and the [property](VERIFICATION.md#the-properties) that this breaks or the [oracle](VERIFICATION.md#oracles) that reports it. " +
-		"`make mutants` has the simulation or the search look for each. Where the faults come from is in [torture/mutants/testdata](../torture/mutants/testdata).\n\n" +
+	want.WriteString("# Mutants\n\nA mutant is a version of leasehold with one deliberate bug. " +
+		"The table lists each bug with the [property](VERIFICATION.md#the-properties) that it violates or the [oracle](VERIFICATION.md#oracles) that reports it. " +
+		"`make mutants` checks that the simulation or the search detects every mutant. " +
+		"The files in [torture/mutants/testdata](../torture/mutants/testdata) explain each bug and contain its source edits.\n\n" +
 		"| mutant | what is wrong | breaks |\n|---|---|---|\n")
 	for _, m := range all {
 		fmt.Fprintf(&want, "| %s | %s | %s |\n", m.ID, m.Name, m.Breaks)
