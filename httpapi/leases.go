@@ -1,12 +1,17 @@
 package httpapi
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
+	"net/http"
+	"strconv"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
+	"leasehold/strictjson"
+	"leasehold/utf8text"
 )
 
 func (s *Server) acquire(c *call) (answer, error) {
@@ -162,4 +167,157 @@ func (s *Server) requests(c *call) (answer, error) {
 		return answer{}, err
 	}
 	return viewsAnswer([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
+}
+
+// unrenewedHeader makes a renew conditional. It has the index of an earlier response about the
+// grant, and the renew is refused if the grant was renewed after that index. Otherwise an attempt
+// that the network has delayed could bring back an old value or TTL. cluster/unrenewed.go decides.
+const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
+
+const renewPath = "/v1/renew"
+
+// refuseStrayCondition refuses the header on a route that would ignore it, because its sender
+// relies on a check that would not be made.
+func refuseStrayCondition(r *http.Request, rt route) error {
+	if _, given := r.Header[unrenewedHeader]; given && rt.pattern != renewPath {
+		return &lease.FieldError{Field: unrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renew by itself"}
+	}
+	return nil
+}
+
+// unrenewedSince returns the index in the header, or nil if the request has no such header.
+func (c *call) unrenewedSince() (*uint64, error) {
+	values := c.r.Header[unrenewedHeader]
+	if len(values) == 0 {
+		return nil, nil
+	}
+	if len(values) > 1 {
+		return nil, &lease.FieldError{Field: unrenewedHeader, Detail: "is given twice"}
+	}
+	since, err := strconv.ParseUint(values[0], 10, 64)
+	if err != nil {
+		return nil, &lease.FieldError{Field: unrenewedHeader, Detail: fmt.Sprintf("must be an index, not %q", utf8text.Clip(values[0]))}
+	}
+	return &since, nil
+}
+
+var (
+	renewManyFields = strictjson.Fields{Names: []string{"holder", "renewals"}, Required: 2}
+	renewalFields   = strictjson.Fields{Names: []string{"name", "token"}, Required: 2}
+)
+
+// renewMany renews many grants of one holder by one entry of the log. Each has a result
+// of its own.
+func (s *Server) renewMany(c *call) (answer, error) {
+	cmd, err := decodeRenewMany(c.body)
+	if err != nil {
+		return answer{}, err
+	}
+	for _, one := range cmd.Renewals {
+		if err := c.mayWrite(one.Name); err != nil {
+			return answer{}, err
+		}
+	}
+	if err := c.checkConnected(); err != nil {
+		return answer{}, err
+	}
+	entry, each, err := s.backend.RenewMany(c.r.Context(), cmd)
+	if err != nil {
+		return answer{}, err
+	}
+	body := wire.RenewMany{Results: make([]wire.RenewResult, 0, len(each)), Term: entry.Term, Index: entry.Index}
+	for i, one := range each {
+		r := renewResultOf(cmd.Renewals[i], one)
+		body.Results = append(body.Results, r)
+		s.meter.Answered("renew", cmp.Or(r.Code, "ok"))
+	}
+	return answer{body: body, at: positionOf(entry)}, nil
+}
+
+func renewResultOf(renewal lease.Renewal, r cluster.Answer) wire.RenewResult {
+	w := wire.RenewResult{Name: renewal.Name, Token: renewal.Token, Renewed: r.Err == nil}
+	if r.Err != nil {
+		p, _ := problem(r.Err)
+		w.Code, w.Detail, w.How, w.By, w.Index = p.Code, p.Detail, p.How, p.By, p.Index
+		return w
+	}
+	ttl := r.Result.Lease.Grant.TTL
+	w.TTLMillis, w.RemainingMillis = ttl.Milliseconds(), remaining(r.Remaining, ttl)
+	return w
+}
+
+// decodeRenewMany reads the body of a renew-many.
+func decodeRenewMany(body []byte) (lease.RenewMany, error) {
+	var many lease.RenewMany
+	names := make(map[string]bool)
+	err := strictjson.ReadObject(body, renewManyFields, func(r *strictjson.Reader, field string) (err error) {
+		if field == "holder" {
+			many.Holder, err = checkedString(r, lease.CheckHolder)
+			return err
+		}
+		return r.Objects(lease.MaxRenewals, renewalFields, func() func(string) error {
+			many.Renewals = append(many.Renewals, lease.Renewal{})
+			one := &many.Renewals[len(many.Renewals)-1]
+			return func(field string) (err error) {
+				if field == "token" {
+					one.Token, err = r.Uint(anyToken)
+					return err
+				}
+				if one.Name, err = checkedString(r, lease.CheckName); err != nil {
+					return err
+				}
+				if names[one.Name] {
+					return r.Refuse("%s is given twice", one.Name)
+				}
+				names[one.Name] = true
+				return nil
+			}
+		})
+	})
+	return many, err
+}
+
+func (s *Server) revoke(c *call) (answer, error) {
+	cmd, err := decodeRevoke(c.body)
+	if err != nil {
+		return answer{}, err
+	}
+	if c.key != nil {
+		cmd.By = c.key.Name
+	}
+	c.notes = []any{"name", cmd.Name, "token", cmd.Token, "reason", cmd.Reason}
+	out, err := s.backend.Revoke(c.r.Context(), cmd)
+	if err != nil {
+		return answer{}, &revokeError{err}
+	}
+	return answer{
+		body: wire.Revoke{Name: cmd.Name, Token: cmd.Token, Index: endedAt(out.Result), Already: out.Result.Already},
+		at:   positionOf(out.Result.Entry),
+	}, nil
+}
+
+// revokeError marks an error of a revoke, whose sender is not the holder: "lost" means
+// something else to it.
+type revokeError struct{ err error }
+
+func (e *revokeError) Error() string { return e.err.Error() }
+func (e *revokeError) Unwrap() error { return e.err }
+
+var revokeFields = strictjson.Fields{Names: []string{"name", "token", "reason"}, Required: 3}
+
+// decodeRevoke reads the body of a revoke.
+func decodeRevoke(body []byte) (lease.Revoke, error) {
+	var cmd lease.Revoke
+	err := strictjson.ReadObject(body, revokeFields, func(r *strictjson.Reader, name string) (err error) {
+		switch name {
+		case "name":
+			cmd.Name, err = checkedString(r, lease.CheckName)
+		case "token":
+			cmd.Token, err = r.Uint(anyToken)
+		case "reason":
+			cmd.Reason, err = checkedString(r, lease.CheckReason)
+		}
+		return err
+	})
+	return cmd, err
 }

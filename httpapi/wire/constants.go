@@ -1,5 +1,10 @@
 package wire
 
+// KeyHeader carries the key of a client. The usual Authorization is taken too, but curl -L
+// and most clients drop that on the way to another host or port, which is where a redirect
+// to the leader leads.
+const KeyHeader = "X-Leasehold-Key"
+
 // Kinds of an [Event].
 const (
 	KindLeader    = "leader"

@@ -1,14 +1,53 @@
 package httpapi
 
 import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"leasehold/cluster"
+	"leasehold/lease"
 )
+
+// A node serves those who ask its own cluster, or none in particular, and does nothing for
+// the others. Every answer names the cluster.
+func TestServer_OtherCluster(t *testing.T) {
+	for _, tc := range []struct {
+		own, asked string
+		status     int
+	}{
+		{"c1", "", 200},
+		{"c1", "c1", 200},
+		{"c1", "c2", 421},
+		{"", "c2", 200}, // it has none yet, and its backend refuses what needs one
+	} {
+		b := newFake()
+		b.members = cluster.Members{ClusterID: tc.own, LifeID: strings.ToUpper(tc.own)}
+		r := httptest.NewRequest("POST", "/v1/acquire", strings.NewReader(acquireBody))
+		r.Header.Set(clusterHeader, tc.asked)
+		w := recorded(newServer(t, b), r)
+		if w.Code != tc.status || w.Header().Get(clusterHeader) != tc.own || (len(b.calls) == 0) != (tc.status == 421) {
+			t.Errorf("%+v: got %d of cluster %q, the backend was asked %d times", tc, w.Code, w.Header().Get(clusterHeader), len(b.calls))
+		}
+		if got := w.Header().Get(lifeHeader); got != b.members.LifeID {
+			t.Errorf("%+v: the response names the life %q", tc, got)
+		}
+		if tc.status == 421 {
+			if p := problemIn(t, w); p.Code != "other_cluster" || !strings.Contains(p.Detail, "cluster c1") || !strings.Contains(p.Detail, "cluster c2") {
+				t.Errorf("%+v: got %+v", tc, p)
+			}
+		}
+	}
+}
 
 // askPage sends a request that openapi.yaml says nothing about: the page and its browser are
 // the only ones to ask so.
@@ -104,5 +143,48 @@ func TestServer_PageOfFounder(t *testing.T) {
 		if got := w.Header().Get("Access-Control-Allow-Origin"); got != c.want {
 			t.Errorf("from %s, with %d members: got %q allowed, want %q", c.origin, len(c.members), got, c.want)
 		}
+	}
+}
+
+// Backup returns the state of the state machine.
+func (b *eventBackend) Backup(context.Context, cluster.Consistency) (*lease.Snapshot, error) {
+	return b.machine.State(), nil
+}
+
+// A backup takes as long as its reader needs, who may rest for a while. One who has given up
+// is cut off, and cannot take what has come for all of it.
+func TestSnapshot_SlowReader(t *testing.T) {
+	for _, tt := range []struct {
+		rest time.Duration
+		want error
+	}{{writeTimeout - time.Second, nil}, {writeTimeout + time.Second, io.ErrUnexpectedEOF}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newEventBackend(t)
+			s, l := newServer(t, b), newPipeListener()
+			go s.Serve(l)
+			defer s.Close()
+			for i := range 100 {
+				b.apply(lease.Acquire{Name: fmt.Sprint("jobs/", i), Holder: "h", RequestID: "r", TTL: time.Second, Value: strings.Repeat("x", lease.MaxValueLen)})
+			}
+			conn := l.dial()
+			defer conn.Close()
+			send(conn, "GET /v1/snapshot HTTP/1.1\r\nHost: h1\r\n\r\n")
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for range 3 {
+				if _, err = io.CopyN(io.Discard, resp.Body, 100_000); err != nil {
+					break
+				}
+				time.Sleep(tt.rest)
+			}
+			if err == nil {
+				_, err = io.Copy(io.Discard, resp.Body)
+			}
+			if !errors.Is(err, tt.want) {
+				t.Errorf("a reader who rests for %v: %v, want %v", tt.rest, err, tt.want)
+			}
+		})
 	}
 }

@@ -1,0 +1,244 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/lease"
+	"leasehold/strictjson"
+)
+
+// A list of renewals is read as it is written, and each part is answered for
+// itself, in its place.
+func TestServer_RenewMany(t *testing.T) {
+	b := newFake()
+	refused := refusal(fakeEnded, nil, lease.Event{Cause: lease.ErrLost, Token: 9, Other: 11})
+	b.answers = []cluster.Answer{{Outcome: b.outcome}, {Err: refused}}
+	checkAnswer(t, newServer(t, b), "POST", "/v1/renew-many",
+		` { "renewals" : [ {"name":"jobs/a","token":12} , {"token":9,"name":"jobs/b"} ] , "holder":"h" } `,
+		`{"results":[{"name":"jobs/a","token":12,"renewed":true,"ttl_ms":10000,"remaining_ms":4500},`+
+			`{"name":"jobs/b","token":9,"renewed":false,"code":"lease_lost","detail":"lease is lost: the grant of token 9 ended at index 11 (g did not renew it within its TTL; it expired at index 11); stop what it protected, and acquire again for a newer token","how":"expired","index":11}],`+
+			`"term":3,"index":20}`, "20")
+	want := lease.RenewMany{Holder: "h", Renewals: []lease.Renewal{{Name: "jobs/a", Token: 12}, {Name: "jobs/b", Token: 9}}}
+	if len(b.calls) != 1 || !reflect.DeepEqual(b.calls[0], want) {
+		t.Errorf("the backend was asked %+v, want %+v", b.calls, want)
+	}
+}
+
+// What is wrong with one renewal of many is said of that one.
+func TestServer_RenewMany_Hostile(t *testing.T) {
+	one := `{"name":"a","token":1}`
+	list := func(items ...string) string {
+		return `{"holder":"h","renewals":[` + strings.Join(items, ",") + `]}`
+	}
+	many := make([]string, lease.MaxRenewals+1)
+	for i := range many {
+		many[i] = fmt.Sprintf(`{"name":"l%d","token":1}`, i)
+	}
+	for _, tc := range []struct{ what, body, field, says string }{
+		{"no list", `{"holder":"h"}`, "renewals", "is missing"},
+		{"no holder", `{"renewals":[` + one + `]}`, "holder", "is missing"},
+		{"null", `{"holder":"h","renewals":null}`, "renewals", "null"},
+		{"an object", `{"holder":"h","renewals":` + one + `}`, "renewals", "a list of 1 to 512 objects, not an object"},
+		{"empty", list(), "renewals", "is empty"},
+		{"too many", list(many...), "renewals", "more than 512"},
+		{"a number in it", list(one, "7"), "renewals[1]", "an object with the fields name, token"},
+		{"a list in it", list("[]"), "renewals[0]", "not an array"},
+		{"no JSON in it", list("{x}"), "renewals[0]", "is not valid JSON"},
+		{"token missing", list(one, `{"name":"b"}`), "renewals[1].token", "is missing"},
+		{"empty object", list(`{}`), "renewals[0].name", "is missing"},
+		{"token 0", list(one, `{"name":"b","token":0}`), "renewals[1].token", "from 1 to"},
+		{"token a string", list(`{"name":"b","token":"1"}`), "renewals[0].token", "not a string"},
+		{"bad name", list(`{"name":"a//b","token":1}`), "renewals[0].name", "segments"},
+		{"unknown field", list(`{"name":"a","token":1,"ttl_ms":5}`), "renewals[0].ttl_ms", "is not a field"},
+		{"nested too deep", list(`{"name":{"x":1},"token":1}`), "renewals[0].name", "not an object"},
+		{"field twice", list(`{"name":"a","name":"b","token":1}`), "renewals[0].name", "is given twice"},
+		{"name twice", list(one, `{"name":"a","token":2}`), "renewals[1].name", "a is given twice"},
+		{"trailing comma", list(one, ""), "renewals[1]", "no value starts here"},
+		{"no comma", `{"holder":"h","renewals":[` + one + one + `]}`, "renewals", "a comma or a closing bracket is missing"},
+		{"not closed", `{"holder":"h","renewals":[` + one, "renewals", "a comma or a closing bracket is missing"},
+		{"cut off in an object", `{"holder":"h","renewals":[{"name":"a"`, "body", "a comma or a closing brace is missing"},
+		{"goes on", list(one) + "]", "body", "goes on"},
+		{"list twice", `{"holder":"h","renewals":[` + one + `],"renewals":[` + one + `]}`, "renewals", "is given twice"},
+	} {
+		_, err := decodeRenewMany([]byte(tc.body))
+		bad, ok := errors.AsType[*strictjson.FieldError](err)
+		if !ok || bad.Field != tc.field || !strings.Contains(bad.Detail, tc.says) {
+			t.Errorf("%s: got %v, want %s … %s", tc.what, err, tc.field, tc.says)
+		}
+	}
+	if most, err := decodeRenewMany([]byte(list(many[1:]...))); err != nil || len(most.Renewals) != lease.MaxRenewals {
+		t.Errorf("as many as there may be: %v", err)
+	}
+}
+
+// A revoke names the entry that ended the grant, which for a repeated one is not
+// its own.
+func TestServer_Revoke(t *testing.T) {
+	b := newFake()
+	s := newServer(t, b)
+	const body = `{"name":"jobs/a","token":12,"reason":"stuck since noon"}`
+	b.outcome.Result.Lease, b.outcome.Result.Ended = nil, &lease.Ended{Index: 20}
+	checkAnswer(t, s, "POST", "/v1/revoke", body, `{"name":"jobs/a","token":12,"index":20,"already":false}`, "20")
+	b.outcome.Result.Ended, b.outcome.Result.Already = &lease.Ended{Index: 18}, true
+	checkAnswer(t, s, "POST", "/v1/revoke?via=n2", body, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
+	cmd := lease.Revoke{Name: "jobs/a", Token: 12, Reason: "stuck since noon"}
+	if want := []any{cmd, cmd}; !reflect.DeepEqual(b.calls, want) {
+		t.Errorf("the backend was asked %+v, want %+v", b.calls, want)
+	}
+}
+
+// An operator whose revoke came too late is told who holds the lease now; the
+// former holder is told of the operator's reason.
+func TestServer_Revoke_Explains(t *testing.T) {
+	b := newFake()
+	s := newServer(t, b)
+	b.err = refusal(nil, fakeLease, lease.Event{Cause: lease.ErrLost, Token: 9})
+	p := problemIn(t, do(t, s, "POST", "/v1/revoke", `{"name":"jobs/a","token":9,"reason":"r"}`))
+	if p.Status != 410 || p.Code != "lease_lost" || p.Lease == nil || p.Lease.Token != 12 ||
+		!strings.Contains(p.Detail, "no such grant") || !strings.Contains(p.Detail, "nothing was revoked") || strings.Contains(p.Detail, "acquire") {
+		t.Errorf("got %+v", p)
+	}
+	revoked := &lease.Ended{Name: "jobs/a", Token: 12, Holder: "h", How: lease.Revoked, Reason: "stuck since noon", Index: 18}
+	e := refusal(revoked, nil, lease.Event{Cause: lease.ErrLost, Token: 12, Other: 18})
+	e.Last, b.err = revoked, e
+	for call, body := range map[string]string{
+		"/v1/renew":   `{"name":"jobs/a","holder":"h","token":12}`,
+		"/v1/release": `{"name":"jobs/a","holder":"h","token":12}`,
+	} {
+		p := problemIn(t, do(t, s, "POST", call, body))
+		if p.Status != 410 || p.Code != "lease_lost" || p.How != "revoked" || p.Index != 18 || p.Token != 12 ||
+			!strings.Contains(p.Detail, "an operator revoked it at index 18: stuck since noon") {
+			t.Errorf("%s: got %+v", call, p)
+		}
+		if last := p.Lease.Last; last == nil || last.How != "revoked" || last.Reason != "stuck since noon" {
+			t.Errorf("%s: the last grant is %+v", call, last)
+		}
+	}
+}
+
+// A lease that is cooling has no grant to show, but since when and for how long
+// it is closed, and who waits. A grant shows the lock delay that will follow it.
+func TestServer_CoolingLease(t *testing.T) {
+	b := newFake()
+	s := newServer(t, b)
+	const place = `,"cluster_id":"c1","term":3,"index":30`
+	revoked := &lease.Ended{Name: "jobs/a", Token: 12, Holder: "h", How: lease.Revoked, Reason: "stuck", Index: 18, At: 1_700_000_000_123}
+	b.view = cluster.LeaseView{
+		Name: "jobs/a", Last: revoked, Remaining: 2500*time.Millisecond + 1,
+		Lease: &lease.Lease{Name: "jobs/a", Waiters: 2, Cooldown: &lease.Cooldown{Token: 12, Since: 18, Delay: 5 * time.Second, At: 1_700_000_000_123}},
+	}
+	const head, tail = `{"name":"jobs/a","state":"cooling","lock_delay_ms":5000,"cooling_since":18,`, `"renewals":0,"waiters":2,`
+	const last = `"last":{"token":12,"holder":"h","how":"revoked","reason":"stuck","index":18,"at":"2023-11-14T22:13:20.123Z","why":"an operator revoked it at index 18: stuck"}`
+	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", head+`"remaining_ms":2501,`+tail+last+place+`}`, "30") // rounded up: it is waited for
+	b.view.Remaining = -1
+	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+last+place+`}`, "30")
+	b.view.Last = nil // more grants have ended since than are remembered
+	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+
+		`"last":{"token":12,"holder":"","how":"","index":18,"at":"2023-11-14T22:13:20.123Z","why":"it expired or was revoked at index 18; more is no longer known"}`+place+`}`, "30")
+
+	g := *fakeGrant
+	g.LockDelay = 3 * time.Second
+	b.view = cluster.LeaseView{Name: "jobs/a", Lease: &lease.Lease{Name: "jobs/a", Grant: &g, Waiters: 7}, Remaining: -1}
+	if got := do(t, s, "GET", "/v1/leases/jobs/a", "").Body.String(); !strings.Contains(got, `"ttl_ms":10000,"lock_delay_ms":3000,`) || !strings.Contains(got, `"waiters":7`) {
+		t.Errorf("got %s", got)
+	}
+}
+
+// A request that waits shows its place, and one that ended by a revoke the reason.
+func TestServer_Requests_QueuedAndRevoked(t *testing.T) {
+	b := newFake()
+	b.views = []cluster.RequestView{
+		{Name: "jobs/a", Holder: "h", Waiter: &lease.Waiter{Name: "jobs/a", Holder: "h", RequestID: "r1", Place: 17}},
+		{Name: "jobs/b", Holder: "g", Ended: &lease.Ended{Name: "jobs/b", Token: 9, Holder: "g", How: lease.Revoked, Reason: "stuck", Index: 11}},
+	}
+	checkAnswer(t, newServer(t, b), "GET", "/v1/requests/r1", "",
+		`[{"name":"jobs/a","holder":"h","state":"queued","token":0,"index":17},`+
+			`{"name":"jobs/b","holder":"g","state":"ended","token":9,"how":"revoked","reason":"stuck","index":11}]`, "30")
+}
+
+// slowCondition is a node that delays conditional renewals by a second, as a busy machine may.
+type slowCondition struct{ *cluster.Node }
+
+func (b slowCondition) Renew(ctx context.Context, c lease.Renew) (cluster.Outcome, error) {
+	if c.Value != nil && *c.Value == "old" {
+		time.Sleep(time.Second)
+	}
+	return b.Node.Renew(ctx, c)
+}
+
+func conditional(method, target, body string, since ...string) *http.Request {
+	r := httptest.NewRequest(method, target, strings.NewReader(body))
+	r.Header[unrenewedHeader] = since
+	return r
+}
+
+func TestUnrenewedSince_HoldsAgainstEveryKindOfRenewal(t *testing.T) {
+	for _, other := range []struct{ method, target, body string }{
+		{"POST", "/v1/renew", `{"name":"ns/a","holder":"h","token":%d}`},
+		{"POST", "/v1/renew-many", `{"holder":"h","renewals":[{"name":"ns/a","token":%d}]}`},
+		{"POST", "/v1/batch", `{"calls":[{"renew":{"name":"ns/a","holder":"h","token":%d}}]}`},
+		{
+			"PUT", "/apis/coordination.k8s.io/v1/namespaces/ns/leases/a",
+			`{"metadata":{"name":"a","uid":"%d"},"spec":{"holderIdentity":"h","leaseDurationSeconds":60}}`,
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			node := clustertest.New(t, 1, clustertest.Options{}).Leader()
+			s := newServer(t, slowCondition{node})
+			out, err := node.Acquire(t.Context(), lease.Acquire{Name: "ns/a", Holder: "h", TTL: time.Minute, RequestID: "r"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			token := out.Result.Entry.Index
+			late := make(chan *httptest.ResponseRecorder, 1)
+			go func() {
+				body := fmt.Sprintf(`{"name":"ns/a","holder":"h","token":%d,"value":"old"}`, token)
+				late <- recorded(s, conditional("POST", "/v1/renew", body, fmt.Sprint(token)))
+			}()
+			time.Sleep(time.Second / 2)
+			if w := askPage(s, other.method, other.target, fmt.Sprintf(other.body, token)); w.Code != 200 {
+				t.Errorf("%s: got %d %s", other.target, w.Code, w.Body)
+			}
+			if w := <-late; w.Code != 412 || !strings.Contains(w.Body.String(), fmt.Sprintf(`"index":%d`, token+1)) {
+				t.Errorf("after %s: got %d %s, want 412 with index %d", other.target, w.Code, w.Body, token+1)
+			}
+		})
+	}
+}
+
+func TestUnrenewedSince_IsNeverIgnored(t *testing.T) {
+	b := newFake()
+	s := newServer(t, b)
+	refused := func(r *http.Request) {
+		t.Helper()
+		ctx, cancel := context.WithCancel(r.Context())
+		cancel() // a stream that is not refused would never end
+		w := httptest.NewRecorder()
+		if s.ServeHTTP(w, r.WithContext(ctx)); w.Code != 400 || !strings.Contains(w.Body.String(), unrenewedHeader) {
+			t.Errorf("%s %s with %q: got %d %.200s", r.Method, r.URL, r.Header[unrenewedHeader], w.Code, w.Body)
+		}
+	}
+	for _, rt := range slices.Concat(routes, kubeRoutes) {
+		if rt.pattern != renewPath {
+			refused(conditional(rt.method, strings.NewReplacer("{$}", "", "{", "", "}", "", "...", "").Replace(rt.pattern), "", "1"))
+		}
+	}
+	for _, values := range [][]string{{""}, {"-1"}, {"1, 2"}, {"1", "2"}} {
+		refused(conditional("POST", renewPath, `{"name":"a","holder":"h","token":1}`, values...))
+	}
+	if len(b.calls) != 0 {
+		t.Errorf("the backend was called: %v", b.calls)
+	}
+}

@@ -1,0 +1,150 @@
+package wire
+
+// Node names a node.
+type Node struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+}
+
+// Status answers GET /v1/status: the view of the node that was asked.
+type Status struct {
+	ID                string       `json:"id"`
+	Address           string       `json:"address"`
+	Role              string       `json:"role"`
+	Term              uint64       `json:"term"`
+	Leader            *Node        `json:"leader"` // null while none is known
+	ClusterID         string       `json:"cluster_id"`
+	LifeID            string       `json:"life_id,omitempty"` // changes with each restore
+	LastIndex         uint64       `json:"last_index"`
+	CommitIndex       uint64       `json:"commit_index"`
+	AppliedIndex      uint64       `json:"applied_index"`
+	SnapshotIndex     uint64       `json:"snapshot_index"`
+	StateHash         string       `json:"state_hash"` // 16 hex digits, at applied_index
+	LastContactMillis *int64       `json:"last_contact_ms"`
+	Peers             []PeerStatus `json:"peers"`
+	Leases            int          `json:"leases"`
+	Waiters           int          `json:"waiters"`
+	Registers         int          `json:"registers"`
+	Version           string       `json:"version"`
+	UptimeMillis      int64        `json:"uptime_ms"`
+	Lab               bool         `json:"lab"`
+	Faults            []Fault      `json:"faults,omitempty"` // that are on
+	Waiting           string       `json:"waiting,omitempty"`
+	Keys              string       `json:"keys,omitempty"`    // 8 hex digits of the file's SHA-256; none: everybody may do everything
+	Warning           string       `json:"warning,omitempty"` // who can reach this node and should not
+}
+
+// PeerStatus is how another node looks from the one that was asked.
+type PeerStatus struct {
+	Node
+	Reachable       bool   `json:"reachable"`
+	LastHeardMillis *int64 `json:"last_heard_ms"`
+}
+
+// Cluster answers GET /v1/cluster.
+type Cluster struct {
+	ClusterID string   `json:"cluster_id"`
+	Leader    *Node    `json:"leader"`
+	Voters    int      `json:"voters"`
+	Majority  int      `json:"majority"` // of the voters
+	Members   []Member `json:"members"`
+}
+
+// Member of the cluster. Suffrage is all that an entry of the log says of it.
+type Member struct {
+	Node
+	Suffrage        string  `json:"suffrage"` // "voter", "nonvoter"
+	Reachable       *bool   `json:"reachable,omitempty"`
+	LastHeardMillis *int64  `json:"last_heard_ms,omitempty"` // missing if it never answered
+	Behind          *uint64 `json:"behind,omitempty"`        // committed entries that it lacks; the leader knows
+	Waiting         string  `json:"waiting,omitempty"`       // why it is no voter; the leader knows
+}
+
+// RemoveNodeRequest is the body of POST /v1/remove-node.
+type RemoveNodeRequest struct {
+	ID string `json:"id"`
+}
+
+// RemoveNode answers POST /v1/remove-node.
+type RemoveNode struct {
+	ID    string `json:"id"`
+	Index uint64 `json:"index"` // of the members without it
+}
+
+// TransferRequest is the body of POST /v1/transfer.
+type TransferRequest struct {
+	To string `json:"to,omitempty"` // a node; empty: the first voter that confirms the log
+}
+
+// Transfer answers POST /v1/transfer.
+type Transfer struct {
+	Leader Node `json:"leader"`
+}
+
+// Log answers GET /v1/log.
+type Log struct {
+	First   uint64     `json:"first"`
+	Last    uint64     `json:"last"`
+	Entries []LogEntry `json:"entries"`
+}
+
+// LogEntry is one entry of a node's Raft log, decoded. Which fields are present
+// depends on Kind.
+type LogEntry struct {
+	Index           uint64    `json:"index"`
+	Term            uint64    `json:"term"`
+	At              string    `json:"at"`
+	Kind            string    `json:"kind"`
+	Name            string    `json:"name,omitempty"`
+	Holder          string    `json:"holder,omitempty"`
+	RequestID       string    `json:"request_id,omitempty"`
+	Token           uint64    `json:"token,omitempty"`
+	Renewal         uint64    `json:"renewal,omitempty"`
+	OfTerm          uint64    `json:"of_term,omitempty"` // expire: the term whose clock ran out
+	TTLMillis       int64     `json:"ttl_ms,omitempty"`
+	WaitMillis      int64     `json:"wait_ms,omitempty"`
+	LockDelayMillis int64     `json:"lock_delay_ms,omitempty"`
+	Value           *string   `json:"value,omitempty"`
+	Reclaim         bool      `json:"reclaim,omitempty"`
+	Place           uint64    `json:"place,omitempty"`      // abandon: index of the entry that queued it
+	Reason          string    `json:"reason,omitempty"`     // abandon, revoke
+	By              string    `json:"by,omitempty"`         // revoke: the name of the operator's key
+	Register        string    `json:"register,omitempty"`   // write
+	Lease           string    `json:"lease,omitempty"`      // write
+	Node            *Node     `json:"node,omitempty"`       // lead
+	ClusterID       string    `json:"cluster_id,omitempty"` // lead
+	Members         []Member  `json:"members,omitempty"`    // configuration
+	Renewals        []Renewal `json:"renewals,omitempty"`   // renew-many
+}
+
+// Version answers GET /version.
+type Version struct {
+	Version string `json:"version"`
+	Go      string `json:"go"`
+	// GitVersion is a constant in the format that Kubernetes clients parse. Only a node sets it.
+	GitVersion string `json:"gitVersion,omitempty"`
+}
+
+// Live answers GET /livez.
+type Live struct {
+	Live bool `json:"live"` // always true
+}
+
+// Ready answers GET /readyz. A node that is not ready answers with a Problem.
+type Ready struct {
+	Ready bool `json:"ready"` // always true
+}
+
+// LogLevelRequest is the body of POST /v1/log-level.
+type LogLevelRequest struct {
+	Level     string `json:"level"`
+	ForMillis int64  `json:"for_ms"` // then the usual level comes back
+}
+
+// LogLevel answers it.
+type LogLevel struct {
+	Node      string `json:"node"`
+	Level     string `json:"level"`
+	ForMillis int64  `json:"for_ms"`
+	Then      string `json:"then"`
+}
