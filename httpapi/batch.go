@@ -16,7 +16,7 @@ var (
 )
 
 // batched is one call of a batch. It has a command unless it is refused by err.
-type batched struct {
+type batchItem struct {
 	call    string // that it would be alone; empty if it is none
 	name    string // of its lease
 	command lease.Command
@@ -25,19 +25,19 @@ type batched struct {
 
 // batch carries out several calls, each as if it had come alone. One that is refused does
 // nothing to the others.
-func (s *Server) batch(c *call) (answer, error) {
+func (s *Server) batch(c *call) (response, error) {
 	calls, err := decodeBatch(c.body, s.ttl)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	commands := make([]lease.Command, 0, len(calls))
 	for i := range calls {
-		one := &calls[i]
-		if one.err == nil {
-			one.err = c.mayWrite(one.name)
+		item := &calls[i]
+		if item.err == nil {
+			item.err = c.checkWrite(item.name)
 		}
-		if one.err == nil {
-			commands = append(commands, one.command)
+		if item.err == nil {
+			commands = append(commands, item.command)
 		}
 	}
 	if err := c.checkConnected(); err != nil {
@@ -46,69 +46,69 @@ func (s *Server) batch(c *call) (answer, error) {
 		if len(commands) > 0 {
 			_, _ = s.backend.Batch(c.r.Context(), commands)
 		}
-		return answer{}, err
+		return response{}, err
 	}
-	var answers []cluster.Answer
+	var outcomes []cluster.Answer
 	if len(commands) > 0 {
-		if answers, err = s.backend.Batch(c.r.Context(), commands); err != nil {
-			return answer{}, err
+		if outcomes, err = s.backend.Batch(c.r.Context(), commands); err != nil {
+			return response{}, err
 		}
 	}
 	body := wire.Batch{Results: make([]wire.BatchResult, 0, len(calls))}
-	for _, one := range calls {
-		a := cluster.Answer{Err: one.err}
-		if one.err == nil {
-			a, answers = answers[0], answers[1:]
+	for _, item := range calls {
+		outcome := cluster.Answer{Err: item.err}
+		if item.err == nil {
+			outcome, outcomes = outcomes[0], outcomes[1:]
 		}
-		r := s.batchResultOf(c, one, a)
+		r := s.batchResultOf(c, item, outcome)
 		body.Results = append(body.Results, r)
-		if one.call != "" {
+		if item.call != "" {
 			code := "ok"
 			if r.Problem != nil {
 				code = r.Problem.Code
 			}
-			s.meter.Answered(one.call, code)
+			s.meter.Answered(item.call, code)
 		}
 	}
-	return answer{body: body}, nil
+	return response{body: body}, nil
 }
 
 // batchResultOf renders what the call would have been answered alone.
-func (s *Server) batchResultOf(c *call, one batched, a cluster.Answer) (r wire.BatchResult) {
-	if a.Err != nil {
-		p, _ := problem(s.limitHops(c, a.Err))
-		if acquire, ok := one.command.(lease.Acquire); ok && one.err == nil {
+func (s *Server) batchResultOf(c *call, item batchItem, outcome cluster.Answer) (r wire.BatchResult) {
+	if outcome.Err != nil {
+		p, _ := problem(s.limitRedirects(c, outcome.Err))
+		if acquire, ok := item.command.(lease.Acquire); ok && item.err == nil {
 			p.RequestID = acquire.RequestID
 		}
 		r.Problem = &p
 		return r
 	}
-	switch cmd := one.command.(type) {
+	switch cmd := item.command.(type) {
 	case lease.Acquire:
-		r.Acquire = new(grantOf(a.Outcome))
+		r.Acquire = new(grantOf(outcome.Outcome))
 	case lease.Renew:
-		r.Renew = new(grantOf(a.Outcome))
+		r.Renew = new(grantOf(outcome.Outcome))
 	case lease.Release:
-		r.Release = new(releaseOf(cmd, a.Outcome))
+		r.Release = new(releaseOf(cmd, outcome.Outcome))
 	}
 	return r
 }
 
 // decodeBatch reads the body of a batch. Its error is about the list; what is wrong with one
 // call is an error of that call.
-func decodeBatch(body []byte, ttl strictjson.Bounds) (all []batched, err error) {
+func decodeBatch(body []byte, ttl strictjson.Bounds) (items []batchItem, err error) {
 	err = strictjson.ReadObject(body, batchFields, func(r *strictjson.Reader, _ string) error {
-		return r.Texts(wire.MaxCalls, func(text []byte) { all = append(all, decodeCall(text, ttl)) })
+		return r.Texts(wire.MaxCalls, func(text []byte) { items = append(items, decodeBatchItem(text, ttl)) })
 	})
-	return all, err
+	return items, err
 }
 
-func decodeCall(text []byte, ttl strictjson.Bounds) (one batched) {
-	one.err = strictjson.ReadObject(text, callFields, func(r *strictjson.Reader, call string) error {
-		if one.call != "" {
+func decodeBatchItem(text []byte, ttl strictjson.Bounds) (item batchItem) {
+	item.err = strictjson.ReadObject(text, callFields, func(r *strictjson.Reader, call string) error {
+		if item.call != "" {
 			return r.Refuse("is a second call in one object; give each its own")
 		}
-		one.call = call
+		item.call = call
 		body, err := r.Text()
 		if err != nil {
 			return err
@@ -123,20 +123,20 @@ func decodeCall(text []byte, ttl strictjson.Bounds) (one batched) {
 			if err == nil && cmd.Wait > 0 {
 				err = &lease.FieldError{Field: "wait_ms", Detail: "must be 0 in a batch; send an acquire that waits by itself"}
 			}
-			one.name, one.command = cmd.Name, cmd
+			item.name, item.command = cmd.Name, cmd
 		case "renew":
 			var cmd lease.Renew
 			cmd, err = decodeRenew(body, ttl)
-			one.name, one.command = cmd.Name, cmd
+			item.name, item.command = cmd.Name, cmd
 		case "release":
 			var cmd lease.Release
 			cmd, err = decodeRelease(body)
-			one.name, one.command = cmd.Name, cmd
+			item.name, item.command = cmd.Name, cmd
 		}
 		return err
 	})
-	if one.err == nil && one.call == "" {
-		one.err = &lease.FieldError{Field: "body", Detail: "has no call; it must have one of " + callFields.String()}
+	if item.err == nil && item.call == "" {
+		item.err = &lease.FieldError{Field: "body", Detail: "has no call; it must have one of " + callFields.String()}
 	}
-	return one
+	return item
 }

@@ -39,16 +39,16 @@ func (s *Server) addresses() []string {
 		list = append(list, m.Address)
 	}
 	if len(members) == 0 {
-		for _, p := range s.founders {
+		for _, p := range s.initialMembers {
 			list = append(list, p.Address)
 		}
 	}
 	return list
 }
 
-// fromMember reports whether a page asks that a member of the cluster has served. Such a
+// hasMemberOrigin reports whether a page asks that a member of the cluster has served. Such a
 // page talks to all nodes, so that it outlives the one that it came from.
-func (s *Server) fromMember(r *http.Request) bool {
+func (s *Server) hasMemberOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	return origin != "" && slices.ContainsFunc(s.addresses(), func(address string) bool {
 		return strings.EqualFold(origin, originOf(s.scheme, address))
@@ -57,14 +57,14 @@ func (s *Server) fromMember(r *http.Request) bool {
 
 // originOf writes an address as browsers do: without the port that goes without saying.
 func originOf(scheme, address string) string {
-	usual := map[string]string{"http": ":80", "https": ":443"}[scheme]
-	return scheme + "://" + strings.TrimSuffix(address, usual)
+	defaultPort := map[string]string{"http": ":80", "https": ":443"}[scheme]
+	return scheme + "://" + strings.TrimSuffix(address, defaultPort)
 }
 
-// allowMembers lets pages of members read the answer. It reports whether the request was
+// allowMemberOrigins lets pages of members read the answer. It reports whether the request was
 // only the question, which browsers ask first, whether they may send another one.
-func (s *Server) allowMembers(w http.ResponseWriter, r *http.Request) (answered bool) {
-	if !s.fromMember(r) {
+func (s *Server) allowMemberOrigins(w http.ResponseWriter, r *http.Request) (handled bool) {
+	if !s.hasMemberOrigin(r) {
 		return false
 	}
 	h := w.Header()

@@ -75,14 +75,14 @@ func (c *call) readBody(w http.ResponseWriter) error {
 // one. A release or revoke names a grant, and is as good late as never.
 func (c *call) checkConnected() error {
 	conn, hasConn := c.r.Context().Value(connKey{}).(*clientConn)
-	if hasConn && (conn.hasHungUp() || c.r.Context().Err() != nil) {
-		return errHungUp
+	if hasConn && (conn.disconnected() || c.r.Context().Err() != nil) {
+		return errDisconnected
 	}
 	return nil
 }
 
-// noBody refuses a body for a call that takes none.
-func (c *call) noBody() error {
+// checkNoBody refuses a body for a call that takes none.
+func (c *call) checkNoBody() error {
 	if len(c.body) > 0 {
 		return &lease.FieldError{Field: "body", Detail: "is not expected; this call takes none"}
 	}

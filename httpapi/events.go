@@ -44,25 +44,25 @@ type subscription struct {
 
 // events answers from the log of this node, whoever leads: what was applied was
 // agreed on, and is the same everywhere.
-func (s *Server) events(c *call) (answer, error) {
+func (s *Server) events(c *call) (response, error) {
 	prefix, err := c.namePrefix("prefix")
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	since, given, err := c.since()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	page := s.backend.Events(since, 1)
 	if !given {
 		since = page.Applied.Index
 	}
 	if since < page.Floor {
-		return answer{}, &compactedError{since, page.Floor}
+		return response{}, &compactedError{since, page.Floor}
 	}
-	c.endWithKey()
+	c.cancelOnKeyRemoval()
 	sub := &subscription{server: s, prefix: prefix, sent: since}
-	return answer{stream: sub.run, at: positionOf(page.Applied)}, nil
+	return response{stream: sub.run, at: positionOf(page.Applied)}, nil
 }
 
 // lastEventID is the header that a browser adds when it reconnects. The URL is still the
@@ -95,12 +95,12 @@ func (sub *subscription) run(out *stream) error {
 	if err := out.send(sub.heartbeat(nil, page)); err != nil {
 		return err
 	}
-	for due := false; ; {
+	for heartbeatDue := false; ; {
 		page = sub.server.backend.Events(sub.sent, eventsPerWrite)
 		if sub.sent < page.Floor {
 			return out.send(sub.compacted(page))
 		}
-		if err := sub.sendPage(out, page, due); err != nil {
+		if err := sub.sendPage(out, page, heartbeatDue); err != nil {
 			return err
 		}
 		news := page.News
@@ -111,9 +111,9 @@ func (sub *subscription) run(out *stream) error {
 		case <-out.ctx.Done():
 			return nil
 		case <-beat.C:
-			due = true
+			heartbeatDue = true
 		case <-news:
-			due = false
+			heartbeatDue = false
 		}
 	}
 }
@@ -126,9 +126,9 @@ var closedChan = func() chan struct{} {
 }()
 
 // sendPage sends the events of a page that match, and after them a heartbeat if one is due.
-func (sub *subscription) sendPage(out *stream, page fsm.EventPage, due bool) error {
+func (sub *subscription) sendPage(out *stream, page fsm.EventPage, heartbeatDue bool) error {
 	sub.sent = max(sub.sent, page.UpTo)
-	if len(page.Entries) == 1 && !due {
+	if len(page.Entries) == 1 && !heartbeatDue {
 		return out.sendUpTo(sub.sent, sub.frames(page.Entries[0]))
 	}
 	b := buffers.Get().(*bytes.Buffer)
@@ -143,7 +143,7 @@ func (sub *subscription) sendPage(out *stream, page fsm.EventPage, due bool) err
 			b.Reset()
 		}
 	}
-	if due {
+	if heartbeatDue {
 		b.Write(sub.heartbeat(b.AvailableBuffer(), page))
 	}
 	return out.sendUpTo(sub.sent, b.Bytes())
@@ -156,16 +156,16 @@ func (sub *subscription) frames(e *fsm.EventEntry) []byte {
 	if sub.prefix == "" {
 		return e.Encoded(eventFrames)
 	}
-	var asked []lease.Event
+	var matching []lease.Event
 	for _, ev := range e.Events {
 		if ev.Kind == lease.KindLeader || strings.HasPrefix(ev.Name, sub.prefix) {
-			asked = append(asked, ev)
+			matching = append(matching, ev)
 		}
 	}
-	if len(asked) == len(e.Events) {
+	if len(matching) == len(e.Events) {
 		return e.Encoded(eventFrames)
 	}
-	return eventFrames(asked)
+	return eventFrames(matching)
 }
 
 // heartbeat appends a heartbeat. Its id is the index to resume from: a browser that

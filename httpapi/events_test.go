@@ -563,7 +563,7 @@ func TestStream_Panic(t *testing.T) {
 						t.Errorf("%v became %v", v, got)
 					}
 				}()
-				s.writeStream(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil), answer{stream: func(*stream) error { panic(v) }})
+				s.writeStream(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil), response{stream: func(*stream) error { panic(v) }})
 			}()
 		}
 		synctest.Wait()

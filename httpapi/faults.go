@@ -25,63 +25,63 @@ func (s *Server) checkLab() error {
 	return nil
 }
 
-func (s *Server) faults(*call) (answer, error) {
+func (s *Server) faults(*call) (response, error) {
 	if err := s.checkLab(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: s.faultsOf(s.lab.List())}, nil
+	return response{body: s.faultsOf(s.lab.List())}, nil
 }
 
-func (s *Server) beginFault(c *call) (answer, error) {
+func (s *Server) beginFault(c *call) (response, error) {
 	if err := s.checkLab(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	f, err := faults.Parse(c.body)
 	if err == nil {
 		err = f.ValidateOn(s.nodeID)
 	}
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	c.notes = []any{"fault", f}
 	a, err := s.lab.Prepare(f)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if f.Touches(faults.Clients, faults.Out) {
 		// The fault would hold back this answer too, so that is sent first.
-		return answer{body: faultOf(a), after: func() { s.lab.Start(a) }}, nil
+		return response{body: faultOf(a), after: func() { s.lab.Start(a) }}, nil
 	}
 	s.lab.Start(a)
-	return answer{body: faultOf(a)}, nil
+	return response{body: faultOf(a)}, nil
 }
 
-func (s *Server) healFault(c *call) (answer, error) {
+func (s *Server) healFault(c *call) (response, error) {
 	if err := s.checkLab(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if err := c.noBody(); err != nil {
-		return answer{}, err
+	if err := c.checkNoBody(); err != nil {
+		return response{}, err
 	}
 	id := c.r.PathValue("id")
 	if id == "" || len(id) > maxFaultID {
-		return answer{}, &lease.FieldError{Field: "id", Detail: fmt.Sprintf("must be 1 to %d bytes; GET %s lists those that there are", maxFaultID, faultsPath)}
+		return response{}, &lease.FieldError{Field: "id", Detail: fmt.Sprintf("must be 1 to %d bytes; GET %s lists those that there are", maxFaultID, faultsPath)}
 	}
 	a := s.lab.Heal(id)
 	if a == nil {
-		return answer{}, fmt.Errorf("%w: no fault %s is on in node %s; it may have healed itself", errNotFound, utf8text.Clip(id), s.nodeID)
+		return response{}, fmt.Errorf("%w: no fault %s is on in node %s; it may have healed itself", errNotFound, utf8text.Clip(id), s.nodeID)
 	}
-	return answer{body: s.faultsOf([]*lab.Active{a})}, nil
+	return response{body: s.faultsOf([]*lab.Active{a})}, nil
 }
 
-func (s *Server) healFaults(c *call) (answer, error) {
+func (s *Server) healFaults(c *call) (response, error) {
 	if err := s.checkLab(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if err := c.noBody(); err != nil {
-		return answer{}, err
+	if err := c.checkNoBody(); err != nil {
+		return response{}, err
 	}
-	return answer{body: s.faultsOf(s.lab.HealAll())}, nil
+	return response{body: s.faultsOf(s.lab.HealAll())}, nil
 }
 
 // maxFaultID bounds the id of a fault in a path, in bytes.
@@ -102,7 +102,7 @@ func faultOf(a *lab.Active) wire.Fault {
 // dropReply closes the connection instead of answering, if a fault says so and this node
 // has carried out the request. The rest of the node takes the answer for sent: a node
 // cannot know that an answer was lost on its way.
-func (s *Server) dropReply(c *call, a answer, err error) {
+func (s *Server) dropReply(c *call, a response, err error) {
 	path, writes := c.r.URL.Path, c.r.Method != http.MethodGet && c.r.Method != http.MethodHead
 	if s.lab.Empty() || !carriedOut(err) || strings.HasPrefix(path, faultsPath) || !s.lab.DropsReply(path, writes) {
 		return

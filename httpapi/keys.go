@@ -18,12 +18,12 @@ import (
 var (
 	errUnauthenticated = errors.New("this node asks for a key")
 	errNotAllowed      = errors.New("the key is not for that")
-	// errKeyEnded is the cause of a context that ended with the key of its request.
-	errKeyEnded = fmt.Errorf("%w: the one of this request was taken back meanwhile", errUnauthenticated)
+	// errKeyRemoved is the cause of a context that ended with the key of its request.
+	errKeyRemoved = fmt.Errorf("%w: the one of this request was taken back meanwhile", errUnauthenticated)
 )
 
 // authorize finds out whose request it is and whether that one may make such a call. For
-// which names it may write, [call.mayWrite] tells once they are known.
+// which names it may write, [call.checkWrite] tells once they are known.
 func (s *Server) authorize(c *call, needed keys.Role) error {
 	if s.keys == nil || needed == keys.Public {
 		return nil
@@ -56,33 +56,33 @@ func (c *call) sentKey() (string, error) {
 	return "", fmt.Errorf("%w; send it as %s", errUnauthenticated, wire.KeyHeader)
 }
 
-// mayWrite refuses a write to a lease or register of that name if the key is not for it.
-func (c *call) mayWrite(name string) error {
+// checkWrite refuses a write to a lease or register of that name if the key is not for it.
+func (c *call) checkWrite(name string) error {
 	if c.key == nil || c.key.MayWrite(name) {
 		return nil
 	}
 	return fmt.Errorf("%w: %s may %s, and this is %s", errNotAllowed, c.key.Name, c.key.May(), name)
 }
 
-// endWithKey makes a request that may last for long end when its key is taken back.
-func (c *call) endWithKey() {
+// cancelOnKeyRemoval makes a request that may last for long end when its key is taken back.
+func (c *call) cancelOnKeyRemoval() {
 	if c.key == nil {
 		return
 	}
 	ctx, cancel := context.WithCancelCause(c.r.Context())
-	stop := context.AfterFunc(c.key.InForce(), func() { cancel(errKeyEnded) })
+	stop := context.AfterFunc(c.key.InForce(), func() { cancel(errKeyRemoved) })
 	context.AfterFunc(ctx, func() { stop() }) // with the request, whose context net/http ends
 	c.r = c.r.WithContext(ctx)
 }
 
-// keyEnded reports whether err came of the end of the key.
-func (c *call) keyEnded(err error) bool {
-	return errors.Is(err, context.Canceled) && !as[*cluster.Unknown](err) && errors.Is(context.Cause(c.r.Context()), errKeyEnded)
+// keyRemoved reports whether err came of the end of the key.
+func (c *call) keyRemoved(err error) bool {
+	return errors.Is(err, context.Canceled) && !as[*cluster.Unknown](err) && errors.Is(context.Cause(c.r.Context()), errKeyRemoved)
 }
 
 // logAdmin leaves one line of each admin call in the log, so that it can be told later who
 // did what. A redirect is none: the leader will have the line.
-func (s *Server) logAdmin(c *call, a answer, err error) {
+func (s *Server) logAdmin(c *call, resp response, err error) {
 	if as[*cluster.NotLeader](err) {
 		return
 	}
@@ -101,8 +101,8 @@ func (s *Server) logAdmin(c *call, a answer, err error) {
 	switch {
 	case err != nil:
 		line = append(line, "error", err)
-	case a.at != position{}:
-		line = append(line, "index", a.at.index)
+	case resp.at != position{}:
+		line = append(line, "index", resp.at.index)
 	}
 	s.log.Info("admin", line...)
 }

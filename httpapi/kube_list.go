@@ -11,35 +11,35 @@ import (
 	"leasehold/lease"
 )
 
-func (s *Server) kubeList(c *call) (answer, error) {
+func (s *Server) kubeList(c *call) (response, error) {
 	selection, err := c.kubeSelection()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if c.kubeBool("watch") {
 		return s.kubeWatch(c, selection)
 	}
 	limit, err := c.integer("limit", kubeCount, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	pages, err := s.kubePages(c, selection, cluster.Linearizable)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	at, table := position{pages.first.Term, pages.first.Index}, wantsTable(c.r)
 	if limit == 0 && pages.more {
-		c.endWithKey()
+		c.cancelOnKeyRemoval()
 		send := func(out *stream) error { return sendKubeList(out, pages, table) }
-		return answer{stream: send, at: at, contentType: "application/json"}, nil
+		return response{stream: send, at: at, contentType: "application/json"}, nil
 	}
 	items, next := pages.items, ""
 	if limit > 0 { // Kubernetes allows a page to be shorter than its limit
 		if items, next, err = pages.take(int(min(limit, cluster.MaxPage))); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 	}
-	return answer{body: kubeListBody(kube.NewList(items, at.index, next), table), at: at}, nil
+	return response{body: kubeListBody(kube.NewList(items, at.index, next), table), at: at}, nil
 }
 
 func kubeListBody(list kube.List, table bool) any {

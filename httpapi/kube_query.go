@@ -52,9 +52,9 @@ var kubeChecks = map[string]func(name, value string) error{
 // withKubeChecks makes the routes validate their parameters before they run.
 func withKubeChecks(routes []route) []route {
 	for i, rt := range routes {
-		routes[i].serve = func(s *Server, c *call) (answer, error) {
+		routes[i].serve = func(s *Server, c *call) (response, error) {
 			if err := c.checkKubeQuery(); err != nil {
-				return answer{}, err
+				return response{}, err
 			}
 			return rt.serve(s, c)
 		}

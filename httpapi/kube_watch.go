@@ -14,15 +14,15 @@ import (
 
 // kubeWatch sends each change of a Lease. Any node does it, for what was applied was agreed on. What
 // there was before is read from the leader, as in a list, unless the program takes any state ("0").
-func (s *Server) kubeWatch(c *call, selection kubeSelection) (answer, error) {
+func (s *Server) kubeWatch(c *call, selection kubeSelection) (response, error) {
 	w := &kubeWatcher{server: s, call: c, selection: selection, table: wantsTable(c.r), initialEnd: c.kubeBool("sendInitialEvents")}
 	from, err := c.integer("resourceVersion", anyIndex, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	seconds, err := c.integer("timeoutSeconds", kubeCount, 0)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	w.lasts = time.Duration(seconds) * time.Second
 	if from == 0 || w.initialEnd {
@@ -32,7 +32,7 @@ func (s *Server) kubeWatch(c *call, selection kubeSelection) (answer, error) {
 		}
 		pages, err := s.kubePages(c, selection, consistency)
 		if err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		from = pages.first.Index
 		if w.initialEnd || c.query["sendInitialEvents"] == "" {
@@ -41,11 +41,11 @@ func (s *Server) kubeWatch(c *call, selection kubeSelection) (answer, error) {
 	}
 	page := s.backend.Events(from, 1)
 	if from < page.Floor {
-		return answer{}, &compactedError{from, page.Floor}
+		return response{}, &compactedError{from, page.Floor}
 	}
-	c.endWithKey()
+	c.cancelOnKeyRemoval()
 	w.sent = from
-	return answer{stream: w.run, at: positionOf(page.Applied), contentType: "application/json"}, nil
+	return response{stream: w.run, at: positionOf(page.Applied), contentType: "application/json"}, nil
 }
 
 // kubeWatcher is one reader of changes.

@@ -14,33 +14,33 @@ import (
 	"leasehold/utf8text"
 )
 
-func (s *Server) acquire(c *call) (answer, error) {
+func (s *Server) acquire(c *call) (response, error) {
 	cmd, err := decodeAcquire(c.body, s.ttl)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if err := c.mayWrite(cmd.Name); err != nil {
-		return answer{}, err
+	if err := c.checkWrite(cmd.Name); err != nil {
+		return response{}, err
 	}
 	if cmd.RequestID, err = requestID(c, cmd.RequestID); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if err := c.checkConnected(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	ctx, stop := c.r.Context(), func() {}
 	if cmd.Wait > 0 {
 		c.freeBody() // its buffer may once have held a long list, and is kept for as long as the wait
-		c.endWithKey()
-		ctx, stop = untilHangUp(c.r)
+		c.cancelOnKeyRemoval()
+		ctx, stop = untilDisconnect(c.r)
 	}
 	defer stop()
 	out, err := s.backend.Acquire(ctx, cmd)
 	if err != nil {
-		return answer{}, &acquireError{cmd.RequestID, err}
+		return response{}, &acquireError{cmd.RequestID, err}
 	}
 	c.waited = out.Waited
-	return answer{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
+	return response{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
 }
 
 // requestID returns the request id of an acquire, from the body or from the query, where
@@ -66,107 +66,107 @@ func requestID(c *call, inBody string) (string, error) {
 	return inQuery, nil
 }
 
-func (s *Server) renew(c *call) (answer, error) {
+func (s *Server) renew(c *call) (response, error) {
 	cmd, err := decodeRenew(c.body, s.ttl)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if err := c.mayWrite(cmd.Name); err != nil {
-		return answer{}, err
+	if err := c.checkWrite(cmd.Name); err != nil {
+		return response{}, err
 	}
 	if cmd.UnrenewedSince, err = c.unrenewedSince(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if err := c.checkConnected(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	out, err := s.backend.Renew(c.r.Context(), cmd)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
+	return response{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
 }
 
-func (s *Server) release(c *call) (answer, error) {
+func (s *Server) release(c *call) (response, error) {
 	cmd, err := decodeRelease(c.body)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if err := c.mayWrite(cmd.Name); err != nil {
-		return answer{}, err
+	if err := c.checkWrite(cmd.Name); err != nil {
+		return response{}, err
 	}
 	out, err := s.backend.Release(c.r.Context(), cmd)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return answer{body: releaseOf(cmd, out), at: positionOf(out.Result.Entry)}, nil
+	return response{body: releaseOf(cmd, out), at: positionOf(out.Result.Entry)}, nil
 }
 
-func (s *Server) lease(c *call) (answer, error) {
+func (s *Server) lease(c *call) (response, error) {
 	// ServeMux matched the path as it came and decoded the name afterwards, so
 	// "a%2Fb" is "a/b" and "%2e%2e" gets here, to be refused.
 	name := c.r.PathValue("name")
 	if err := lease.CheckName(name); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	consistency, err := c.consistency()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	view, read, err := s.backend.Lease(c.r.Context(), name, consistency)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	l := LeaseOf(view)
 	l.ClusterID, l.Term, l.Index = read.ClusterID, read.Term, read.Index
 	l.StaleRead = staleRead(read)
-	return answer{body: l, at: position{read.Term, read.Index}}, nil
+	return response{body: l, at: position{read.Term, read.Index}}, nil
 }
 
-func (s *Server) leases(c *call) (answer, error) {
+func (s *Server) leases(c *call) (response, error) {
 	var q cluster.LeaseQuery
 	var err error
 	if q.Prefix, err = c.namePrefix("prefix"); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if q.After, err = c.namePrefix("after"); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if q.Limit, err = c.pageSize(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	consistency, err := c.consistency()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	page, read, err := s.backend.Leases(c.r.Context(), q, consistency)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	envelope := wire.Leases{Leases: []wire.Lease{}, Next: page.Next, Index: read.Index, StaleRead: staleRead(read)}
-	return viewsAnswer(envelope, page.Leases, LeaseOf, position{read.Term, read.Index}), nil
+	return viewsResponse(envelope, page.Leases, LeaseOf, position{read.Term, read.Index}), nil
 }
 
-func (s *Server) requests(c *call) (answer, error) {
+func (s *Server) requests(c *call) (response, error) {
 	q := cluster.RequestQuery{ID: c.r.PathValue("request_id")}
 	if err := lease.CheckRequestID(q.ID); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if name, given := c.query["name"]; given {
 		if err := lease.CheckName(name); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 		q.Name = name
 	}
 	consistency, err := c.consistency()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	views, read, err := s.backend.Requests(c.r.Context(), q, consistency)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	return viewsAnswer([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
+	return viewsResponse([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
 }
 
 // unrenewedHeader makes a renew conditional. It has the index of an earlier response about the
@@ -176,9 +176,9 @@ const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 
 const renewPath = "/v1/renew"
 
-// refuseStrayCondition refuses the header on a route that would ignore it, because its sender
+// refuseUnsupportedCondition refuses the header on a route that would ignore it, because its sender
 // relies on a check that would not be made.
-func refuseStrayCondition(r *http.Request, rt route) error {
+func refuseUnsupportedCondition(r *http.Request, rt route) error {
 	if _, given := r.Header[unrenewedHeader]; given && rt.pattern != renewPath {
 		return &lease.FieldError{Field: unrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renew by itself"}
 	}
@@ -208,30 +208,30 @@ var (
 
 // renewMany renews many grants of one holder by one entry of the log. Each has a result
 // of its own.
-func (s *Server) renewMany(c *call) (answer, error) {
+func (s *Server) renewMany(c *call) (response, error) {
 	cmd, err := decodeRenewMany(c.body)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	for _, one := range cmd.Renewals {
-		if err := c.mayWrite(one.Name); err != nil {
-			return answer{}, err
+	for _, renewal := range cmd.Renewals {
+		if err := c.checkWrite(renewal.Name); err != nil {
+			return response{}, err
 		}
 	}
 	if err := c.checkConnected(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	entry, each, err := s.backend.RenewMany(c.r.Context(), cmd)
+	entry, outcomes, err := s.backend.RenewMany(c.r.Context(), cmd)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	body := wire.RenewMany{Results: make([]wire.RenewResult, 0, len(each)), Term: entry.Term, Index: entry.Index}
-	for i, one := range each {
-		r := renewResultOf(cmd.Renewals[i], one)
+	body := wire.RenewMany{Results: make([]wire.RenewResult, 0, len(outcomes)), Term: entry.Term, Index: entry.Index}
+	for i, outcome := range outcomes {
+		r := renewResultOf(cmd.Renewals[i], outcome)
 		body.Results = append(body.Results, r)
 		s.meter.Answered("renew", cmp.Or(r.Code, "ok"))
 	}
-	return answer{body: body, at: positionOf(entry)}, nil
+	return response{body: body, at: positionOf(entry)}, nil
 }
 
 func renewResultOf(renewal lease.Renewal, r cluster.Answer) wire.RenewResult {
@@ -248,39 +248,39 @@ func renewResultOf(renewal lease.Renewal, r cluster.Answer) wire.RenewResult {
 
 // decodeRenewMany reads the body of a renew-many.
 func decodeRenewMany(body []byte) (lease.RenewMany, error) {
-	var many lease.RenewMany
+	var cmd lease.RenewMany
 	names := make(map[string]bool)
 	err := strictjson.ReadObject(body, renewManyFields, func(r *strictjson.Reader, field string) (err error) {
 		if field == "holder" {
-			many.Holder, err = checkedString(r, lease.CheckHolder)
+			cmd.Holder, err = checkedString(r, lease.CheckHolder)
 			return err
 		}
 		return r.Objects(lease.MaxRenewals, renewalFields, func() func(string) error {
-			many.Renewals = append(many.Renewals, lease.Renewal{})
-			one := &many.Renewals[len(many.Renewals)-1]
+			cmd.Renewals = append(cmd.Renewals, lease.Renewal{})
+			renewal := &cmd.Renewals[len(cmd.Renewals)-1]
 			return func(field string) (err error) {
 				if field == "token" {
-					one.Token, err = r.Uint(anyToken)
+					renewal.Token, err = r.Uint(anyToken)
 					return err
 				}
-				if one.Name, err = checkedString(r, lease.CheckName); err != nil {
+				if renewal.Name, err = checkedString(r, lease.CheckName); err != nil {
 					return err
 				}
-				if names[one.Name] {
-					return r.Refuse("%s is given twice", one.Name)
+				if names[renewal.Name] {
+					return r.Refuse("%s is given twice", renewal.Name)
 				}
-				names[one.Name] = true
+				names[renewal.Name] = true
 				return nil
 			}
 		})
 	})
-	return many, err
+	return cmd, err
 }
 
-func (s *Server) revoke(c *call) (answer, error) {
+func (s *Server) revoke(c *call) (response, error) {
 	cmd, err := decodeRevoke(c.body)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if c.key != nil {
 		cmd.By = c.key.Name
@@ -288,9 +288,9 @@ func (s *Server) revoke(c *call) (answer, error) {
 	c.notes = []any{"name", cmd.Name, "token", cmd.Token, "reason", cmd.Reason}
 	out, err := s.backend.Revoke(c.r.Context(), cmd)
 	if err != nil {
-		return answer{}, &revokeError{err}
+		return response{}, &revokeError{err}
 	}
-	return answer{
+	return response{
 		body: wire.Revoke{Name: cmd.Name, Token: cmd.Token, Index: endedAt(out.Result), Already: out.Result.Already},
 		at:   positionOf(out.Result.Entry),
 	}, nil

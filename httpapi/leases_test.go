@@ -25,7 +25,7 @@ func TestServer_RenewMany(t *testing.T) {
 	b := newFake()
 	refused := refusal(fakeEnded, nil, lease.Event{Cause: lease.ErrLost, Token: 9, Other: 11})
 	b.answers = []cluster.Answer{{Outcome: b.outcome}, {Err: refused}}
-	checkAnswer(t, newServer(t, b), "POST", "/v1/renew-many",
+	checkResponse(t, newServer(t, b), "POST", "/v1/renew-many",
 		` { "renewals" : [ {"name":"jobs/a","token":12} , {"token":9,"name":"jobs/b"} ] , "holder":"h" } `,
 		`{"results":[{"name":"jobs/a","token":12,"renewed":true,"ttl_ms":10000,"remaining_ms":4500},`+
 			`{"name":"jobs/b","token":9,"renewed":false,"code":"lease_lost","detail":"lease is lost: the grant of token 9 ended at index 11 (g did not renew it within its TTL; it expired at index 11); stop what it protected, and acquire again for a newer token","how":"expired","index":11}],`+
@@ -90,9 +90,9 @@ func TestServer_Revoke(t *testing.T) {
 	s := newServer(t, b)
 	const body = `{"name":"jobs/a","token":12,"reason":"stuck since noon"}`
 	b.outcome.Result.Lease, b.outcome.Result.Ended = nil, &lease.Ended{Index: 20}
-	checkAnswer(t, s, "POST", "/v1/revoke", body, `{"name":"jobs/a","token":12,"index":20,"already":false}`, "20")
+	checkResponse(t, s, "POST", "/v1/revoke", body, `{"name":"jobs/a","token":12,"index":20,"already":false}`, "20")
 	b.outcome.Result.Ended, b.outcome.Result.Already = &lease.Ended{Index: 18}, true
-	checkAnswer(t, s, "POST", "/v1/revoke?via=n2", body, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
+	checkResponse(t, s, "POST", "/v1/revoke?via=n2", body, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
 	cmd := lease.Revoke{Name: "jobs/a", Token: 12, Reason: "stuck since noon"}
 	if want := []any{cmd, cmd}; !reflect.DeepEqual(b.calls, want) {
 		t.Errorf("the backend was asked %+v, want %+v", b.calls, want)
@@ -141,11 +141,11 @@ func TestServer_CoolingLease(t *testing.T) {
 	}
 	const head, tail = `{"name":"jobs/a","state":"cooling","lock_delay_ms":5000,"cooling_since":18,`, `"renewals":0,"waiters":2,`
 	const last = `"last":{"token":12,"holder":"h","how":"revoked","reason":"stuck","index":18,"at":"2023-11-14T22:13:20.123Z","why":"an operator revoked it at index 18: stuck"}`
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", head+`"remaining_ms":2501,`+tail+last+place+`}`, "30") // rounded up: it is waited for
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+`"remaining_ms":2501,`+tail+last+place+`}`, "30") // rounded up: it is waited for
 	b.view.Remaining = -1
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+last+place+`}`, "30")
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+last+place+`}`, "30")
 	b.view.Last = nil // more grants have ended since than are remembered
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+
 		`"last":{"token":12,"holder":"","how":"","index":18,"at":"2023-11-14T22:13:20.123Z","why":"it expired or was revoked at index 18; more is no longer known"}`+place+`}`, "30")
 
 	g := *fakeGrant
@@ -163,7 +163,7 @@ func TestServer_Requests_QueuedAndRevoked(t *testing.T) {
 		{Name: "jobs/a", Holder: "h", Waiter: &lease.Waiter{Name: "jobs/a", Holder: "h", RequestID: "r1", Place: 17}},
 		{Name: "jobs/b", Holder: "g", Ended: &lease.Ended{Name: "jobs/b", Token: 9, Holder: "g", How: lease.Revoked, Reason: "stuck", Index: 11}},
 	}
-	checkAnswer(t, newServer(t, b), "GET", "/v1/requests/r1", "",
+	checkResponse(t, newServer(t, b), "GET", "/v1/requests/r1", "",
 		`[{"name":"jobs/a","holder":"h","state":"queued","token":0,"index":17},`+
 			`{"name":"jobs/b","holder":"g","state":"ended","token":9,"how":"revoked","reason":"stuck","index":11}]`, "30")
 }

@@ -13,9 +13,9 @@ import (
 // or 100 kB. Lists are not shortened either, because clients may take a short list for the end. So
 // each item is encoded only when the client has read the items before it.
 
-// listAnswer responds with the JSON of envelope, whose first empty array is filled with the items.
+// listResponse responds with the JSON of envelope, whose first empty array is filled with the items.
 // retained is the number of bytes that items keeps in memory. An error aborts the response.
-func listAnswer(envelope any, items iter.Seq2[any, error], retained int, at position) answer {
+func listResponse(envelope any, items iter.Seq2[any, error], retained int, at position) response {
 	encode := func(w io.Writer) error {
 		b := new(bytes.Buffer)
 		encodeJSON(b, envelope)
@@ -41,11 +41,11 @@ func listAnswer(envelope any, items iter.Seq2[any, error], retained int, at posi
 		_, err := b.WriteTo(w)
 		return err
 	}
-	return answer{encode: encode, retained: retained, contentType: "application/json", at: at}
+	return response{encode: encode, retained: retained, contentType: "application/json", at: at}
 }
 
-// viewsAnswer is listAnswer for views of the state, which share their strings with it.
-func viewsAnswer[View, Item any](envelope any, views []View, render func(View) Item, at position) answer {
+// viewsResponse is listResponse for views of the state, which share their strings with it.
+func viewsResponse[View, Item any](envelope any, views []View, render func(View) Item, at position) response {
 	items := func(yield func(any, error) bool) {
 		for _, view := range views {
 			if !yield(render(view), nil) {
@@ -53,7 +53,7 @@ func viewsAnswer[View, Item any](envelope any, views []View, render func(View) I
 			}
 		}
 	}
-	return listAnswer(envelope, items, cap(views)*int(reflect.TypeFor[View]().Size()), at)
+	return listResponse(envelope, items, cap(views)*int(reflect.TypeFor[View]().Size()), at)
 }
 
 // logStep is how many log entries are decoded at a time.

@@ -18,9 +18,9 @@ var LogLevels = []string{"trace", "debug", "info", "warn", "error"}
 // logLevel is another level than the usual one, for a while: nobody has to remember to set
 // it back, and no disk is full of it a week later.
 type logLevel struct {
-	mu    sync.Mutex // guards what follows
-	usual hclog.Level
-	timer *time.Timer // brings the usual one back; nil while that is on
+	mu     sync.Mutex // guards what follows
+	normal hclog.Level
+	timer  *time.Timer // brings the usual one back; nil while that is on
 }
 
 // set changes the level of a logger, and of all that were made from it.
@@ -30,42 +30,42 @@ func (x *logLevel) set(log hclog.Logger, level hclog.Level, d time.Duration) {
 	if x.timer != nil {
 		x.timer.Stop()
 	}
-	x.usual = x.usualLocked(log)
+	x.normal = x.normalLocked(log)
 	log.SetLevel(level)
 	var timer *time.Timer
 	timer = time.AfterFunc(d, func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		if x.timer == timer { // or another call has come just now
-			log.SetLevel(x.usual)
+			log.SetLevel(x.normal)
 			x.timer = nil
 		}
 	})
 	x.timer = timer
 }
 
-func (x *logLevel) usualLocked(log hclog.Logger) hclog.Level {
+func (x *logLevel) normalLocked(log hclog.Logger) hclog.Level {
 	if x.timer != nil {
-		return x.usual
+		return x.normal
 	}
 	return log.GetLevel()
 }
 
 // then is the level that will come back.
-func (x *logLevel) then(log hclog.Logger) hclog.Level {
+func (x *logLevel) normalLevel(log hclog.Logger) hclog.Level {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.usualLocked(log)
+	return x.normalLocked(log)
 }
 
-func (s *Server) setLogLevel(c *call) (answer, error) {
+func (s *Server) setLogLevel(c *call) (response, error) {
 	r, err := decodeLogLevel(c.body)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	c.notes = []any{"level", r.Level, "for_ms", r.ForMillis}
-	return answer{
-		body: wire.LogLevel{Node: s.nodeID, Level: r.Level, ForMillis: r.ForMillis, Then: s.level.then(s.log).String()},
+	return response{
+		body: wire.LogLevel{Node: s.nodeID, Level: r.Level, ForMillis: r.ForMillis, Then: s.level.normalLevel(s.log).String()},
 		// Afterwards, for a level might hide the line that says who has set it.
 		after: func() {
 			s.level.set(s.log, hclog.LevelFromString(r.Level), time.Duration(r.ForMillis)*time.Millisecond)

@@ -24,7 +24,7 @@ func TestServer_LogLevel(t *testing.T) {
 		}
 		set := func(body, want string) {
 			t.Helper()
-			checkAnswer(t, s, "POST", "/v1/log-level", body, want, "40")
+			checkResponse(t, s, "POST", "/v1/log-level", body, want, "40")
 		}
 		set(`{"level":"debug","for_ms":60000}`, `{"node":"n1","level":"debug","for_ms":60000,"then":"info"}`)
 		is(hclog.Debug)

@@ -7,7 +7,7 @@ import (
 	"leasehold/utf8text"
 )
 
-func (s *Server) cluster(*call) (answer, error) {
+func (s *Server) cluster(*call) (response, error) {
 	m := s.backend.Members()
 	body := wire.Cluster{
 		ClusterID: m.ClusterID, Leader: nodeOf(m.Leader), Voters: m.Voters, Majority: m.Majority,
@@ -16,7 +16,7 @@ func (s *Server) cluster(*call) (answer, error) {
 	for _, member := range m.Members {
 		body.Members = append(body.Members, memberStatusOf(member))
 	}
-	return answer{body: body}, nil
+	return response{body: body}, nil
 }
 
 func memberStatusOf(m cluster.MemberStatus) wire.Member {
@@ -35,37 +35,37 @@ func memberOf(m cluster.Member) wire.Member {
 	return wire.Member{Node: wire.Node{ID: m.ID, Address: m.Address}, Suffrage: m.Suffrage}
 }
 
-func (s *Server) removeNode(c *call) (answer, error) {
+func (s *Server) removeNode(c *call) (response, error) {
 	id, err := decodeNodeID(c.body, removeNodeFields)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	c.notes = []any{"id", id}
 	if err := c.checkConnected(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	index, err := s.backend.Remove(c.r.Context(), id)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	c.notes = append(c.notes, "index", index)
-	return answer{body: wire.RemoveNode{ID: id, Index: index}}, nil
+	return response{body: wire.RemoveNode{ID: id, Index: index}}, nil
 }
 
-func (s *Server) transfer(c *call) (answer, error) {
+func (s *Server) transfer(c *call) (response, error) {
 	to, err := decodeNodeID(c.body, transferFields)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	c.notes = []any{"to", to}
 	if err := c.checkConnected(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	leader, err := s.backend.Transfer(c.r.Context(), to)
 	if err != nil {
-		return answer{}, &transferError{err}
+		return response{}, &transferError{err}
 	}
-	return answer{body: wire.Transfer{Leader: *nodeOf(leader)}}, nil
+	return response{body: wire.Transfer{Leader: *nodeOf(leader)}}, nil
 }
 
 // transferError marks an error of a transfer. To repeat one may have yet another node lead.

@@ -31,9 +31,9 @@ func (noMeter) Text(cluster.Gauges, int) (string, error) {
 	return "", fmt.Errorf("%w: this node counts nothing", errNotFound)
 }
 
-func (s *Server) metrics(*call) (answer, error) {
+func (s *Server) metrics(*call) (response, error) {
 	text, err := s.meter.Text(s.backend.Gauges(), s.streams.count())
-	return answer{text: text, contentType: "text/plain; version=0.0.4; charset=utf-8"}, err
+	return response{text: text, contentType: "text/plain; version=0.0.4; charset=utf-8"}, err
 }
 
 // name is that of the call in metrics: the fixed part of its path, behind the method if
@@ -55,7 +55,7 @@ func (s *Server) count(c *call, code string, err error) {
 	switch {
 	case c.waited > 0:
 		s.meter.Waited(c.waited)
-	case errors.Is(err, cluster.ErrWaitTimeout), as[*cluster.Queued](err), errors.Is(err, errKeyEnded): // in vain
+	case errors.Is(err, cluster.ErrWaitTimeout), as[*cluster.Queued](err), errors.Is(err, errKeyRemoved): // in vain
 	default:
 		s.meter.Took(c.name, time.Since(c.began))
 	}

@@ -51,7 +51,7 @@ type reply struct {
 
 // theDocument is the description that is embedded. It is made once and then only
 // read.
-var theDocument = sync.OnceValues(func() (*document, error) { return newDocument(description) })
+var theDocument = sync.OnceValues(func() (*document, error) { return newDocument(openAPISpec) })
 
 func described(t testing.TB) *document {
 	t.Helper()

@@ -35,7 +35,7 @@ func TestOpenAPI(t *testing.T) {
 // Every node serves the description.
 func TestOpenAPI_IsServed(t *testing.T) {
 	w := do(t, newServer(t, newFake()), "GET", "/openapi.yaml", "")
-	if w.Code != 200 || w.Header().Get("Content-Type") != "application/yaml" || w.Body.String() != description {
+	if w.Code != 200 || w.Header().Get("Content-Type") != "application/yaml" || w.Body.String() != openAPISpec {
 		t.Errorf("got %d %s and %d bytes", w.Code, w.Header().Get("Content-Type"), w.Body.Len())
 	}
 	checkPlace(t, w.Header())
@@ -273,7 +273,7 @@ func bodyFaults(d *document, where string, schema map[string]any, known strictjs
 // in problem.go and with the constants that fill its empty places.
 func codeFaults(t testing.TB, d *document) (faults []string) {
 	actual := make(map[string]bool)
-	for _, r := range table {
+	for _, r := range problemTable {
 		if r.code != "" {
 			actual[fmt.Sprint(r.status, " ", r.code)] = true
 		}

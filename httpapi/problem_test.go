@@ -170,9 +170,9 @@ func TestServer_Errors(t *testing.T) {
 // error that nobody knows.
 func TestTable_EachRowIsUsed(t *testing.T) {
 	errs := []error{
-		&plainError{},
+		&plaintextError{},
 		fmt.Errorf("%w: x", errUnauthenticated), fmt.Errorf("%w: x", errForbidden), fmt.Errorf("%w: x", errNotFound), &methodError{}, fmt.Errorf("%w: x", errBodyTimeout),
-		fmt.Errorf("%w: x", errBodyTooLarge), fmt.Errorf("%w: x", errNoHop), fmt.Errorf("%w: x", errNotReady), errPanic,
+		fmt.Errorf("%w: x", errBodyTooLarge), fmt.Errorf("%w: x", errNoRedirect), fmt.Errorf("%w: x", errNotReady), errPanic,
 		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive,
 		&revokeError{lease.ErrLost}, &cluster.LimitError{Code: cluster.TooManyRegisters},
 		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
@@ -183,11 +183,11 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 	for _, tc := range errorTable {
 		errs = append(errs, tc.err)
 	}
-	for i, r := range table {
+	for i, r := range problemTable {
 		used := false
 		for _, err := range errs {
 			first := 0
-			for !table[first].matches(err) {
+			for !problemTable[first].matches(err) {
 				first++
 			}
 			used = used || first == i

@@ -7,45 +7,45 @@ import (
 	"leasehold/strictjson"
 )
 
-func (s *Server) putRegister(c *call) (answer, error) {
+func (s *Server) putRegister(c *call) (response, error) {
 	name := c.r.PathValue("name")
 	if err := lease.CheckName(name); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	if err := c.mayWrite(name); err != nil {
-		return answer{}, err
+	if err := c.checkWrite(name); err != nil {
+		return response{}, err
 	}
 	cmd, err := decodeWrite(name, c.body)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if err := c.checkConnected(); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	out, err := s.backend.Write(c.r.Context(), cmd)
 	if err != nil {
-		return answer{}, &writeError{err}
+		return response{}, &writeError{err}
 	}
-	return answer{body: writeOf(cmd, out), at: positionOf(out.Result.Entry)}, nil
+	return response{body: writeOf(cmd, out), at: positionOf(out.Result.Entry)}, nil
 }
 
-func (s *Server) getRegister(c *call) (answer, error) {
+func (s *Server) getRegister(c *call) (response, error) {
 	name := c.r.PathValue("name")
 	if err := lease.CheckName(name); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	consistency, err := c.consistency()
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	reg, read, err := s.backend.Register(c.r.Context(), name, consistency)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	body := RegisterOf(name, reg)
 	body.ClusterID, body.Term, body.Index = read.ClusterID, read.Term, read.Index
 	body.StaleRead = staleRead(read)
-	return answer{body: body, at: position{read.Term, read.Index}}, nil
+	return response{body: body, at: position{read.Term, read.Index}}, nil
 }
 
 // writeError marks an error of a write to a register. Repeating a write is not safe: it is

@@ -39,11 +39,11 @@ func TestServer_PutRegister(t *testing.T) {
 	b := newRegisterFake()
 	s := newServer(t, b)
 	const state = `"verdict":"accepted","highest_token":12,"accepted":2,"refused":1,"cluster_id":"c1","term":3}`
-	checkAnswer(t, s, "PUT", "/v1/registers/config/a", `{"value":"v","token":12,"lease":"jobs/a"}`,
+	checkResponse(t, s, "PUT", "/v1/registers/config/a", `{"value":"v","token":12,"lease":"jobs/a"}`,
 		`{"name":"config/a","value":"v","index":20,"token":12,"lease":"jobs/a","fenced":true,`+state, "20")
-	checkAnswer(t, s, "PUT", "/v1/registers/config%2Fa?via=n2", ` { "token" : 18446744073709551615 , "value":"\u00e9" } `,
+	checkResponse(t, s, "PUT", "/v1/registers/config%2Fa?via=n2", ` { "token" : 18446744073709551615 , "value":"\u00e9" } `,
 		`{"name":"config/a","value":"v","index":20,"token":18446744073709551615,"lease":"","fenced":true,`+state, "20")
-	checkAnswer(t, s, "PUT", "/v1/registers/config/a", `{"value":""}`,
+	checkResponse(t, s, "PUT", "/v1/registers/config/a", `{"value":""}`,
 		`{"name":"config/a","value":"v","index":20,"token":0,"lease":"","fenced":false,`+state, "20")
 	full := strings.Repeat("v", lease.MaxValueLen)
 	do(t, s, "PUT", "/v1/registers/a", `{"value":"`+full+`"}`)
@@ -64,7 +64,7 @@ func TestServer_GetRegister(t *testing.T) {
 	b := newRegisterFake()
 	s := newServer(t, b)
 	const place = `"cluster_id":"c1","term":3,"index":30`
-	checkAnswer(t, s, "GET", "/v1/registers/config/a", "",
+	checkResponse(t, s, "GET", "/v1/registers/config/a", "",
 		`{"name":"config/a","value":"v","highest_token":12,"accepted":2,"refused":1,"writes":[`+
 			`{"index":10,"token":0,"lease":"","verdict":"accepted","at":"2023-11-14T22:13:20.123Z"},`+
 			`{"index":20,"token":12,"lease":"jobs/a","verdict":"accepted","at":"2023-11-14T22:13:21.000Z"},`+
@@ -72,8 +72,8 @@ func TestServer_GetRegister(t *testing.T) {
 	b.reg = nil
 	b.read.Leader, b.read.LastContact = cluster.Peer{}, -1
 	const never = `{"name":"b","value":"","highest_token":0,"accepted":0,"refused":0,"writes":[],`
-	checkAnswer(t, s, "GET", "/v1/registers/b", "", never+place+`}`, "30")
-	checkAnswer(t, s, "GET", "/v1/registers/b?consistency=stale", "",
+	checkResponse(t, s, "GET", "/v1/registers/b", "", never+place+`}`, "30")
+	checkResponse(t, s, "GET", "/v1/registers/b?consistency=stale", "",
 		never+place+`,"stale":true,"applied_index":30,"leader":null,"last_contact_ms":null}`, "30")
 	want := []any{
 		[]any{"register", "config/a", cluster.Linearizable},

@@ -186,8 +186,8 @@ func logEntryOf(e cluster.LogEntry) wire.LogEntry {
 		w.TTLMillis, w.Value = c.TTL.Milliseconds(), c.Value
 	case lease.RenewMany:
 		w.Holder = c.Holder
-		for _, one := range c.Renewals {
-			w.Renewals = append(w.Renewals, wire.Renewal{Name: one.Name, Token: one.Token})
+		for _, renewal := range c.Renewals {
+			w.Renewals = append(w.Renewals, wire.Renewal{Name: renewal.Name, Token: renewal.Token})
 		}
 	case lease.Release:
 		w.Name, w.Holder, w.Token = c.Name, c.Holder, c.Token

@@ -94,8 +94,8 @@ func (st *stream) tooSlow(applied uint64) bool {
 }
 
 // writeStream sends the headers of a stream and runs its handler.
-func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, a answer) {
-	s.setHeader(w.Header(), cmp.Or(a.contentType, "text/event-stream"), a.at)
+func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, resp response) {
+	s.setHeader(w.Header(), cmp.Or(resp.contentType, "text/event-stream"), resp.at)
 	w.Header()["X-Accel-Buffering"] = []string{"no"} // for a proxy in between, which might buffer it
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
@@ -112,7 +112,7 @@ func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, a answer) {
 		ctx: ctx, stopping: s.stopping, w: w, control: http.NewResponseController(w), conn: conn,
 		client: r.RemoteAddr, started: time.Now(),
 	}
-	st.sent.Store(a.at.index)
+	st.sent.Store(resp.at.index)
 	s.streams.add(st, s.watchStreams)
 	defer s.streams.remove(st)
 	defer func() {
@@ -125,7 +125,7 @@ func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, a answer) {
 			panic(http.ErrAbortHandler)
 		}
 	}()
-	if err := a.stream(st); err != nil {
+	if err := resp.stream(st); err != nil {
 		s.log.Debug("a stream has ended", "client", st.client, "reason", err)
 	}
 }
@@ -139,19 +139,19 @@ const (
 
 // streams are the open ones.
 type streams struct {
-	mu   sync.Mutex // guards what follows
-	open map[*stream]struct{}
-	none chan struct{} // closed when the last stream ends
+	mu        sync.Mutex // guards what follows
+	open      map[*stream]struct{}
+	allClosed chan struct{} // closed when the last stream ends
 }
 
 // add starts the watchdog with the first stream. One watches all of them, and it ends
 // with the last.
-func (x *streams) add(st *stream, watch func(none <-chan struct{})) {
+func (x *streams) add(st *stream, watch func(allClosed <-chan struct{})) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if len(x.open) == 0 {
-		x.open, x.none = make(map[*stream]struct{}), make(chan struct{})
-		go watch(x.none)
+		x.open, x.allClosed = make(map[*stream]struct{}), make(chan struct{})
+		go watch(x.allClosed)
 	}
 	x.open[st] = struct{}{}
 }
@@ -161,7 +161,7 @@ func (x *streams) remove(st *stream) {
 	defer x.mu.Unlock()
 	delete(x.open, st)
 	if len(x.open) == 0 {
-		close(x.none)
+		close(x.allClosed)
 	}
 }
 
@@ -185,24 +185,24 @@ func (x *streams) setWriteDeadline(deadline time.Time, match func(*stream) bool)
 
 // watchStreams is the watchdog: it cuts off readers that are too slow, and all of them
 // when the server stops.
-func (s *Server) watchStreams(none <-chan struct{}) {
+func (s *Server) watchStreams(allClosed <-chan struct{}) {
 	check := time.NewTicker(slowCheckPeriod)
 	defer check.Stop()
 	for {
 		select {
 		case <-check.C:
-			s.cutSlowReaders(s.backend.Applied().Index)
+			s.disconnectSlowReaders(s.backend.Applied().Index)
 		case <-s.stopping.Done():
 			// send refuses to begin another write from now on.
 			s.streams.setWriteDeadline(time.Now().Add(stopGrace), func(*stream) bool { return true })
 			return
-		case <-none:
+		case <-allClosed:
 			return
 		}
 	}
 }
 
-func (s *Server) cutSlowReaders(applied uint64) {
+func (s *Server) disconnectSlowReaders(applied uint64) {
 	s.streams.setWriteDeadline(time.Now(), func(st *stream) bool {
 		slow := st.tooSlow(applied)
 		if slow {

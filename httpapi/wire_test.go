@@ -35,7 +35,7 @@ func TestWire_ConstantsAreTheServersWords(t *testing.T) {
 		}
 	}
 	for _, code := range []string{wire.CodeForbidden, wire.CodeNotFound, wire.CodeInternal} {
-		if !slices.ContainsFunc(table, func(r row) bool { return r.code == code }) {
+		if !slices.ContainsFunc(problemTable, func(r problemRow) bool { return r.code == code }) {
 			t.Errorf("no error has the code %q", code)
 		}
 	}

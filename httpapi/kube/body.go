@@ -19,12 +19,12 @@ type Body struct {
 	DryRun  bool
 }
 
-// protobufMark begins a body in protobuf. Anything else is JSON.
-var protobufMark = []byte("k8s\x00")
+// protobufPrefix begins a body in protobuf. Anything else is JSON.
+var protobufPrefix = []byte("k8s\x00")
 
 // Read reads a Lease.
 func Read(body []byte) (Body, error) {
-	if raw, ok := bytes.CutPrefix(body, protobufMark); ok {
+	if raw, ok := bytes.CutPrefix(body, protobufPrefix); ok {
 		return readProtobuf(raw)
 	}
 	var l struct {
@@ -46,12 +46,12 @@ var errVersion = errors.New("has a precondition on resourceVersion, and only uid
 // ReadDelete reads the options of a DELETE, which may be absent.
 func ReadDelete(body []byte) (Body, error) {
 	var b Body
-	raw, isProtobuf := bytes.CutPrefix(body, protobufMark)
+	raw, isProtobuf := bytes.CutPrefix(body, protobufPrefix)
 	switch {
 	case len(body) == 0:
 		return b, nil
 	case isProtobuf:
-		options, err := object(raw)
+		options, err := unwrap(raw)
 		if err != nil {
 			return b, err
 		}
@@ -89,7 +89,7 @@ func ReadDelete(body []byte) (Body, error) {
 // readProtobuf reads Unknown{2: Lease{1: ObjectMeta{1: name, 5: uid}, 2: LeaseSpec{1:
 // holderIdentity, 2: leaseDurationSeconds}}}.
 func readProtobuf(body []byte) (b Body, err error) {
-	raw, err := object(body)
+	raw, err := unwrap(body)
 	if err != nil {
 		return b, err
 	}
@@ -115,7 +115,7 @@ func readProtobuf(body []byte) (b Body, err error) {
 }
 
 // object returns the object in its envelope.
-func object(envelope []byte) (raw []byte, err error) {
+func unwrap(envelope []byte) (raw []byte, err error) {
 	err = eachField(envelope, func(n protowire.Number, text []byte, _ uint64) error {
 		if n == 2 {
 			raw = text

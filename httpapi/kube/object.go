@@ -14,11 +14,11 @@ const TokenKey = "leasehold/token"
 
 // Versions of what is answered.
 const (
-	Group        = "coordination.k8s.io/v1"
-	core         = "v1"
-	metaVersion  = "meta.k8s.io/v1"
-	microTime    = "2006-01-02T15:04:05.000000Z" // programs refuse another number of digits
-	initialEnded = "k8s.io/initial-events-end"
+	Group         = "coordination.k8s.io/v1"
+	coreVersion   = "v1"
+	metaVersion   = "meta.k8s.io/v1"
+	microTime     = "2006-01-02T15:04:05.000000Z" // programs refuse another number of digits
+	initialEndKey = "k8s.io/initial-events-end"
 )
 
 // Kind and version of an object, which programs want in every answer.
@@ -56,7 +56,7 @@ type Spec struct {
 
 // Of returns the Lease of a grant.
 func Of(name string, g *lease.Grant) Lease {
-	l := named(name, g.Token, g.Renewal)
+	l := newLease(name, g.Token, g.Renewal)
 	granted := time.UnixMilli(g.GrantedAt).UTC()
 	l.Metadata.CreationTimestamp = granted.Format(time.RFC3339)
 	l.Spec = Spec{
@@ -68,12 +68,12 @@ func Of(name string, g *lease.Grant) Lease {
 
 // Ended returns the Lease of a grant that an event has ended.
 func Ended(e lease.Event) Lease {
-	l := named(e.Name, e.Token, e.Index)
+	l := newLease(e.Name, e.Token, e.Index)
 	l.Spec.HolderIdentity = e.Holder
 	return l
 }
 
-func named(name string, token, version uint64) Lease {
+func newLease(name string, token, version uint64) Lease {
 	namespace, rest, _ := strings.Cut(name, "/")
 	number := strconv.FormatUint(token, 10)
 	return Lease{Kind: Kind{"Lease", Group}, Metadata: Metadata{
@@ -90,7 +90,7 @@ type Namespace struct {
 
 // NewNamespace returns the object of a namespace.
 func NewNamespace(name string) Namespace {
-	return Namespace{Kind{"Namespace", core}, Metadata{Name: name}}
+	return Namespace{Kind{"Namespace", coreVersion}, Metadata{Name: name}}
 }
 
 // List is a page of leases.
@@ -164,7 +164,7 @@ type Change struct {
 // InitialEnd is the change that tells a watch that all leases that there were have been sent.
 func InitialEnd(index uint64) Change {
 	return Change{"BOOKMARK", Lease{Kind: Kind{"Lease", Group}, Metadata: Metadata{
-		ResourceVersion: strconv.FormatUint(index, 10), Annotations: map[string]string{initialEnded: "true"},
+		ResourceVersion: strconv.FormatUint(index, 10), Annotations: map[string]string{initialEndKey: "true"},
 	}}}
 }
 
@@ -185,5 +185,5 @@ func NewStatus(code int, creating bool, message string) Status {
 	if code == http.StatusConflict && creating {
 		reason = "AlreadyExists"
 	}
-	return Status{Kind: Kind{"Status", core}, Status: "Failure", Code: code, Reason: reason, Message: message}
+	return Status{Kind: Kind{"Status", coreVersion}, Status: "Failure", Code: code, Reason: reason, Message: message}
 }

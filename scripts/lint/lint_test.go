@@ -130,10 +130,10 @@ func f() {
 	fmt.Fprintln(os.Stderr, fmt.Sprint())
 }
 `,
-		"cluster/a_test.go":  "package cluster\n\nimport \"fmt\"\n\nfunc Example() { fmt.Println(); panic(1) }\n",
-		"httpapi/answer.go":  "package httpapi\n\nfunc f() { panic(1) }\n",
-		"httpapi/another.go": "package httpapi\n\nfunc g() { panic(1) } // want panic\n",
-		"cli/a.go":           "package cli\n\nimport \"os\"\n\nfunc f() { os.Exit(1) }\n",
+		"cluster/a_test.go":   "package cluster\n\nimport \"fmt\"\n\nfunc Example() { fmt.Println(); panic(1) }\n",
+		"httpapi/response.go": "package httpapi\n\nfunc f() { panic(1) }\n",
+		"httpapi/another.go":  "package httpapi\n\nfunc g() { panic(1) } // want panic\n",
+		"cli/a.go":            "package cli\n\nimport \"os\"\n\nfunc f() { os.Exit(1) }\n",
 	}},
 	{"another module, and what Go passes over", map[string]string{
 		"examples/go.mod":      "module examples\n",

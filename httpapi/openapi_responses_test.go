@@ -459,7 +459,7 @@ func playBugs(t *testing.T) []answered {
 	x := &scene{t: t}
 	broken := newServer(t, brokenNode{})
 	broken.log = hclog.NewNullLogger() // the stacks are of no interest
-	broken.clusterValue.Store(&clusterIDs{cluster: []string{"c1"}})
+	broken.cachedClusterIDs.Store(&clusterIDs{cluster: []string{"c1"}})
 	for call, body := range everyCall() {
 		if slices.Contains([]string{"GET /livez", "GET /openapi.yaml"}, call) {
 			continue // they do not ask the node
@@ -522,8 +522,8 @@ var mutations = []struct{ what, old, changed string }{
 func mutate(t *testing.T, answers []answered) {
 	for _, m := range mutations {
 		t.Run(m.what, func(t *testing.T) {
-			changed := strings.Replace(description, m.old, m.changed, 1)
-			if changed == description {
+			changed := strings.Replace(openAPISpec, m.old, m.changed, 1)
+			if changed == openAPISpec {
 				t.Fatalf("openapi.yaml has no %q", m.old)
 			}
 			d, err := newDocument(changed)

@@ -6,14 +6,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketHungUp reports whether the client has closed its direction of a connection. It asks the
+// socketDisconnected reports whether the client has closed its direction of a connection. It asks the
 // kernel: Go notices only when a goroutine reads, and not at all behind unread bytes.
-func socketHungUp(conn syscall.RawConn) (hungUp bool) {
+func socketDisconnected(conn syscall.RawConn) (closed bool) {
 	err := conn.Control(func(fd uintptr) {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
 		if n, err := unix.Poll(poll, 0); err == nil && n > 0 {
-			hungUp = poll[0].Revents&(unix.POLLRDHUP|unix.POLLHUP|unix.POLLERR) != 0
+			closed = poll[0].Revents&(unix.POLLRDHUP|unix.POLLHUP|unix.POLLERR) != 0
 		}
 	})
-	return hungUp || err != nil // an error means that it was closed on our side
+	return closed || err != nil // an error means that it was closed on our side
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // answer is the successful result of a handler.
-type answer struct {
+type response struct {
 	body   any                   // marshalled to JSON, or
 	text   string                // of contentType, plain if that is empty, or
 	stream func(*stream) error   // sends events until it returns, or
@@ -33,41 +33,41 @@ type position struct{ term, index uint64 }
 
 func positionOf(e lease.Entry) position { return position{e.Term, e.Index} }
 
-func (s *Server) writeAnswer(w http.ResponseWriter, c *call, a answer) {
+func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 	switch {
-	case a.stream != nil:
+	case resp.stream != nil:
 		s.count(c, "ok", nil)
-		s.writeStream(w, c.r, a)
+		s.writeStream(w, c.r, resp)
 		return
-	case a.encode != nil:
-		if err := s.writeEncoded(w, c.r, a); err != nil {
+	case resp.encode != nil:
+		if err := s.writeEncoded(w, c.r, resp); err != nil {
 			s.log.Debug("could not send a response", "client", c.r.RemoteAddr, "error", err)
 			panic(http.ErrAbortHandler) // or the client would take it for whole
 		}
-	case a.body == nil:
-		s.write(w, http.StatusOK, cmp.Or(a.contentType, "text/plain; charset=utf-8"), []byte(a.text), a.at)
+	case resp.body == nil:
+		s.write(w, http.StatusOK, cmp.Or(resp.contentType, "text/plain; charset=utf-8"), []byte(resp.text), resp.at)
 	default:
-		s.writeJSON(w, http.StatusOK, "application/json", a.body, a.at)
+		s.writeJSON(w, http.StatusOK, "application/json", resp.body, resp.at)
 	}
-	if a.after != nil {
+	if resp.after != nil {
 		_ = http.NewResponseController(w).Flush() // the call takes effect even if its client is gone
-		a.after()
+		resp.after()
 	}
 	s.count(c, "ok", nil)
 }
 
 // writeEncoded sends a body while it is encoded.
-func (s *Server) writeEncoded(w http.ResponseWriter, r *http.Request, a answer) error {
-	s.setHeader(w.Header(), a.contentType, a.at)
+func (s *Server) writeEncoded(w http.ResponseWriter, r *http.Request, resp response) error {
+	s.setHeader(w.Header(), resp.contentType, resp.at)
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
 		return nil
 	}
 	if conn, ok := r.Context().Value(connKey{}).(*clientConn); ok {
-		conn.retained = a.retained
+		conn.retained = resp.retained
 		defer func() { conn.retained = 0 }()
 	}
-	return a.encode(w)
+	return resp.encode(w)
 }
 
 func (s *Server) writeJSON(w http.ResponseWriter, status int, contentType string, body any, at position) {
@@ -113,7 +113,7 @@ func (s *Server) setHeader(h http.Header, contentType string, at position) {
 		// directive in the page's own meta tag.
 		h["Content-Security-Policy"] = []string{"frame-ancestors 'none'"}
 	}
-	h["X-Leasehold-Node"] = s.nodeValue
+	h["X-Leasehold-Node"] = s.nodeHeaderValue
 	if ids := s.clusterIDs(); ids != nil {
 		h[clusterHeader], h[lifeHeader] = ids.cluster, ids.life
 	}

@@ -13,9 +13,9 @@ import (
 	"leasehold/strictjson"
 )
 
-// checkAnswer compares a whole body, byte for byte: clients of other languages
+// checkResponse compares a whole body, byte for byte: clients of other languages
 // see bytes, not our types.
-func checkAnswer(t *testing.T, s *Server, method, target, body, want string, index string) {
+func checkResponse(t *testing.T, s *Server, method, target, body, want string, index string) {
 	t.Helper()
 	w := do(t, s, method, target, body)
 	if got := w.Body.String(); w.Code != 200 || got != want+"\n" {
@@ -42,14 +42,14 @@ func TestServer_Writes(t *testing.T) {
 	const granted = `{"name":"jobs/a","holder":"h","token":12,"ttl_ms":10000,"remaining_ms":4500,"value":"v",` +
 		`"request_id":"r1","replayed":false,"cluster_id":"c1","term":3,"index":20}`
 
-	checkAnswer(t, s, "POST", "/v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1","value":"v","reclaim":true,"reclaim_token":9}`, granted, "20")
-	checkAnswer(t, s, "POST", "/v1/acquire?via=n2&request_id=r1", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1"}`, granted, "20")
-	checkAnswer(t, s, "POST", "/v1/renew", `{"name":"jobs/a","holder":"h","token":12}`, granted, "20")
+	checkResponse(t, s, "POST", "/v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1","value":"v","reclaim":true,"reclaim_token":9}`, granted, "20")
+	checkResponse(t, s, "POST", "/v1/acquire?via=n2&request_id=r1", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1"}`, granted, "20")
+	checkResponse(t, s, "POST", "/v1/renew", `{"name":"jobs/a","holder":"h","token":12}`, granted, "20")
 	b.outcome.Result.Lease, b.outcome.Result.Ended = nil, &lease.Ended{Index: 20}
-	checkAnswer(t, s, "POST", "/v1/release", `{"name":"jobs/a","holder":"h","token":12}`, `{"name":"jobs/a","token":12,"index":20,"already":false}`, "20")
+	checkResponse(t, s, "POST", "/v1/release", `{"name":"jobs/a","holder":"h","token":12}`, `{"name":"jobs/a","token":12,"index":20,"already":false}`, "20")
 	// A repeated release names the entry of the first one.
 	b.outcome.Result.Ended, b.outcome.Result.Already = &lease.Ended{Index: 18}, true
-	checkAnswer(t, s, "POST", "/v1/release", `{"name":"jobs/a","holder":"h","token":12}`, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
+	checkResponse(t, s, "POST", "/v1/release", `{"name":"jobs/a","holder":"h","token":12}`, `{"name":"jobs/a","token":12,"index":18,"already":true}`, "20")
 
 	want := []any{
 		lease.Acquire{Name: "jobs/a", Holder: "h", TTL: 10 * time.Second, RequestID: "r1", Value: "v", Reclaim: true, ReclaimToken: 9},
@@ -112,26 +112,26 @@ func TestServer_Reads(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
 	const place = `,"cluster_id":"c1","term":3,"index":30`
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", fakeLeaseJSON+`}`+place+`}`, "30")
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a?consistency=linearizable&via=n2", "", fakeLeaseJSON+`}`+place+`}`, "30")
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", fakeLeaseJSON+`}`+place+`}`, "30")
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a?consistency=linearizable&via=n2", "", fakeLeaseJSON+`}`+place+`}`, "30")
 
 	b.view.Remaining, b.read.LastContact = -1, 12*time.Millisecond
 	noRemaining := strings.Replace(fakeLeaseJSON, `"remaining_ms":1,`, "", 1)
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a?consistency=stale", "", noRemaining+`}`+place+
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a?consistency=stale", "", noRemaining+`}`+place+
 		`,"stale":true,"applied_index":30,"leader":{"id":"n1","address":"h1:1"},"last_contact_ms":12}`, "30")
 
 	b.view.Lease, b.view.Last, b.read.Leader, b.read.LastContact = nil, nil, cluster.Peer{}, -1
-	checkAnswer(t, s, "GET", "/v1/leases/jobs/a", "", `{"name":"jobs/a","state":"free","renewals":0,"waiters":0`+place+`}`, "30")
+	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", `{"name":"jobs/a","state":"free","renewals":0,"waiters":0`+place+`}`, "30")
 
-	checkAnswer(t, s, "GET", "/v1/leases", "", `{"leases":[],"next":"","index":30}`, "30")
+	checkResponse(t, s, "GET", "/v1/leases", "", `{"leases":[],"next":"","index":30}`, "30")
 	b.page = cluster.LeasePage{Leases: []cluster.LeaseView{{Name: "jobs/a", Lease: fakeLease, Remaining: -1}}, Next: "jobs/a"}
-	checkAnswer(t, s, "GET", "/v1/leases?prefix=jobs/&after=jobs%2FA&limit=1000&consistency=stale", "",
+	checkResponse(t, s, "GET", "/v1/leases?prefix=jobs/&after=jobs%2FA&limit=1000&consistency=stale", "",
 		`{"leases":[`+noRemaining[:strings.Index(noRemaining, `,"last"`)]+`}],"next":"jobs/a","index":30,`+
 			`"stale":true,"applied_index":30,"leader":null,"last_contact_ms":null}`, "30")
 
-	checkAnswer(t, s, "GET", "/v1/requests/r1", "", `[]`, "30")
+	checkResponse(t, s, "GET", "/v1/requests/r1", "", `[]`, "30")
 	b.views = []cluster.RequestView{{Name: "jobs/a", Holder: "h", Grant: fakeGrant}, {Name: "jobs/a", Holder: "g", Ended: fakeEnded}}
-	checkAnswer(t, s, "GET", "/v1/requests/%2e%2e?consistency=stale", "",
+	checkResponse(t, s, "GET", "/v1/requests/%2e%2e?consistency=stale", "",
 		`[{"name":"jobs/a","holder":"h","state":"granted","token":12,"index":12},`+
 			`{"name":"jobs/a","holder":"g","state":"ended","token":9,"how":"expired","index":11}]`, "30")
 
@@ -155,18 +155,18 @@ func TestServer_Reads(t *testing.T) {
 func TestServer_NodeCalls(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
-	checkAnswer(t, s, "GET", "/livez", "", `{"live":true}`, "40")
-	checkAnswer(t, s, "GET", "/readyz", "", `{"ready":true}`, "40")
-	checkAnswer(t, s, "GET", "/v1/status", "", `{"id":"n1","address":"h1:1","role":"follower","term":4,"leader":null,"cluster_id":"",`+
+	checkResponse(t, s, "GET", "/livez", "", `{"live":true}`, "40")
+	checkResponse(t, s, "GET", "/readyz", "", `{"ready":true}`, "40")
+	checkResponse(t, s, "GET", "/v1/status", "", `{"id":"n1","address":"h1:1","role":"follower","term":4,"leader":null,"cluster_id":"",`+
 		`"last_index":0,"commit_index":0,"applied_index":40,"snapshot_index":0,"state_hash":"0000000000000abc","last_contact_ms":null,`+
 		`"peers":[{"id":"n2","address":"h2:2","reachable":false,"last_heard_ms":null}],"leases":0,"waiters":0,"registers":0,"version":"v0","uptime_ms":0,"lab":false}`, "40")
-	checkAnswer(t, s, "GET", "/v1/cluster", "", `{"cluster_id":"","leader":null,"voters":0,"majority":0,"members":[]}`, "40")
+	checkResponse(t, s, "GET", "/v1/cluster", "", `{"cluster_id":"","leader":null,"voters":0,"majority":0,"members":[]}`, "40")
 	n1 := cluster.Member{Peer: cluster.Peer{ID: "n1", Address: "h1:1"}, Suffrage: "voter"}
 	n2 := cluster.Member{Peer: cluster.Peer{ID: "n2", Address: "h2:1"}, Suffrage: "nonvoter"}
 	b.members = cluster.Members{ClusterID: "c1", Voters: 1, Majority: 1, Members: []cluster.MemberStatus{
 		{Member: n1, Reachable: true}, {Member: n2, LastHeard: -1, Behind: -1, Waiting: "does not answer"},
 	}}
-	checkAnswer(t, s, "GET", "/v1/cluster", "", `{"cluster_id":"c1","leader":null,"voters":1,"majority":1,"members":[`+
+	checkResponse(t, s, "GET", "/v1/cluster", "", `{"cluster_id":"c1","leader":null,"voters":1,"majority":1,"members":[`+
 		`{"id":"n1","address":"h1:1","suffrage":"voter","reachable":true,"last_heard_ms":0,"behind":0},`+
 		`{"id":"n2","address":"h2:1","suffrage":"nonvoter","reachable":false,"waiting":"does not answer"}]}`, "40")
 	if w := do(t, s, "GET", "/version", ""); !strings.Contains(w.Body.String(), `"version":"v0","go":"go1`) {
@@ -178,7 +178,7 @@ func TestServer_NodeCalls(t *testing.T) {
 func TestServer_Log(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
-	checkAnswer(t, s, "GET", "/v1/log", "", `{"first":0,"last":0,"entries":[]}`, "40")
+	checkResponse(t, s, "GET", "/v1/log", "", `{"first":0,"last":0,"entries":[]}`, "40")
 	b.log = cluster.LogPage{First: 1, Last: 9, Entries: []cluster.LogEntry{
 		{Index: 1, Term: 1, Kind: "configuration", Members: []cluster.Member{{Peer: cluster.Peer{ID: "n1", Address: "h1:1"}, Suffrage: "voter"}}},
 		{Index: 2, Term: 1, Kind: "noop", At: 1000},
@@ -199,7 +199,7 @@ func TestServer_Log(t *testing.T) {
 			b.log.Entries[i].Kind = fsm.KindName(fsm.EncodeCommand(e.Command))
 		}
 	}
-	checkAnswer(t, s, "GET", "/v1/log?from=18446744073709551615&limit=1", "", `{"first":1,"last":9,"entries":[`+strings.Join([]string{
+	checkResponse(t, s, "GET", "/v1/log?from=18446744073709551615&limit=1", "", `{"first":1,"last":9,"entries":[`+strings.Join([]string{
 		`{"index":1,"term":1,"at":"","kind":"configuration","members":[{"id":"n1","address":"h1:1","suffrage":"voter"}]}`,
 		`{"index":2,"term":1,"at":"1970-01-01T00:00:01.000Z","kind":"noop"}`,
 		`{"index":3,"term":1,"at":"","kind":"lead","node":{"id":"n1","address":"h1:1"},"cluster_id":"c1"}`,
