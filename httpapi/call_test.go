@@ -83,7 +83,7 @@ func checkClientGaveUpBefore(t *testing.T, l net.Listener, dial func() net.Conn)
 	for call, body := range map[string]string{
 		"POST /v1/acquire": acquireBody, "POST /v1/renew": renew, "POST /v1/renew-many": many, "POST /v1/batch": batchBody,
 		"PUT /v1/registers/r": `{"value":"v"}`, "POST /v1/remove-node": `{"id":"n2"}`, "POST /v1/transfer": `{}`,
-		"DELETE " + leasesOfA + "/b": "",
+		"DELETE /apis/coordination.k8s.io/v1/namespaces/a/leases/b": "",
 	} {
 		conn := dial()
 		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: h1\r\nContent-Length: %d\r\n\r\n%s", call, len(body), body)

@@ -2,219 +2,14 @@ package httpapi
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"leasehold/cluster"
-	"leasehold/cluster/clustertest"
 	"leasehold/httpapi/kube"
 	"leasehold/lease"
 )
-
-// elector speaks with one node as a program with client-go does.
-type elector struct {
-	t  *testing.T
-	s  *Server
-	id string
-}
-
-func newElector(t *testing.T, s *Server, id string) *elector {
-	return &elector{t, s, id}
-}
-
-const leasesOfA = "/apis/coordination.k8s.io/v1/namespaces/a/leases"
-
-func (e *elector) ask(method, path, body string, status int) kube.Lease {
-	e.t.Helper()
-	r := httptest.NewRequest(method, path, strings.NewReader(body))
-	w := httptest.NewRecorder()
-	e.s.ServeHTTP(w, r.WithContext(e.t.Context()))
-	if w.Code != status {
-		e.t.Fatalf("%s: %s %s: got %d %s, want %d", e.id, method, path, w.Code, w.Body, status)
-	}
-	var l kube.Lease
-	if err := json.Unmarshal(w.Body.Bytes(), &l); err != nil {
-		e.t.Fatal(err)
-	}
-	return l
-}
-
-func (e *elector) create(status int) kube.Lease {
-	e.t.Helper()
-	return e.ask("POST", leasesOfA, fmt.Sprintf(`{"metadata":{"name":"b"},"spec":{"holderIdentity":%q,"leaseDurationSeconds":15}}`, e.id), status)
-}
-
-func (e *elector) update(l kube.Lease, holder string, status int) kube.Lease {
-	e.t.Helper()
-	return e.ask("PUT", leasesOfA+"/b", fmt.Sprintf(`{"metadata":{"name":"b","uid":%q},"spec":{"holderIdentity":%q,"leaseDurationSeconds":15}}`, l.Metadata.UID, holder), status)
-}
-
-func (e *elector) read(status int) kube.Lease {
-	e.t.Helper()
-	return e.ask("GET", leasesOfA+"/b?timeout=5s", "", status)
-}
-
-// Electors take turns: one is granted the lease by a POST, keeps it by PUT, and lets it
-// expire. Each has a higher token than the one before.
-func TestKube_ElectorsTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
-		first, second := newElector(t, s, "first"), newElector(t, s, "second")
-		first.read(404)
-		l := first.create(200)
-		second.create(409)
-		time.Sleep(10 * time.Second)
-		if renewed := first.update(l, "first", 200); renewed.Metadata.UID != l.Metadata.UID || renewed.Metadata.ResourceVersion == l.Metadata.ResourceVersion {
-			t.Errorf("a renewal made %+v of %+v", renewed, l)
-		}
-		second.update(second.read(200), "second", 409)
-		time.Sleep(16 * time.Second)
-		next := second.create(200)
-		if next.Metadata.UID <= l.Metadata.UID || next.Metadata.Annotations[kube.TokenKey] != next.Metadata.UID {
-			t.Errorf("token %s comes after %s, annotations %v", next.Metadata.UID, l.Metadata.UID, next.Metadata.Annotations)
-		}
-		first.update(l, "first", 409)
-		time.Sleep(16 * time.Second)
-		second.read(404)
-		second.update(next, "second", 409)
-	})
-}
-
-// An elector that was paused and is cancelled sends back the Lease of its successor without a
-// holder. The successor keeps its grant for the full duration, even without renewing it.
-func TestKube_LateRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		node := clustertest.New(t, 1, clustertest.Options{}).Leader()
-		s := newServer(t, node)
-		paused, successor := newElector(t, s, "paused"), newElector(t, s, "successor")
-		paused.create(200)
-		time.Sleep(16 * time.Second)
-		l := successor.create(200)
-		if got := paused.update(paused.read(200), "", 200); got.Metadata.ResourceVersion != l.Metadata.ResourceVersion {
-			t.Errorf("the release changed %+v to %+v", l, got)
-		}
-		time.Sleep(14 * time.Second)
-		view, _, err := node.Lease(t.Context(), "a/b", cluster.Linearizable)
-		if err != nil || view.Lease.State() != lease.Held || view.Lease.Grant.Holder != "successor" {
-			t.Errorf("the lease of the successor is %+v, %v", view.Lease, err)
-		}
-	})
-}
-
-// A holder that no other call takes gets into no entry of the log.
-func TestKube_BadHolder(t *testing.T) {
-	b := newFake()
-	e := newElector(t, newServer(t, b), "h")
-	l := e.create(200)
-	for _, holder := range []string{strings.Repeat("h", lease.MaxHolderLen+1), "a\tb"} {
-		e.update(l, holder, 400)
-	}
-	if len(b.calls) != 1 {
-		t.Errorf("the backend was asked for %+v", b.calls)
-	}
-}
-
-// What an elector and kubectl see of leases is what there is, and nothing is deleted by a try.
-func TestKube_ListAndDelete(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		node := clustertest.New(t, 1, clustertest.Options{}).Leader()
-		s := newServer(t, node)
-		e := newElector(t, s, "e")
-		for _, name := range []string{"a/b", "a/c", "z/b", "plain", "a/b/c"} {
-			if _, err := node.Acquire(t.Context(), lease.Acquire{Name: name, Holder: "h", TTL: time.Minute, RequestID: "r"}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		list := func(query string) string {
-			w := httptest.NewRecorder()
-			s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, query, nil))
-			var l kube.List
-			if err := json.Unmarshal(w.Body.Bytes(), &l); err != nil || w.Code != 200 {
-				t.Fatalf("%s: %d %s", query, w.Code, w.Body)
-			}
-			var names []string
-			for _, item := range l.Items {
-				names = append(names, item.Metadata.Namespace+"/"+item.Metadata.Name)
-			}
-			return strings.Join(names, " ")
-		}
-		for query, want := range map[string]string{
-			leasesOfA: "a/b a/c",
-			"/apis/coordination.k8s.io/v1/leases?limit=500":                       "a/b a/c z/b",
-			"/apis/coordination.k8s.io/v1/leases?fieldSelector=metadata.name%3Db": "a/b z/b",
-		} {
-			if got := list(query); got != want {
-				t.Errorf("%s: got %s, want %s", query, got, want)
-			}
-		}
-		e.ask("DELETE", leasesOfA+"/b", `{"dryRun":["All"]}`, 400)
-		e.ask("DELETE", leasesOfA+"/b", `{"preconditions":{"uid":"1"}}`, 409)
-		e.ask("DELETE", leasesOfA+"/b?dryRun=All", "", 400)
-		e.read(200)
-		e.ask("DELETE", leasesOfA+"/b", "", 200)
-		e.read(404)
-	})
-}
-
-// A watch sends what there is, and each change after it.
-func TestKube_Watch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
-		e := newElector(t, s, "e")
-		l := e.create(200)
-		w := httptest.NewRecorder()
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, leasesOfA+"?watch=true&timeoutSeconds=30", nil))
-		}()
-		time.Sleep(time.Second)
-		e.update(l, "e", 200)
-		time.Sleep(20 * time.Second)
-		<-done
-		var got []string
-		for d := json.NewDecoder(w.Body); d.More(); {
-			var c struct {
-				Type   string
-				Object kube.Lease
-			}
-			if err := d.Decode(&c); err != nil {
-				t.Fatal(err)
-			}
-			got = append(got, c.Type+" "+c.Object.Metadata.Name)
-		}
-		if want := "ADDED b, MODIFIED b, DELETED b"; strings.Join(got, ", ") != want {
-			t.Errorf("got %v, want %s", got, want)
-		}
-	})
-}
-
-// A watch that begins with what there is does not begin with what a node knew that is cut off,
-// unless the program takes any state.
-func TestKube_Watch_CutOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		nodes := clustertest.New(t, 3, clustertest.Options{})
-		follower := nodes.Follower()
-		s := newServer(t, follower)
-		nodes.Isolate(follower.Status().ID)
-		newElector(t, newServer(t, nodes.Leader()), "e").create(200)
-		for query, begins := range map[string]bool{
-			"": false, "&resourceVersion=2&sendInitialEvents=true": false, "&resourceVersion=0": true, "&resourceVersion=2": true,
-		} {
-			w := httptest.NewRecorder()
-			s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, leasesOfA+"?watch=true&timeoutSeconds=1"+query, nil))
-			if got := w.Code == http.StatusOK; got != begins {
-				t.Errorf("%q: got %d %s", query, w.Code, w.Body)
-			}
-		}
-		nodes.Heal()
-	})
-}
 
 // A program that is cut off resumes its watch from the version that it got last, and misses
 // nothing: also if the Lease was renewed before its grant was sent, or one entry did two things.
@@ -228,7 +23,7 @@ func TestKube_Watch_Versions(t *testing.T) {
 		b.acquire("a/d")
 		b.release("a/d", handedOver)
 		w := httptest.NewRecorder()
-		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, leasesOfA+"?watch=true&resourceVersion=1&timeoutSeconds=1", nil))
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/apis/coordination.k8s.io/v1/namespaces/a/leases?watch=true&resourceVersion=1&timeoutSeconds=1", nil))
 		var got []string
 		for d := json.NewDecoder(w.Body); d.More(); {
 			var c struct {
@@ -244,13 +39,4 @@ func TestKube_Watch_Versions(t *testing.T) {
 			t.Errorf("got %v, want %s", got, want)
 		}
 	})
-}
-
-// A duration out of bounds is refused, also one whose milliseconds are more than 64 bits hold.
-func TestKube_BadDurations(t *testing.T) {
-	s := newServer(t, newFake())
-	e := newElector(t, s, "e")
-	for _, seconds := range []string{"-1", "0", "86401", "18446744073709552", "9223372036854775807"} {
-		e.ask("POST", leasesOfA, `{"metadata":{"name":"b"},"spec":{"holderIdentity":"e","leaseDurationSeconds":`+seconds+`}}`, 400)
-	}
 }

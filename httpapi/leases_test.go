@@ -230,7 +230,7 @@ func TestUnrenewedSince_IsNeverIgnored(t *testing.T) {
 			t.Errorf("%s %s with %q: got %d %.200s", r.Method, r.URL, r.Header[unrenewedHeader], w.Code, w.Body)
 		}
 	}
-	for _, rt := range slices.Concat(routes, kubeRoutes) {
+	for _, rt := range slices.Concat(routes, kubeRoutes()) {
 		if rt.pattern != renewPath {
 			refused(conditional(rt.method, strings.NewReplacer("{$}", "", "{", "", "}", "", "...", "").Replace(rt.pattern), "", "1"))
 		}

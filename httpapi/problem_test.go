@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leasehold/cluster"
+	"leasehold/httpapi/internal/kubeapi"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
 )
@@ -170,7 +171,7 @@ func TestServer_Errors(t *testing.T) {
 // error that nobody knows.
 func TestTable_EachRowIsUsed(t *testing.T) {
 	errs := []error{
-		&plaintextError{},
+		&plaintextError{}, kubeapi.ErrNotFound,
 		fmt.Errorf("%w: x", errUnauthenticated), fmt.Errorf("%w: x", errForbidden), fmt.Errorf("%w: x", errNotFound), &methodError{}, fmt.Errorf("%w: x", errBodyTimeout),
 		fmt.Errorf("%w: x", errBodyTooLarge), fmt.Errorf("%w: x", errNoRedirect), fmt.Errorf("%w: x", errNotReady), errPanic,
 		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive,

@@ -22,7 +22,7 @@ import (
 var arrows = map[string][]string{
 	"main":         {"cli"},
 	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench"},
-	"httpapi":      {"httpapi/wire", "httpapi/kube", "cluster", "keys", "web"},
+	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
@@ -35,6 +35,9 @@ var arrows = map[string][]string{
 
 	// Tests of the client against real nodes. The package contains nothing else.
 	"client/internal/integration": {},
+
+	// The handlers of the Kubernetes API.
+	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
 
 	// What runs the command of exec and elect.
 	"supervise":          {"client", "supervise/quit", "supervise/proctree"},

@@ -1,8 +1,9 @@
-package httpapi
+package kubeapi
 
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,25 +13,28 @@ import (
 	"leasehold/utf8text"
 )
 
-// kubeIgnored are parameters that change nothing here.
-var kubeIgnored = []string{"timeout", "fieldManager", "fieldValidation", "pretty", "includeObject"}
+// ignoredParams are parameters that change nothing here.
+var ignoredParams = []string{"timeout", "fieldManager", "fieldValidation", "pretty", "includeObject"}
 
-func kubeParams(more ...string) []string { return append(more, kubeIgnored...) }
+func params(more ...string) []string { return append(more, ignoredParams...) }
 
-var kubeListParams = kubeParams("limit", "continue", "resourceVersion", "resourceVersionMatch", "fieldSelector",
+var listParams = params("limit", "continue", "resourceVersion", "resourceVersionMatch", "fieldSelector",
 	"watch", "timeoutSeconds", "allowWatchBookmarks", "sendInitialEvents")
 
-var kubeCount = strictjson.Bounds{What: "a whole number", Min: 0, Max: 1 << 31}
+var (
+	countBounds = strictjson.Bounds{What: "a whole number", Min: 0, Max: 1 << 31}
+	anyIndex    = strictjson.Bounds{What: "a whole number", Min: 0, Max: math.MaxUint64}
+)
 
-// kubeChecks validate the values of parameters. A fieldManager can be any text, and a fieldSelector
+// paramChecks validate the values of parameters. A fieldManager can be any text, and a fieldSelector
 // is checked by the list that uses it.
-var kubeChecks = map[string]func(name, value string) error{
-	"watch":                checkKubeBool,
-	"allowWatchBookmarks":  checkKubeBool,
-	"sendInitialEvents":    checkKubeBool,
-	"pretty":               checkKubeBool,
-	"limit":                checkBounds(kubeCount),
-	"timeoutSeconds":       checkBounds(kubeCount),
+var paramChecks = map[string]func(name, value string) error{
+	"watch":                checkBool,
+	"allowWatchBookmarks":  checkBool,
+	"sendInitialEvents":    checkBool,
+	"pretty":               checkBool,
+	"limit":                checkBounds(countBounds),
+	"timeoutSeconds":       checkBounds(countBounds),
 	"resourceVersion":      checkBounds(anyIndex),
 	"resourceVersionMatch": checkOneOf("NotOlderThan"), // old states are not kept, so Exact is impossible
 	"fieldValidation":      checkOneOf("Ignore", "Warn", "Strict"),
@@ -49,45 +53,38 @@ var kubeChecks = map[string]func(name, value string) error{
 	},
 }
 
-// withKubeChecks makes the routes validate their parameters before they run.
-func withKubeChecks(routes []route) []route {
-	for i, rt := range routes {
-		routes[i].serve = func(s *Server, c *call) (response, error) {
-			if err := c.checkKubeQuery(); err != nil {
-				return response{}, err
-			}
-			return rt.serve(s, c)
-		}
-	}
-	return routes
-}
-
-// checkKubeQuery validates the parameters, and removes empty ones, which Kubernetes treats as absent.
-func (c *call) checkKubeQuery() error {
-	maps.DeleteFunc(c.query, func(_, value string) bool { return value == "" })
-	for _, name := range slices.Sorted(maps.Keys(c.query)) {
-		if check := kubeChecks[name]; check != nil {
-			if err := check(name, c.query[name]); err != nil {
+// checkQuery validates the parameters, and removes empty ones, which Kubernetes treats as absent.
+func (r *Request) checkQuery() error {
+	maps.DeleteFunc(r.Query, func(_, value string) bool { return value == "" })
+	for _, name := range slices.Sorted(maps.Keys(r.Query)) {
+		if check := paramChecks[name]; check != nil {
+			if err := check(name, r.Query[name]); err != nil {
 				return err
 			}
 		}
 	}
-	switch watch := c.kubeBool("watch"); {
-	case watch && c.query["continue"] != "":
+	switch watch := r.boolParam("watch"); {
+	case watch && r.Query["continue"] != "":
 		return &lease.FieldError{Field: "continue", Detail: "is not possible in a watch"}
-	case !watch && c.query["sendInitialEvents"] != "":
+	case !watch && r.Query["sendInitialEvents"] != "":
 		return &lease.FieldError{Field: "sendInitialEvents", Detail: "is possible only in a watch"}
 	}
 	return nil
 }
 
-var kubeBools = map[string]bool{"true": true, "1": true, "false": false, "0": false}
+var boolValues = map[string]bool{"true": true, "1": true, "false": false, "0": false}
 
-// kubeBool returns a parameter that checkKubeQuery has validated, or false if it is absent.
-func (c *call) kubeBool(name string) bool { return kubeBools[strings.ToLower(c.query[name])] }
+// boolParam returns a parameter that checkQuery has validated, or false if it is absent.
+func (r *Request) boolParam(name string) bool { return boolValues[strings.ToLower(r.Query[name])] }
 
-func checkKubeBool(name, value string) error {
-	if _, ok := kubeBools[strings.ToLower(value)]; !ok {
+// integerParam returns a parameter that checkQuery has validated, or 0 if it is absent.
+func (r *Request) integerParam(name string) uint64 {
+	n, _ := anyIndex.Parse(r.Query[name])
+	return n
+}
+
+func checkBool(name, value string) error {
+	if _, ok := boolValues[strings.ToLower(value)]; !ok {
 		return badParameter(name, "true or false", value)
 	}
 	return nil
@@ -95,8 +92,10 @@ func checkKubeBool(name, value string) error {
 
 func checkBounds(bounds strictjson.Bounds) func(name, value string) error {
 	return func(name, value string) error {
-		_, err := parseInteger(name, value, bounds)
-		return err
+		if _, ok := bounds.Parse(value); !ok {
+			return badParameter(name, bounds.String(), value)
+		}
+		return nil
 	}
 }
 
@@ -113,18 +112,18 @@ func badParameter(name, want, got string) error {
 	return &lease.FieldError{Field: name, Detail: fmt.Sprintf("must be %s, not %q", want, utf8text.Clip(got))}
 }
 
-// kubeSelection is the set of Leases that a list or a watch is about.
-type kubeSelection struct{ namespace, name kubeField }
+// selector is the set of Leases that a list or a watch is about.
+type selector struct{ namespace, name fieldConditions }
 
-// kubeField is the conditions on one field of a Lease. All of them must hold.
-type kubeField struct{ is, isNot []string }
+// fieldConditions is the conditions on one field of a Lease. All of them must hold.
+type fieldConditions struct{ is, isNot []string }
 
-func (f kubeField) matches(value string) bool {
+func (f fieldConditions) matches(value string) bool {
 	return !slices.Contains(f.isNot, value) && !slices.ContainsFunc(f.is, func(want string) bool { return want != value })
 }
 
 // only returns the one value that can match, or "" if the conditions do not name one.
-func (f kubeField) only() string {
+func (f fieldConditions) only() string {
 	if len(f.is) == 0 {
 		return ""
 	}
@@ -132,21 +131,21 @@ func (f kubeField) only() string {
 }
 
 // selects reports whether a lease is a Lease, and is in the selection.
-func (k kubeSelection) selects(name string) bool {
+func (k selector) selects(name string) bool {
 	namespace, rest, ok := strings.Cut(name, "/")
 	return ok && !strings.Contains(rest, "/") && k.namespace.matches(namespace) && k.name.matches(rest)
 }
 
-// kubeSelection combines the namespace in the path with the terms of the fieldSelector.
-func (c *call) kubeSelection() (k kubeSelection, err error) {
-	if namespace := c.r.PathValue("namespace"); namespace != "" {
+// selector combines the namespace in the path with the terms of the fieldSelector.
+func (r *Request) parseSelection() (k selector, err error) {
+	if namespace := r.HTTP.PathValue("namespace"); namespace != "" {
 		if err := lease.CheckPrefix(namespace + "/"); err != nil {
 			return k, err
 		}
 		k.namespace.is = []string{namespace}
 	}
-	fields := map[string]*kubeField{"metadata.namespace": &k.namespace, "metadata.name": &k.name}
-	for term := range strings.SplitSeq(c.query["fieldSelector"], ",") {
+	fields := map[string]*fieldConditions{"metadata.namespace": &k.namespace, "metadata.name": &k.name}
+	for term := range strings.SplitSeq(r.Query["fieldSelector"], ",") {
 		if term == "" {
 			continue
 		}

@@ -1,7 +1,8 @@
-package httpapi
+package kubeapi
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"strconv"
 	"time"
@@ -12,56 +13,60 @@ import (
 	"leasehold/lease"
 )
 
-// kubeWatch sends each change of a Lease. Any node does it, for what was applied was agreed on. What
+// entriesPerWrite is the maximum number of log entries whose changes are sent in one write.
+const entriesPerWrite = 64
+
+// closedChan is always ready to be received from.
+var closedChan = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+// watchLeases sends each change of a Lease. Any node does it, for what was applied was agreed on. What
 // there was before is read from the leader, as in a list, unless the program takes any state ("0").
-func (s *Server) kubeWatch(c *call, selection kubeSelection) (response, error) {
-	w := &kubeWatcher{server: s, call: c, selection: selection, table: wantsTable(c.r), initialEnd: c.kubeBool("sendInitialEvents")}
-	from, err := c.integer("resourceVersion", anyIndex, 0)
-	if err != nil {
-		return response{}, err
-	}
-	seconds, err := c.integer("timeoutSeconds", kubeCount, 0)
-	if err != nil {
-		return response{}, err
-	}
-	w.lasts = time.Duration(seconds) * time.Second
+func watchLeases(r *Request, selection selector) (Response, error) {
+	w := &watcher{backend: r.Backend, server: r.Server, selection: selection, table: wantsTable(r.HTTP), initialEnd: r.boolParam("sendInitialEvents")}
+	w.timeout = time.Duration(r.integerParam("timeoutSeconds")) * time.Second
+	from := r.integerParam("resourceVersion")
 	if from == 0 || w.initialEnd {
 		consistency := cluster.Linearizable
-		if c.query["resourceVersion"] == "0" {
+		if r.Query["resourceVersion"] == "0" {
 			consistency = cluster.Stale
 		}
-		pages, err := s.kubePages(c, selection, consistency)
+		pages, err := firstPage(r, selection, consistency)
 		if err != nil {
-			return response{}, err
+			return Response{}, err
 		}
 		from = pages.first.Index
-		if w.initialEnd || c.query["sendInitialEvents"] == "" {
+		if w.initialEnd || r.Query["sendInitialEvents"] == "" {
 			w.initial = pages
 		}
 	}
-	page := s.backend.Events(from, 1)
+	page := r.Backend.Events(from, 1)
 	if from < page.Floor {
-		return response{}, &compactedError{from, page.Floor}
+		return Response{}, r.Server.Compacted(from, page.Floor)
 	}
-	c.cancelOnKeyRemoval()
+	w.ctx = r.Server.CancelOnKeyRemoval()
 	w.sent = from
-	return response{stream: w.run, at: positionOf(page.Applied), contentType: "application/json"}, nil
+	return Response{Stream: w.run, At: page.Applied}, nil
 }
 
-// kubeWatcher is one reader of changes.
-type kubeWatcher struct {
-	server     *Server
-	call       *call
-	selection  kubeSelection
+// watcher is one reader of changes.
+type watcher struct {
+	backend    Backend
+	server     Server
+	ctx        context.Context // the context of the request
+	selection  selector
 	table      bool
-	initial    *kubePages // the Leases to send first; may be nil
+	initial    *pager // the Leases to send first; may be nil
 	initialEnd bool
-	lasts      time.Duration // 0: until the reader leaves
+	timeout    time.Duration // 0: until the reader leaves
 	sent       uint64        // every change up to this index has been sent
 }
 
 // sendInitial sends the Leases that exist when the watch begins.
-func (w *kubeWatcher) sendInitial(out *stream) error {
+func (w *watcher) sendInitial(out Stream) error {
 	pages := w.initial
 	w.initial = nil // the watch may last long
 	var b bytes.Buffer
@@ -73,11 +78,11 @@ func (w *kubeWatcher) sendInitial(out *stream) error {
 			}
 			w.write(&b, "ADDED", l)
 		}
-		return out.sendUpTo(w.sent, b.Bytes())
+		return out.SendUpTo(w.sent, b.Bytes())
 	})
 }
 
-func (w *kubeWatcher) run(out *stream) error {
+func (w *watcher) run(out Stream) error {
 	if w.initial != nil {
 		if err := w.sendInitial(out); err != nil {
 			return err
@@ -85,31 +90,31 @@ func (w *kubeWatcher) run(out *stream) error {
 	}
 	var b bytes.Buffer
 	if w.initialEnd {
-		encodeJSON(&b, kube.InitialEnd(w.sent))
+		appendJSON(&b, kube.InitialEnd(w.sent))
 	}
 	// Even without data this flushes the headers, for which the Watch call of client-go waits.
-	if err := out.send(b.Bytes()); err != nil {
+	if err := out.Send(b.Bytes()); err != nil {
 		return err
 	}
-	var over <-chan time.Time
-	if w.lasts > 0 {
-		timer := time.NewTimer(w.lasts)
+	var timedOut <-chan time.Time
+	if w.timeout > 0 {
+		timer := time.NewTimer(w.timeout)
 		defer timer.Stop()
-		over = timer.C
+		timedOut = timer.C
 	}
 	for {
-		page := w.server.backend.Events(w.sent, eventsPerWrite)
+		page := w.backend.Events(w.sent, entriesPerWrite)
 		b.Reset()
 		if w.sent < page.Floor {
-			p, _ := problem(&compactedError{w.sent, page.Floor})
-			encodeJSON(&b, kube.Change{Type: "ERROR", Object: kube.NewStatus(p.Status, false, p.Detail)})
-			return out.send(b.Bytes())
+			p := w.server.Problem(w.server.Compacted(w.sent, page.Floor))
+			appendJSON(&b, kube.Change{Type: "ERROR", Object: kube.NewStatus(p.Status, false, p.Detail)})
+			return out.Send(b.Bytes())
 		}
 		for _, e := range page.Entries {
 			w.writeEntry(&b, e)
 		}
 		w.sent = max(w.sent, page.UpTo)
-		if err := out.sendUpTo(w.sent, b.Bytes()); err != nil {
+		if err := out.SendUpTo(w.sent, b.Bytes()); err != nil {
 			return err
 		}
 		news := page.News
@@ -117,9 +122,9 @@ func (w *kubeWatcher) run(out *stream) error {
 			news = closedChan // there is more already
 		}
 		select {
-		case <-out.ctx.Done():
+		case <-out.Done():
 			return nil
-		case <-over:
+		case <-timedOut:
 			return nil
 		case <-news:
 		}
@@ -128,14 +133,14 @@ func (w *kubeWatcher) run(out *stream) error {
 
 // The kinds of events that change a Lease.
 var (
-	kubeMakes = []lease.Kind{lease.KindGranted, lease.KindRenewed}
-	kubeEnds  = []lease.Kind{lease.KindReleased, lease.KindExpired, lease.KindReclaimed, lease.KindRevoked}
+	activeKinds = []lease.Kind{lease.KindGranted, lease.KindRenewed}
+	endingKinds = []lease.Kind{lease.KindReleased, lease.KindExpired, lease.KindReclaimed, lease.KindRevoked}
 )
 
 // writeEntry writes what an entry has done to Leases. A program that is cut off resumes from the
 // resourceVersion that it got last. So that is of the entry, though the Lease may have been renewed
 // since, and of the entry before while there is more of this one.
-func (w *kubeWatcher) writeEntry(b *bytes.Buffer, entry *fsm.EventEntry) {
+func (w *watcher) writeEntry(b *bytes.Buffer, entry *fsm.EventEntry) {
 	var leases []kube.Lease
 	var kinds []string
 	for _, e := range entry.Events {
@@ -154,13 +159,13 @@ func (w *kubeWatcher) writeEntry(b *bytes.Buffer, entry *fsm.EventEntry) {
 }
 
 // changeOf returns what an event has made of a Lease, no kind if it is none of this watch.
-func (w *kubeWatcher) changeOf(e lease.Event) (kind string, l kube.Lease) {
+func (w *watcher) changeOf(e lease.Event) (kind string, l kube.Lease) {
 	switch {
 	case e.Register || !w.selection.selects(e.Name):
-	case slices.Contains(kubeEnds, e.Kind):
+	case slices.Contains(endingKinds, e.Kind):
 		return "DELETED", kube.Ended(e)
-	case slices.Contains(kubeMakes, e.Kind):
-		view, _, err := w.server.backend.Lease(w.call.r.Context(), e.Name, cluster.Stale)
+	case slices.Contains(activeKinds, e.Kind):
+		view, _, err := w.backend.Lease(w.ctx, e.Name, cluster.Stale)
 		if err != nil || view.Lease.State() != lease.Held || view.Lease.Grant.Token != e.Token {
 			break // a later event tells what has become of it
 		}
@@ -172,10 +177,10 @@ func (w *kubeWatcher) changeOf(e lease.Event) (kind string, l kube.Lease) {
 	return "", l
 }
 
-func (w *kubeWatcher) write(b *bytes.Buffer, what string, l kube.Lease) {
-	change := kube.Change{Type: what, Object: l}
+func (w *watcher) write(b *bytes.Buffer, changeType string, l kube.Lease) {
+	change := kube.Change{Type: changeType, Object: l}
 	if w.table {
 		change.Object = kube.TableOf(kube.List{Items: []kube.Lease{l}})
 	}
-	encodeJSON(b, change)
+	appendJSON(b, change)
 }

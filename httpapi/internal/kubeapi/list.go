@@ -1,4 +1,4 @@
-package httpapi
+package kubeapi
 
 import (
 	"bytes"
@@ -11,52 +11,52 @@ import (
 	"leasehold/lease"
 )
 
-func (s *Server) kubeList(c *call) (response, error) {
-	selection, err := c.kubeSelection()
+func listLeases(r *Request) (Response, error) {
+	selection, err := r.parseSelection()
 	if err != nil {
-		return response{}, err
+		return Response{}, err
 	}
-	if c.kubeBool("watch") {
-		return s.kubeWatch(c, selection)
+	if r.boolParam("watch") {
+		return watchLeases(r, selection)
 	}
-	limit, err := c.integer("limit", kubeCount, 0)
+	limit := r.integerParam("limit")
+	pages, err := firstPage(r, selection, cluster.Linearizable)
 	if err != nil {
-		return response{}, err
+		return Response{}, err
 	}
-	pages, err := s.kubePages(c, selection, cluster.Linearizable)
-	if err != nil {
-		return response{}, err
-	}
-	at, table := position{pages.first.Term, pages.first.Index}, wantsTable(c.r)
+	at, table := lease.Entry{Term: pages.first.Term, Index: pages.first.Index}, wantsTable(r.HTTP)
 	if limit == 0 && pages.more {
-		c.cancelOnKeyRemoval()
-		send := func(out *stream) error { return sendKubeList(out, pages, table) }
-		return response{stream: send, at: at, contentType: "application/json"}, nil
+		r.Server.CancelOnKeyRemoval()
+		send := func(out Stream) error { return sendList(out, pages, table) }
+		return Response{Stream: send, At: at}, nil
 	}
 	items, next := pages.items, ""
 	if limit > 0 { // Kubernetes allows a page to be shorter than its limit
 		if items, next, err = pages.take(int(min(limit, cluster.MaxPage))); err != nil {
-			return response{}, err
+			return Response{}, err
 		}
 	}
-	return response{body: kubeListBody(kube.NewList(items, at.index, next), table), at: at}, nil
+	return Response{Body: listBody(kube.NewList(items, at.Index, next), table), At: at}, nil
 }
 
-func kubeListBody(list kube.List, table bool) any {
+func listBody(list kube.List, table bool) any {
 	if table {
 		return kube.TableOf(list)
 	}
 	return list
 }
 
-// sendKubeList sends one list or table with the Leases of all pages, holding one page in memory at
+// sendList sends one list or table with the Leases of all pages, holding one page in memory at
 // a time. After an error the JSON is incomplete, so a client cannot mistake it for the whole list.
-func sendKubeList(out *stream, pages *kubePages, table bool) error {
-	out.sent.Store(math.MaxUint64) // the reader of a list cannot fall behind the log
+func sendList(out Stream, pages *pager, table bool) error {
+	// A list does not follow the log, so its client must never count as falling behind.
+	if err := out.SendUpTo(math.MaxUint64, nil); err != nil {
+		return err
+	}
 	// The array of items or rows is the last field, so the elements go before this ending.
 	const ending = "]}\n"
 	var b bytes.Buffer
-	encodeJSON(&b, kubeListBody(kube.NewList([]kube.Lease{}, pages.first.Index, ""), table))
+	appendJSON(&b, listBody(kube.NewList([]kube.Lease{}, pages.first.Index, ""), table))
 	b.Truncate(b.Len() - len(ending))
 	separator := ""
 	err := pages.each(func(items []kube.Lease) error {
@@ -64,28 +64,28 @@ func sendKubeList(out *stream, pages *kubePages, table bool) error {
 			b.WriteString(separator)
 			separator = ","
 			if table {
-				encodeJSON(&b, kube.TableOf(kube.List{Items: []kube.Lease{l}}).Rows[0])
+				appendJSON(&b, kube.TableOf(kube.List{Items: []kube.Lease{l}}).Rows[0])
 			} else {
-				encodeJSON(&b, l)
+				appendJSON(&b, l)
 			}
 		}
 		defer b.Reset()
-		return out.send(b.Bytes())
+		return out.Send(b.Bytes())
 	})
 	if err != nil {
 		return err
 	}
-	return out.send([]byte(ending))
+	return out.Send([]byte(ending))
 }
 
-// kubePages reads the Leases of a selection, one page of the table at a time.
+// pager reads the Leases of a selection, one page of the table at a time.
 //
 // The first page has the consistency that the client asked for. Later pages come from this node's
 // state, which is at least as new, so a watch from the index of the first page misses nothing.
-type kubePages struct {
+type pager struct {
 	backend   Backend
 	ctx       context.Context
-	selection kubeSelection
+	selection selector
 	query     cluster.LeaseQuery // of the next page
 
 	first cluster.Read // the state that the first page came from
@@ -93,11 +93,11 @@ type kubePages struct {
 	more  bool         // another page follows
 }
 
-// kubePages reads the first page.
-func (s *Server) kubePages(c *call, selection kubeSelection, consistency cluster.Consistency) (p *kubePages, err error) {
-	p = &kubePages{
-		backend: s.backend, ctx: c.r.Context(), selection: selection,
-		query: cluster.LeaseQuery{After: c.query["continue"], Limit: cluster.MaxPage},
+// firstPage returns a pager that has read the first page.
+func firstPage(r *Request, selection selector, consistency cluster.Consistency) (p *pager, err error) {
+	p = &pager{
+		backend: r.Backend, ctx: r.HTTP.Context(), selection: selection,
+		query: cluster.LeaseQuery{After: r.Query["continue"], Limit: cluster.MaxPage},
 	}
 	namespace, name := selection.namespace.only(), selection.name.only()
 	if namespace != "" {
@@ -113,7 +113,7 @@ func (s *Server) kubePages(c *call, selection kubeSelection, consistency cluster
 }
 
 // read replaces the current page with the next one.
-func (p *kubePages) read(consistency cluster.Consistency) (cluster.Read, error) {
+func (p *pager) read(consistency cluster.Consistency) (cluster.Read, error) {
 	page, read, err := p.backend.Leases(p.ctx, p.query, consistency)
 	if err != nil {
 		return read, err
@@ -145,7 +145,7 @@ func skipToName(last, name string) string {
 }
 
 // each calls f with the current page and with every later one.
-func (p *kubePages) each(f func([]kube.Lease) error) error {
+func (p *pager) each(f func([]kube.Lease) error) error {
 	for {
 		if err := f(p.items); err != nil || !p.more {
 			return err
@@ -157,7 +157,7 @@ func (p *kubePages) each(f func([]kube.Lease) error) error {
 }
 
 // take returns up to limit Leases, and the name after which the list continues, or "" at its end.
-func (p *kubePages) take(limit int) (items []kube.Lease, next string, err error) {
+func (p *pager) take(limit int) (items []kube.Lease, next string, err error) {
 	items = p.items
 	for len(items) < limit && p.more {
 		if _, err := p.read(cluster.Stale); err != nil {

@@ -1,4 +1,4 @@
-package httpapi
+package kubeapi_test
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/httpapi"
 	"leasehold/httpapi/kube"
 	"leasehold/lease"
 )
@@ -37,7 +38,7 @@ func (b *pagedBackend) Leases(ctx context.Context, q cluster.LeaseQuery, c clust
 	return page, read, err
 }
 
-func serverWithLeases(t *testing.T, names ...string) (*Server, *pagedBackend) {
+func serverWithLeases(t *testing.T, names ...string) (*httpapi.Server, *pagedBackend) {
 	t.Helper()
 	b := &pagedBackend{Node: clustertest.New(t, 1, clustertest.Options{}).Leader()}
 	for chunk := range slices.Chunk(names, 500) {
@@ -59,7 +60,7 @@ func numberedNames(namespace string, count int) (names []string) {
 	return names
 }
 
-func kubeRequest(s *Server, target string) *httptest.ResponseRecorder {
+func kubeRequest(s *httpapi.Server, target string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, target, nil))
 	return w
