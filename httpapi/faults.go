@@ -2,10 +2,7 @@ package httpapi
 
 import (
 	"fmt"
-	"net/http"
-	"strings"
 
-	"leasehold/cluster"
 	"leasehold/faults"
 	"leasehold/faults/lab"
 	"leasehold/httpapi/wire"
@@ -97,23 +94,4 @@ func (s *Server) faultsOf(list []*lab.Active) wire.Faults {
 
 func faultOf(a *lab.Active) wire.Fault {
 	return wire.Fault{ID: a.ID, RemainingMillis: ceilMillis(a.Remaining()), Fault: a.Fault}
-}
-
-// dropReply closes the connection instead of answering, if a fault says so and this node
-// has carried out the request. The rest of the node takes the answer for sent: a node
-// cannot know that an answer was lost on its way.
-func (s *Server) dropReply(c *call, a response, err error) {
-	path, writes := c.r.URL.Path, c.r.Method != http.MethodGet && c.r.Method != http.MethodHead
-	if s.lab.Empty() || !carriedOut(err) || strings.HasPrefix(path, faultsPath) || !s.lab.DropsReply(path, writes) {
-		return
-	}
-	if a.after != nil {
-		a.after()
-	}
-	panic(http.ErrAbortHandler)
-}
-
-// carriedOut reports whether a request got as far as the log, if it is a write.
-func carriedOut(err error) bool {
-	return err == nil || as[*cluster.Refusal](err) || as[*cluster.Unknown](err)
 }

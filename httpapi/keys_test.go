@@ -94,7 +94,7 @@ func TestServer_Keys_EveryRoute(t *testing.T) {
 	b.reg = &lease.Register{Name: "jobs/a"}
 	b.outcome.Result.Register, b.outcome.Result.Ended = b.reg, fakeEnded
 	s := newServer(t, b)
-	s.lab = lab.New(hclog.NewNullLogger(), 1)
+	s.enableLab(lab.New(hclog.NewNullLogger(), 1))
 	k := askForKeys(t, s)
 	for _, rt := range routes {
 		body, known := writesTo[keyOf(rt)]

@@ -324,7 +324,7 @@ func playFaults(t *testing.T) []answered {
 	x := newScene(t, 1, nil)
 	node := x.cluster.Leader()
 	x.servers["lab"] = newServer(t, node)
-	x.servers["lab"].lab = lab.New(nil, 1)
+	x.servers["lab"].enableLab(lab.New(nil, 1))
 	x.say("lab", "GET /v1/faults", "", 200)
 	for _, kind := range faults.NodeKinds() {
 		body := `{"fault":"` + string(kind) + `","duration_ms":600000`

@@ -33,6 +33,15 @@ type position struct{ term, index uint64 }
 
 func positionOf(e lease.Entry) position { return position{e.Term, e.Index} }
 
+// writeResult sends what a handler has returned: a problem if err is not nil, and resp otherwise.
+func (s *Server) writeResult(w http.ResponseWriter, c *call, resp response, err error) {
+	if err != nil {
+		s.writeProblem(w, c, err)
+		return
+	}
+	s.writeResponse(w, c, resp)
+}
+
 func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 	switch {
 	case resp.stream != nil:
@@ -105,9 +114,6 @@ func (s *Server) setHeader(h http.Header, contentType string, at position) {
 	}
 	h["Content-Type"] = []string{contentType}
 	h["Cache-Control"] = []string{"no-store"} // it is true at that index only
-	if s.lab != nil {
-		h["Date"] = []string{s.lab.WallTime().UTC().Format(http.TimeFormat)}
-	}
 	if strings.HasPrefix(contentType, "text/html") {
 		// Another site could frame the web UI and trick its user into clicking. Browsers ignore this
 		// directive in the page's own meta tag.

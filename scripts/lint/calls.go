@@ -40,7 +40,7 @@ var calls = []struct {
 // an answer that is no JSON.
 var mayPanic = []string{
 	"fence/middleware.go", "fsm/command.go",
-	"httpapi/response.go", "httpapi/events.go", "httpapi/faults.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
+	"httpapi/response.go", "httpapi/events.go", "httpapi/lab.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
 }
 
 func isProgram(s *source) bool { return s.tree.Name.Name == "main" || s.pkg == "cli" }
