@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -63,6 +64,14 @@ type stoppedError struct{ cause error }
 
 func (e *stoppedError) Error() string { return e.cause.Error() }
 func (e *stoppedError) Unwrap() error { return e.cause }
+
+// markStopped wraps err in a stoppedError if it is the cause with which ctx was canceled.
+func markStopped(ctx context.Context, err error) error {
+	if cause := context.Cause(ctx); cause != nil && errors.Is(err, cause) {
+		return &stoppedError{err}
+	}
+	return err
+}
 
 // endingSignal returns the signal by which this process is to end, 0 if it is to exit.
 func endingSignal(err error) syscall.Signal {

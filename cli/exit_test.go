@@ -22,3 +22,10 @@ func TestReport_NobodyAtTheDefaults(t *testing.T) {
 		}
 	}
 }
+
+// The exit code of a refused write is 1; 123 is for leases that are lost.
+func TestExitCode_StaleToken(t *testing.T) {
+	if code := exitCode(&client.Error{Problem: wire.Problem{Code: "stale_token"}}); code != exitError {
+		t.Errorf("exit code %d, want %d", code, exitError)
+	}
+}

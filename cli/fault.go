@@ -2,13 +2,17 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/schedule"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
 )
@@ -192,4 +196,198 @@ func (p *program) oneServer(c *urfave.Context, a *access) (string, error) {
 		return "", usagef(c, "a fault is that of one node; say which with --server HOST:PORT")
 	}
 	return servers[0], nil
+}
+
+func (p *program) faultListCommand() *urfave.Command {
+	a := newAccess()
+	return &urfave.Command{
+		Name:        "list",
+		Usage:       "show what is made to go wrong, in all nodes",
+		UsageText:   "leasehold fault list [--server HOST:PORT,…]",
+		Description: "Asks the given nodes and the members they know of, as status does. Exits 0 if any node answers.",
+		Flags:       a.flags(),
+		Action:      func(c *urfave.Context) error { return p.listFaults(c, a) },
+	}
+}
+
+func (p *program) listFaults(c *urfave.Context, a *access) error {
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	cl, err := p.client(c, a)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	nodes := p.askNodes(c.Context, a, cl)
+	answered := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
+	if a.json {
+		lists := make([]wire.Faults, len(answered))
+		for i, n := range answered {
+			lists[i] = wire.Faults{Node: n.ID, Faults: append([]wire.Fault{}, n.status.Faults...)}
+		}
+		if err := printLines(p, lists); err != nil {
+			return err
+		}
+	} else if err := p.printFaults(nodes); err != nil {
+		return err
+	}
+	if len(answered) == 0 {
+		return noneAnswered(c.Context, nodes)
+	}
+	return nil
+}
+
+func (p *program) printFaults(nodes []node) error {
+	t := newTable(p.stdout)
+	t.row("NODE", "ID", "FAULT", "REMAINING")
+	for _, n := range nodes {
+		switch {
+		case n.err != nil:
+			t.row(cmp.Or(n.ID, "?"), "-", "unreachable: "+why(n.err), "-")
+		case !n.status.Lab:
+			t.row(n.ID, "-", "none, it was not started with --lab", "-")
+		case len(n.status.Faults) == 0:
+			t.row(n.ID, "-", "none", "-")
+		}
+		for _, f := range n.status.Faults {
+			t.row(n.ID, f.ID, f.Fault.String(), span(time.Duration(f.RemainingMillis)*time.Millisecond))
+		}
+	}
+	return t.flush()
+}
+
+func (p *program) faultHealCommand() *urfave.Command {
+	a := newAccess()
+	return &urfave.Command{
+		Name:      "heal",
+		Usage:     "end faults now",
+		UsageText: "leasehold fault heal [--server HOST:PORT,…] [ID]",
+		Description: "Ends all faults of the given nodes, or the one with that ID of the one node that is given. It cannot reach a\n" +
+			"node that is cut off from clients; such a fault ends when its time is over.",
+		Flags:  a.flags(),
+		Action: func(c *urfave.Context) error { return p.healFaults(c, a) },
+	}
+}
+
+func (p *program) healFaults(c *urfave.Context, a *access) error {
+	if c.NArg() > 1 {
+		return usagef(c, "one ID is expected, but there are %d", c.NArg())
+	}
+	id, servers := c.Args().First(), p.addresses(a)
+	if id != "" {
+		if _, err := p.oneServer(c, a); err != nil {
+			return err
+		}
+	}
+	cl, err := p.client(c, a)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	var failed []error
+	for _, server := range servers {
+		healed, err := cl.HealFault(c.Context, server, id)
+		if err != nil {
+			failed = append(failed, err)
+			continue
+		}
+		if err := p.printHealed(a, healed); err != nil {
+			return err
+		}
+	}
+	return errors.Join(failed...)
+}
+
+func (p *program) printHealed(a *access, healed wire.Faults) error {
+	if a.json {
+		return p.printJSON(healed)
+	}
+	if len(healed.Faults) == 0 {
+		_, err := fmt.Fprintf(p.stdout, "%s: nothing to heal\n", healed.Node)
+		return err
+	}
+	for _, f := range healed.Faults {
+		if _, err := fmt.Fprintf(p.stdout, "%s: healed %s, %s\n", healed.Node, f.ID, f.Fault); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type scheduleFlags struct {
+	*access
+	file string
+}
+
+func (p *program) playSchedule(c *urfave.Context, f *scheduleFlags) error {
+	if err := noArguments(c); err != nil {
+		return err
+	}
+	steps, err := p.readSchedule(c, f.file)
+	if err != nil {
+		return err
+	}
+	for i, step := range steps {
+		if step.Kind.OfProcess() {
+			return usagef(c, "--schedule: step %d is %s on %s, which takes one who can start and stop the process; this command plays what nodes do to themselves", i+1, step.Kind, step.Node)
+		}
+	}
+	cl, err := p.client(c, f.access)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	player := &schedule.Player{
+		API: cl, Addresses: make(map[string]string),
+		Leader: func(ctx context.Context) string { return latestLeader(p.askNodes(ctx, f.access, cl)) },
+		Injected: func(step faults.Step, id string, fault wire.Fault) error {
+			return p.printStep(f.access, step, id, fault)
+		},
+		Failed: func(err error) { fmt.Fprintln(p.stderr, err) },
+	}
+	nodes := p.askNodes(c.Context, f.access, cl)
+	for _, n := range nodes {
+		if n.ID != "" {
+			player.Addresses[n.ID] = n.Address
+		}
+	}
+	if len(player.Addresses) == 0 {
+		return noneAnswered(c.Context, nodes)
+	}
+	return player.Run(c.Context, steps)
+}
+
+// readSchedule reads the file of --schedule.
+func (p *program) readSchedule(c *urfave.Context, file string) (faults.Schedule, error) {
+	steps, err := interruptible(c.Context, func() (faults.Schedule, error) {
+		if file == "-" {
+			return faults.ReadSchedule(p.stdin)
+		}
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		return faults.ReadSchedule(f)
+	})
+	if err == nil && len(steps) == 0 {
+		err = errors.New("there is no step in it")
+	}
+	if err != nil {
+		err = acceptable(c, fmt.Errorf("--schedule: %w", err))
+	}
+	return steps, err
+}
+
+func (p *program) printStep(a *access, step faults.Step, id string, begun wire.Fault) error {
+	if a.json {
+		return p.printJSON(struct {
+			At   int64  `json:"at_ms"`
+			Node string `json:"node"`
+			wire.Fault
+		}{step.AtMillis, id, begun})
+	}
+	_, err := fmt.Fprintf(p.stdout, "%8v  %s: %s %s\n", step.At(), id, begun.ID, begun.Fault)
+	return err
 }

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/client"
 	"leasehold/lease"
 )
 
@@ -108,6 +110,52 @@ func (t token) String() string {
 	return strconv.FormatUint(uint64(t), 10)
 }
 
+// byteSize is the value of a flag for a positive number of bytes. It is 0 if the flag is not set.
+type byteSize int64
+
+var byteUnits = map[string]int64{
+	"": 1, "B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12,
+	"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
+}
+
+func (b *byteSize) Set(text string) error {
+	unit := strings.TrimLeft(text, "0123456789")
+	count, err := strconv.ParseInt(strings.TrimSuffix(text, unit), 10, 64)
+	factor, known := byteUnits[strings.TrimSpace(unit)]
+	switch {
+	case !known || errors.Is(err, strconv.ErrSyntax):
+		return errors.New("a size is a whole number with an optional unit, such as 65536, 500MB or 2GiB")
+	case err != nil || count > math.MaxInt64/factor:
+		return errors.New("the size is too large")
+	case count == 0:
+		return errors.New("a size must be more than 0")
+	}
+	*b = byteSize(count * factor)
+	return nil
+}
+
+func (b *byteSize) String() string { return strconv.FormatInt(int64(*b), 10) }
+
+// logIndex is a place in the log on the command line. Unlike a token it may be 0,
+// and 0 is not the same as none.
+type logIndex struct{ given *uint64 }
+
+func (i *logIndex) Set(text string) error {
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return errors.New("an index is a whole number, 0 or more")
+	}
+	i.given = &n
+	return nil
+}
+
+func (i *logIndex) String() string {
+	if i == nil || i.given == nil {
+		return ""
+	}
+	return strconv.FormatUint(*i.given, 10)
+}
+
 // The flags of an acquire, which several commands make.
 
 func holderFlag(holder *string) urfave.Flag {
@@ -157,4 +205,15 @@ func (g *grantFlags) check(c *urfave.Context) (name string, err error) {
 // grantUsage is the form of renew and release.
 func grantUsage(command, more string) string {
 	return fmt.Sprintf("leasehold %s --holder HOLDER --token TOKEN %sNAME", command, more)
+}
+
+func staleFlag(stale *bool) urfave.Flag {
+	return &urfave.BoolFlag{Name: "stale", Destination: stale, Usage: "take the answer of any node, however old, such as without a quorum"}
+}
+
+func consistency(stale bool) client.Consistency {
+	if stale {
+		return client.Stale
+	}
+	return client.Linearizable
 }

@@ -6,7 +6,6 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/client"
 	"leasehold/httpapi/wire"
 )
 
@@ -25,17 +24,6 @@ func (p *program) getCommand() *urfave.Command {
 		Flags:       append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
 		Action:      func(c *urfave.Context) error { return p.get(c, f) },
 	}
-}
-
-func staleFlag(stale *bool) urfave.Flag {
-	return &urfave.BoolFlag{Name: "stale", Destination: stale, Usage: "take the answer of any node, however old, such as without a quorum"}
-}
-
-func consistency(stale bool) client.Consistency {
-	if stale {
-		return client.Stale
-	}
-	return client.Linearizable
 }
 
 func (p *program) get(c *urfave.Context, f *getFlags) error {

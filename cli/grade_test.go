@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"leasehold/cli/internal/grade"
 )
 
 // results writes what labs have left into a folder of that name.
@@ -39,7 +41,7 @@ func TestGrade(t *testing.T) {
 		"alice    04-quorum  failed  -                   0 of 0\n"+
 		"bob      03-pause   passed  -                   1 of 2\n", "")
 
-	var all struct{ Students []grades }
+	var all struct{ Students []grade.Student }
 	if err := json.Unmarshal([]byte(run(t, "", "grade", "--json", alice, bob).stdout), &all); err != nil {
 		t.Fatal(err)
 	}

@@ -1,18 +1,16 @@
 package cli
 
 import (
-	"context"
-	"errors"
+	"fmt"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/hold"
 	"leasehold/client"
 	"leasehold/lease"
+	"leasehold/timeline"
 )
-
-// labs is the heading in the help for commands with which one learns.
-const labs = "Labs"
 
 type holdFlags struct {
 	*access
@@ -79,9 +77,6 @@ func (f *holdFlags) check(c *urfave.Context) (name string, err error) {
 	return name, nil
 }
 
-// errForOver ends a hold as --for says.
-var errForOver = errors.New("the time of --for is over")
-
 func (p *program) hold(c *urfave.Context, f *holdFlags) error {
 	name, err := f.check(c)
 	if err != nil {
@@ -97,15 +92,17 @@ func (p *program) hold(c *urfave.Context, f *holdFlags) error {
 	if err != nil {
 		return err
 	}
-	h := &holder{program: p, flags: f, api: cl.API(), lease: l}
-	// Whatever ends the hold ends this context: the loss of the lease, a signal, --for,
-	// and an output that takes no more.
-	ctx, stop := context.WithCancelCause(l.Context())
-	defer stop(nil)
-	h.stop = stop
-	defer context.AfterFunc(c.Context, func() { stop(&stoppedError{context.Cause(c.Context)}) })()
-	if f.lasting > 0 {
-		defer time.AfterFunc(f.lasting.duration(), func() { stop(errForOver) }).Stop()
+	return markStopped(c.Context, hold.Run(c.Context, cl.API(), l, hold.Config{
+		Duration: f.lasting.duration(), Register: f.register, Work: f.work.duration(), Unfenced: f.unfenced,
+		Report: func(l timeline.Line) error { return p.printHoldLine(f, l) },
+	}))
+}
+
+func (p *program) printHoldLine(f *holdFlags, l timeline.Line) error {
+	if f.json {
+		return p.printJSON(l)
 	}
-	return h.hold(ctx)
+	at, _ := time.Parse(time.RFC3339, l.At)
+	_, err := fmt.Fprintf(p.stdout, "%s  %s\n", at.Local().Format("15:04:05.000"), printable(l.Sentence()))
+	return err
 }

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/cli/internal/hold"
 	"leasehold/httpapi/wire"
 	"leasehold/timeline"
 )
@@ -69,20 +70,20 @@ func TestHold_LateWrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := alone(t)
-			hold := func(name string, more ...string) *holdProcess {
+			startCounter := func(name string, more ...string) *holdProcess {
 				args := append([]string{"--holder", name, "--count", "n", "a"}, more...)
 				return startHolder(t, s, append(args, flags...)...)
 			}
-			a := hold("a", "--ttl", "1s", "--work", "2s")
+			a := startCounter("a", "--ttl", "1s", "--work", "2s")
 			grant := a.told(t)
 			if grant.Event != timeline.Held || grant.Token == 0 || grant.Token != s.lease(t, "a").Token {
 				t.Errorf("it begins with %+v", grant)
 			}
 			a.until(t, timeline.Read)
 			a.signal(t, syscall.SIGSTOP)
-			longEnough := time.After(minPause + 200*time.Millisecond) // to be noticed
+			longEnough := time.After(hold.MinPause + 200*time.Millisecond) // to be noticed
 
-			b := hold("b", "--work", "1ms", "--wait", "1m")
+			b := startCounter("b", "--work", "1ms", "--wait", "1m")
 			successor := b.until(t, timeline.Held)
 			for range 3 {
 				b.until(t, timeline.Wrote)
@@ -104,7 +105,7 @@ func TestHold_LateWrite(t *testing.T) {
 				write = a.told(t)
 			}
 			lost := a.told(t)
-			if woke.Event != timeline.Woke || woke.PauseMillis < minPause.Milliseconds() || lost.Event != timeline.Lost || lost.Why == "" {
+			if woke.Event != timeline.Woke || woke.PauseMillis < hold.MinPause.Milliseconds() || lost.Event != timeline.Lost || lost.Why == "" {
 				t.Errorf("it wakes with %+v and ends with %+v", woke, lost)
 			}
 			if code := a.code(t); code != exitLost {
@@ -173,18 +174,18 @@ func TestHold_Ends(t *testing.T) {
 		}
 		return l
 	}
-	hold := func(args ...string) *holdProcess {
+	startHold := func(args ...string) *holdProcess {
 		p := startHolder(t, s, append([]string{"a"}, args...)...)
 		p.until(t, timeline.Held)
 		return p
 	}
 
-	if l := ended(hold("--for", "300ms"), timeline.Released, exitDone); *l.BeliefMillis < 300 || *l.BeliefMillis > 10_000 {
+	if l := ended(startHold("--for", "300ms"), timeline.Released, exitDone); *l.BeliefMillis < 300 || *l.BeliefMillis > 10_000 {
 		t.Errorf("it was held for %d ms", *l.BeliefMillis)
 	}
 	s.wasReleased(t, "a")
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
-		p := hold("--count", "n", "--work", "20ms")
+		p := startHold("--count", "n", "--work", "20ms")
 		p.until(t, timeline.Read)
 		p.signal(t, sig)
 		p.until(t, timeline.Wrote)
@@ -192,13 +193,13 @@ func TestHold_Ends(t *testing.T) {
 		s.wasReleased(t, "a")
 	}
 
-	p := hold("--ttl", "3s")
+	p := startHold("--ttl", "3s")
 	s.revoke(t, "a")
 	if l := ended(p, timeline.Lost, exitLost); l.How != "revoked" || l.Index == 0 {
 		t.Errorf("of the revocation it says %+v", l)
 	}
 	// The write is the first to tell.
-	p = hold("--count", "n", "--work", "1s", "--ttl", "1h")
+	p = startHold("--count", "n", "--work", "1s", "--ttl", "1h")
 	p.until(t, timeline.Read)
 	s.revoke(t, "a")
 	if l := p.told(t); l.Event != timeline.Refused || l.How != "revoked" {
@@ -206,7 +207,7 @@ func TestHold_Ends(t *testing.T) {
 	}
 	ended(p, timeline.Lost, exitLost)
 
-	p = hold("--ttl", "3s")
+	p = startHold("--ttl", "3s")
 	s.stop(t)
 	p.until(t, timeline.Uncertain)
 	ended(p, timeline.Lost, exitLost)
@@ -269,14 +270,14 @@ func TestHold_WriteToldLate(t *testing.T) {
 		node.ServeHTTP(landed, r)
 		h := <-processes
 		h.signal(t, syscall.SIGSTOP)
-		<-time.After(minPause + 200*time.Millisecond) // to be noticed
+		<-time.After(hold.MinPause + 200*time.Millisecond) // to be noticed
 		w.Write(landed.Body.Bytes())
 		h.signal(t, syscall.SIGCONT)
 	})
 	h := &holdProcess{launch(t, proxy, "hold", "--json", "--count", "n", "--work", "1ms", "a"), filepath.Join(t.TempDir(), "hold.jsonl")}
 	processes <- h
 	wrote := h.until(t, timeline.Wrote)
-	if took := wrote.ClockMillis - wrote.SentMillis; took < minPause.Milliseconds() || wrote.Index != s.register(t, "n").Writes[0].Index {
+	if took := wrote.ClockMillis - wrote.SentMillis; took < hold.MinPause.Milliseconds() || wrote.Index != s.register(t, "n").Writes[0].Index {
 		t.Errorf("it was sent %d ms before it was told of: %+v", took, wrote)
 	}
 	if text, want := wrote.Sentence(), fmt.Sprintf("accepted at index %d, and was sent ", wrote.Index); !strings.Contains(text, want) {

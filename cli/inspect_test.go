@@ -200,3 +200,26 @@ func TestInspect_Refuses(t *testing.T) {
 	s.Close()
 	text.expect(t, exitUnavailable, "", "data folder "+u.path+" is in use, and the node that should have it open cannot be asked: unreachable: "+u.address)
 }
+
+// A log entry shows all its fields, also a value that looks like no value.
+func TestEntryDetails(t *testing.T) {
+	for _, tt := range []struct {
+		entry wire.LogEntry
+		want  string
+	}{
+		{
+			wire.LogEntry{Kind: "acquire", Name: "a", Holder: "h", RequestID: "r", TTLMillis: 1000, WaitMillis: 2000, LockDelayMillis: 3000},
+			"name=a holder=h ttl=1s wait=2s lock_delay=3s request_id=r",
+		},
+		{wire.LogEntry{Kind: "abandon", Name: "a", Holder: "h", RequestID: "r", Place: 8, Reason: "its wait was over"}, "name=a holder=h request_id=r place=8 reason=its wait was over"},
+		{wire.LogEntry{Kind: "revoke", Name: "a", Token: 8, Reason: "stuck"}, "name=a token=8 reason=stuck"},
+		{wire.LogEntry{Kind: "reopen", Name: "a", Token: 8}, "name=a token=8"},
+		{wire.LogEntry{Kind: "write", Register: "c", Token: 8, Lease: "a", Value: new("0")}, "register=c token=8 lease=a value=0"},
+		{wire.LogEntry{Kind: "write", Register: "c", Value: new("a\nb")}, `register=c value="a\nb"`},
+		{wire.LogEntry{Kind: "write", Register: "c", Value: new("")}, "register=c"},
+	} {
+		if got := entryDetails(tt.entry); got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}

@@ -52,32 +52,6 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// Nodes that others can reach without TLS or keys say so.
-func TestServe_Exposure(t *testing.T) {
-	for line, warns := range map[string]bool{
-		"--address 127.0.0.1:8001":                                             false,
-		"--address localhost:8001":                                             false,
-		"--address [::1]:8001 --bind 127.0.0.7:8001":                           false,
-		"--address 127.0.0.1:8001 --bind 0.0.0.0:8001":                         true,
-		"--address 127.0.0.1:8001 --bind :8001":                                true,
-		"--address 10.0.0.1:8001":                                              true,
-		"--address n1.example:8001 --bind 127.0.0.1:8001":                      true, // by a proxy
-		"--address 10.0.0.1:8001 --insecure":                                   false,
-		"--address 10.0.0.1:8001 --keys k":                                     true,
-		"--address 10.0.0.1:8001 --tls-cert c --tls-key k --tls-ca a":          true,
-		"--address 10.0.0.1:8001 --tls-cert c --tls-key k --tls-ca a --keys k": false,
-		"--address 127.0.0.1:8001 --bind 10.0.0.1:8001":                        true,
-	} {
-		f, err := parseServe(t, "--id n1 --data d "+line)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := f.exposure(); (got != "") != warns {
-			t.Errorf("%s: it says %q", line, got)
-		}
-	}
-}
-
 func TestKeys_OnlyANodeWithTheSameKeysJoins(t *testing.T) {
 	t.Parallel()
 	keys := filepath.Join(t.TempDir(), "keys")

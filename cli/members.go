@@ -39,18 +39,6 @@ func (p *program) removeMemberCommand() *urfave.Command {
 	}
 }
 
-func (p *program) transferCommand() *urfave.Command {
-	a := newAccess()
-	return &urfave.Command{
-		Name:        "transfer",
-		Usage:       "have another node lead",
-		UsageText:   "leasehold transfer [ID]",
-		Description: "Without an ID, the first voter that confirms the log takes over. Holders keep their leases.",
-		Flags:       a.flags(),
-		Action:      func(c *urfave.Context) error { return p.transfer(c, a) },
-	}
-}
-
 func (p *program) members(c *urfave.Context, a *access) error {
 	if err := noArguments(c); err != nil {
 		return err
@@ -161,32 +149,4 @@ func (p *program) removeMember(c *urfave.Context, a *access) error {
 	}
 	_, err = fmt.Fprintf(p.stdout, "%s: removed at index %d\n", removed.ID, removed.Index)
 	return err
-}
-
-func (p *program) transfer(c *urfave.Context, a *access) error {
-	if c.NArg() > 1 || c.NArg() == 1 && c.Args().First() == "" { // an empty variable of a script
-		return usagef(c, "give the id of one node, or none")
-	}
-	cl, err := p.client(c, a)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	done, err := cl.Transfer(c.Context, c.Args().First())
-	if err != nil {
-		return err
-	}
-	if a.json {
-		return p.printJSON(done)
-	}
-	_, err = fmt.Fprintf(p.stdout, "%s at %s leads\n", done.Leader.ID, done.Leader.Address)
-	return err
-}
-
-// joinAddresses reads the list of --join.
-func joinAddresses(list string) (addresses []string) {
-	for address := range strings.SplitSeq(list, ",") {
-		addresses = append(addresses, strings.TrimSpace(address))
-	}
-	return addresses
 }

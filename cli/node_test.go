@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -390,4 +391,71 @@ func (u used) serves(t *testing.T, path string, flags ...string) {
 	s := start(t, path, u.address, flags...)
 	s.holds(t, u.grants...)
 	s.stop(t)
+}
+
+// api returns the calls of a node.
+func (s *server) api(t *testing.T) *client.API {
+	t.Helper()
+	api, err := s.calls()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return api
+}
+
+// lease reads a lease.
+func (s *server) lease(t *testing.T, name string) wire.Lease {
+	t.Helper()
+	l, err := s.api(t).Lease(t.Context(), name, client.Linearizable)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// wasReleased fails the test unless the lease is free and was released last.
+func (s *server) wasReleased(t *testing.T, name string) {
+	t.Helper()
+	if l := s.lease(t, name); l.State != "free" || l.Waiters != 0 || l.Last == nil || l.Last.How != "released" {
+		t.Errorf("the lease is %+v, want it released", l)
+	}
+}
+
+// ports are those of which dead gives out addresses. The system gives none of them to who
+// asks for any port, nor do the scripts take them: a node can be stopped and started again
+// beside other tests. Who has the first of 400 has them all, should this package be tested
+// twice at a time.
+var ports = sync.OnceValue(func() (free chan int) {
+	for first := 10_000; first < 20_000; first += 400 {
+		if guard, err := net.Listen("tcp", loopback(first)); err == nil {
+			free = make(chan int, 400)
+			for port := first + 1; port < first+400; port++ {
+				free <- port
+			}
+			portsGuard = guard
+			break
+		}
+	}
+	return free
+})
+
+var portsGuard net.Listener // which would be closed if nothing referred to it
+
+func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
+
+// dead returns the address of a server that is not there. It is the test's own until its end.
+func dead(t *testing.T) string {
+	t.Helper()
+	for {
+		select {
+		case port := <-ports():
+			t.Cleanup(func() { ports() <- port })
+			if l, err := net.Listen("tcp", loopback(port)); err == nil {
+				l.Close()
+				return loopback(port)
+			}
+		default:
+			t.Fatal("no port is free")
+		}
+	}
 }

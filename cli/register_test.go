@@ -9,9 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
-	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
 	"leasehold/supervise"
@@ -176,108 +174,4 @@ func TestRun_Register_Help(t *testing.T) {
 		r.expect(t, exitDone, "leasehold register", "")
 	}
 	run(t, dead(t), "register", "--help").expect(t, exitDone, "show a value and the latest writes", "")
-}
-
-// A request is shown wherever it stands; one of which nothing is known says what
-// that means.
-func TestRun_Requests(t *testing.T) {
-	t.Parallel()
-	known := []wire.Request{
-		{Name: "jobs/a", Holder: "h", State: "granted", Token: 7, Index: 7},
-		{Name: "jobs/b", Holder: "h", State: "queued", Index: 9},
-		{Name: "jobs/c", Holder: "h", State: "ended", Token: 3, How: "revoked", Reason: "stuck since noon", Index: 5},
-	}
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/v1/requests/r 1" {
-			http.NotFound(w, r)
-			return
-		}
-		answer(w, 200, known)
-	})
-	const table = "NAME    HOLDER  STATE    TOKEN  INDEX  REASON\n" +
-		"jobs/a  h       granted  7      7      -\n" +
-		"jobs/b  h       queued   -      9      -\n" +
-		"jobs/c  h       revoked  3      5      stuck since noon\n"
-	run(t, server, "requests", "r 1").expect(t, exitDone, table, "")
-	run(t, server, "requests", "--json", "r 1").expect(t, exitDone, `{"name":"jobs/b","holder":"h","state":"queued","token":0,"index":9}`+"\n", "")
-	known = []wire.Request{}
-	run(t, server, "requests", "r 1").expect(t, exitDone, "nothing is known of this request", "")
-	if r := run(t, server, "requests", "r 1", "--json"); r.stdout != "" || r.code != exitDone {
-		t.Errorf("JSON of an empty list is %q, code %d; want nothing", r.stdout, r.code)
-	}
-}
-
-// A cooling lease shows when it opens again, who waits and how its last grant
-// ended, in get and in list.
-func TestRun_CoolingLease(t *testing.T) {
-	t.Parallel()
-	at := func(ago time.Duration) string { return time.Now().Add(-ago).Format(time.RFC3339Nano) }
-	cooling := wire.Lease{
-		Name: "jobs/a", State: "cooling", LockDelayMillis: 5000, CoolingSince: 18, RemainingMillis: new(int64(1900)), Waiters: 2,
-		Last: &wire.Last{Token: 12, Holder: "h", How: "revoked", Reason: "stuck", Index: 18, At: at(150 * time.Minute), Why: "an operator revoked it at index 18: stuck"},
-	}
-	held := wire.Lease{
-		Name: "jobs/b", State: "held", Holder: "g", Token: 30, TTLMillis: 10_000, LockDelayMillis: 5000, RemainingMillis: new(int64(7000)), Waiters: 1,
-		GrantedAt: at(150 * time.Minute), Last: &wire.Last{Token: 20, Holder: "f", How: "expired", Index: 25, At: at(25*time.Hour + time.Minute)},
-	}
-	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/v1/leases":
-			answer(w, 200, wire.Leases{Leases: []wire.Lease{cooling, held}, Index: 40})
-		case "/v1/leases/jobs/a":
-			answer(w, 200, cooling)
-		default:
-			answer(w, 200, held)
-		}
-	})
-	run(t, server, "get", "jobs/a").expect(t, exitDone,
-		"state    cooling\nreopens  in 1.9s: a lock delay of 5s runs since index 18\nwaiters  2\n"+
-			"last     token 12 of h, revoked 2h30m ago at index 18\n         an operator revoked it at index 18: stuck\n", "")
-	run(t, server, "get", "jobs/b").expect(t, exitDone, "ttl         10s\nlock_delay  5s\nremaining   7s\n", "")
-	r := run(t, server, "list")
-	lines := strings.Split(r.stdout, "\n")
-	for i, want := range []string{
-		"NAME    STATE    HOLDER  TOKEN  TTL  REMAINING  WAITERS  GRANTED    RENEWED  LAST GRANT            VALUE",
-		"jobs/a  cooling  -       -      -    1.9s       2        -          -        12 revoked 2h30m ago  -",
-		"jobs/b  held     g       30     10s  7s         1        2h30m ago  never    20 expired 1d1h ago   -",
-	} {
-		if i >= len(lines) || strings.TrimSpace(lines[i]) != want {
-			t.Errorf("line %d is\n%s, want\n%s", i, lines[i], want)
-		}
-	}
-	// A follower does not know the time left, and an old server not how it ended.
-	cooling.RemainingMillis = nil
-	cooling.Last = &wire.Last{Token: 12, Index: 18, At: at(150 * time.Minute)}
-	run(t, server, "get", "jobs/a").expect(t, exitDone, "reopens  in ?: a", "")
-	run(t, server, "get", "jobs/a").expect(t, exitDone, "last     token 12 ended 2h30m ago at index 18\n", "")
-}
-
-// The exit code of a refused write is 1; 123 is for leases that are lost.
-func TestExitCode_StaleToken(t *testing.T) {
-	if code := exitCode(&client.Error{Problem: wire.Problem{Code: "stale_token"}}); code != exitError {
-		t.Errorf("exit code %d, want %d", code, exitError)
-	}
-}
-
-// A log entry shows all its fields, also a value that looks like no value.
-func TestEntryDetails(t *testing.T) {
-	for _, tt := range []struct {
-		entry wire.LogEntry
-		want  string
-	}{
-		{
-			wire.LogEntry{Kind: "acquire", Name: "a", Holder: "h", RequestID: "r", TTLMillis: 1000, WaitMillis: 2000, LockDelayMillis: 3000},
-			"name=a holder=h ttl=1s wait=2s lock_delay=3s request_id=r",
-		},
-		{wire.LogEntry{Kind: "abandon", Name: "a", Holder: "h", RequestID: "r", Place: 8, Reason: "its wait was over"}, "name=a holder=h request_id=r place=8 reason=its wait was over"},
-		{wire.LogEntry{Kind: "revoke", Name: "a", Token: 8, Reason: "stuck"}, "name=a token=8 reason=stuck"},
-		{wire.LogEntry{Kind: "reopen", Name: "a", Token: 8}, "name=a token=8"},
-		{wire.LogEntry{Kind: "write", Register: "c", Token: 8, Lease: "a", Value: new("0")}, "register=c token=8 lease=a value=0"},
-		{wire.LogEntry{Kind: "write", Register: "c", Value: new("a\nb")}, `register=c value="a\nb"`},
-		{wire.LogEntry{Kind: "write", Register: "c", Value: new("")}, "register=c"},
-	} {
-		if got := entryDetails(tt.entry); got != tt.want {
-			t.Errorf("got %q, want %q", got, tt.want)
-		}
-	}
 }

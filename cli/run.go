@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -147,3 +148,23 @@ func (p *program) noSubcommand(c *urfave.Context) error {
 	}
 	return usagef(c, "a command is missing")
 }
+
+// The library has one --help and one --version for all programs of a process, and each run
+// notes its defaults in them. Here a run does so in a copy, and several may go on at once.
+func init() {
+	urfave.HelpFlag = sharedFlag{urfave.HelpFlag.(*urfave.BoolFlag)}
+	urfave.VersionFlag = sharedFlag{urfave.VersionFlag.(*urfave.BoolFlag)}
+}
+
+type sharedFlag struct{ *urfave.BoolFlag }
+
+func (f sharedFlag) Apply(set *flag.FlagSet) error {
+	own := *f.BoolFlag
+	return own.Apply(set)
+}
+
+// GetDefaultText: the library leaves out "(default: false)" only for flags of its own type.
+func (f sharedFlag) GetDefaultText() string { return "" }
+
+// labs is the heading in the help for commands with which one learns.
+const labs = "Labs"

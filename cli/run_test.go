@@ -120,11 +120,6 @@ func TestRun_UsageErrors(t *testing.T) {
 	}
 }
 
-// An empty variable of a script is no wish to have any node lead.
-func TestTransfer_EmptyID(t *testing.T) {
-	run(t, dead(t), "transfer", "").expect(t, exitUsage, "", "leasehold transfer: give the id of one node, or none\n")
-}
-
 // An argument that only the server finds wrong is a usage error too.
 func TestRun_InvalidArgumentOfTheServer_IsAUsageError(t *testing.T) {
 	t.Parallel()

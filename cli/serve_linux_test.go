@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -72,4 +76,111 @@ func idleConnection(t *testing.T, address string) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	fmt.Fprintf(conn, "GET /livez HTTP/1.1\r\nHost: %s\r\n\r\n", address)
+}
+
+func serveArguments(t *testing.T, more ...string) []string {
+	address := dead(t)
+	return append([]string{"serve", "--id", "n1", "--address", address, "--data", filepath.Join(t.TempDir(), "n1"), "--cluster", "n1=" + address}, more...)
+}
+
+// logs waits until the process has written the text to its stderr that many times.
+func (p *process) logs(t *testing.T, text string, times int) {
+	t.Helper()
+	for late := time.After(testTimeout); strings.Count(p.stderr.String(), text) < times; {
+		select {
+		case <-late:
+			t.Fatalf("timed out waiting for %q", text)
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+// unitSetting returns the words of a setting of the packaged service.
+func unitSetting(t *testing.T, name string) (words []string) {
+	t.Helper()
+	unit, err := os.ReadFile("../deploy/leasehold.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile(`(?m)^`+name+`=(.*)$`).FindAllStringSubmatch(string(unit), -1) {
+		words = append(words, strings.Fields(match[1])...)
+	}
+	return words
+}
+
+// The Go runtime ends the process in the same way after ABRT, a panic and a lack of memory.
+func TestService_RestartsAfterACrashButNotAfterWrongFlags(t *testing.T) {
+	t.Parallel()
+	final := unitSetting(t, "RestartPreventExitStatus")
+	launchAsService := func(args ...string) *process {
+		limit := "ulimit -c " + strings.Join(unitSetting(t, "LimitCORE"), "") + `; exec "$0" "$@"`
+		return launchCommand(t, asLeasehold("", unitSetting(t, "Environment")...), "sh", append([]string{"-c", limit, os.Args[0]}, args...)...)
+	}
+	p := launchAsService(serveArguments(t)...)
+	p.logs(t, "serving", 1)
+	if limits, _ := os.ReadFile("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/limits"); !regexp.MustCompile(`core file size +0 +0 `).Match(limits) {
+		t.Errorf("the node may write a core dump:\n%s", limits)
+	}
+	p.signal(t, syscall.SIGABRT)
+	if code := p.code(t); code == exitDone || slices.Contains(final, strconv.Itoa(code)) {
+		t.Errorf("a crash ends with %d, after which the service stays down", code)
+	}
+	if code := launchAsService("serve", "--no-such-flag").code(t); code != exitUsage || !slices.Contains(final, "2") {
+		t.Errorf("wrong flags end with %d, and the service stays down after %v", code, final)
+	}
+}
+
+func TestService_ExplainsMissingFlags(t *testing.T) {
+	for socket, want := range map[string]bool{"/run/systemd/notify": true, "": false} {
+		var out bytes.Buffer
+		env := map[string]string{socketVariable: socket}
+		code := Run(t.Context(), []string{"leasehold", "serve", "--data", "d"}, &out, &out, func(name string) string { return env[name] })
+		if code != exitUsage || strings.Contains(out.String(), "byte-order mark") != want {
+			t.Errorf("with socket %q: exit code %d, %s", socket, code, &out)
+		}
+	}
+}
+
+// A broken file is reported once by the periodic check, and again only for a HUP.
+func TestServe_HangUpReloads(t *testing.T) {
+	t.Parallel()
+	for _, prefix := range []string{"", `trap "" HUP; `} { // the second is what nohup does
+		dir := t.TempDir()
+		keys := filepath.Join(dir, "keys")
+		addKey(t, keys, "ops", "admin")
+		flags, _ := certified(t, dir)
+		args := append([]string{"-c", prefix + `exec "$0" "$@"`, os.Args[0]}, serveArguments(t, append(flags, "--keys", keys)...)...)
+		p := launchCommand(t, asLeasehold(""), "sh", args...)
+		p.logs(t, "serving", 1)
+		for _, name := range []string{keys, filepath.Join(dir, "ca.pem")} {
+			if err := os.Remove(name); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p.logs(t, "cannot be used", 2)
+		p.signal(t, syscall.SIGHUP)
+		p.logs(t, "cannot be used", 4)
+		p.signal(t, syscall.SIGTERM)
+		if code := p.code(t); code != exitDone || !strings.Contains(p.stderr.String(), "signal: terminated") {
+			t.Errorf("exit code %d; want the node to run until TERM", code)
+		}
+	}
+}
+
+func TestServe_StopsWhenItsTerminalCloses(t *testing.T) {
+	t.Parallel()
+	x := sit(t, asLeasehold(""), os.Args[0], serveArguments(t)...)
+	x.until("serving")
+	if err := x.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	x.until("received HUP")
+	x.await("the node leads", func() bool { return strings.Contains(x.shown.String(), "leader: term") })
+	if strings.Contains(x.shown.String(), "stopping") {
+		t.Fatal("HUP stopped the node although its terminal is open")
+	}
+	x.keys.Close()
+	if status := x.status(); !status.Exited() || status.ExitStatus() != exitDone {
+		t.Errorf("the node ended with status %#x, want an orderly stop", status)
+	}
 }

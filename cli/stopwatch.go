@@ -1,18 +1,16 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
+	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/stopwatch"
 	"leasehold/client"
 	"leasehold/cluster"
-	"leasehold/httpapi/wire"
 )
 
 type stopwatchFlags struct {
@@ -63,147 +61,34 @@ func (p *program) stopwatch(c *urfave.Context, f *stopwatchFlags) error {
 	}
 	defer cl.Close()
 	p.exitOnClosedPipe()
-	// Once a leader serves, it knows the members; and a key has to be good for what they are asked.
-	if _, err := cl.Renew(c.Context, neverGranted); !errors.Is(err, client.ErrLost) {
-		return err
+	report := p.printGap
+	if f.json {
+		report = func(g stopwatch.Gap) error { return p.printJSON(g) }
 	}
-	known, err := cl.Cluster(c.Context)
+	w, err := stopwatch.New(c.Context, cl, stopwatch.Config{
+		Client: cfg, HeartbeatTimeout: f.heartbeatTimeout.duration(),
+		Outages: f.outages, Duration: f.limit.duration(), Report: report,
+	})
 	if err != nil {
 		return err
 	}
-	w := &stopwatch{flags: *f, config: cfg, members: known.Members, report: p.printGap}
-	if f.json {
-		w.report = func(g gap) error { return p.printJSON(g) }
-	}
-	err = w.run(c.Context)
-	if w.last.term == 0 {
-		return err // nothing was measured
+	err = markStopped(c.Context, w.Run(c.Context))
+	if !w.Started() {
+		return err
 	}
 	print := p.printSummary
 	if f.json {
-		print = func(s summary) error { return p.printJSON(s) }
+		print = func(s stopwatch.Summary) error { return p.printJSON(s) }
 	}
-	return errors.Join(err, print(w.summary(time.Now())))
+	return errors.Join(err, print(w.Summary(time.Now())))
 }
 
-// stopwatch measures the gaps in the service of a cluster.
-type stopwatch struct {
-	flags   stopwatchFlags
-	config  client.Config // how to reach the nodes
-	members []wire.Member
-	report  func(gap) error // of what happens, at once
-	// crashed reports whether a node has crashed since a time at which it was alive.
-	crashed func(node string, alive time.Time) bool
-
-	last       response        // zero before the first
-	answers    int             // that came without a gap
-	latencySum time.Duration   // by all of them together
-	outages    []time.Duration // that Raft's timers ended
-	fast       []time.Duration // outages that fast failover ended
-	stalls     int
-}
-
-// run measures until there is enough. An end by the time or the number that was asked
-// for is no error.
-func (w *stopwatch) run(ctx context.Context) error {
-	// The buffer lets the probes continue while the loop waits for a crash detector.
-	served := make(chan response, 4*crashGrace/probeEvery)
-	asking, stop := context.WithCancel(ctx)
-	var probes sync.WaitGroup
-	defer probes.Wait()
-	defer stop()
-	var latest atomic.Pointer[response]
-	detectors := map[string]*crashDetector{}
-	for _, m := range w.members {
-		p := newProbe(w.config, m.Address, served, &latest)
-		detectors[m.ID] = p.crash
-		probes.Go(func() { p.run(asking) })
-	}
-	w.crashed = func(node string, alive time.Time) bool {
-		d, known := detectors[node]
-		return known && d.crashedSince(alive)
-	}
-	var enough <-chan time.Time
-	if w.flags.limit > 0 {
-		enough = time.After(w.flags.limit.duration())
-	}
-	for w.flags.outages == 0 || len(w.outages)+len(w.fast) < w.flags.outages {
-		select {
-		case s := <-served:
-			if err := w.observe(s); err != nil {
-				return err
-			}
-		case <-enough:
-			return nil
-		case <-ctx.Done():
-			return &stoppedError{context.Cause(ctx)}
-		}
-	}
-	return nil
-}
-
-// The events of a stopwatch.
-const (
-	gapReady    = "ready" // the first answer: from now on gaps are seen
-	gapOutage   = "outage"
-	gapStall    = "stall"
-	gapHandover = "handover"
-)
-
-// gap is the time between two answers, and who led before and after it.
-type gap struct {
-	Event      string  `json:"event"`
-	GapMillis  float64 `json:"gap_ms,omitempty"`
-	Before     string  `json:"leader_before,omitempty"`
-	TermBefore uint64  `json:"term_before,omitempty"`
-	Leader     string  `json:"leader"`
-	Term       uint64  `json:"term"`
-	// Fast marks an outage that fast failover ended.
-	Fast bool `json:"fast_failover,omitempty"`
-}
-
-// observe takes the next answer.
-func (w *stopwatch) observe(s response) error {
-	before := w.last
-	if s.term < before.term || s.at.Before(before.at) {
-		return nil // an old leader's answer, which has been on its way while the new one serves
-	}
-	w.last = s
-	took := s.at.Sub(before.at)
-	g := gap{
-		GapMillis: inMillis(took), Before: before.node, TermBefore: before.term,
-		Leader: s.node, Term: s.term,
-	}
-	heartbeat := w.flags.heartbeatTimeout.duration()
-	switch long := took >= heartbeat/2; {
-	case before.term == 0:
-		return w.report(gap{Event: gapReady, Leader: s.node, Term: s.term})
-	case s.term != before.term && took < heartbeat && w.crashed(before.node, before.at.Add(-before.took)):
-		// No timer of Raft expires this soon.
-		g.Event, g.Fast = gapOutage, true
-		w.fast = append(w.fast, took)
-	case long && s.term != before.term:
-		g.Event = gapOutage
-		w.outages = append(w.outages, took)
-	case long:
-		g.Event = gapStall
-		w.stalls++
-	case s.term != before.term:
-		g.Event = gapHandover
-	default:
-		w.answers++
-		w.latencySum += s.took
-		return nil
-	}
-	return w.report(g)
-}
-
-func (p *program) printGap(g gap) error {
+func (p *program) printGap(g stopwatch.Gap) error {
 	var err error
 	switch g.Event {
-	case gapReady:
+	case stopwatch.Ready:
 		_, err = fmt.Fprintf(p.stdout, "%s leads in term %d. Now stop it, and see.\n", g.Leader, g.Term)
-	case gapStall:
+	case stopwatch.Stall:
 		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  %s still leads in term %d\n", g.Event, g.GapMillis, g.Leader, g.Term)
 	default:
 		note := ""
@@ -214,4 +99,56 @@ func (p *program) printGap(g gap) error {
 			g.Event, g.GapMillis, g.Before, g.TermBefore, g.Leader, g.Term, note)
 	}
 	return err
+}
+
+func (p *program) printSummary(s stopwatch.Summary) error {
+	t := newTable(p.stdout)
+	t.row("outages", number(s.Outages))
+	if s.Stalls > 0 {
+		t.row("stalls", number(s.Stalls))
+	}
+	if s.Unended > 0 {
+		t.row("unended", fmt.Sprintf("nobody has been served for %.0f ms", s.Unended))
+	}
+	if s.Outages > 0 {
+		t.row("median", fmt.Sprintf("%.0f ms", s.Median))
+		t.row("range", fmt.Sprintf("%.0f to %.0f ms", s.Min, s.Max))
+	}
+	if s.Fast > 0 {
+		t.row("fast", fmt.Sprintf("%d ended by fast failover, median %.0f ms", s.Fast, s.FastMedian))
+	}
+	if s.TimersMedian > 0 {
+		t.row("timers", fmt.Sprintf("%d ended by Raft's timers, median %.0f ms", s.Outages-s.Fast, s.TimersMedian))
+	}
+	if allFast := s.Fast > 0 && s.Fast == s.Outages; s.ExpectedMedian > 0 && !allFast {
+		t.row("expected", fmt.Sprintf("median %.0f ms, 90 of 100 from %.0f to %.0f ms", s.ExpectedMedian, s.ExpectedLow, s.ExpectedHigh))
+	}
+	within := "all within"
+	if s.Beyond > 0 {
+		within = fmt.Sprintf("%d took longer", s.Beyond)
+	}
+	t.row("bound", fmt.Sprintf("%d ms, %s", s.Bound, within))
+	if err := t.flush(); err != nil || len(s.Bars) == 0 {
+		return err
+	}
+	return p.printBars(s.Bars)
+}
+
+// printBars draws what was measured beside what was to be expected, to one scale.
+func (p *program) printBars(bars []stopwatch.Bar) error {
+	const longest = 30 // characters
+	most := 0.0
+	for _, b := range bars {
+		most = max(most, float64(b.Measured), b.Expected)
+	}
+	draw := func(n float64) string { return strings.Repeat("█", int(n/most*longest+0.5)) }
+	t := newTable(p.stdout)
+	t.row("")
+	t.row("ms", "", "measured", "", "expected")
+	for _, b := range bars {
+		t.row(fmt.Sprintf("%4d to %4d", b.From, b.To),
+			number(b.Measured), draw(float64(b.Measured)),
+			fmt.Sprintf("%.1f", b.Expected), draw(b.Expected))
+	}
+	return t.flush()
 }

@@ -9,10 +9,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"leasehold/cli/internal/stopwatch"
 )
 
 // told reads lines of a stopwatch up to one of an event.
-func (p *process) told(t *testing.T, event string) (s summary) {
+func (p *process) told(t *testing.T, event string) (s stopwatch.Summary) {
 	t.Helper()
 	for s.Event != event {
 		if err := json.Unmarshal([]byte(p.line(t)), &s); err != nil {
@@ -29,10 +31,10 @@ func TestStopwatch_NodeStartsAgain_IsAnOutage(t *testing.T) {
 	slow := []string{"--heartbeat-timeout", "250ms", "--election-timeout", "250ms"}
 	node := start(t, filepath.Join(t.TempDir(), "data"), dead(t), slow...)
 	watch := launch(t, node.address, "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "250ms")
-	watch.told(t, gapReady)
+	watch.told(t, stopwatch.Ready)
 	node.stop(t)
 	start(t, node.data, node.address, slow...)
-	watch.told(t, gapOutage)
+	watch.told(t, stopwatch.Outage)
 	s := watch.told(t, "summary")
 	// A node that starts waits for at least one heartbeat timeout before it leads.
 	if s.Outages != 1 || s.Min < 250 || s.Min != s.Max {
@@ -52,7 +54,7 @@ func TestStopwatch_NoMajority_IsNoService(t *testing.T) {
 	n1 := begin(t, filepath.Join(dir, "n1"), one, flags...)
 	n2 := begin(t, filepath.Join(dir, "n2"), two, append([]string{"--id", "n2"}, flags...)...)
 	watch := launch(t, one, "stopwatch", "--json", "--heartbeat-timeout", "1s")
-	watch.told(t, gapReady)
+	watch.told(t, stopwatch.Ready)
 	n2.stop(t)
 	n1.until(t, "it knows that it has no majority", func() bool {
 		r, err := http.Get("http://" + one + "/readyz")
@@ -76,7 +78,7 @@ func TestStopwatch_NoMajority_IsNoService(t *testing.T) {
 // their length cannot tell them apart.
 func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 	t.Parallel()
-	for signal, want := range map[syscall.Signal]string{syscall.SIGKILL: gapOutage, syscall.SIGTERM: gapHandover} {
+	for signal, want := range map[syscall.Signal]string{syscall.SIGKILL: stopwatch.Outage, syscall.SIGTERM: stopwatch.Handover} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()
 			addresses := map[string]string{"n1": dead(t), "n2": dead(t), "n3": dead(t)}
@@ -90,7 +92,7 @@ func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 				waitUntilReady(t, address)
 			}
 			watch := launch(t, addresses["n1"], "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "1m")
-			next := func() (g gap) {
+			next := func() (g stopwatch.Gap) {
 				if err := json.Unmarshal([]byte(watch.line(t)), &g); err != nil {
 					t.Fatal(err)
 				}
@@ -98,10 +100,10 @@ func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 			}
 			leader := next().Leader
 			nodes[leader].signal(t, signal)
-			if g := next(); g.Event != want || g.Before != leader || g.Fast != (want == gapOutage) {
+			if g := next(); g.Event != want || g.Before != leader || g.Fast != (want == stopwatch.Outage) {
 				t.Fatalf("reported %+v, want event %q after %s", g, want, leader)
 			}
-			if want == gapOutage {
+			if want == stopwatch.Outage {
 				if s := watch.told(t, "summary"); s.Outages != 1 || s.Fast != 1 {
 					t.Errorf("summary %+v, want one fast failover", s)
 				}

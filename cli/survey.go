@@ -164,3 +164,37 @@ func why(err error) string {
 	}
 	return err.Error()
 }
+
+// latestLeader returns the ID of the node that leads in the highest term, or "" if no node leads.
+func latestLeader(nodes []node) string {
+	leader, term := "", uint64(0)
+	for _, n := range nodes {
+		if n.err == nil && n.status.Role == "leader" && n.status.Term > term {
+			leader, term = n.ID, n.status.Term
+		}
+	}
+	return leader
+}
+
+// guardRemarks says of the nodes that answer which can be reached by whom they should not, and
+// which have another file of keys than the first: after a change of leader clients could be
+// locked out.
+func guardRemarks(nodes []node) (remarks []string) {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
+	name := func(n node) string {
+		if n.status.Keys == "" {
+			return "no file of keys"
+		}
+		return "the keys " + n.status.Keys
+	}
+	for _, n := range nodes {
+		if n.status.Warning != "" {
+			remarks = append(remarks, n.ID+": "+n.status.Warning)
+		}
+		if n.status.Keys != nodes[0].status.Keys {
+			remarks = append(remarks, fmt.Sprintf("%s has %s, %s has %s: give every node the same file (--keys), or clients may be locked out when another node leads, and without TLS Raft connections need no credential",
+				nodes[0].ID, name(nodes[0]), n.ID, name(n)))
+		}
+	}
+	return remarks
+}

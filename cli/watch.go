@@ -123,23 +123,3 @@ func subject(ev wire.Event) string {
 	}
 	return ev.Name
 }
-
-// logIndex is a place in the log on the command line. Unlike a token it may be 0,
-// and 0 is not the same as none.
-type logIndex struct{ given *uint64 }
-
-func (i *logIndex) Set(text string) error {
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return errors.New("an index is a whole number, 0 or more")
-	}
-	i.given = &n
-	return nil
-}
-
-func (i *logIndex) String() string {
-	if i == nil || i.given == nil {
-		return ""
-	}
-	return strconv.FormatUint(*i.given, 10)
-}

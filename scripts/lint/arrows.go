@@ -21,7 +21,7 @@ import (
 // Nothing points back: a reader who starts at lease never has to look ahead.
 var arrows = map[string][]string{
 	"main":         {"cli"},
-	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench"},
+	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
 	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
@@ -38,6 +38,12 @@ var arrows = map[string][]string{
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
+
+	// The logic of the commands for labs. Their flags and output are in cli.
+	"cli/internal/grade":     {},
+	"cli/internal/hold":      {"client", "supervise", "timeline"},
+	"cli/internal/schedule":  {"client"},
+	"cli/internal/stopwatch": {"client", "cluster"},
 
 	// What runs the command of exec and elect.
 	"supervise":          {"client", "supervise/quit", "supervise/proctree"},

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// A stale answer is labelled as one.
+func TestRun_Get_Stale_SaysHowOld(t *testing.T) {
+	t.Parallel()
+	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/leases/a" && r.URL.RawQuery != "consistency=stale" {
+			t.Errorf("query %q", r.URL.RawQuery)
+		}
+		answer(w, 200, wire.Lease{Name: "a", State: "free", StaleRead: &wire.StaleRead{
+			Stale: true, AppliedIndex: 40, Leader: &wire.Node{ID: "n2"}, LastContactMillis: new(int64(65_000)),
+		}})
+	})
+	run(t, server, "get", "a", "--stale").expect(t, exitDone, "applied up to index 40; the leader is n2, heard from 1m5s ago", "")
+	run(t, server, "get", "a", "--stale", "--json").expect(t, exitDone, `"stale":true`, "")
+}
+
+// A cooling lease shows when it opens again, who waits and how its last grant
+// ended, in get and in list.
+func TestRun_CoolingLease(t *testing.T) {
+	t.Parallel()
+	at := func(ago time.Duration) string { return time.Now().Add(-ago).Format(time.RFC3339Nano) }
+	cooling := wire.Lease{
+		Name: "jobs/a", State: "cooling", LockDelayMillis: 5000, CoolingSince: 18, RemainingMillis: new(int64(1900)), Waiters: 2,
+		Last: &wire.Last{Token: 12, Holder: "h", How: "revoked", Reason: "stuck", Index: 18, At: at(150 * time.Minute), Why: "an operator revoked it at index 18: stuck"},
+	}
+	held := wire.Lease{
+		Name: "jobs/b", State: "held", Holder: "g", Token: 30, TTLMillis: 10_000, LockDelayMillis: 5000, RemainingMillis: new(int64(7000)), Waiters: 1,
+		GrantedAt: at(150 * time.Minute), Last: &wire.Last{Token: 20, Holder: "f", How: "expired", Index: 25, At: at(25*time.Hour + time.Minute)},
+	}
+	server := handle(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/v1/leases":
+			answer(w, 200, wire.Leases{Leases: []wire.Lease{cooling, held}, Index: 40})
+		case "/v1/leases/jobs/a":
+			answer(w, 200, cooling)
+		default:
+			answer(w, 200, held)
+		}
+	})
+	run(t, server, "get", "jobs/a").expect(t, exitDone,
+		"state    cooling\nreopens  in 1.9s: a lock delay of 5s runs since index 18\nwaiters  2\n"+
+			"last     token 12 of h, revoked 2h30m ago at index 18\n         an operator revoked it at index 18: stuck\n", "")
+	run(t, server, "get", "jobs/b").expect(t, exitDone, "ttl         10s\nlock_delay  5s\nremaining   7s\n", "")
+	r := run(t, server, "list")
+	lines := strings.Split(r.stdout, "\n")
+	for i, want := range []string{
+		"NAME    STATE    HOLDER  TOKEN  TTL  REMAINING  WAITERS  GRANTED    RENEWED  LAST GRANT            VALUE",
+		"jobs/a  cooling  -       -      -    1.9s       2        -          -        12 revoked 2h30m ago  -",
+		"jobs/b  held     g       30     10s  7s         1        2h30m ago  never    20 expired 1d1h ago   -",
+	} {
+		if i >= len(lines) || strings.TrimSpace(lines[i]) != want {
+			t.Errorf("line %d is\n%s, want\n%s", i, lines[i], want)
+		}
+	}
+	// A follower does not know the time left, and an old server not how it ended.
+	cooling.RemainingMillis = nil
+	cooling.Last = &wire.Last{Token: 12, Index: 18, At: at(150 * time.Minute)}
+	run(t, server, "get", "jobs/a").expect(t, exitDone, "reopens  in ?: a", "")
+	run(t, server, "get", "jobs/a").expect(t, exitDone, "last     token 12 ended 2h30m ago at index 18\n", "")
+}

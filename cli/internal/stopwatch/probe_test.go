@@ -1,0 +1,69 @@
+package stopwatch
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/client"
+)
+
+// scheduledLeader is a node that serves from one time until another, and is unreachable otherwise.
+type scheduledLeader struct {
+	term        string
+	from, until time.Time
+	requests    int
+}
+
+func (n *scheduledLeader) RoundTrip(*http.Request) (*http.Response, error) {
+	n.requests++
+	if now := time.Now(); now.Before(n.from) || !now.Before(n.until) {
+		return nil, syscall.ECONNREFUSED
+	}
+	return &http.Response{StatusCode: http.StatusGone, Header: http.Header{"X-Leasehold-Term": {n.term}}, Body: http.NoBody}, nil
+}
+
+// The result must not depend on where the outage falls between two requests. Time is simulated.
+func TestProbe_MeasuresShortOutageWithinFourMilliseconds(t *testing.T) {
+	const outage = 11 * time.Millisecond
+	for phase := time.Duration(0); phase < 10*time.Millisecond; phase += 700 * time.Microsecond {
+		synctest.Test(t, func(t *testing.T) {
+			crash := time.Now().Add(time.Second + phase)
+			old := &scheduledLeader{term: "1", until: crash}
+			next := &scheduledLeader{term: "2", from: crash.Add(outage), until: crash.Add(time.Hour)}
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+			defer stop()
+			served := make(chan response)
+			var latest atomic.Pointer[response]
+			var probes sync.WaitGroup
+			for _, node := range []*scheduledLeader{old, next} {
+				p := newProbe(client.Config{}, "node", served, &latest)
+				p.client.Transport, p.crash.client.Transport = node, &scheduledLeader{}
+				probes.Go(func() { p.run(ctx) })
+			}
+
+			var before, after response
+			for after.term != 2 {
+				before = after
+				select {
+				case after = <-served:
+				case <-ctx.Done():
+					t.Fatal("the new leader was not found")
+				}
+			}
+			stop()
+			probes.Wait()
+			if got := after.at.Sub(before.at); got < outage || got > outage+4*time.Millisecond {
+				t.Errorf("phase %v: measured %v for an outage of %v", phase, got, outage)
+			}
+			if next.requests > old.requests/10 {
+				t.Errorf("the follower got %d requests and the leader %d, want far fewer", next.requests, old.requests)
+			}
+		})
+	}
+}

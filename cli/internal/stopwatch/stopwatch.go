@@ -1,0 +1,154 @@
+// Package stopwatch measures how long a cluster is unavailable when its leader fails. It implements
+// "leasehold stopwatch".
+//
+// One probe per node (probe.go) sends requests that need a quorum. Stopwatch.observe classifies the
+// Gap between two successful responses, and crash.go distinguishes a crash from a leadership
+// transfer. summary.go compares the outages with a model of Raft's timers (model.go).
+package stopwatch
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leasehold/client"
+	"leasehold/httpapi/wire"
+)
+
+// Config configures a Stopwatch.
+type Config struct {
+	Client           client.Config   // how to reach the nodes
+	HeartbeatTimeout time.Duration   // the heartbeat timeout that the nodes were started with
+	Outages          int             // Run returns after this many outages; 0 means no limit
+	Duration         time.Duration   // Run returns after this time; 0 means no limit
+	Report           func(Gap) error // called for each gap as soon as it ends; an error stops Run
+}
+
+// Stopwatch measures the gaps in the service of a cluster.
+type Stopwatch struct {
+	config  Config
+	members []wire.Member
+	// crashed reports whether a node has crashed since a time at which it was alive.
+	crashed func(node string, alive time.Time) bool
+
+	last       response        // zero before the first
+	answers    int             // that came without a gap
+	latencySum time.Duration   // by all of them together
+	outages    []time.Duration // that Raft's timers ended
+	fast       []time.Duration // outages that fast failover ended
+	stalls     int
+}
+
+// New waits until a leader serves, and returns a Stopwatch for the members of its cluster.
+func New(ctx context.Context, api *client.API, cfg Config) (*Stopwatch, error) {
+	// Send the probes' request once. That checks the API key, and a leader that serves knows the
+	// members.
+	if _, err := api.Renew(ctx, neverGranted); err != nil && !errors.Is(err, client.ErrLost) {
+		return nil, err
+	}
+	known, err := api.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &Stopwatch{config: cfg, members: known.Members}, nil
+}
+
+// Started reports whether any node has served a request, and so whether there is a Summary.
+func (w *Stopwatch) Started() bool { return w.last.term != 0 }
+
+// Run measures until there is enough. An end by the time or the number that was asked
+// for is no error.
+func (w *Stopwatch) Run(ctx context.Context) error {
+	// The buffer lets the probes continue while the loop waits for a crash detector.
+	served := make(chan response, 4*crashGrace/probeEvery)
+	asking, stop := context.WithCancel(ctx)
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	defer stop()
+	var latest atomic.Pointer[response]
+	detectors := map[string]*crashDetector{}
+	for _, m := range w.members {
+		p := newProbe(w.config.Client, m.Address, served, &latest)
+		detectors[m.ID] = p.crash
+		probes.Go(func() { p.run(asking) })
+	}
+	w.crashed = func(node string, alive time.Time) bool {
+		d, known := detectors[node]
+		return known && d.crashedSince(alive)
+	}
+	var enough <-chan time.Time
+	if w.config.Duration > 0 {
+		enough = time.After(w.config.Duration)
+	}
+	for w.config.Outages == 0 || len(w.outages)+len(w.fast) < w.config.Outages {
+		select {
+		case s := <-served:
+			if err := w.observe(s); err != nil {
+				return err
+			}
+		case <-enough:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
+}
+
+// The events of a stopwatch.
+const (
+	Ready    = "ready" // the first answer: from now on gaps are seen
+	Outage   = "outage"
+	Stall    = "stall"
+	Handover = "handover"
+)
+
+// Gap is the time between two answers, and who led before and after it.
+type Gap struct {
+	Event      string  `json:"event"`
+	GapMillis  float64 `json:"gap_ms,omitempty"`
+	Before     string  `json:"leader_before,omitempty"`
+	TermBefore uint64  `json:"term_before,omitempty"`
+	Leader     string  `json:"leader"`
+	Term       uint64  `json:"term"`
+	// Fast marks an outage that fast failover ended.
+	Fast bool `json:"fast_failover,omitempty"`
+}
+
+// observe takes the next answer.
+func (w *Stopwatch) observe(s response) error {
+	before := w.last
+	if s.term < before.term || s.at.Before(before.at) {
+		return nil // an old leader's answer, which has been on its way while the new one serves
+	}
+	w.last = s
+	took := s.at.Sub(before.at)
+	g := Gap{
+		GapMillis: inMillis(took), Before: before.node, TermBefore: before.term,
+		Leader: s.node, Term: s.term,
+	}
+	heartbeat := w.config.HeartbeatTimeout
+	switch long := took >= heartbeat/2; {
+	case before.term == 0:
+		return w.config.Report(Gap{Event: Ready, Leader: s.node, Term: s.term})
+	case s.term != before.term && took < heartbeat && w.crashed(before.node, before.at.Add(-before.took)):
+		// No timer of Raft expires this soon.
+		g.Event, g.Fast = Outage, true
+		w.fast = append(w.fast, took)
+	case long && s.term != before.term:
+		g.Event = Outage
+		w.outages = append(w.outages, took)
+	case long:
+		g.Event = Stall
+		w.stalls++
+	case s.term != before.term:
+		g.Event = Handover
+	default:
+		w.answers++
+		w.latencySum += s.took
+		return nil
+	}
+	return w.config.Report(g)
+}

@@ -1,0 +1,141 @@
+package stopwatch
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// newStopwatch returns one for a cluster of three, and what it tells.
+func newStopwatch() (*Stopwatch, *[]Gap) {
+	var told []Gap
+	w := &Stopwatch{
+		config:  Config{HeartbeatTimeout: 500 * time.Millisecond, Report: func(g Gap) error { told = append(told, g); return nil }},
+		crashed: func(string, time.Time) bool { return false },
+	}
+	for range 3 {
+		w.members = append(w.members, wire.Member{Suffrage: "voter"})
+	}
+	return w, &told
+}
+
+// A gap is named by its length and by what the term says; the answers of a leader that
+// was replaced count for nothing.
+func TestStopwatch_TellsGapsApart(t *testing.T) {
+	w, told := newStopwatch()
+	begin := time.Now()
+	for _, s := range []struct {
+		at   int // ms
+		node string
+		term uint64
+	}{
+		{0, "n1", 4},
+		{249, "n1", 4},
+		{499, "n1", 4},  // 250 ms
+		{1400, "n2", 5}, // 901 ms
+		{1405, "n1", 4}, // late
+		{1410, "n2", 5},
+		{1450, "n3", 6}, // 40 ms
+	} {
+		at := begin.Add(time.Duration(s.at) * time.Millisecond)
+		if err := w.observe(response{at: at, took: time.Millisecond, node: s.node, term: s.term}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []Gap{
+		{"ready", 0, "", 0, "n1", 4, false},
+		{"stall", 250, "n1", 4, "n1", 4, false},
+		{"outage", 901, "n1", 4, "n2", 5, false},
+		{"handover", 40, "n2", 5, "n3", 6, false},
+	}
+	if len(*told) != len(want) {
+		t.Fatalf("told %+v, want %+v", *told, want)
+	}
+	for i := range want {
+		if (*told)[i] != want[i] {
+			t.Errorf("told %+v, want %+v", (*told)[i], want[i])
+		}
+	}
+	s := w.Summary(begin.Add(1460 * time.Millisecond))
+	if s.Outages != 1 || s.Stalls != 1 || s.Median != 901 || s.Unended != 0 {
+		t.Errorf("summary %+v", s)
+	}
+	if s := w.Summary(begin.Add(2450 * time.Millisecond)); s.Unended != 1000 {
+		t.Errorf("after a second without an answer the summary is %+v", s)
+	}
+}
+
+// A crash is an outage however short it is, and it is fast if no timer can have expired.
+func TestStopwatch_ShortGapAfterCrashIsFastFailover(t *testing.T) {
+	w, told := newStopwatch()
+	w.crashed = func(node string, _ time.Time) bool { return node != "n3" }
+	at := time.Now()
+	for i, ms := range []time.Duration{0, 12, 499, 12, 500} {
+		at = at.Add(ms * time.Millisecond)
+		if err := w.observe(response{at: at, node: []string{"n1", "n2", "n3"}[i%3], term: uint64(i + 1)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := []Gap{
+		{"ready", 0, "", 0, "n1", 1, false},
+		{"outage", 12, "n1", 1, "n2", 2, true},
+		{"outage", 499, "n2", 2, "n3", 3, true},
+		{"handover", 12, "n3", 3, "n1", 4, false},
+		{"outage", 500, "n1", 4, "n2", 5, false},
+	}
+	if !slices.Equal(*told, want) {
+		t.Errorf("reported %+v, want %+v", *told, want)
+	}
+}
+
+func TestStopwatch_ModelOfTimersExcludesFastFailovers(t *testing.T) {
+	w, _ := newStopwatch()
+	w.last.at = time.Now()
+	w.fast = []time.Duration{30 * time.Millisecond, 10 * time.Millisecond, 14 * time.Millisecond}
+	s := w.Summary(w.last.at)
+	if s.Outages != 3 || s.Fast != 3 || s.Median != 14 || s.FastMedian != 14 || s.Min != 10 || s.Max != 30 || s.TimersMedian != 0 || s.Beyond != 0 || len(s.Bars) != 0 {
+		t.Errorf("with only fast failovers, the summary is %+v", s)
+	}
+
+	w.outages = []time.Duration{900 * time.Millisecond, 1100 * time.Millisecond}
+	s = w.Summary(w.last.at)
+	if s.Fast != 3 || s.TimersMedian != 1000 || s.ExpectedMedian < 1030 || s.ExpectedMedian >= 1040 {
+		t.Errorf("the model is not compared with the timers' outages: %+v", s)
+	}
+	measured, expected := 0, 0.0
+	for _, b := range s.Bars {
+		measured, expected = measured+b.Measured, expected+b.Expected
+	}
+	if s.Outages != 5 || measured != 5 || expected < 1.9 || expected > 2.1 {
+		t.Errorf("%d outages, %d in the bars, %v expected; want 5, 5 and 2", s.Outages, measured, expected)
+	}
+}
+
+// Every outage is in one bar, and the expected ones add up to as many.
+func TestStopwatch_Summary_CountsEachOutageOnce(t *testing.T) {
+	w, _ := newStopwatch()
+	for _, ms := range []int{700, 1100, 999, 1000, 2501, 1350, 510, 3200} {
+		w.outages = append(w.outages, time.Duration(ms)*time.Millisecond)
+	}
+	w.answers, w.latencySum = 2, 8*time.Millisecond
+	s := w.Summary(time.Now())
+	if s.Median != 1050 || s.Min != 510 || s.Max != 3200 || s.Bound != 2500 || s.Beyond != 2 {
+		t.Errorf("summary %+v", s)
+	}
+	// 1.032 s is the median of the later of two timers of 0.5 s; an election is 5 × 4 ms.
+	if s.ExpectedMedian < 1050 || s.ExpectedMedian > 1054 {
+		t.Errorf("the expected median is %v", s.ExpectedMedian)
+	}
+	measured, expected := 0, 0.0
+	for i, b := range s.Bars {
+		measured, expected = measured+b.Measured, expected+b.Expected
+		if b.To-b.From != 100 || i > 0 && b.From != s.Bars[i-1].To {
+			t.Errorf("bar %+v after %+v", b, s.Bars[max(i-1, 0)])
+		}
+	}
+	if measured != 8 || expected < 7.9 || expected > 8.1 {
+		t.Errorf("%d outages are in the bars, and %v expected ones; want 8 of each", measured, expected)
+	}
+}

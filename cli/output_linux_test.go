@@ -1,0 +1,147 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// unreadCluster starts three nodes that log to one pipe. What is said of that pipe is so
+// before they start.
+func unreadCluster(t *testing.T, log *os.File, flags ...string) (all string, nodes map[string]*process) {
+	t.Helper()
+	var addresses, founders []string
+	for i := range 3 {
+		addresses = append(addresses, dead(t))
+		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
+	}
+	nodes = make(map[string]*process)
+	for i, address := range addresses {
+		id := fmt.Sprintf("n%d", i+1)
+		args := []string{"serve", "--id", id, "--address", address, "--data", filepath.Join(t.TempDir(), id), "--cluster", strings.Join(founders, ",")}
+		p := &process{cmd: exec.Command(os.Args[0], append(args, flags...)...), ended: make(chan struct{})}
+		p.cmd.Env, p.cmd.Stderr = asLeasehold(""), log
+		if err := p.cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		go func() {
+			defer close(p.ended)
+			_ = p.cmd.Wait()
+		}()
+		t.Cleanup(func() {
+			_ = p.cmd.Process.Kill()
+			<-p.ended
+		})
+		nodes[id] = p
+	}
+	return strings.Join(addresses, ","), nodes
+}
+
+// Nodes whose log nobody reads serve on, be the pipe closed or full, and hand leadership
+// over when they are told to stop.
+func TestServe_NobodyReadsTheLog(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"closed", "full"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, w, err := os.Pipe()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer w.Close()
+			defer r.Close()
+			if name == "closed" {
+				r.Close()
+			} else {
+				fill := int(w.Fd()) // which makes it one that waits for room, as a shell's is
+				if err := syscall.SetNonblock(fill, true); err != nil {
+					t.Fatal(err)
+				}
+				for err == nil {
+					_, err = syscall.Write(fill, make([]byte, 4096))
+				}
+				if err := syscall.SetNonblock(fill, false); err != nil {
+					t.Fatal(err)
+				}
+			}
+			all, nodes := unreadCluster(t, w)
+			c := &contenders{all: all, nodes: nodes}
+			id, _ := c.leader(t)
+			run(t, all, "acquire", "--ttl", "1h", "a").expect(t, exitDone, "token", "")
+			nodes[id].signal(t, syscall.SIGTERM)
+			if code := nodes[id].code(t); code != exitDone {
+				t.Errorf("%s ended with %d", id, code)
+			}
+			if next, _ := c.leader(t); next == id {
+				t.Errorf("%s still leads", id)
+			}
+			run(t, all, "get", "a").expect(t, exitDone, "held", "")
+		})
+	}
+}
+
+// A command whose reader has gone ends soon, without waiting for something to print, and
+// gives back what it holds.
+func TestOutput_ReaderGone(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	s.acquire(t, "taken")
+	for _, args := range []string{"watch --since 0", "elect --observe taken", "hold a", "acquire --wait 1m taken", "hold --wait 1m taken"} {
+		p := launch(t, s.address, strings.Fields(args)...)
+		if strings.Contains(args, "--wait") {
+			s.until(t, "it waits", func() bool { return s.lease(t, "taken").Waiters == 1 })
+		} else {
+			p.line(t)
+		}
+		p.pipe.Close()
+		if code := p.code(t); code != exitSignal+int(syscall.SIGPIPE) || p.stderr.String() != "" {
+			t.Errorf("%s: exit code %d, stderr %q", args, code, p.stderr.String())
+		}
+	}
+	s.wasReleased(t, "a")
+	if l := s.lease(t, "taken"); l.Waiters != 0 || l.Holder != "w1" {
+		t.Errorf("the lease is %+v", l)
+	}
+}
+
+// A grant whose token nobody has read is given back.
+func TestAcquire_OutputClosed(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	for _, to := range []string{"| true", ">/dev/full"} {
+		p := launchCommand(t, asLeasehold(s.address), "bash", "-c", `set -o pipefail; (until [ -e "$1" ]; do sleep 0.01; done; exec "$0" acquire a) `+to, os.Args[0], s.data)
+		if code := p.code(t); code == exitDone {
+			t.Errorf("%s: exit code %d", to, code)
+		}
+		s.wasReleased(t, "a")
+	}
+}
+
+// What exec and elect say on a closed standard error is lost, and nothing else: the code
+// tells what happened, and the lease is released.
+func TestExec_StderrClosed(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	for args, want := range map[string]int{
+		"exec a -- sh -c 'echo up; exec sleep 100'":  exitLost,
+		"elect a -- sh -c 'echo up; exec sleep 100'": exitSignal + int(syscall.SIGTERM),
+	} {
+		p := launchCommand(t, asLeasehold(s.address), "bash", "-c", `exec 2> >(exec 2>&-); sleep 0.2; exec "$0" `+args, os.Args[0])
+		p.line(t)
+		s.revoke(t, "a")
+		if want != exitLost {
+			p.line(t) // it leads again
+			p.signal(t, syscall.SIGTERM)
+		}
+		if code := p.code(t); code != want {
+			t.Errorf("%s: exit code %d, want %d", args, code, want)
+		}
+		if l := s.lease(t, "a"); l.State != "free" {
+			t.Errorf("%s: the lease is %+v", args, l)
+		}
+	}
+}

@@ -1,0 +1,466 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+)
+
+// damage does something to a data folder.
+type damage struct {
+	name string
+	do   func(t *testing.T, path string)
+	want string // in the line that says why
+}
+
+// edit passes a file of the folder through f.
+func edit(name string, f func([]byte) []byte) func(*testing.T, string) {
+	return func(t *testing.T, path string) {
+		t.Helper()
+		file := filepath.Join(path, name)
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		after := f(data)
+		if string(after) == string(data) && len(data) > 0 {
+			t.Fatalf("%s is as it was; this test shows nothing", name)
+		}
+		if err := os.WriteFile(file, after, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func cut(size int) func([]byte) []byte { return func(b []byte) []byte { return b[:size] } }
+
+func half(b []byte) []byte { return b[:len(b)/2] }
+
+func remove(name string) func(*testing.T, string) {
+	return func(t *testing.T, path string) {
+		t.Helper()
+		if err := os.RemoveAll(filepath.Join(path, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// garbage overwrites size bytes from a place on with what is not there by chance.
+func garbage(at, size int) func([]byte) []byte {
+	return func(b []byte) []byte {
+		b = append([]byte(nil), b...)
+		for i := range size {
+			b[at+i] ^= byte(0xa5 + 31*i | 1)
+		}
+		return b
+	}
+}
+
+// inNewest does something to a file of the newest snapshot.
+func inNewest(name string, do func(name string) func(*testing.T, string)) func(*testing.T, string) {
+	return func(t *testing.T, path string) {
+		t.Helper()
+		all := snapshotsIn(t, path)
+		rel, err := filepath.Rel(path, all[len(all)-1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		do(filepath.Join(rel, name))(t, path)
+	}
+}
+
+func editing(f func([]byte) []byte) func(string) func(*testing.T, string) {
+	return func(name string) func(*testing.T, string) { return edit(name, f) }
+}
+
+// freshLog replaces the log by that of a node that has never run.
+func freshLog(t *testing.T, path string) {
+	t.Helper()
+	remove("raft.db")(t, path)
+	log, err := raftboltdb.NewBoltStore(filepath.Join(path, "raft.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := log.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// otherDatabase replaces the log by a database that is whole, and of no node.
+func otherDatabase(t *testing.T, path string) {
+	t.Helper()
+	remove("raft.db")(t, path)
+	db, err := bbolt.Open(filepath.Join(path, "raft.db"), 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// usedPage returns the place of a leaf page that is reached from the root of the
+// database, and that holds log entries.
+func usedPage(t *testing.T, path string) int {
+	t.Helper()
+	db, err := bbolt.Open(filepath.Join(path, "raft.db"), 0o600, &bbolt.Options{ReadOnly: true, PreLoadFreelist: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	at := 0
+	err = db.View(func(tx *bbolt.Tx) error {
+		size := db.Info().PageSize
+		logs := tx.Bucket([]byte("logs"))
+		for id := 2; ; id++ {
+			page, err := tx.Page(id)
+			if err != nil || page == nil {
+				return err
+			}
+			// A page of the tree of logs has its number in the place of a key: 8 bytes.
+			if page.Type == "leaf" && page.Count >= 4 && (at == 0 || int(logs.Root()) == id) {
+				at = id * size
+			}
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if at == 0 {
+		t.Fatal("no page of the log is in use; this test shows nothing")
+	}
+	return at
+}
+
+// inUsedPage damages size bytes at a place in a page that holds log entries.
+func inUsedPage(at, size int) func(*testing.T, string) {
+	return func(t *testing.T, path string) {
+		t.Helper()
+		edit("raft.db", garbage(usedPage(t, path)+at, size))(t, path)
+	}
+}
+
+// check does the damage to a copy of the folder and starts a node on it.
+func (d damage) check(t *testing.T, u used, flags ...string) {
+	t.Run(d.name, func(t *testing.T) {
+		path := u.copy(t)
+		d.do(t, path)
+		before := contents(t, path)
+		s := begin(t, path, u.address, flags...)
+		s.refused(t, exitError, d.want)
+		if !strings.Contains(s.stderr.String(), path) {
+			t.Errorf("it does not name the folder %s", path)
+		}
+		before.unchanged(t, path)
+	})
+}
+
+// inDatabase has a new folder keep its log in raft.db, as older versions did.
+var inDatabase = []string{"--log-store", "bolt"}
+
+var damagedLogs = []damage{
+	{"garbage at the start of a used page", inUsedPage(0, 64), "raft.db is damaged"},
+	{"garbage in the items of a used page", inUsedPage(16, 64), "raft.db is damaged"},
+	{"garbage in the keys and values of a used page", inUsedPage(500, 64), "raft.db is damaged"},
+	{"one wrong byte in a value", inUsedPage(500, 1), "raft.db is damaged"},
+	{"first page zeroed", edit("raft.db", func(b []byte) []byte { return append(make([]byte, 4096), b[4096:]...) }), "raft.db is damaged"},
+	{"second page zeroed", edit("raft.db", func(b []byte) []byte {
+		return append(append(append([]byte(nil), b[:4096]...), make([]byte, 4096)...), b[8192:]...)
+	}), "raft.db is damaged"},
+	{"cut to half", edit("raft.db", half), "raft.db is damaged"},
+	{"cut to a page and a half", edit("raft.db", cut(6000)), "raft.db is damaged"},
+	{"cut to 100 bytes", edit("raft.db", cut(100)), "raft.db is damaged"},
+	{"cut to nothing", edit("raft.db", cut(0)), "raft.db is damaged"},
+	{"all zeros", edit("raft.db", func(b []byte) []byte { return make([]byte, len(b)) }), "raft.db is damaged"},
+	{"another database in its place", otherDatabase, `raft.db is damaged: it has no part named "logs"`},
+	{"removed", remove("raft.db"), "raft.db is missing"},
+	{"a folder in its place", func(t *testing.T, path string) {
+		remove("raft.db")(t, path)
+		if err := os.Mkdir(filepath.Join(path, "raft.db"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}, "raft.db is not a file"},
+}
+
+// A node whose log is damaged refuses to start, says so, and leaves the damaged
+// folder for whoever may still save something from it.
+func TestServe_DamagedLog_Refuses(t *testing.T) {
+	t.Parallel()
+	u := useOnce(t, 40, inDatabase...)
+	u.serves(t, u.copy(t)) // undamaged it is accepted
+	for _, d := range damagedLogs {
+		d.check(t, u)
+	}
+}
+
+// The same where there are snapshots, so that a lost log does not look like a
+// node that has none.
+func TestServe_DamagedLogBesideSnapshots_Refuses(t *testing.T) {
+	t.Parallel()
+	u := useWithSnapshots(t)
+	u.serves(t, u.copy(t), withSnapshots...)
+	for _, d := range damagedLogs {
+		if strings.Contains(d.name, "used page") || d.name == "one wrong byte in a value" || d.name == "cut to half" {
+			continue // the log is too short for that: see the test above
+		}
+		d.check(t, u, withSnapshots...)
+	}
+}
+
+// Wherever a few bytes of the log are wrong, a node either refuses or has every
+// grant: a wrong byte in a free page, for example, does no harm. It never ends in
+// another way.
+func TestServe_GarbageAnywhereInTheLog_RefusesOrServes(t *testing.T) {
+	t.Parallel()
+	u := useOnce(t, 40, inDatabase...)
+	info, err := os.Stat(filepath.Join(u.path, "raft.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	step, enough := 997, 5
+	if testing.Short() {
+		step, enough = 4*997, 1
+	}
+	refusals := 0
+	for at := 0; at+16 <= int(info.Size()); at += step {
+		path := u.copy(t)
+		edit("raft.db", garbage(at, 16))(t, path)
+		s := begin(t, path, u.address)
+		s.until(t, "it serves or ends", func() bool { return s.hasEnded() || strings.Contains(s.stderr.String(), "serving") })
+		if s.hasEnded() {
+			s.refused(t, exitError, "raft.db is damaged")
+			refusals++
+			continue
+		}
+		s.holds(t, u.grants...)
+		s.stop(t)
+	}
+	if refusals < enough {
+		t.Errorf("%d refusals; this test shows little", refusals)
+	}
+}
+
+func (s *server) hasEnded() bool {
+	select {
+	case <-s.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// A whole but empty log in the place of the one that was there is refused, with
+// and without a snapshot: the node's vote is lost with it.
+func TestServe_FreshLog_Refuses(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name string
+		u    used
+		want string
+	}{
+		{"no snapshot", useOnce(t, 1, inDatabase...), "its log is empty"},
+		{"snapshots", useWithSnapshots(t), "raft.db knows of term 0 at most, but a vote, an entry or a snapshot here is of term"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			path := tt.u.copy(t)
+			freshLog(t, path)
+			before := contents(t, path)
+			begin(t, path, tt.u.address).refused(t, exitError, tt.want)
+			// Without a snapshot only Raft can tell that entries are missing, and for
+			// that the log is opened, which counts a transaction.
+			after := contents(t, path)
+			delete(before, "raft.db")
+			delete(after, "raft.db")
+			if !maps.Equal(after, before) {
+				t.Error("the folder has changed")
+			}
+			// With the log that belongs there it goes on.
+			edit("raft.db", func([]byte) []byte { return []byte(contents(t, tt.u.path)["raft.db"]) })(t, path)
+			tt.u.serves(t, path)
+		})
+	}
+}
+
+// A damaged snapshot is refused, even where Raft could start from an older one.
+func TestServe_DamagedSnapshot_Refuses(t *testing.T) {
+	t.Parallel()
+	u := useWithSnapshots(t)
+	u.serves(t, u.copy(t), withSnapshots...)
+	all := snapshotsIn(t, u.path)
+	newest := filepath.Base(all[len(all)-1])
+	damaged := "snapshot " + filepath.Join("snapshots", newest) + " is damaged"
+	for _, d := range []damage{
+		{"state.bin cut to half", inNewest("state.bin", editing(half)), damaged},
+		{"state.bin empty", inNewest("state.bin", editing(cut(0))), damaged},
+		{"state.bin with one bit flipped", inNewest("state.bin", editing(func(b []byte) []byte {
+			b = append([]byte(nil), b...)
+			b[len(b)/2] ^= 8
+			return b
+		})), damaged},
+		{"state.bin removed", inNewest("state.bin", remove), damaged},
+		{"meta.json cut to half", inNewest("meta.json", editing(half)), damaged},
+		{"meta.json empty", inNewest("meta.json", editing(cut(0))), damaged},
+		{"meta.json removed", inNewest("meta.json", remove), damaged},
+		{"meta.json of another snapshot", func(t *testing.T, path string) {
+			older, err := os.ReadFile(filepath.Join(snapshotsIn(t, path)[0], "meta.json"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			inNewest("meta.json", editing(func([]byte) []byte { return older }))(t, path)
+		}, damaged},
+		{"meta.json with another index", inNewest("meta.json", editing(func(b []byte) []byte {
+			var meta map[string]any
+			if err := json.Unmarshal(b, &meta); err != nil {
+				t.Fatal(err)
+			}
+			meta["Index"] = 1
+			b, _ = json.Marshal(meta)
+			return b
+		})), damaged},
+		{"newest removed", func(t *testing.T, path string) {
+			all := snapshotsIn(t, path)
+			if err := os.RemoveAll(all[len(all)-1]); err != nil {
+				t.Fatal(err)
+			}
+		}, "the entries between are lost"},
+		{"all removed", remove("snapshots"), "the entries between are lost"},
+	} {
+		d.check(t, u, withSnapshots...)
+	}
+}
+
+// segment returns the name of the only segment in a data folder.
+func segment(t *testing.T, path string) string {
+	t.Helper()
+	all, err := filepath.Glob(filepath.Join(path, "log", "*.wal"))
+	if err != nil || len(all) != 1 {
+		t.Fatal(all, err)
+	}
+	return filepath.Join("log", filepath.Base(all[0]))
+}
+
+// inSegment passes the segment through f.
+func inSegment(f func([]byte) []byte) func(*testing.T, string) {
+	return func(t *testing.T, path string) {
+		t.Helper()
+		edit(segment(t, path), f)(t, path)
+	}
+}
+
+// endOfLog returns where the filler of a segment begins.
+func endOfLog(b []byte) int {
+	return (strings.Index(string(b), strings.Repeat("\xF6", 16)) + 7) / 8 * 8
+}
+
+// The same as for raft.db holds for a log in segments, down to the last byte of the last write.
+func TestServe_DamagedSegment_Refuses(t *testing.T) {
+	t.Parallel()
+	u := useOnce(t, 40)
+	u.serves(t, u.copy(t))
+	for _, d := range []damage{
+		{"one wrong byte", inSegment(garbage(1000, 1)), ".wal is damaged"},
+		{"one wrong byte in the last write", inSegment(func(b []byte) []byte {
+			return garbage(endOfLog(b)-60, 1)(b)
+		}), ".wal is damaged"},
+		{"start zeroed", inSegment(func(b []byte) []byte { return append(make([]byte, 512), b[512:]...) }), ".wal is damaged"},
+		{"cut to half", inSegment(half), ".wal is damaged"},
+		{"cut to nothing", inSegment(cut(0)), ".wal is damaged"},
+		{"removed", func(t *testing.T, path string) { remove(segment(t, path))(t, path) }, ".wal is missing"},
+		{"all removed", remove("log"), ".wal is missing"},
+		{"raft.db removed", remove("raft.db"), "raft.db is missing"},
+	} {
+		d.check(t, u)
+	}
+}
+
+// A write that a power cut has torn is removed: nobody was told that it had succeeded.
+func TestServe_TornWrite_Serves(t *testing.T) {
+	t.Parallel()
+	u := useOnce(t, 40)
+	path := u.copy(t)
+	inSegment(func(b []byte) []byte {
+		b = slices.Clone(b)
+		const header = 32
+		copy(b[endOfLog(b):], b[header:header+40]) // the first part of an entry
+		return b
+	})(t, path)
+	if info, err := os.Stat(filepath.Join(path, segment(t, path))); err != nil || info.Size() == 0 {
+		t.Fatal(info, err)
+	}
+	u.serves(t, path)
+}
+
+// appendEntry adds a command to the log of a stopped node, as a version of
+// leasehold would that knows it. It returns its index.
+func appendEntry(t *testing.T, path string, data []byte) uint64 {
+	t.Helper()
+	s := open(t, path)
+	defer s.Close()
+	last, err := s.Log.LastIndex()
+	if err != nil {
+		t.Fatal(err)
+	}
+	term, err := s.Stable.GetUint64([]byte("CurrentTerm"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	entry := &raft.Log{Index: last + 1, Term: term, Type: raft.LogCommand, Data: data, AppendedAt: time.Now()}
+	if err := s.Log.StoreLog(entry); err != nil {
+		t.Fatal(err)
+	}
+	return entry.Index
+}
+
+// A node whose log has a command that it does not know stops and says what to do,
+// each time it is started: to pass over the command would be to part from the
+// nodes that know it.
+func TestServe_UnknownCommand_Stops(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, want string
+		data       []byte
+	}{
+		{"unknown kind", "a command of kind 99 in encoding version 1, which this version of leasehold does not know", []byte{1, 99}},
+		{"unknown version", "a command of kind 1 in encoding version 7, which this version of leasehold does not know", []byte{7, 1, 1, 'a'}},
+		{"malformed", "cannot be applied", []byte{1, 2, 200}},
+		{"empty", "cannot be applied", nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			u := useOnce(t, 2)
+			index := appendEntry(t, u.path, tt.data)
+			for range 3 {
+				s := begin(t, u.path, u.address)
+				s.refused(t, exitError, fmt.Sprintf("leasehold: log entry %d cannot be applied: ", index))
+				s.refused(t, exitError, tt.want)
+			}
+			// All that was there before is there still, and can be looked at.
+			r := run(t, "", "inspect", "--json", "--data", u.path)
+			var in inspection
+			if err := json.Unmarshal([]byte(r.stdout), &in); r.code != exitDone || err != nil {
+				t.Fatalf("inspect: %d, %v\n%s", r.code, err, r.stderr)
+			}
+			granted := map[string]uint64{}
+			for _, e := range in.Log.Entries {
+				if e.Kind == "acquire" {
+					granted[e.Name] = e.Index
+				}
+			}
+			for _, g := range u.grants {
+				if granted[g.Name] != g.Token {
+					t.Errorf("the entry that granted %s is %d, want %d", g.Name, granted[g.Name], g.Token)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,235 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/hashicorp/go-hclog"
+	urfave "github.com/urfave/cli/v2"
+
+	"leasehold/cluster"
+)
+
+// This file adapts the process of a node to its environment: the reader of its log, the available
+// memory, and systemd.
+
+// logLines is how many lines of a log wait for a reader that is slow, before lines are
+// left out.
+const logLines = 1000
+
+// nodeLog passes the log of a node on to whoever reads it, at that reader's pace. A node
+// must not wait for one that has stopped reading: a pipe is full after 64 KB, and then a
+// write to it lasts until somebody reads. Nor does it end with a reader that is gone.
+type nodeLog struct {
+	lines   chan []byte
+	missing int // lines that were left out last; the logger writes one at a time
+	ending  chan struct{}
+	ended   chan struct{}
+}
+
+func newNodeLog(to io.Writer) *nodeLog {
+	l := &nodeLog{lines: make(chan []byte, logLines), ending: make(chan struct{}), ended: make(chan struct{})}
+	go func() {
+		defer close(l.ended)
+		for {
+			select {
+			case line := <-l.lines:
+				_, _ = to.Write(line)
+			case <-l.ending:
+				if len(l.lines) == 0 {
+					return
+				}
+			}
+		}
+	}()
+	return l
+}
+
+// Write never waits.
+func (l *nodeLog) Write(line []byte) (int, error) {
+	if l.missing > 0 && l.offer(fmt.Appendf(nil, "%d lines are missing here: nobody read this log\n", l.missing)) {
+		l.missing = 0
+	}
+	if !l.offer(bytes.Clone(line)) {
+		l.missing++
+	}
+	return len(line), nil
+}
+
+func (l *nodeLog) offer(line []byte) bool {
+	select {
+	case l.lines <- line:
+		return true
+	default:
+		return false
+	}
+}
+
+// close writes what is left, if that takes no more than a moment. What is written later
+// is left out.
+func (l *nodeLog) close() {
+	close(l.ending)
+	select {
+	case <-l.ended:
+	case <-time.After(time.Second):
+	}
+}
+
+// quotingLogger escapes backslashes in the values of all fields. hclog escapes quotes but not
+// backslashes, so a user's text could otherwise swallow the fields after it, or forge new ones.
+type quotingLogger struct{ hclog.Logger }
+
+func (l quotingLogger) Log(level hclog.Level, message string, args ...any) {
+	if level >= l.GetLevel() {
+		l.Logger.Log(level, message, quoteValues(args)...)
+	}
+}
+
+func (l quotingLogger) Trace(message string, args ...any) { l.Log(hclog.Trace, message, args...) }
+func (l quotingLogger) Debug(message string, args ...any) { l.Log(hclog.Debug, message, args...) }
+func (l quotingLogger) Info(message string, args ...any)  { l.Log(hclog.Info, message, args...) }
+func (l quotingLogger) Warn(message string, args ...any)  { l.Log(hclog.Warn, message, args...) }
+func (l quotingLogger) Error(message string, args ...any) { l.Log(hclog.Error, message, args...) }
+
+func (l quotingLogger) With(args ...any) hclog.Logger {
+	return quotingLogger{l.Logger.With(quoteValues(args)...)}
+}
+
+func (l quotingLogger) Named(name string) hclog.Logger { return quotingLogger{l.Logger.Named(name)} }
+
+func (l quotingLogger) ResetNamed(name string) hclog.Logger {
+	return quotingLogger{l.Logger.ResetNamed(name)}
+}
+
+// quoteValues returns a copy of the keys and values in which each value with a backslash is marked
+// to be written as a Go string literal.
+func quoteValues(args []any) []any {
+	args = slices.Clone(args)
+	for i := 1; i < len(args); i += 2 {
+		text := fmt.Sprint(args[i])
+		if format, ok := args[i].(hclog.Format); ok {
+			text = fmt.Sprintf(fmt.Sprint(format[0]), format[1:]...)
+		}
+		if strings.Contains(text, `\`) {
+			args[i] = hclog.Quote(text)
+		}
+	}
+	return args
+}
+
+// relaxGarbageCollector lets the heap of a node grow to five times what is in use, not to
+// twice, before it collects garbage: under load that is a good part of its CPU. From half of
+// the memory of the machine or of its container on it collects as often as it must to stay
+// there. Who has set GOGC or GOMEMLIMIT has decided otherwise.
+func relaxGarbageCollector(env func(string) string) {
+	if env("GOGC") != "" || env("GOMEMLIMIT") != "" {
+		return
+	}
+	if limit := memoryLimit(memlimit.FromCgroup, memlimit.FromSystem); limit > 0 {
+		debug.SetMemoryLimit(limit)
+		debug.SetGCPercent(400)
+	}
+}
+
+// memoryLimit returns half of the least memory that one of the sources tells, 0 if none does.
+func memoryLimit(sources ...memlimit.Provider) int64 { return leastMemory(sources...) / 2 }
+
+// leastMemory returns the smallest amount of memory that a source reports, or 0 if none does.
+func leastMemory(sources ...memlimit.Provider) int64 {
+	least := uint64(math.MaxUint64)
+	for _, source := range sources {
+		if bytes, err := source(); err == nil && bytes > 0 {
+			least = min(least, bytes)
+		}
+	}
+	if least == math.MaxUint64 {
+		return 0
+	}
+	return int64(min(least, math.MaxInt64))
+}
+
+// memoryPerStateByte is the ratio of a node's memory to its default quota. A follower that installs
+// a snapshot holds the state three times: the old state, the snapshot and the new state. The rest is
+// for caches, connections and garbage.
+const memoryPerStateByte = 5
+
+// defaultQuota returns the default of --max-state-bytes, or 0 if the available memory is unknown.
+func defaultQuota(env func(string) string) int64 {
+	sources := []memlimit.Provider{memlimit.FromCgroup, memlimit.FromSystem}
+	if limit := debug.SetMemoryLimit(-1); env("GOMEMLIMIT") != "" && limit < math.MaxInt64 {
+		sources = append(sources, memlimit.Limit(uint64(limit))) // the runtime has parsed the variable
+	}
+	return leastMemory(sources...) / memoryPerStateByte
+}
+
+// socketVariable names the socket on which systemd wants to hear from a service of
+// Type=notify; see sd_notify(3).
+const socketVariable = "NOTIFY_SOCKET"
+
+// flagsVariable is how the packaged service gets its flags from /etc/default/leasehold.
+const flagsVariable = "LEASEHOLD_SERVE_FLAGS"
+
+// explainServiceFlags adds the likely cause to a usage error if systemd has started the node without
+// its flags. systemd skips a file in UTF-16, and an assignment that follows a byte-order mark.
+func (p *program) explainServiceFlags(c *urfave.Context, err error) error {
+	if p.env(socketVariable) == "" || p.env(flagsVariable) != "" || c.IsSet("id") {
+		return err
+	}
+	return usagef(c, "%v, and %s is empty. Set it in /etc/default/leasehold, which systemd reads only as UTF-8 without a byte-order mark",
+		err, flagsVariable)
+}
+
+// notifySystemd says that the node has begun to serve, and from then on what it waits for.
+// A node without a leader has begun as well: one that systemd killed for waiting would
+// never see the others.
+func notifySystemd(ctx context.Context, socket string, node *cluster.Node, logger hclog.Logger) {
+	if socket == "" {
+		return
+	}
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		logger.Warn("systemd does not learn that this node has started", "error", err)
+		return
+	}
+	defer conn.Close()
+	tell := func(state string) {
+		if _, err := conn.Write([]byte(state)); err != nil {
+			logger.Warn("systemd does not hear from this node", "state", state, "error", err)
+		}
+	}
+	tell("READY=1\nSTATUS=" + oneLineStatus(node))
+	look := time.NewTicker(time.Second)
+	defer look.Stop()
+	for told := ""; ; {
+		select {
+		case <-look.C:
+			if now := oneLineStatus(node); now != told {
+				tell("STATUS=" + now)
+				told = now
+			}
+		case <-ctx.Done():
+			tell("STOPPING=1")
+			return
+		}
+	}
+}
+
+// oneLineStatus is what `systemctl status` shows of a node.
+func oneLineStatus(node *cluster.Node) string {
+	if err := node.Ready(); err != nil {
+		return strings.ReplaceAll(err.Error(), "\n", "; ")
+	}
+	if leader, _ := node.Leader(); leader.ID != node.ID() {
+		return "follows " + leader.ID
+	}
+	return "leads"
+}

@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"leasehold/httpapi/wire"
+)
+
+// Status asks the members that the given node knows of, each once, and has a
+// row for those that do not answer.
+func TestRun_Status_AsksTheMembersItLearnsOf(t *testing.T) {
+	t.Parallel()
+	gone := dead(t)
+	var n1, n2 string
+	peers := func() []wire.PeerStatus {
+		return []wire.PeerStatus{
+			{Node: wire.Node{ID: "n1", Address: n1}}, {Node: wire.Node{ID: "n2", Address: n2}}, {Node: wire.Node{ID: "n3", Address: gone}},
+		}
+	}
+	asked := make(chan string, 10)
+	node := func(id string, address *string) string {
+		url := handle(t, func(w http.ResponseWriter, _ *http.Request) {
+			asked <- id
+			answer(w, 200, wire.Status{
+				ID: id, Address: *address, Role: "follower", Term: 3, Leader: &wire.Node{ID: "n2", Address: n2}, Peers: peers(),
+				StateHash: "00ff00ff00ff00ff", LastContactMillis: new(int64(40)), Waiting: "for " + id,
+			})
+		})
+		return strings.TrimPrefix(url, "http://")
+	}
+	n1, n2 = node("n1", &n1), node("n2", &n2)
+
+	r := run(t, n1, "status")
+	r.expect(t, exitDone, "n2 is waiting: for n2", "")
+	rows := strings.Split(r.stdout, "\n")
+	for i, want := range []string{"ID", "n1  " + n1, "n2  " + n2, "n3  " + gone} {
+		if !strings.HasPrefix(rows[i], want) {
+			t.Errorf("row %d is %q, want %q", i, rows[i], want)
+		}
+	}
+	if !strings.Contains(rows[3], "unreachable") {
+		t.Errorf("row %q; want unreachable", rows[3])
+	}
+	close(asked)
+	if ids := slices.Sorted(chanValues(asked)); !slices.Equal(ids, []string{"n1", "n2"}) {
+		t.Errorf("asked %q; want each node once", ids)
+	}
+}
+
+func chanValues[T any](c <-chan T) func(func(T) bool) {
+	return func(yield func(T) bool) {
+		for v := range c {
+			if !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+// Of two nodes that claim to lead, the one with the lower term is called replaced, unless
+// it has a cluster of its own.
+func TestRun_Status_TwoLeaders_HaveARemark(t *testing.T) {
+	t.Parallel()
+	node := func(id, of string, term uint64) string {
+		var address string
+		url := handle(t, func(w http.ResponseWriter, _ *http.Request) {
+			answer(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: of, Leader: &wire.Node{ID: id, Address: address}})
+		})
+		address = strings.TrimPrefix(url, "http://")
+		return address
+	}
+	n1, n2, m1 := node("n1", "c1", 3), node("n2", "c1", 4), node("m1", "c2", 2)
+	run(t, n1+","+n2, "status").expect(t, exitDone, "n1 was replaced by n2, which leads in term 4, and has not heard of it yet", "")
+	if r := run(t, n2+","+m1, "status"); strings.Contains(r.stdout, "replaced") || !strings.Contains(r.stdout, "n2 at "+n2+" is of another cluster than m1") {
+		t.Errorf("with two clusters:\n%s", r.stdout)
+	}
+	if r := run(t, n2, "status"); strings.Contains(r.stdout, "replaced") || strings.Contains(r.stdout, "cluster") {
+		t.Errorf("with one leader:\n%s", r.stdout)
+	}
+}
+
+// Nodes of different lives of one cluster make the command fail. A node of an earlier version
+// reports no life, and does not.
+func TestRun_Status_TwoLives_Fail(t *testing.T) {
+	t.Parallel()
+	node := func(id, life string, term uint64) string {
+		var address string
+		address = strings.TrimPrefix(handle(t, func(w http.ResponseWriter, _ *http.Request) {
+			answer(w, 200, wire.Status{ID: id, Address: address, Role: "leader", Term: term, ClusterID: "c1", LifeID: life})
+		}), "http://")
+		return address
+	}
+	n1, n2, earlier := node("n1", "a", 3), node("n2", "b", 4), node("n3", "", 3)
+	r := run(t, n1+","+n2, "status")
+	r.expect(t, exitError, "n2", "n1 at "+n1+" (life a) and n2 at "+n2+" (life b) are different lives")
+	if strings.Contains(r.stdout, "replaced") {
+		t.Errorf("a leader of another life is called replaced:\n%s", r.stdout)
+	}
+	run(t, n1+","+earlier, "status").expect(t, exitDone, "n3", "")
+}
+
+// A node that is silent, as a frozen one, does not keep the others from being
+// shown; the wait is announced, and its length told.
+func TestRun_Status_SilentNode(t *testing.T) {
+	t.Parallel()
+	release := make(chan struct{})
+	silent := strings.TrimPrefix(handle(t, func(http.ResponseWriter, *http.Request) { <-release }), "http://")
+	t.Cleanup(func() { close(release) }) // before the server is closed, which waits for it
+	var address string
+	address = strings.TrimPrefix(handle(t, func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, 200, wire.Status{ID: "n1", Address: address, Role: "follower"})
+	}), "http://")
+	r := run(t, silent+","+address, "status", "--timeout", "2s")
+	r.expect(t, exitDone, "n1  "+address+"  follower", "not every node has answered yet; waiting up to 2s")
+	r.expect(t, exitDone, silent+": no answer in 2s\n", "")
+	run(t, silent, "status", "--timeout", "50ms").expect(t, exitUnavailable, silent+": no answer in 50ms\n", "unreachable: no node answers")
+}
+
+// A node that calls itself by another address than the one it was asked at, as
+// behind a port forward, is one row, and does not keep the survey going.
+func TestRun_Status_NodeUnderTwoAddresses_IsOneRow(t *testing.T) {
+	t.Parallel()
+	var alias string
+	url := handle(t, func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, 200, wire.Status{ID: "n1", Address: "n1.inside:8001", Leader: &wire.Node{ID: "n1", Address: alias}})
+	})
+	alias = strings.TrimPrefix(url, "http://")
+	r := run(t, "localhost"+alias[strings.LastIndex(alias, ":"):], "status", "--json")
+	r.expect(t, exitDone, `"address":"n1.inside:8001"`, "")
+	if n := strings.Count(r.stdout, "\n"); n != 1 {
+		t.Errorf("%d rows, want 1:\n%s", n, r.stdout)
+	}
+}
+
+// Programs see nodes that do not answer as people do.
+func TestRun_Status_JSON_HasUnreachableNodesToo(t *testing.T) {
+	gone := dead(t)
+	run(t, gone, "status", "--json").expect(t, exitUnavailable,
+		`{"address":"`+gone+`","role":"unreachable","detail":"`+gone+`: connection refused"}`, "")
+}

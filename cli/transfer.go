@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"fmt"
+
+	urfave "github.com/urfave/cli/v2"
+)
+
+func (p *program) transferCommand() *urfave.Command {
+	a := newAccess()
+	return &urfave.Command{
+		Name:        "transfer",
+		Usage:       "have another node lead",
+		UsageText:   "leasehold transfer [ID]",
+		Description: "Without an ID, the first voter that confirms the log takes over. Holders keep their leases.",
+		Flags:       a.flags(),
+		Action:      func(c *urfave.Context) error { return p.transfer(c, a) },
+	}
+}
+
+func (p *program) transfer(c *urfave.Context, a *access) error {
+	if c.NArg() > 1 || c.NArg() == 1 && c.Args().First() == "" { // an empty variable of a script
+		return usagef(c, "give the id of one node, or none")
+	}
+	cl, err := p.client(c, a)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	done, err := cl.Transfer(c.Context, c.Args().First())
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return p.printJSON(done)
+	}
+	_, err = fmt.Fprintf(p.stdout, "%s at %s leads\n", done.Leader.ID, done.Leader.Address)
+	return err
+}

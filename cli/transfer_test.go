@@ -1,0 +1,10 @@
+package cli
+
+import (
+	"testing"
+)
+
+// An empty variable of a script is no wish to have any node lead.
+func TestTransfer_EmptyID(t *testing.T) {
+	run(t, dead(t), "transfer", "").expect(t, exitUsage, "", "leasehold transfer: give the id of one node, or none\n")
+}
