@@ -1,36 +1,358 @@
 package client
 
 import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"math"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
 )
 
-// A waiting acquire may be on its way to several servers at once, each time with what is
-// left of its wait. The race detector sees to it that the tries share nothing.
-func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
-	for range 100 {
-		synctest.Test(t, func(t *testing.T) {
-			g, redirected := newGrants(), false
-			silent := func(r *http.Request) (*http.Response, error) {
-				if r.URL.Path == "/v1/status" {
-					return hang(r)
+// Negative durations are refused by name, and nothing is sent. Above all, a wait that has
+// just run out is not taken for Forever.
+func TestClient_Acquire_RefusesTimes(t *testing.T) {
+	c, err := New(Config{Servers: []string{dead(t)}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, tt := range []struct {
+		field   string
+		options AcquireOptions
+	}{
+		{"Wait", AcquireOptions{Wait: -time.Second}},
+		{"Wait", AcquireOptions{Wait: -2}},
+		{"TTL", AcquireOptions{TTL: -time.Second}},
+		{"LockDelay", AcquireOptions{LockDelay: -1}},
+	} {
+		_, err := c.Acquire(t.Context(), "a", tt.options)
+		if refused, ok := err.(*lease.FieldError); !ok || refused.Field != tt.field {
+			t.Errorf("%+v: %v, want a refusal of %s", tt.options, err, tt.field)
+		}
+		err = c.Elect(t.Context(), "a", ElectOptions{AcquireOptions: tt.options}, func(context.Context, *Lease) error { return nil })
+		if refused, ok := err.(*lease.FieldError); !ok || refused.Field != tt.field {
+			t.Errorf("elect with %+v: %v, want a refusal of %s", tt.options, err, tt.field)
+		}
+	}
+	if err := c.Elect(t.Context(), "a", ElectOptions{}, nil); err == nil {
+		t.Error("nobody to lead, and no error")
+	}
+}
+
+func TestClient_Durations_AreRoundedUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent wire.AcquireRequest
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			if r.Method == http.MethodPost {
+				_ = json.NewDecoder(r.Body).Decode(&sent)
+			}
+			return reply(wire.Grant{Name: "x", Holder: "h", Token: 1, TTLMillis: sent.TTLMillis})
+		}}, "a:1")
+		defer c.Close()
+		l := mustAcquire(t, c, "x", AcquireOptions{TTL: time.Second / 3, Wait: time.Second + 1, LockDelay: 1})
+		if sent.TTLMillis != 334 || sent.WaitMillis != 1001 || sent.LockDelayMillis != 1 || l.TTL() != 334*time.Millisecond {
+			t.Errorf("sent %+v, and the lease counts %v", sent, l.TTL())
+		}
+		if err := l.Refresh(t.Context(), 2*time.Second/3); err != nil || sent.TTLMillis != 667 || l.TTL() != 667*time.Millisecond {
+			t.Errorf("Refresh returned %v and sent %d ms, and the lease counts %v", err, sent.TTLMillis, l.TTL())
+		}
+		if longest := roundUp(math.MaxInt64); longest < longestAttempt {
+			t.Errorf("the longest duration is rounded to %v", longest)
+		}
+	})
+}
+
+func TestLease_Refresh_ImpossibleTTL_KeepsTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, _ := outage(t, nil)
+		l := mustAcquire(t, c, "x", AcquireOptions{})
+		for _, ttl := range []time.Duration{-time.Second, 10 * time.Millisecond, 11 * time.Millisecond} {
+			_, viaAPI := c.API().Renew(t.Context(), wire.RenewRequest{Name: "x", Holder: "h", Token: l.Token(), TTLMillis: ttl.Milliseconds()})
+			for _, err := range []error{viaAPI, l.Refresh(t.Context(), ttl)} {
+				if _, refused := errors.AsType[*FieldError](err); !refused || l.State() != Held || l.TTL() != DefaultTTL {
+					t.Fatalf("TTL %v: %v; the lease is %v with a TTL of %v", ttl, err, l.State(), l.TTL())
 				}
-				time.Sleep(hedgeAfter + searchGrace) // just when the leader has been found, and is asked too
-				redirected = true
-				return follows("b:2")(r)
 			}
-			api := network{"a:1": silent, "b:2": g.RoundTrip}.client(t, Config{Servers: []string{"a:1", "b:2"}})
-			a := acquireA
-			a.WaitMillis = 60_000
-			if _, err := api.Acquire(t.Context(), a); err != nil {
-				t.Error(err)
+		}
+	})
+}
+
+// A wait that its context ends is ErrNotAcquired only if a server was serving it.
+func TestClient_Acquire_Interrupted_KeepsTheReason(t *testing.T) {
+	queues := func(readTime time.Duration) endpoint {
+		return func(r *http.Request) (*http.Response, error) {
+			switch {
+			case r.URL.Path == "/livez":
+				return reply(wire.Live{Live: true})
+			case strings.HasPrefix(r.URL.Path, "/v1/leases/") && sleep(r.Context(), readTime):
+				return reply(wire.Lease{Name: "x", State: wire.StateHeld, Holder: "other", Token: 3})
 			}
-			synctest.Wait()
-			if !redirected {
-				t.Error("inconclusive: there was one try")
-			}
+			return hang(r)
+		}
+	}
+	noLeader := func(*http.Request) (*http.Response, error) {
+		return reply(wire.Problem{Status: 503, Code: "no_leader"})
+	}
+	for name, tt := range map[string]struct {
+		server  endpoint
+		timeout time.Duration
+		want    error
+	}{
+		"no server":              {refuse, time.Minute, ErrUnavailable},
+		"no leader":              {noLeader, time.Minute, ErrUnavailable},
+		"frozen, short wait":     {hang, time.Second, ErrUnknown},
+		"frozen, long wait":      {hang, time.Hour, ErrUnknown},
+		"queued":                 {queues(0), time.Second, ErrNotAcquired},
+		"queued, distant server": {queues(300 * time.Millisecond), time.Second, ErrNotAcquired},
+		"queued, the read fails": {queues(time.Hour), time.Minute, ErrNotAcquired},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := holding(t, map[string]endpoint{"a:1": tt.server}, "a:1")
+				defer c.Close()
+				_, err := c.Acquire(within(t, tt.timeout), "x", AcquireOptions{Wait: Forever})
+				for _, sentinel := range []error{ErrUnavailable, ErrUnknown, ErrNotAcquired} {
+					if is := errors.Is(err, sentinel); is != (sentinel == tt.want) {
+						t.Errorf("errors.Is(%q, %q) = %v", err, sentinel, is)
+					}
+				}
+				if !errors.Is(err, context.DeadlineExceeded) {
+					t.Errorf("%v does not wrap the error of the context", err)
+				}
+			})
 		})
 	}
+}
+
+func TestClient_Acquire_Forever_OutlastsAFullQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, begun := newGrants(), time.Now()
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			if time.Since(begun) < time.Minute {
+				return reply(wire.Problem{Status: 429, Code: "too_many_waiters"})
+			}
+			return g.RoundTrip(r)
+		}}, "a:1")
+		defer c.Close()
+		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: time.Hour}); !isOverLimit(err) {
+			t.Errorf("a bounded wait returned %v, want the refusal", err)
+		}
+		_, err := c.Acquire(within(t, time.Second), "x", AcquireOptions{Wait: Forever})
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "too_many_waiters") {
+			t.Errorf("an interrupted wait returned %v, want the deadline and the refusal", err)
+		}
+		reports := 0
+		_, err = c.Acquire(WithTrouble(t.Context(), func(error) { reports++ }), "x", AcquireOptions{Wait: Forever})
+		if err != nil || reports < 10 || reports > 12 {
+			t.Errorf("%v after %d reports, want a lease and a report every 5 s", err, reports)
+		}
+	})
+}
+
+// However an Acquire fails, no acquire is sent once it has returned, not even to clean up.
+func TestClient_Acquire_SendsNoAcquireAfterReturning(t *testing.T) {
+	noLeader := func(*http.Request) (*http.Response, error) {
+		return reply(wire.Problem{Status: 503, Code: "no_leader"})
+	}
+	for failure, down := range map[string]endpoint{"refused": refuse, "no leader": noLeader, "silent": hang} {
+		for kind, o := range map[string]AcquireOptions{"plain": {}, "reclaim": {Reclaim: true}, "wait": {Wait: time.Minute}} {
+			t.Run(failure+"/"+kind, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					g := newGrants()
+					var up atomic.Bool
+					node := func(r *http.Request) (*http.Response, error) {
+						if up.Load() {
+							return g.RoundTrip(r)
+						}
+						return down(r)
+					}
+					c := holding(t, map[string]endpoint{"a:1": node, "b:2": node}, "a:1", "b:2")
+					defer c.Close()
+					if _, err := c.Acquire(within(t, time.Second), "x", o); err == nil {
+						t.Fatal("acquired without a server")
+					}
+					up.Store(true)
+					time.Sleep(time.Minute)
+					if n := g.count("/v1/acquire"); n != 0 {
+						t.Errorf("%d acquires were sent after the call had returned", n)
+					}
+				})
+			})
+		}
+	}
+}
+
+// losesFirstGrant applies the first acquire and withholds its response.
+func losesFirstGrant(g *grants) endpoint {
+	var lost atomic.Bool
+	return func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/v1/acquire" && !lost.Swap(true) {
+			return deaf(g)(r)
+		}
+		return g.RoundTrip(r)
+	}
+}
+
+func TestClient_Acquire_IsNotRefusedByItsOwnLeftover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		c := holding(t, map[string]endpoint{"a:1": losesFirstGrant(g)}, "a:1")
+		defer c.Close()
+		if _, err := c.Acquire(within(t, time.Second), "x", AcquireOptions{}); err == nil || g.until("x").IsZero() {
+			t.Fatalf("the first Acquire returned %v, want an error and a grant at the server", err)
+		}
+		l, err := c.Acquire(t.Context(), "x", AcquireOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if err := l.Err(); err != nil {
+			t.Errorf("the cleanup ended the later grant: %v", err)
+		}
+	})
+}
+
+// A leader that steps down redirects its waiters, which stay in the queue. If the wait is
+// cancelled before the next leader is reached, that leader may still grant the lease.
+func TestClient_Acquire_CancelledAfterRedirect_ReleasesGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		var redirected, up atomic.Bool
+		next := func(r *http.Request) (*http.Response, error) {
+			if up.Load() {
+				return g.RoundTrip(r)
+			}
+			return refuse(r)
+		}
+		former := func(r *http.Request) (*http.Response, error) {
+			if redirected.Swap(true) {
+				return next(r)
+			}
+			resp, err := g.RoundTrip(r)
+			resp.StatusCode, resp.Header = http.StatusTemporaryRedirect, http.Header{"Location": {"http://b:2/v1/acquire"}}
+			return resp, err
+		}
+		c := holding(t, map[string]endpoint{"a:1": former, "b:2": next}, "a:1")
+		defer c.Close()
+		if _, err := c.Acquire(within(t, time.Second), "x", AcquireOptions{Wait: Forever, TTL: time.Hour}); err == nil || g.until("x").IsZero() {
+			t.Fatalf("Acquire returned %v, want an error and a grant at the server", err)
+		}
+		up.Store(true)
+		time.Sleep(time.Second)
+		if !g.until("x").IsZero() {
+			t.Error("the grant was not released")
+		}
+	})
+}
+
+func TestAPI_Withdraw_ReleasesOnlyTheGrantOfItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		api := network{"a:1": losesFirstGrant(g)}.client(t, Config{Servers: []string{"a:1"}})
+		request := wire.AcquireRequest{Name: "x", Holder: "h", TTLMillis: 60_000, WaitMillis: 60_000, RequestID: "mine"}
+		if _, err := api.Acquire(within(t, time.Second), request); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("Acquire returned %v, want the end of its context", err)
+		}
+		other := request
+		other.RequestID = "other"
+		if err := api.Withdraw(t.Context(), other); err != nil || g.until("x").IsZero() {
+			t.Errorf("withdrawing another request returned %v; the lease is held until %v", err, g.until("x"))
+		}
+		if err := api.Withdraw(t.Context(), request); err != nil || !g.until("x").IsZero() {
+			t.Errorf("Withdraw returned %v; the lease is held until %v", err, g.until("x"))
+		}
+	})
+}
+
+// A restarted server gives each grant its full TTL again, so Keep may succeed later than a TTL.
+func TestClient_Keep_OutlastsAnOutageLongerThanTheTTL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begun := time.Now()
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			if time.Since(begun) < 3*time.Second {
+				return refuse(r)
+			}
+			return reply(wire.Grant{Name: "x", Holder: "h", Token: 7, TTLMillis: 2000})
+		}}, "a:1")
+		defer c.Close()
+		l, err := c.Keep(t.Context(), "x", 7)
+		if err != nil || l.State() != Held {
+			t.Errorf("Keep returned %v, and the lease is %v", err, l.State())
+		}
+	})
+}
+
+// A wait for ever outlasts servers that are all away for longer than one request may wait,
+// and says within seconds that it finds none.
+func TestClient_Acquire_Forever_OutlastsTheServers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, begun := newGrants(), time.Now()
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			if time.Since(begun) < 25*time.Minute {
+				return refuse(r)
+			}
+			return g.RoundTrip(r)
+		}}, "a:1")
+		defer c.Close()
+		var told []time.Duration
+		ctx := WithTrouble(t.Context(), func(err error) {
+			if !errors.Is(err, ErrUnavailable) {
+				t.Errorf("told %v", err)
+			}
+			told = append(told, time.Since(begun))
+		})
+		if _, err := c.Acquire(ctx, "x", AcquireOptions{Wait: Forever}); err != nil {
+			t.Errorf("after %v: %v", time.Since(begun), err)
+		}
+		if len(told) < 100 || told[0] > 10*time.Second {
+			t.Errorf("told %d times, first %v", len(told), told[:min(1, len(told))])
+		}
+	})
+}
+
+// A try that got no answer may arrive after another was refused. What it is granted then is
+// given back.
+func TestClient_Acquire_Refused_GivesBackALateGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGrants()
+		silent := func(r *http.Request) (*http.Response, error) {
+			if r.URL.Path == "/v1/acquire" { // it arrives when the lease is free
+				body, _ := io.ReadAll(r.Body)
+				time.AfterFunc(400*time.Millisecond, func() {
+					late, _ := http.NewRequest("POST", "http://b:2/v1/acquire", bytes.NewReader(body))
+					_, _ = g.RoundTrip(late)
+				})
+			}
+			return hang(r)
+		}
+		c := holding(t, map[string]endpoint{"a:1": silent, "b:2": g.RoundTrip}, "a:1", "b:2")
+		defer c.Close()
+		other, err := New(Config{Servers: []string{"b:2"}, Holder: "other", HTTPClient: &http.Client{Transport: network{"b:2": g.RoundTrip}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		l, err := other.Acquire(t.Context(), "x", AcquireOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(395*time.Millisecond, func() { _ = l.Release() })
+		if _, err := c.Acquire(t.Context(), "x", AcquireOptions{TTL: time.Hour}); !errors.Is(err, ErrHeld) {
+			t.Fatalf("got %v", err)
+		}
+		time.Sleep(time.Second)
+		if until := g.until("x"); time.Now().Before(until) {
+			t.Errorf("nobody has it, until %v from now", time.Until(until))
+		}
+	})
 }

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"errors"
-	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -81,37 +81,9 @@ func (c *Client) Close() error {
 	return errors.Join(err, c.api.Close())
 }
 
-// inParallel calls do for each item, some at the same time.
-func inParallel[T any](limit int, items []T, do func(T)) {
-	var all sync.WaitGroup
-	next := make(chan T)
-	for range min(limit, len(items)) {
-		all.Go(func() {
-			for item := range next {
-				do(item)
-			}
-		})
-	}
-	for _, item := range items {
-		next <- item
-	}
-	close(next)
-	all.Wait()
-}
-
 // untilClosed returns a context that also ends when the client is closed.
 func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
 	return closeWith(ctx, c.ctx)
-}
-
-// closeWith returns a context that also ends, with the cause [ErrClosed], when closing ends.
-func closeWith(ctx, closing context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(closing, func() { cancel(ErrClosed) })
-	return ctx, func() {
-		stop()
-		cancel(nil)
-	}
 }
 
 // begin is untilClosed for a call that may leave something to clean up.
@@ -142,11 +114,51 @@ func (c *Client) releaseGrant(ctx context.Context, cluster string, r wire.Releas
 	return err
 }
 
-// Watch returns what happens in the cluster; see [API.Watch].
-func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event, error] {
-	return func(yield func(wire.Event, error) bool) {
-		ctx, cancel := c.untilClosed(ctx)
-		defer cancel()
-		c.api.Watch(ctx, o)(yield)
+// maxReports is how many errors are kept while Config.OnError is busy.
+const maxReports = 64
+
+// reporter passes background errors to Config.OnError. Reporting only appends to a queue, which a
+// goroutine drains for as long as it is not empty. No part of the client waits for that goroutine,
+// so the hook can neither delay a renewal nor deadlock by calling the client.
+type reporter struct {
+	hook func(error) // nil discards all errors
+
+	mu       sync.Mutex // guards what follows
+	queue    []error
+	draining bool
+}
+
+// report queues an error. A full queue drops its oldest error.
+func (r *reporter) report(err error) {
+	if r.hook == nil {
+		return
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.queue) == maxReports {
+		r.queue = slices.Delete(r.queue, 0, 1)
+	}
+	r.queue = append(r.queue, err)
+	if !r.draining {
+		r.draining = true
+		go r.drain()
+	}
+}
+
+func (r *reporter) drain() {
+	for err := r.next(); err != nil; err = r.next() {
+		r.hook(err)
+	}
+}
+
+// next removes the oldest error from the queue. If there is none, draining ends.
+func (r *reporter) next() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.draining = len(r.queue) > 0; !r.draining {
+		return nil
+	}
+	err := r.queue[0]
+	r.queue = slices.Delete(r.queue, 0, 1)
+	return err
 }

@@ -3,9 +3,12 @@ package client
 import (
 	"context"
 	"errors"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"leasehold/httpapi/wire"
 )
 
 func TestClient_Elect_KeepsTheErrorOfItsFunction(t *testing.T) {
@@ -62,4 +65,30 @@ func backdate(l *Lease, by time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.validity.confirmed = l.validity.confirmed.Add(-by)
+}
+
+// So does a campaign, whose OnError is told. A wait that a server serves is no trouble.
+func TestClient_Elect_TellsThatNobodyAnswers(t *testing.T) {
+	for _, held := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			waits := func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/livez" {
+					return reply(wire.Live{Live: true})
+				}
+				return hang(r)
+			}
+			if !held {
+				waits = refuse
+			}
+			c := holding(t, map[string]endpoint{"a:1": waits}, "a:1")
+			defer c.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			told := 0
+			err := c.Elect(ctx, "x", ElectOptions{OnError: func(error) { told++ }}, func(context.Context, *Lease) error { return nil })
+			if !errors.Is(err, context.DeadlineExceeded) || (told > 5) == held || held && told > 0 {
+				t.Errorf("held: %v: %v, told %d times", held, err, told)
+			}
+		})
+	}
 }

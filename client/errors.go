@@ -226,3 +226,9 @@ func reason(cause error) string {
 	}
 	return innermost.Error()
 }
+
+// cancelled is the error of a call whose context has ended.
+func cancelled(ctx context.Context) *Error {
+	cause := context.Cause(ctx)
+	return &Error{Problem: wire.Problem{Code: codeCancelled, Detail: cause.Error()}, Cause: errors.Join(ctx.Err(), cause)}
+}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -29,49 +30,6 @@ const (
 	// maxSearchPause is the longest such pause, and the one for a server that is only busy.
 	maxSearchPause = time.Second
 )
-
-// hedge makes a try at a server, and others where others can answer sooner. Tries that are
-// over without an answer of the cluster are added to t.
-func (api *API) hedge(ctx context.Context, server string, r request, t *tries) outcome {
-	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as is known
-	if r.notIdempotent && !onlyServer && !api.servers.answeredWithin(maxSearchPause) {
-		// It cannot be sent a second time, so look where it should go before it is.
-		searching, cancel := context.WithDeadline(ctx, r.deadline)
-		if leader := api.find(searching).leader; leader != "" {
-			server = leader
-		}
-		cancel()
-	}
-	tryCtx, cancel := api.tryContext(ctx, r)
-	defer cancel()
-	if r.notIdempotent || onlyServer {
-		o := api.try(tryCtx, server, r)
-		t.add(o)
-		return o
-	}
-	begun := make(chan *hedge, 1)
-	timer := time.AfterFunc(hedgeDelay(tryCtx), func() {
-		h := &hedge{
-			api: api, request: r, asked: []string{server}, running: 1, tries: t, result: make(chan outcome, 1),
-			outcomes: make(chan outcome, len(api.servers.all())+2), searches: make(chan found),
-		}
-		begun <- h
-		h.result <- h.run(ctx)
-		cancel()
-	})
-	o := api.try(tryCtx, server, r)
-	if timer.Stop() { // the usual case
-		t.add(o)
-		return o
-	}
-	h := <-begun
-	h.outcomes <- o
-	o = <-h.result
-	for len(h.outcomes) > 0 { // the attempts that lost the race have all ended
-		(<-h.outcomes).discard()
-	}
-	return o
-}
 
 // hedge is the tries of one request that are made side by side. The first one is made by the
 // caller, the others, if it comes to that, by goroutines.
@@ -167,4 +125,45 @@ func hedgeDelay(ctx context.Context) time.Duration {
 		return hedgeAfter
 	}
 	return min(hedgeAfter, max(time.Until(deadline)/4, time.Millisecond))
+}
+
+// broadcast sends a renewal to all servers concurrently, and returns the first response of the
+// cluster. One server's refusal of a key, or at a limit, counts only if no other server does better.
+func (api *API) broadcast(ctx context.Context, r request) (answer, error) {
+	var attempts sync.WaitGroup
+	defer attempts.Wait() // no attempt outlives its call
+	tryCtx, cancel := api.tryContext(ctx, r)
+	defer cancel()
+	servers := api.servers.order()
+	outcomes := make(chan outcome, len(servers))
+	for _, server := range servers {
+		attempts.Go(func() { outcomes <- api.tryAmong(tryCtx, server, servers, r) })
+	}
+	var t tries
+	var refused *Error
+	for range servers {
+		o := <-outcomes
+		switch {
+		case o.verdict != answered:
+			t.add(o)
+		case o.err != nil && isLocalRefusal(o.status):
+			if o.status == http.StatusForbidden && r.path == "/v1/renew-many" {
+				return answer{}, o.err // batch.run then renews each lease separately, which must not wait
+			}
+			refused = o.err
+		case o.err != nil:
+			return answer{}, o.err
+		default:
+			return o.answer, nil
+		}
+	}
+	if refused != nil {
+		return answer{}, refused
+	}
+	return answer{}, t.err(ctx, r)
+}
+
+// isLocalRefusal reports whether a status depends on the keys or the load of one server.
+func isLocalRefusal(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusTooManyRequests
 }

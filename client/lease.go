@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -113,27 +114,6 @@ func (l *Lease) basis() (from time.Time, ttl time.Duration) {
 	return l.validity.basis()
 }
 
-// State of the lease at this moment.
-func (l *Lease) State() State {
-	l = l.orNotAcquired()
-	_ = l.Err() // ends it if it is late
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.stateLocked()
-}
-
-func (l *Lease) stateLocked() State {
-	switch {
-	case errors.Is(l.endCause, ErrReleased):
-		return Released
-	case l.endCause != nil:
-		return Lost
-	case !time.Now().Before(overdue(l.validity.basis())):
-		return Uncertain
-	}
-	return Held
-}
-
 // Err is nil as long as the lease is held, then a *[LostError], or [ErrReleased].
 func (l *Lease) Err() error {
 	l = l.orNotAcquired()
@@ -184,17 +164,6 @@ type leaseContext struct {
 func (c leaseContext) Err() error {
 	_ = c.lease.Err()
 	return c.Context.Err()
-}
-
-// SetValue publishes another value with the lease, at most 4 KiB, and renews it by
-// that. Errors: a *[LostError]; [ErrUnknown] if the value may or may not have been
-// set; [ErrUnavailable] if it was not. The call ends when the lease ends.
-func (l *Lease) SetValue(ctx context.Context, value string) error {
-	if err := l.Err(); err != nil {
-		return err
-	}
-	_, err := l.renew(ctx, wire.RenewRequest{Value: &value})
-	return l.changeError(err)
 }
 
 // Write writes a value to a register, at most 4 KiB. It is accepted only while the
@@ -288,4 +257,139 @@ func (l *Lease) end(why error) {
 	if wasHeld := l.client.renewer.remove(l); wasHeld && errors.Is(why, ErrLost) {
 		l.client.reporter.report(why)
 	}
+}
+
+const (
+	// releaseTimeout bounds a release. After it the lease ends by its TTL.
+	releaseTimeout = 5 * time.Second
+	// lostTimeout is the same for a lease whose TTL is about to end, or has.
+	lostTimeout = time.Second
+)
+
+// Release gives the lease back, after everything that it protects has come to its
+// end. It first ends the Context and the renewals. It takes no context, since that
+// of the caller has often ended by then, and takes at most 5 s. If it fails with
+// [ErrUnavailable] or [ErrUnknown] the lease ends by its TTL at the latest.
+//
+// A lease that is lost is given back too if the server may still count it as ours,
+// so that others get it sooner; the error is that of the loss. To release again
+// does nothing and gives the same; the release of a nil Lease does nothing.
+func (l *Lease) Release() error {
+	if l == nil {
+		return nil
+	}
+	if finish := l.beginRelease(); finish != nil {
+		finish(context.Background())
+	}
+	return l.awaitRelease()
+}
+
+// beginRelease ends the lease in this process. The caller must then call finish, which tells the
+// server. If another caller has begun to release or drop the lease, finish is nil.
+func (l *Lease) beginRelease() (finish func(context.Context)) {
+	if !l.releasing.CompareAndSwap(false, true) {
+		return nil
+	}
+	entered := l.client.enter() // first, because Close does not find a lease that has ended
+	before := l.Err()
+	l.end(ErrReleased)
+	return func(ctx context.Context) {
+		l.releaseErr = l.sendRelease(ctx, before)
+		close(l.released)
+		if entered {
+			l.client.inFlight.Done()
+		}
+	}
+}
+
+// awaitRelease returns the result of the one release of the lease. It waits on a channel instead
+// of a sync.Once, because time stands still in a testing/synctest bubble while a mutex is awaited.
+func (l *Lease) awaitRelease() error {
+	<-l.released
+	return l.releaseErr
+}
+
+// sendRelease releases the grant at the server. before is the error of the lease before the release.
+func (l *Lease) sendRelease(ctx context.Context, before error) error {
+	if lost, ok := errors.AsType[*LostError](before); ok && lost.How != "" {
+		return before
+	}
+	from, ttl := l.basis()
+	timeout := min(max(time.Until(from.Add(ttl)), lostTimeout), releaseTimeout)
+	err := l.client.releaseGrant(ctx, l.clusterID, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
+	if before != nil {
+		return before
+	}
+	if refusal, ok := isLoss(err); ok {
+		err = lostByServer(l.name, l.token, refusal)
+		l.correctLoss(err)
+	}
+	return err
+}
+
+// correctLoss corrects the end of a lease that had been lost before it was released. Its
+// context has ended already, so the cause needs a new one.
+func (l *Lease) correctLoss(why error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.endCause = why
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(l.ctx))
+	cancel(why)
+	l.ctx = ctx
+}
+
+// Drop ends the lease in this process, as Release does, and tells no server: it
+// ends by its TTL. It is for when something that the lease protects cannot be
+// brought to its end. Release does nothing after it.
+func (l *Lease) Drop() {
+	if l == nil {
+		return
+	}
+	if l.releasing.CompareAndSwap(false, true) {
+		l.end(ErrReleased)
+		l.releaseErr = l.Err()
+		close(l.released)
+	}
+	<-l.released
+}
+
+// LostError says why a lease is lost. It is [ErrLost] to [errors.Is].
+type LostError struct {
+	Name  string
+	Token uint64
+	// How the grant ended, at which Index of the log: "expired", "revoked",
+	// "reclaimed", "released". Empty if the server has not said so: then no renewal
+	// was confirmed in time, and the server may still count the lease as ours.
+	How    string
+	Index  uint64
+	Detail string // for people
+	Cause  error  // the *[Error] that reported it, or the last failure of a renewal
+}
+
+func (e *LostError) Error() string {
+	return fmt.Sprintf("lease %s is lost, token %d: %s", e.Name, e.Token, e.Detail)
+}
+
+// Unwrap returns [ErrLost] and the cause.
+func (e *LostError) Unwrap() []error {
+	if e.Cause == nil {
+		return []error{ErrLost}
+	}
+	return []error{ErrLost, e.Cause}
+}
+
+// lostByServer returns the loss that a server has reported.
+func lostByServer(name string, token uint64, cause *Error) *LostError {
+	return &LostError{Name: name, Token: token, How: cause.How, Index: cause.Index, Detail: cause.Detail, Cause: cause}
+}
+
+// lostByTimeout returns the loss of a lease whose last confirmed request was sent that
+// long ago.
+func lostByTimeout(name string, token uint64, ago time.Duration, cause error) *LostError {
+	e := &LostError{Name: name, Token: token, Cause: cause}
+	e.Detail = fmt.Sprintf("no renewal was confirmed for %v", ago.Round(time.Millisecond))
+	if cause != nil {
+		e.Detail += "; the last try: " + cause.Error()
+	}
+	return e
 }

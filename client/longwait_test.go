@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -161,4 +163,22 @@ func TestClient_Acquire_LongWait_RejoinsIfItCannotExtend(t *testing.T) {
 		defer c.Close()
 		mustAcquire(t, c, "x", AcquireOptions{Wait: time.Hour})
 	})
+}
+
+// The checks of a server's health use one connection.
+func TestAPI_HealthCheck_KeepsItsConnection(t *testing.T) {
+	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
+		answerJSON(w, http.StatusOK, wire.Live{Live: true})
+	})
+	var connections atomic.Int32
+	api := dial(t, f.URL)
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{ConnectStart: func(string, string) { connections.Add(1) }})
+	for range 5 {
+		if !api.ping(ctx, f.URL) {
+			t.Error("it does not answer")
+		}
+	}
+	if n := connections.Load(); n != 1 {
+		t.Errorf("%d connections for 5 checks", n)
+	}
 }

@@ -153,3 +153,33 @@ func (o *observer) emit(h Holding) {
 	o.emitted++
 	o.ended = !o.yield(h, nil)
 }
+
+// Watch returns what happens in the cluster; see [API.Watch].
+func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event, error] {
+	return func(yield func(wire.Event, error) bool) {
+		ctx, cancel := c.untilClosed(ctx)
+		defer cancel()
+		c.api.Watch(ctx, o)(yield)
+	}
+}
+
+// List returns the leases whose names start with prefix and that are held or
+// cooling, in the order of their names. It reads pages; each shows one moment,
+// and they follow each other. An error is the last pair.
+func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[wire.Lease, error] {
+	return func(yield func(wire.Lease, error) bool) {
+		ctx, cancel := c.untilClosed(ctx)
+		defer cancel()
+		for page, err := range c.api.LeasePages(ctx, LeasesQuery{Prefix: prefix, Limit: 1000}) {
+			if err != nil {
+				yield(wire.Lease{}, err)
+				return
+			}
+			for _, l := range page.Leases {
+				if !yield(l, nil) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"leasehold/httpapi/wire"
 )
@@ -106,4 +110,46 @@ func (r request) httpRequest(ctx context.Context, url, key string) (*http.Reques
 		req.Header.Set(wire.KeyHeader, key)
 	}
 	return req, nil
+}
+
+// A renewal may change the TTL and the value of a grant. Its tries can be held up in the
+// network, and one that arrives late must not undo what was changed since:
+//
+//	"old", try 1 ──────────── held up ───────────────────────▶ refused
+//	"old", try 2 ──▶ applied at 12
+//	                   "new", unrenewed since 12 ──▶ applied at 17
+//
+// So each names the latest index at which this client knows the grant to have been
+// renewed, and a server refuses it if there was a later one. That may also be one of the
+// renewer's, which go on meanwhile; then the change is made again. Servers of a version
+// that does not know the header take them as they come.
+const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
+
+// namePath returns the escaped path of a lease or register. The slashes of its name
+// stay.
+func namePath(prefix, name string) string { return (&url.URL{Path: prefix + name}).EscapedPath() }
+
+func get(path string, query url.Values) request {
+	if len(query) > 0 {
+		// Encode writes a space as "+", which a server refuses, since some programs mean a plus.
+		path += "?" + strings.ReplaceAll(query.Encode(), "+", "%20")
+	}
+	return request{method: http.MethodGet, path: path}
+}
+
+// post returns the request of a write, which only a leader answers. The texts are
+// the strings in its body.
+func post(path string, body any, texts ...string) (request, error) {
+	for _, text := range texts {
+		// The JSON encoder would put other characters in their place, in silence,
+		// and so speak of another holder or name.
+		if !utf8.ValidString(text) {
+			return request{}, fmt.Errorf("%q is not valid UTF-8", text)
+		}
+	}
+	b, err := json.Marshal(body)
+	if err != nil {
+		return request{}, fmt.Errorf("encode the body of %s: %w", path, err)
+	}
+	return request{method: http.MethodPost, path: path, body: b, leaderOnly: true}, nil
 }

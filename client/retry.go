@@ -2,7 +2,13 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -16,6 +22,16 @@ const (
 	oneRound                         // one server after the other, once; the caller retries
 	allAtOnce                        // all servers concurrently, once; see [API.broadcast]
 )
+
+// call makes a request to whichever server can serve it, and decodes the answer.
+func call[T any](ctx context.Context, api *API, r request) (T, error) {
+	a, err := api.retry(ctx, r)
+	into, decoded := a.value.(T)
+	if err != nil || decoded {
+		return into, err
+	}
+	return into, decode(a.body, &into, api.Leader())
+}
 
 // retry asks the servers, the leader first, in round after round, until the cluster has
 // answered the request or time is up.
@@ -87,6 +103,65 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 	}
 }
 
+// hedge makes a try at a server, and others where others can answer sooner. Tries that are
+// over without an answer of the cluster are added to t.
+func (api *API) hedge(ctx context.Context, server string, r request, t *tries) outcome {
+	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as is known
+	if r.notIdempotent && !onlyServer && !api.servers.answeredWithin(maxSearchPause) {
+		// It cannot be sent a second time, so look where it should go before it is.
+		searching, cancel := context.WithDeadline(ctx, r.deadline)
+		if leader := api.find(searching).leader; leader != "" {
+			server = leader
+		}
+		cancel()
+	}
+	tryCtx, cancel := api.tryContext(ctx, r)
+	defer cancel()
+	if r.notIdempotent || onlyServer {
+		o := api.try(tryCtx, server, r)
+		t.add(o)
+		return o
+	}
+	begun := make(chan *hedge, 1)
+	timer := time.AfterFunc(hedgeDelay(tryCtx), func() {
+		h := &hedge{
+			api: api, request: r, asked: []string{server}, running: 1, tries: t, result: make(chan outcome, 1),
+			outcomes: make(chan outcome, len(api.servers.all())+2), searches: make(chan found),
+		}
+		begun <- h
+		h.result <- h.run(ctx)
+		cancel()
+	})
+	o := api.try(tryCtx, server, r)
+	if timer.Stop() { // the usual case
+		t.add(o)
+		return o
+	}
+	h := <-begun
+	h.outcomes <- o
+	o = <-h.result
+	for len(h.outcomes) > 0 { // the attempts that lost the race have all ended
+		(<-h.outcomes).discard()
+	}
+	return o
+}
+
+// errAttemptTimeout is the cause when the client's own timeout ends an attempt.
+var errAttemptTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
+
+// tryContext bounds an attempt, also by the deadline of the whole call. A call that succeeds at
+// the first attempt then needs one context instead of two, which is a good part of its cost.
+func (api *API) tryContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
+	deadline := time.Now().Add(api.tryTimeout + r.left())
+	if r.deadline.Before(deadline) {
+		deadline = r.deadline
+	}
+	if callers, ok := ctx.Deadline(); ok && !callers.After(deadline) {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadlineCause(ctx, deadline, errAttemptTimeout)
+}
+
 // refusal returns what a refusal means to the caller.
 func (r request) refusal(e *Error) *Error {
 	switch {
@@ -113,4 +188,160 @@ func refusedBeforeLog(status int) bool {
 		return false
 	}
 	return status >= 400 && status < 500
+}
+
+// tries keeps the errors of the failed tries of one call.
+type tries struct {
+	// unknown is the last try whose outcome is unknown. It is never forgotten: that
+	// a later try had no effect does not tell what came of this one.
+	unknown *Error
+	// abandoned: a try was given up before its outcome was known.
+	abandoned bool
+	// redirected is set if a server redirected a request. A former leader does that to a waiter, which
+	// keeps its position in the queue.
+	redirected bool
+	// refused is the last answer of a server that cannot serve. It says more than
+	// a server that is not there.
+	refused *Error
+	// unanswered has the last error of each server that gave no answer.
+	unanswered map[string]*Error
+}
+
+// add records a try, unless it was answered.
+func (t *tries) add(o outcome) {
+	t.redirected = t.redirected || o.redirected
+	switch {
+	case o.verdict == answered:
+	case o.verdict == unknown:
+		t.unknown = o.err
+	case o.err.Status != 0:
+		t.refused = o.err
+	case t.unanswered[o.err.source] == nil || !errors.Is(o.err, context.DeadlineExceeded):
+		// That time ran out says less than what had been wrong before.
+		if t.unanswered == nil {
+			t.unanswered = make(map[string]*Error)
+		}
+		t.unanswered[o.err.source] = o.err
+	}
+}
+
+// err is the error of a call that has no answer of the cluster. It is one of its own, for the
+// caller may have been told an earlier one while the call goes on, see [WithTrouble].
+func (t *tries) err(ctx context.Context, r request) error {
+	e := &Error{unsent: t.unknown == nil && t.refused == nil && (!t.redirected || r.waitBody == nil)}
+	switch {
+	case t.unknown != nil:
+		*e = *t.unknown
+	case errors.Is(ctx.Err(), context.Canceled):
+		// The caller stopped waiting while nothing had happened yet.
+		e.Code, e.Detail = codeCancelled, context.Cause(ctx).Error()
+	case t.refused != nil:
+		*e = *t.refused
+	default:
+		e.Code, e.Detail = codeUnreachable, t.reasons()
+	}
+	e.RequestID = r.requestID // which an error from a hedged try does not have
+	e.Cause = errors.Join(e.Cause, context.Cause(ctx))
+	return e
+}
+
+// reasons says for every server why it gave no answer.
+func (t *tries) reasons() string {
+	if len(t.unanswered) == 0 {
+		return "time was up before a server was asked"
+	}
+	var why []string
+	for _, server := range slices.Sorted(maps.Keys(t.unanswered)) {
+		why = append(why, t.unanswered[server].Detail)
+	}
+	return strings.Join(why, "; ")
+}
+
+// The backoff after a round in which no server could serve grows from minBackoff to
+// maxBackoff: short enough to find a new leader soon after its election. What a server
+// says in Retry-After is the usual length of an election, and to wait for all of it each
+// time would double the gap that a failover makes.
+const (
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = 500 * time.Millisecond
+)
+
+// backoff returns the pause before the next round. Half of it is jitter, so that clients do
+// not come back all at once.
+func backoff(round int) time.Duration { return backoffWith(round, rand.Float64()) }
+
+func backoffWith(round int, jitter float64) time.Duration {
+	d := min(minBackoff<<min(round, 10), maxBackoff)
+	return time.Duration(float64(d) * (1 + jitter) / 2)
+}
+
+// sleep returns false if ctx ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// pauses are the backoffs of one call. The one in which another call finds a new leader ends
+// early: the cluster recognises a retry only until the others have ended 1,024 more grants. That
+// happens once, or a leader that is known by two names could keep the call from ever pausing.
+type pauses struct{ newLeader <-chan struct{} }
+
+// after waits before the next round. It returns false if ctx ended first.
+func (p *pauses) after(ctx context.Context, round int) bool {
+	select {
+	case <-time.After(backoff(round)):
+	case <-p.newLeader:
+		p.newLeader = nil
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// troubleAfter is how long a request that waits may find no server that serves it before
+// that is reported, and reported again. A failover takes less.
+const troubleAfter = 5 * time.Second
+
+type troubleKey struct{}
+
+// WithTrouble returns a context for calls that wait for a lease, whose wait may be long, or
+// [Forever]. If for some seconds no server can serve such a call, tell is called with the
+// reason, and every few seconds again as long as that lasts. The call goes on. Without it a
+// wrong address looks like a lease that is held.
+func WithTrouble(ctx context.Context, tell func(error)) context.Context {
+	return context.WithValue(ctx, troubleKey{}, tell)
+}
+
+// trouble measures for how long no server has served a request that waits.
+type trouble struct {
+	report func(error) // nil if nobody wants to know
+	since  time.Time
+	tried  time.Time // when the latest try began
+}
+
+func newTrouble(ctx context.Context, r request) trouble {
+	t := trouble{since: time.Now()}
+	if r.wait > 0 {
+		t.report, _ = ctx.Value(troubleKey{}).(func(error))
+	}
+	return t
+}
+
+func (t *trouble) trying() { t.tried = time.Now() }
+
+// failed is called after a try that was not answered. One that lasted longer than a health
+// check takes to fail has waited at a healthy server.
+func (t *trouble) failed(why func() error) {
+	if time.Since(t.tried) > healthInterval+healthTimeout {
+		t.since = time.Now()
+	}
+	if t.report != nil && time.Since(t.since) >= troubleAfter {
+		t.since = time.Now()
+		t.report(why())
+	}
 }

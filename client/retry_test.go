@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -340,4 +342,92 @@ func TestAPI_ReleaseAndRevoke_EndForgotten_IsUnknown(t *testing.T) {
 			}
 		}
 	}
+}
+
+// When one call has found the new leader, the others do not sit out their backoffs.
+func TestAPI_NewLeader_EndsBackoffs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, elected := newGrants(), time.Now().Add(2*time.Second)
+		var found atomic.Pointer[time.Time]
+		api := network{"a:1": refuse, "b:1": func(r *http.Request) (*http.Response, error) {
+			if time.Now().Before(elected) {
+				return refuse(r)
+			}
+			found.CompareAndSwap(nil, new(time.Now()))
+			return g.RoundTrip(r)
+		}}.client(t, Config{Servers: []string{"a:1", "b:1"}})
+		acquireMany(t, api, 50)
+		if took := time.Since(*found.Load()); took > searchGrace {
+			t.Errorf("the last call was answered %v after the first", took)
+		}
+	})
+}
+
+// A call that the new leader cannot serve either goes on backing off.
+func TestPauses_EndEarlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newLeader := make(chan struct{})
+		close(newLeader)
+		pause, begun := pauses{newLeader}, time.Now()
+		pause.after(t.Context(), 10)
+		pause.after(t.Context(), 10)
+		if took := time.Since(begun); took < maxBackoff/2 || took >= maxBackoff {
+			t.Errorf("two pauses took %v, want the time of one", took)
+		}
+	})
+}
+
+// A write that broke something in a node, or was passed on by a mesh that then lost the
+// answer, may have happened: it is repeated if that is safe, and unknown if not.
+func TestAPI_MayHaveHappened(t *testing.T) {
+	for name, lost := range map[string]endpoint{
+		"a bug in the node": func(*http.Request) (*http.Response, error) {
+			return reply(wire.Problem{Status: 500, Code: "internal", Detail: "a bug"})
+		},
+		"a mesh": respond(503, "upstream connect error or disconnect/reset before headers"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, asked := newGrants(), 0
+				api := network{"a:1": func(r *http.Request) (*http.Response, error) {
+					if asked++; asked%2 == 1 {
+						_, _ = g.RoundTrip(r)
+						return lost(r)
+					}
+					return g.RoundTrip(r)
+				}}.client(t, Config{Servers: []string{"a:1"}})
+				if grant, err := api.Acquire(t.Context(), acquireA); err != nil || grant.Token != 1 || asked != 2 {
+					t.Errorf("acquire: %+v, %v after %d requests", grant, err, asked)
+				}
+				asked = 0
+				if _, err := api.PutRegister(t.Context(), "r", wire.WriteRequest{Value: "v"}); !errors.Is(err, ErrUnknown) || asked != 1 {
+					t.Errorf("write: %v after %d requests", err, asked)
+				}
+			})
+		})
+	}
+}
+
+// What a caller is told in the meantime is his to keep: it does not change while the call goes on.
+func TestWithTrouble_ErrorStaysAsItWas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		asked := 0
+		api := network{"a:1": func(r *http.Request) (*http.Response, error) {
+			if asked++; asked == 1 {
+				return nil, io.ErrUnexpectedEOF
+			}
+			return reply(wire.Problem{Status: 503, Code: "no_leader"})
+		}}.client(t, Config{Servers: []string{"a:1"}})
+		var told []error
+		ctx, cancel := context.WithTimeout(WithTrouble(t.Context(), func(err error) { told = append(told, err) }), time.Minute)
+		defer cancel()
+		a := acquireA
+		a.WaitMillis = 600_000
+		if _, err := api.Acquire(ctx, a); !errors.Is(err, ErrUnknown) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("in the end: %v", err)
+		}
+		if len(told) == 0 || errors.Is(told[0], context.DeadlineExceeded) {
+			t.Errorf("told %v, with what has happened since", told)
+		}
+	})
 }

@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"context"
+	"errors"
+	"time"
+)
 
 // State of a [Lease].
 type State int
@@ -32,90 +36,110 @@ func (s State) String() string {
 	return "unknown"
 }
 
-// The times in the life of a lease, counted from before the latest confirmed
-// request for it was sent. The server counts the whole TTL from when it applied
-// that request, which was later.
+// State of the lease at this moment.
+func (l *Lease) State() State {
+	l = l.orNotAcquired()
+	_ = l.Err() // ends it if it is late
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stateLocked()
+}
+
+func (l *Lease) stateLocked() State {
+	switch {
+	case errors.Is(l.endCause, ErrReleased):
+		return Released
+	case l.endCause != nil:
+		return Lost
+	case !time.Now().Before(overdue(l.validity.basis())):
+		return Uncertain
+	}
+	return Held
+}
+
+// watcher notifies the callers of Changed. The state of a lease changes in two ways: time passes,
+// which the timer notices, or [Lease.update] changes the lease. The timer may be late, so a caller
+// can see the state Uncertain while seen is still Held. An update therefore compares the states
+// both before and after its change. Otherwise a renewal would hide that the lease was uncertain.
+type watcher struct {
+	changed chan struct{} // nil if Changed has not been called since the last change
+	seen    State         // the state when the channel was made
+	timer   *time.Timer   // fires when a renewal is overdue
+}
+
+// WaitHeld returns nil as soon as the lease is [Held]. Call it before each step of the work: it
+// blocks while the lease is [Uncertain], because a renewal may still be confirmed.
 //
-//	0        TTL/3      TTL/2              TTL - margin   TTL
-//	├──────────┼──────────┼───────────────────────┼────────┤
-//	 confirmed  renewal    uncertain               lost     the server may
-//	            due                                         grant it again
-
-// margin is by how much a client gives up before the TTL. Two things must fit
-// into it. The clocks of client and leader may run at different rates: a kernel
-// that is disciplined by NTP stays within 0.05 % of true time, two of them within
-// 0.1 %, and crystals without discipline are about as good. And between the deadline
-// and what is done about it a timer has to fire and goroutines have to run, which
-// takes longer than one thinks where every core is busy, or where a container has
-// used up its share of them.
-func margin(ttl time.Duration) time.Duration { return ttl/20 + 10*time.Millisecond }
-
-// deadline is when a lease is lost that was confirmed by a request sent at sent.
-func deadline(sent time.Time, ttl time.Duration) time.Time { return sent.Add(ttl - margin(ttl)) }
-
-// overdue is when a renewal is overdue: the one of TTL/3 has had time to fail, or
-// is still without an answer.
-func overdue(sent time.Time, ttl time.Duration) time.Time { return sent.Add(ttl / 2) }
-
-// renewalTimeout is how long to wait for a renewal before the next is sent. It is below
-// TTL/3, so that there is time for a second one and a part of a third.
-func renewalTimeout(ttl time.Duration) time.Duration { return ttl / 4 }
-
-// validity is how long the server keeps a grant at least, as far as this process knows.
-type validity struct {
-	confirmed time.Time     // when the latest request that was confirmed was sent
-	ttl       time.Duration // of the grant, as the server named it last
-	index     uint64        // of the entry in which it did
-	asked     ttlChange     // of the TTL, with an outcome that is not known
-}
-
-// ttlChange is a TTL that was asked for at a time; there is none if ttl is 0.
-type ttlChange struct {
-	at  time.Time
-	ttl time.Duration
-}
-
-// confirm records the answer to a request that was sent at sent. One answer may overtake
-// another, and the TTL may have been changed in between: that of the latest entry counts.
-// A ttl of 0 is one that was not named.
-func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
-	v.confirmed = later(v.confirmed, sent)
-	if ttl > 0 && index >= v.index {
-		v.ttl, v.index = ttl, index
-	}
-}
-
-// ask records that another TTL is asked for: the server may count by it from now on.
-func (v *validity) ask(ttl time.Duration, now time.Time) {
-	if open := v.asked; open.ttl > 0 { // one more, and the earlier one may end first
-		end := deadline(later(v.confirmed, open.at), open.ttl)
-		ttl = min(ttl, open.ttl)
-		now = earlier(now, end.Add(margin(ttl)-ttl))
-	}
-	v.asked = ttlChange{now, ttl}
-}
-
-// basis returns the time from which the lease counts, and for how long.
-func (v *validity) basis() (from time.Time, ttl time.Duration) {
-	if v.asked.ttl > 0 {
-		from = later(v.confirmed, v.asked.at)
-		if deadline(from, v.asked.ttl).Before(deadline(v.confirmed, v.ttl)) {
-			return from, v.asked.ttl
+// If the lease is lost or released, WaitHeld returns [Lease.Err]. If ctx has ended, it returns an
+// error that wraps the error and the cause of ctx, even if the lease is held.
+func (l *Lease) WaitHeld(ctx context.Context) error {
+	for {
+		state := l.State()
+		switch {
+		case state == Lost, state == Released:
+			return l.Err()
+		case ctx.Err() != nil:
+			return cancelled(ctx)
+		case state == Held:
+			return nil
+		}
+		if changed := l.Changed(); l.State() == Uncertain {
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
 		}
 	}
-	return v.confirmed, v.ttl
 }
 
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
+// Changed returns a channel that is closed when State changes: when the lease becomes
+// uncertain, when it is held again, and when it ends. Get the channel first, then call
+// State, then wait. After a change there is a new channel.
+func (l *Lease) Changed() <-chan struct{} {
+	l = l.orNotAcquired()
+	_ = l.Err() // ends the lease if its deadline has passed
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.endCause != nil {
+		return l.ctx.Done()
 	}
-	return b
+	if l.watcher.changed == nil {
+		l.watcher = watcher{make(chan struct{}), l.stateLocked(), time.AfterFunc(l.untilOverdueLocked(), l.notify)}
+	}
+	return l.watcher.changed
 }
 
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
+func (l *Lease) untilOverdueLocked() time.Duration { return time.Until(overdue(l.validity.basis())) }
+
+// update calls change with the mutex held. Everything that can change the state goes through it.
+func (l *Lease) update(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.notifyLocked()
+	change()
+	l.notifyLocked()
+}
+
+// notify is called by the timer of the watcher.
+func (l *Lease) notify() {
+	_ = l.Err()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.notifyLocked()
+}
+
+// notifyLocked closes the channel of Changed if the state has changed.
+func (l *Lease) notifyLocked() {
+	w := &l.watcher
+	if w.changed == nil {
+		return
 	}
-	return b
+	switch state := l.stateLocked(); {
+	case state != w.seen:
+		w.timer.Stop()
+		close(w.changed)
+		w.changed = nil
+	case state == Held:
+		w.timer.Reset(l.untilOverdueLocked())
+	}
 }

@@ -1,22 +1,13 @@
 package client
 
-import "fmt"
+import (
+	"fmt"
+)
 
 // A client learns of its leases not by their renewals alone. It may renew, release or
 // revoke one by the API below it, or acquire the same lease again. So the calls of an API
 // that belongs to a client tell its leases what they have learned, and none of them says
 // that it is held when this process knows better.
-
-// find returns the lease of that name which is renewed, nil if there is none. An API without
-// a client has no renewer.
-func (r *renewer) find(name string) *Lease {
-	if r == nil {
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.byName[name]
-}
 
 // ownLease returns the lease that the client holds under that token in its current cluster, or nil.
 func (api *API) ownLease(name string, token uint64) *Lease {

@@ -8,9 +8,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"leasehold/httpapi/wire"
 )
@@ -25,9 +25,6 @@ import (
 // balancerAttempts is how many requests one round sends to the given servers, in total, while they
 // respond with redirects that cannot be followed. A load balancer may pick the leader next time.
 const balancerAttempts = 8
-
-// errAttemptTimeout is the cause when the client's own timeout ends an attempt.
-var errAttemptTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
 
 // try sends a request to one server, and to the leader that it names. At most one redirect is
 // followed: a second one means that leadership is moving, and the call retries in the next round.
@@ -68,25 +65,30 @@ func (api *API) try(ctx context.Context, server string, r request) outcome {
 	return o
 }
 
+// tryAmong is [API.try] for one server of a broadcast. It follows no redirect to another of these
+// servers, which would make the leader commit the renewal once for each follower.
+func (api *API) tryAmong(ctx context.Context, server string, servers []string, r request) outcome {
+	o := api.exchange(ctx, server, server+r.path, r)
+	if o.err != nil {
+		return o
+	}
+	if o.status == http.StatusTemporaryRedirect {
+		if leader, _, _ := o.redirect(server + r.path); !slices.Contains(servers, leader) {
+			return api.try(ctx, server, r)
+		}
+	}
+	if o = o.judge(server, r); o.verdict == answered && !isLocalRefusal(o.status) {
+		api.servers.leaderAnswered(server)
+	}
+	return o
+}
+
 // redirectRefused is the error of an attempt that ended at a follower.
 func redirectRefused(server, leader string, why error) *Error {
 	return &Error{Server: withoutIP(server), Problem: wire.Problem{
 		Status: http.StatusTemporaryRedirect, Code: "not_leader",
 		Detail: fmt.Sprintf("%s: the redirect to %s was not followed: %v", host(server), withoutIP(leader), why),
 	}}
-}
-
-// tryContext bounds an attempt, also by the deadline of the whole call. A call that succeeds at
-// the first attempt then needs one context instead of two, which is a good part of its cost.
-func (api *API) tryContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
-	deadline := time.Now().Add(api.tryTimeout + r.left())
-	if r.deadline.Before(deadline) {
-		deadline = r.deadline
-	}
-	if callers, ok := ctx.Deadline(); ok && !callers.After(deadline) {
-		return context.WithCancel(ctx)
-	}
-	return context.WithDeadlineCause(ctx, deadline, errAttemptTimeout)
 }
 
 // exchange sends the request to a URL and reads the answer, which is not judged yet. Without

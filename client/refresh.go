@@ -10,19 +10,6 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A renewal may change the TTL and the value of a grant. Its tries can be held up in the
-// network, and one that arrives late must not undo what was changed since:
-//
-//	"old", try 1 ──────────── held up ───────────────────────▶ refused
-//	"old", try 2 ──▶ applied at 12
-//	                   "new", unrenewed since 12 ──▶ applied at 17
-//
-// So each names the latest index at which this client knows the grant to have been
-// renewed, and a server refuses it if there was a later one. That may also be one of the
-// renewer's, which go on meanwhile; then the change is made again. Servers of a version
-// that does not know the header take them as they come.
-const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
-
 // codeRenewed is that of a renewal which another one has overtaken.
 const codeRenewed = "renewed"
 
@@ -40,6 +27,17 @@ func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 		return err
 	}
 	_, err := l.renew(ctx, wire.RenewRequest{TTLMillis: roundUp(ttl).Milliseconds()})
+	return l.changeError(err)
+}
+
+// SetValue publishes another value with the lease, at most 4 KiB, and renews it by
+// that. Errors: a *[LostError]; [ErrUnknown] if the value may or may not have been
+// set; [ErrUnavailable] if it was not. The call ends when the lease ends.
+func (l *Lease) SetValue(ctx context.Context, value string) error {
+	if err := l.Err(); err != nil {
+		return err
+	}
+	_, err := l.renew(ctx, wire.RenewRequest{Value: &value})
 	return l.changeError(err)
 }
 

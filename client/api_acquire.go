@@ -1,0 +1,237 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
+)
+
+// Acquire asks for a lease. Without a request id it makes one, so that a try
+// whose answer was lost can be repeated without a second grant; the grant, or
+// the error, names it. Errors besides the common ones: [lease.ErrHeld],
+// [lease.ErrCooling], [lease.ErrRequestEnded] and, with WaitMillis,
+// [ErrWaitTimeout].
+//
+// With WaitMillis the call may take that much longer than others do. It keeps its
+// place in the queue across a change of leader.
+//
+// A grant with Replayed set was made by an earlier try or call, and its TTL runs
+// from then. The TTL of one that was waited for runs from some time before the
+// answer: renew it once before trusting a deadline of your own.
+//
+// With Reclaim and no ReclaimToken, the call first learns the token of the holder's older grant
+// and then names it, so that a delayed copy of the request cannot end a newer grant.
+//
+// A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the
+// same request ID to get that grant, or release the grant with [API.Withdraw].
+func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
+	until := time.Now().Add(time.Duration(min(a.WaitMillis, lease.MaxWait.Milliseconds())) * time.Millisecond)
+	named := a.RequestID != ""
+	if named && a.Reclaim && a.ReclaimToken == 0 && validWait(a) > 0 {
+		a.Reclaim = !api.isQueued(ctx, a, until)
+		a.WaitMillis = max(time.Until(until).Milliseconds(), 1)
+	}
+	for {
+		if !named {
+			a.RequestID = rand.Text()
+		}
+		g, err := api.acquire(ctx, a, &queueing{wait: validWait(a)})
+		left := time.Until(until)
+		if named || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
+			return g, err
+		}
+		// The grant ended before any server could report it. The caller never had it, so the
+		// wait continues under a new request ID.
+		a.WaitMillis = max(left.Milliseconds(), 1)
+	}
+}
+
+// acquire is Acquire under one request ID. It waits for q.wait, which may be longer than the wait
+// that a request can carry.
+func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, q *queueing) (wire.Grant, error) {
+	if a.Reclaim && a.ReclaimToken == 0 {
+		return api.reclaim(ctx, a, q)
+	}
+	return api.acquireOnce(ctx, a, q.wait, q)
+}
+
+// validWait returns the wait of a request, or 0 if a server would reject it.
+func validWait(a wire.AcquireRequest) time.Duration {
+	if a.WaitMillis < 0 || a.WaitMillis > lease.MaxWait.Milliseconds() {
+		return 0
+	}
+	return time.Duration(a.WaitMillis) * time.Millisecond
+}
+
+// acquireOnce sends the request as it is, with retries. The call may take longer than other calls
+// by wait, also if this request does not join the queue.
+func (api *API) acquireOnce(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *queueing) (wire.Grant, error) {
+	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
+	if err != nil {
+		return wire.Grant{}, err
+	}
+	r.requestID, r.wait = a.RequestID, wait
+	r.fits = fits(func(g wire.Grant) bool { return g.Name == a.Name && g.Holder == a.Holder && g.Token != 0 })
+	if a.WaitMillis == 0 {
+		r.call = "acquire"
+	}
+	if validWait(a) > 0 {
+		r.queueing = q
+		r.waitBody = func(left time.Duration) []byte { // tries may run side by side
+			again := a
+			again.WaitMillis = waitMillis(left)
+			body, _ := json.Marshal(again) // it could be marshalled before
+			return body
+		}
+	}
+	if l := api.ownLease(a.Name, a.ReclaimToken); l != nil && a.TTLMillis > 0 {
+		// The new grant may replace this lease, and expire before the lease would.
+		l.askTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
+	}
+	g, err := call[wire.Grant](ctx, api, r)
+	how := ""
+	if a.Reclaim {
+		how = "reclaimed"
+	}
+	api.sawGrant(a.Name, g.ClusterID, g.Token, how)
+	if refused, ok := errors.AsType[*Error](err); ok {
+		refused.otherTryOpen = refused.otherTryOpen || q.overlapped.Load()
+		if refused.Lease != nil {
+			api.sawGrant(a.Name, refused.Lease.ClusterID, refused.Lease.Token, "")
+		}
+	}
+	return g, err
+}
+
+// roundUp rounds a duration that is not negative up to whole milliseconds, the unit of the API.
+// The client counts by the rounded TTL that it sends, so it never assumes more than was granted.
+func roundUp(d time.Duration) time.Duration {
+	return (min(d, math.MaxInt64-time.Millisecond) + time.Millisecond - 1).Truncate(time.Millisecond)
+}
+
+// reclaim makes an acquire that takes over from an older grant of the same holder. It names the
+// token of that grant, so that a copy of the request that arrives late cannot end a newer grant.
+// All steps have the same request ID, which a refusal leaves unused:
+//
+//  1. An ordinary acquire without a wait gets a free lease, or learns the token from the 409.
+//  2. If the grant has the same holder, the acquire is sent again with that token. If the lease
+//     has another holder or is cooling, the acquire waits like any other.
+//  3. A node of an older version rejects the token. It gets a reclaim without one, which ends
+//     whichever grant the holder has when the request arrives.
+func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, q *queueing) (wire.Grant, error) {
+	wait := q.wait
+	waitUntil := time.Now().Add(wait)
+	step := a
+	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait) // the server rejects an invalid wait
+	var tried uint64                                                     // the token that was named last
+	open := false                                                        // an attempt of some step may still take effect
+	for {
+		g, err := api.acquireOnce(ctx, step, wait, q)
+		refusal, ok := errors.AsType[*Error](err)
+		if !ok {
+			return g, err
+		}
+		open = open || refusal.otherTryOpen
+		busy := errors.Is(err, ErrHeld) || errors.Is(err, ErrCooling) || errors.Is(err, ErrWaitTimeout)
+		switch {
+		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
+			step.ReclaimToken = 0
+		case errors.Is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != tried:
+			tried = refusal.Lease.Token
+			step.Reclaim, step.ReclaimToken = true, tried
+		case busy && step.WaitMillis == 0 && wait > 0: // join the queue
+		default:
+			if open && !busy && !errors.Is(err, ErrRequestEnded) {
+				refusal.becomeUnknown()
+			}
+			refusal.otherTryOpen = open
+			return g, refusal
+		}
+		if wait > 0 {
+			wait = max(time.Until(waitUntil).Truncate(time.Millisecond), time.Millisecond)
+			step.WaitMillis = waitMillis(wait)
+		}
+	}
+}
+
+// isQueued reports whether an earlier call is known to have left the request in the queue. Such a
+// request does not reclaim, and step 1 of a reclaim, which does not wait, would give up its position.
+func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.Time) bool {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	known, _ := api.Requests(ctx, a.RequestID, a.Name) // after an error, only the position is at risk
+	return slices.ContainsFunc(known, func(r wire.Request) bool { return r.Holder == a.Holder && r.State == "queued" })
+}
+
+// An acquire that fails may leave a grant behind: its response was lost, or its caller gave
+// up just as the lease was granted. A server never takes such a grant back, because it cannot
+// know who has learned of it. So the client looks the request up and releases what it finds:
+//
+//	granted       release it by its token; the request is settled
+//	ended         the request is settled, since one request ID makes at most one grant
+//	queued        look again: the server drops the waiter soon, but may grant it first
+//	not known     look again: a copy of the request may still be in flight
+//
+// The cleanup only reads and releases. It never sends the acquire again, so it cannot create a
+// grant or end the grant of a later call. A grant made after the last lookup lasts for its TTL.
+var (
+	// firstLookups are the pauses before the lookups that are made even if the program is about to
+	// exit. Each is longer than a server needs to notice a closed connection.
+	firstLookups = []time.Duration{150 * time.Millisecond, 150 * time.Millisecond}
+	// laterLookups are the pauses before the lookups of a client that stays open. Together they
+	// outlast the time for which a new leader keeps the position of a disconnected waiter.
+	laterLookups = []time.Duration{500 * time.Millisecond, 2 * time.Second, 3 * time.Second}
+)
+
+// lookupTimeout bounds one lookup together with the release that follows it.
+const lookupTimeout = 5 * time.Second
+
+// Withdraw releases the grant, if there is one, of an [API.Acquire] that failed or was
+// cancelled. It needs the name, holder and request ID of that acquire, and takes about 300 ms
+// when a leader responds. After an error, a grant lasts for its TTL.
+//
+// Nobody may use the grant or repeat the request ID during or after the call. [Client.Acquire]
+// withdraws its own requests.
+func (api *API) Withdraw(ctx context.Context, a wire.AcquireRequest) error {
+	_, err := api.withdraw(ctx, ctx, a, firstLookups)
+	return err
+}
+
+// withdraw looks a request up after each pause, until it is settled. When pausing ends, no
+// further lookup begins.
+func (api *API) withdraw(ctx, pausing context.Context, a wire.AcquireRequest, pauses []time.Duration) (settled bool, err error) {
+	for _, pause := range pauses {
+		if !sleep(pausing, pause) {
+			return false, cancelled(pausing)
+		}
+		if settled, err = api.releaseIfGranted(ctx, a); settled {
+			break
+		}
+	}
+	return settled, err
+}
+
+func (api *API) releaseIfGranted(ctx context.Context, a wire.AcquireRequest) (settled bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	known, err := api.Requests(ctx, a.RequestID, a.Name)
+	for _, r := range known {
+		if r.Holder != a.Holder || r.Token == 0 {
+			continue
+		}
+		if r.State != "ended" {
+			_, err = api.Release(ctx, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: r.Token})
+		}
+		if err == nil || errors.Is(err, ErrLost) {
+			return true, nil
+		}
+	}
+	return false, err
+}

@@ -1,0 +1,36 @@
+package client
+
+import (
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A waiting acquire may be on its way to several servers at once, each time with what is
+// left of its wait. The race detector sees to it that the tries share nothing.
+func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
+	for range 100 {
+		synctest.Test(t, func(t *testing.T) {
+			g, redirected := newGrants(), false
+			silent := func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/v1/status" {
+					return hang(r)
+				}
+				time.Sleep(hedgeAfter + searchGrace) // just when the leader has been found, and is asked too
+				redirected = true
+				return follows("b:2")(r)
+			}
+			api := network{"a:1": silent, "b:2": g.RoundTrip}.client(t, Config{Servers: []string{"a:1", "b:2"}})
+			a := acquireA
+			a.WaitMillis = 60_000
+			if _, err := api.Acquire(t.Context(), a); err != nil {
+				t.Error(err)
+			}
+			synctest.Wait()
+			if !redirected {
+				t.Error("inconclusive: there was one try")
+			}
+		})
+	}
+}
