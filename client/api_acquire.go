@@ -91,20 +91,17 @@ func (api *API) acquireOnce(ctx context.Context, a wire.AcquireRequest, wait tim
 			return body
 		}
 	}
-	if l := api.ownLease(a.Name, a.ReclaimToken); l != nil && a.TTLMillis > 0 {
-		// The new grant may replace this lease, and expire before the lease would.
-		l.askTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
-	}
+	api.tracker.beforeAcquire(a)
 	g, err := call[wire.Grant](ctx, api, r)
 	how := ""
 	if a.Reclaim {
 		how = "reclaimed"
 	}
-	api.sawGrant(a.Name, g.ClusterID, g.Token, how)
+	api.tracker.sawGrant(a.Name, g.ClusterID, g.Token, how)
 	if refused, ok := errors.AsType[*Error](err); ok {
 		refused.otherTryOpen = refused.otherTryOpen || q.overlapped.Load()
 		if refused.Lease != nil {
-			api.sawGrant(a.Name, refused.Lease.ClusterID, refused.Lease.Token, "")
+			api.tracker.sawGrant(a.Name, refused.Lease.ClusterID, refused.Lease.Token, "")
 		}
 	}
 	return g, err

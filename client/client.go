@@ -24,17 +24,12 @@ type Client struct {
 	// abandoned has as its keys the IDs of the requests that are being withdrawn.
 	abandoned sync.Map
 
-	mu     sync.Mutex // guards closed, and that nothing is added to inFlight after it
-	closed bool
-	// inFlight is what Close waits for: acquires, releases, and the cleanup in the
-	// background after acquires that have ended before their requests did.
-	inFlight    sync.WaitGroup
-	ctx         context.Context // ends the calls under way when the client is closed
-	cancel      context.CancelCauseFunc
+	// tasks are the acquires, the releases, the calls under a lease, and the background cleanup
+	// after failed acquires. Close waits for them.
+	tasks       *taskGroup
 	cleanupCtx  context.Context // ends the cleanup too
 	stopCleanup context.CancelFunc
-	apiCtx      context.Context // ends the remaining calls of the API, as the last step of Close
-	stopAPI     context.CancelFunc
+	stopAPI     context.CancelFunc // ends the remaining calls of the API, as the last step of Close
 }
 
 // New makes a client. It makes no connection yet, and runs nothing until it has a
@@ -44,15 +39,14 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{api: api, holder: config.Holder, reporter: reporter{hook: config.OnError}}
+	c := &Client{api: api, holder: config.Holder, reporter: reporter{hook: config.OnError}, tasks: newTaskGroup()}
 	if c.holder == "" {
 		c.holder = NewHolder()
 	}
 	c.renewer = newRenewer(c)
-	api.leases = c.renewer
-	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.cleanupCtx, c.stopCleanup = context.WithCancel(context.Background())
-	c.apiCtx, c.stopAPI = context.WithCancel(context.Background())
+	api.tracker, api.background = leaseTracker{c}, c.tasks
+	api.closing, c.stopAPI = context.WithCancel(context.Background())
 	return c, nil
 }
 
@@ -67,13 +61,10 @@ func (c *Client) Holder() string { return c.holder }
 // It takes at most 7 s: 5 s for all releases together, and 2 s for the cleanup after acquires.
 func (c *Client) Close() error {
 	leases := c.renewer.close() // first, for a release that enter does not count must be that of one of these
-	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
-	c.cancel(ErrClosed)
+	c.tasks.close()
 	err := Leases(leases).Release()
 	late := time.AfterFunc(closeTimeout, c.stopCleanup)
-	c.inFlight.Wait()
+	c.tasks.inFlight.Wait()
 	late.Stop()
 	c.stopCleanup()
 	c.api.closed.Store(true)
@@ -83,27 +74,16 @@ func (c *Client) Close() error {
 
 // untilClosed returns a context that also ends when the client is closed.
 func (c *Client) untilClosed(ctx context.Context) (context.Context, context.CancelFunc) {
-	return closeWith(ctx, c.ctx)
+	return closeWith(ctx, c.tasks.ctx)
 }
 
 // begin is untilClosed for a call that may leave something to clean up.
 func (c *Client) begin(ctx context.Context) (_ context.Context, done func(), err error) {
-	if !c.enter() {
+	if !c.tasks.enter() {
 		return nil, nil, ErrClosed
 	}
 	ctx, cancel := c.untilClosed(ctx)
-	return ctx, func() { cancel(); c.inFlight.Done() }, nil
-}
-
-// enter makes Close wait until inFlight.Done is called. It returns false if the client is
-// closed.
-func (c *Client) enter() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.closed {
-		c.inFlight.Add(1)
-	}
-	return !c.closed
+	return ctx, func() { cancel(); c.tasks.leave() }, nil
 }
 
 // releaseGrant releases a grant of the given cluster. The caller makes Close wait.

@@ -191,14 +191,14 @@ func (l *Lease) Write(ctx context.Context, register, value string) (wire.Write, 
 // begin starts a call under the lease. Its context also ends when the lease ends or the client is
 // closed, and [Client.Close] waits until done is called.
 func (l *Lease) begin(ctx context.Context) (_ context.Context, done func(), err error) {
-	if !l.client.enter() {
+	if !l.client.tasks.enter() {
 		return nil, nil, ErrClosed
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(l.Context(), func() { // Close ends every lease
-		cancel(cmp.Or(context.Cause(l.client.ctx), l.Err()))
+		cancel(cmp.Or(context.Cause(l.client.tasks.ctx), l.Err()))
 	})
-	return ctx, func() { stop(); cancel(nil); l.client.inFlight.Done() }, nil
+	return ctx, func() { stop(); cancel(nil); l.client.tasks.leave() }, nil
 }
 
 // renewal is the result of one: the TTL and the index that the answer names, or an error.
@@ -290,14 +290,14 @@ func (l *Lease) beginRelease() (finish func(context.Context)) {
 	if !l.releasing.CompareAndSwap(false, true) {
 		return nil
 	}
-	entered := l.client.enter() // first, because Close does not find a lease that has ended
+	entered := l.client.tasks.enter() // first, because Close does not find a lease that has ended
 	before := l.Err()
 	l.end(ErrReleased)
 	return func(ctx context.Context) {
 		l.releaseErr = l.sendRelease(ctx, before)
 		close(l.released)
 		if entered {
-			l.client.inFlight.Done()
+			l.client.tasks.leave()
 		}
 	}
 }

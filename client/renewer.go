@@ -288,12 +288,8 @@ func (h *leaseHeap) Pop() any {
 	return l
 }
 
-// find returns the lease of that name which is renewed, nil if there is none. An API without
-// a client has no renewer.
+// find returns the lease of that name which is renewed, nil if there is none.
 func (r *renewer) find(name string) *Lease {
-	if r == nil {
-		return nil
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byName[name]

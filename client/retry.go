@@ -39,9 +39,9 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 	if api.closed.Load() {
 		return answer{}, ErrClosed
 	}
-	if api.leases != nil {
+	if api.closing != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = closeWith(ctx, api.leases.client.apiCtx)
+		ctx, cancel = closeWith(ctx, api.closing)
 		defer cancel()
 	}
 	r.waitUntil = time.Now().Add(r.wait)

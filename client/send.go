@@ -58,9 +58,7 @@ func (api *API) try(ctx context.Context, server string, r request) outcome {
 		api.servers.failed(server)
 	case r.leaderOnly:
 		api.servers.leaderAnswered(server)
-		if api.leases != nil {
-			api.leases.client.learnMembers(server)
-		}
+		api.learnMembers(server)
 	}
 	return o
 }

@@ -215,15 +215,15 @@ const (
 
 // learnMembers asks a leader that has just answered for the members, if it is time: they
 // may all have been replaced since the client was given its list of servers.
-func (c *Client) learnMembers(leader string) {
-	if !c.api.servers.shouldRefreshMembers(leader) || !c.enter() {
+func (api *API) learnMembers(leader string) {
+	if api.background == nil || !api.servers.shouldRefreshMembers(leader) || !api.background.enter() {
 		return
 	}
 	go func() {
-		defer c.inFlight.Done()
-		if cluster, err := askServer[wire.Cluster](c.ctx, c.api, leader, clusterRequest(), c.api.tryTimeout); err == nil {
-			c.api.servers.learn(leader, cluster.Members)
-			c.api.prefetch(c.api.servers.all()) // a failover must not wait for a slow name server
+		defer api.background.leave()
+		if cluster, err := askServer[wire.Cluster](api.background.ctx, api, leader, clusterRequest(), api.tryTimeout); err == nil {
+			api.servers.learn(leader, cluster.Members)
+			api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
 		}
 	}()
 }
