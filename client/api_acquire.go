@@ -42,7 +42,12 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 		if !named {
 			a.RequestID = rand.Text()
 		}
-		g, err := api.acquire(ctx, a, &queueing{wait: validWait(a)})
+		send := api.acquire
+		if a.Reclaim && a.ReclaimToken == 0 {
+			send = api.reclaim
+		}
+		q := &queueing{wait: validWait(a)}
+		g, err := send(ctx, a, q.wait, q)
 		left := time.Until(until)
 		if named || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
 			return g, err
@@ -53,15 +58,6 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 	}
 }
 
-// acquire is Acquire under one request ID. It waits for q.wait, which may be longer than the wait
-// that a request can carry.
-func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, q *queueing) (wire.Grant, error) {
-	if a.Reclaim && a.ReclaimToken == 0 {
-		return api.reclaim(ctx, a, q)
-	}
-	return api.acquireOnce(ctx, a, q.wait, q)
-}
-
 // validWait returns the wait of a request, or 0 if a server would reject it.
 func validWait(a wire.AcquireRequest) time.Duration {
 	if a.WaitMillis < 0 || a.WaitMillis > lease.MaxWait.Milliseconds() {
@@ -70,9 +66,9 @@ func validWait(a wire.AcquireRequest) time.Duration {
 	return time.Duration(a.WaitMillis) * time.Millisecond
 }
 
-// acquireOnce sends the request as it is, with retries. The call may take longer than other calls
+// acquire sends the request as it is, with retries. The call may take longer than other calls
 // by wait, also if this request does not join the queue.
-func (api *API) acquireOnce(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *queueing) (wire.Grant, error) {
+func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *queueing) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
 	if err != nil {
 		return wire.Grant{}, err
@@ -122,15 +118,14 @@ func roundUp(d time.Duration) time.Duration {
 //     has another holder or is cooling, the acquire waits like any other.
 //  3. A node of an older version rejects the token. It gets a reclaim without one, which ends
 //     whichever grant the holder has when the request arrives.
-func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, q *queueing) (wire.Grant, error) {
-	wait := q.wait
+func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *queueing) (wire.Grant, error) {
 	waitUntil := time.Now().Add(wait)
 	step := a
 	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait) // the server rejects an invalid wait
 	var tried uint64                                                     // the token that was named last
 	open := false                                                        // an attempt of some step may still take effect
 	for {
-		g, err := api.acquireOnce(ctx, step, wait, q)
+		g, err := api.acquire(ctx, step, wait, q)
 		refusal, ok := errors.AsType[*Error](err)
 		if !ok {
 			return g, err

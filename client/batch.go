@@ -90,7 +90,9 @@ type sharedRequest struct {
 // collectorFor returns the collector of a call to a URL, nil if it must go alone.
 func (api *API) collectorFor(server, target string, r request) *collector {
 	query, ok := strings.CutPrefix(target, server+r.path)
-	if r.call == "" || !ok || len(r.body) > maxSharedBody || r.unrenewedSince != 0 {
+	// A server responds with 504 to an acquire in a batch if the same request is already in the
+	// queue of the lease. Only a request that is sent alone gets the real outcome.
+	if r.call == "" || r.got504 || !ok || len(r.body) > maxSharedBody || r.unrenewedSince != 0 {
 		return nil
 	}
 	target = server + batchPath + query

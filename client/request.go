@@ -22,6 +22,8 @@ type request struct {
 	body   []byte // nil for a read
 	// call is its name in a batch. Empty: it must be sent alone.
 	call string
+	// got504 is set once a server has responded to an attempt with 504 (outcome unknown).
+	got504 bool
 	// requestID of an acquire, for the errors.
 	requestID string
 	// notIdempotent: it must not be sent again after a try whose outcome is unknown.

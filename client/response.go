@@ -37,7 +37,10 @@ func (a answer) discard() {
 	}
 }
 
-func readAnswer(resp *http.Response) (answer, error) {
+func readAnswer(resp *http.Response, err error) (answer, error) {
+	if err != nil {
+		return answer{}, err
+	}
 	defer resp.Body.Close()
 	var text bytes.Buffer
 	text.Grow(int(min(max(resp.ContentLength, 0), usualAnswer)) + bytes.MinRead) // not step by step
@@ -176,7 +179,7 @@ func (s *streaming) isStream(resp *http.Response) bool {
 
 // roundTrip sends a request. It returns the expected stream unread, and reads any other response
 // to its end.
-func (s *streaming) roundTrip(req *http.Request, send func(*http.Request) (*http.Response, error)) (answer, error) {
+func (s *streaming) roundTrip(hc *http.Client, req *http.Request) (answer, error) {
 	attempt := req.Context()
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(attempt))
 	stopCaller := context.AfterFunc(s.ctx, func() { cancel(context.Cause(s.ctx)) })
@@ -184,7 +187,7 @@ func (s *streaming) roundTrip(req *http.Request, send func(*http.Request) (*http
 	stopAttempt := context.AfterFunc(attempt, func() { cancel(context.Cause(attempt)) })
 	defer stopAttempt()
 
-	resp, err := send(req.WithContext(ctx))
+	resp, err := hc.Do(req.WithContext(ctx))
 	if err != nil {
 		defer body.end(nil)
 		return answer{}, body.explain(err)
@@ -192,7 +195,7 @@ func (s *streaming) roundTrip(req *http.Request, send func(*http.Request) (*http
 	body.body = resp.Body
 	if !s.isStream(resp) {
 		defer body.end(nil)
-		a, err := readAnswer(resp)
+		a, err := readAnswer(resp, nil)
 		return a, body.explain(err)
 	}
 	if !stopAttempt() { // the attempt has ended just now, and is cancelling the stream

@@ -82,7 +82,7 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 				return answer{}, r.refusal(o.err)
 			}
 			if o.status == http.StatusGatewayTimeout {
-				r.call = "" // send it alone: a batch does not wait for a request that is in the queue
+				r.got504 = true
 			}
 			trouble.failed(func() error { return t.err(ctx, r) })
 			if o.verdict == unknown && r.notIdempotent {

@@ -148,7 +148,12 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err != nil {
 		return outcome{verdict: nothing, err: unreachable(server, err)}
 	}
-	a, err := api.receive(req, r.stream)
+	var a answer
+	if hc := api.httpClientFor(req); r.stream != nil {
+		a, err = r.stream.roundTrip(hc, req)
+	} else {
+		a, err = readAnswer(hc.Do(req))
+	}
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
 	}
@@ -163,26 +168,15 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	return outcome{answer: a, verdict: answered}
 }
 
-// receive sends a request and reads its response, unless that is the requested stream.
-func (api *API) receive(req *http.Request, stream *streaming) (answer, error) {
-	if stream != nil {
-		return stream.roundTrip(req, api.send)
-	}
-	resp, err := api.send(req)
-	if err != nil {
-		return answer{}, err
-	}
-	return readAnswer(resp)
-}
-
-// send passes a request to the HTTP client for its server.
-func (api *API) send(req *http.Request) (*http.Response, error) {
-	ip := req.URL.User // see withIP
+// httpClientFor returns the HTTP client for the server of a request. If the URL carries an IP
+// address in its user part (see [withIP]), httpClientFor removes the address from the request.
+func (api *API) httpClientFor(req *http.Request) *http.Client {
+	ip := req.URL.User
 	if ip == nil {
-		return api.http.Do(req)
+		return api.http
 	}
 	req.URL.User = nil
-	return api.dialer.clientFor(req.URL.Hostname(), ip.Username()).Do(req)
+	return api.dialer.clientFor(req.URL.Hostname(), ip.Username())
 }
 
 // notSent is the outcome of a request that did not get a connection.

@@ -264,7 +264,7 @@ func (s *servers) learn(from string, members []wire.Member) {
 
 // A server is identified by its base URL, which has no trailing slash. If a given name has several
 // IP addresses, each address is a server of its own, and its base URL carries the address in the
-// user part: https://10.0.0.2@all.example:8001. [API.send] removes that part and connects to the
+// user part: https://10.0.0.2@all.example:8001. [API.httpClientFor] removes that part and connects to the
 // address, so TLS and the Host header still use the name.
 
 // parseServer returns the base URL of a server.
