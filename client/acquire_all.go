@@ -98,7 +98,7 @@ func (all Leases) Release() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	inParallel(releasers, begun, func(finish func(context.Context)) { finish(ctx) })
+	inParallel(maxConcurrentReleases, begun, func(finish func(context.Context)) { finish(ctx) })
 	var errs []error
 	for _, l := range all {
 		errs = append(errs, l.awaitRelease())
@@ -107,4 +107,4 @@ func (all Leases) Release() error {
 }
 
 // releasers is how many releases are in flight at a time: enough to fill two shared requests.
-const releasers = 2 * wire.MaxCalls
+const maxConcurrentReleases = 2 * wire.MaxCalls

@@ -17,7 +17,7 @@ import (
 // Status reads one server's view of itself. The call is made once, and only to
 // this server.
 func (api *API) Status(ctx context.Context, server string) (wire.Status, error) {
-	return ask[wire.Status](ctx, api, server, get("/v1/status", nil))
+	return callServer[wire.Status](ctx, api, server, get("/v1/status", nil))
 }
 
 // Cluster reads the members of the cluster, as some server knows them.
@@ -27,7 +27,7 @@ func (api *API) Cluster(ctx context.Context) (wire.Cluster, error) {
 
 func clusterRequest() request {
 	r := get("/v1/cluster", nil)
-	r.fits = fits(func(c wire.Cluster) bool { return c.Members != nil })
+	r.matches = matchJSON(func(c wire.Cluster) bool { return c.Members != nil })
 	return r
 }
 
@@ -42,15 +42,15 @@ func (api *API) Log(ctx context.Context, server string, from uint64, limit int) 
 		query.Set("limit", strconv.Itoa(limit))
 	}
 	r := get("/v1/log", query)
-	r.fits = fits(func(l wire.Log) bool { return l.Entries != nil })
-	return askAny[wire.Log](ctx, api, server, r)
+	r.matches = matchJSON(func(l wire.Log) bool { return l.Entries != nil })
+	return callServerOrAny[wire.Log](ctx, api, server, r)
 }
 
 // Version reads the version that one server runs. An empty server means any.
 func (api *API) Version(ctx context.Context, server string) (wire.Version, error) {
 	r := get("/version", nil)
-	r.fits = fits(func(v wire.Version) bool { return v.Version != "" })
-	return askAny[wire.Version](ctx, api, server, r)
+	r.matches = matchJSON(func(v wire.Version) bool { return v.Version != "" })
+	return callServerOrAny[wire.Version](ctx, api, server, r)
 }
 
 // membersTimeout is how long each node has to say who leads. One that is frozen would hold up
@@ -63,15 +63,15 @@ func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
 	api.awaitGiven(ctx)
 	var mu sync.Mutex // guards what follows
 	var latest wire.Status
-	var informant string // the server that sent latest
-	quickly, cancel := context.WithTimeout(ctx, membersTimeout)
+	var source string // the server that sent latest
+	statusCtx, cancel := context.WithTimeout(ctx, membersTimeout)
 	defer cancel()
 	inParallel(16, api.servers.order(), func(server string) {
-		s, err := askServer[wire.Status](quickly, api, server, get("/v1/status", nil), membersTimeout)
+		s, err := sendOnce[wire.Status](statusCtx, api, server, get("/v1/status", nil), membersTimeout)
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil && s.Leader != nil && (s.Term > latest.Term || s.Term == latest.Term && latest.Role != "leader") {
-			latest, informant = s, server
+			latest, source = s, server
 		}
 	})
 	var best []string // the leader, then the server that knows the most
@@ -79,10 +79,10 @@ func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
 		if latest.Role != "leader" {
 			best = append(best, baseURL(api.servers.scheme, latest.Leader.Address))
 		}
-		best = append(best, informant)
+		best = append(best, source)
 	}
 	for _, server := range best {
-		if c, err := askServer[wire.Cluster](ctx, api, server, clusterRequest(), membersTimeout); err == nil {
+		if c, err := sendOnce[wire.Cluster](ctx, api, server, clusterRequest(), membersTimeout); err == nil {
 			return c, nil
 		}
 	}
@@ -98,7 +98,7 @@ func (api *API) RemoveNode(ctx context.Context, id string) (wire.RemoveNode, err
 		return wire.RemoveNode{}, err
 	}
 	r.notIdempotent = true
-	r.fits = fits(func(removed wire.RemoveNode) bool { return removed.ID == id })
+	r.matches = matchJSON(func(removed wire.RemoveNode) bool { return removed.ID == id })
 	return call[wire.RemoveNode](ctx, api, r)
 }
 
@@ -110,7 +110,7 @@ func (api *API) Transfer(ctx context.Context, to string) (wire.Transfer, error) 
 		return wire.Transfer{}, err
 	}
 	r.notIdempotent = to == "" // twice would be one node further
-	r.fits = fits(func(done wire.Transfer) bool { return done.Leader.ID != "" })
+	r.matches = matchJSON(func(done wire.Transfer) bool { return done.Leader.ID != "" })
 	return call[wire.Transfer](ctx, api, r)
 }
 
@@ -120,7 +120,7 @@ func (api *API) Transfer(ctx context.Context, to string) (wire.Transfer, error) 
 func (api *API) Snapshot(ctx context.Context, consistency Consistency) (io.ReadCloser, error) {
 	r := get("/v1/snapshot", consistency.query())
 	r.leaderOnly = consistency.leaderOnly()
-	r.stream = &streaming{ctx: ctx, contentType: "application/octet-stream", idleTimeout: api.tryTimeout}
+	r.stream = &streamOptions{ctx: ctx, contentType: "application/octet-stream", idleTimeout: api.attemptTimeout}
 	a, err := api.retry(ctx, r)
 	return a.stream, err
 }
@@ -131,7 +131,7 @@ func (api *API) SetLogLevel(ctx context.Context, server string, level wire.LogLe
 	if err != nil {
 		return wire.LogLevel{}, fmt.Errorf("encode a log level: %w", err)
 	}
-	return ask[wire.LogLevel](ctx, api, server, request{method: http.MethodPost, path: "/v1/log-level", body: body})
+	return callServer[wire.LogLevel](ctx, api, server, request{method: http.MethodPost, path: "/v1/log-level", body: body})
 }
 
 // The calls of this file are about the faults of one server, which must be a lab
@@ -140,7 +140,7 @@ func (api *API) SetLogLevel(ctx context.Context, server string, level wire.LogLe
 
 // Faults lists what is made to go wrong in a server.
 func (api *API) Faults(ctx context.Context, server string) (wire.Faults, error) {
-	return ask[wire.Faults](ctx, api, server, get("/v1/faults", nil))
+	return callServer[wire.Faults](ctx, api, server, get("/v1/faults", nil))
 }
 
 // BeginFault makes something go wrong in a server, until its time is over or it is
@@ -150,7 +150,7 @@ func (api *API) BeginFault(ctx context.Context, server string, fault wire.FaultR
 	if err != nil {
 		return wire.Fault{}, fmt.Errorf("encode a fault: %w", err)
 	}
-	return ask[wire.Fault](ctx, api, server, request{method: http.MethodPost, path: "/v1/faults", body: body})
+	return callServer[wire.Fault](ctx, api, server, request{method: http.MethodPost, path: "/v1/faults", body: body})
 }
 
 // HealFault ends one fault of a server, or all if the id is empty, and gives those
@@ -160,23 +160,23 @@ func (api *API) HealFault(ctx context.Context, server, id string) (wire.Faults, 
 	if id != "" {
 		path += "/" + url.PathEscape(id)
 	}
-	return ask[wire.Faults](ctx, api, server, request{method: http.MethodDelete, path: path})
+	return callServer[wire.Faults](ctx, api, server, request{method: http.MethodDelete, path: path})
 }
 
 // ask sends a request once, to a server that the caller has named. The response of that server is
 // wanted, so no other server will do.
-func ask[T any](ctx context.Context, api *API, server string, r request) (T, error) {
+func callServer[T any](ctx context.Context, api *API, server string, r request) (T, error) {
 	var into T
 	base, err := parseServer(server, api.servers.scheme)
 	if err != nil {
 		return into, err
 	}
-	r.named, r.anyCluster = true, api.home.required == ""
-	return askServer[T](ctx, api, base, r, api.tryTimeout)
+	r.serverChosen, r.anyCluster = true, api.pin.required == ""
+	return sendOnce[T](ctx, api, base, r, api.attemptTimeout)
 }
 
 // askServer sends a request once and follows no redirect. The timeout begins after the DNS lookup.
-func askServer[T any](ctx context.Context, api *API, server string, r request, timeout time.Duration) (T, error) {
+func sendOnce[T any](ctx context.Context, api *API, server string, r request, timeout time.Duration) (T, error) {
 	var into T
 	if api.closed.Load() {
 		return into, ErrClosed
@@ -192,11 +192,11 @@ func askServer[T any](ctx context.Context, api *API, server string, r request, t
 	}
 	outcomes := make(chan outcome, len(targets))
 	for _, target := range targets {
-		go func() { outcomes <- api.exchange(ctx, target, target+r.path, r).judged(target, r) }()
+		go func() { outcomes <- api.dispatch(ctx, target, target+r.path, r).classified(target, r) }()
 	}
 	var o outcome
 	for range targets {
-		if o = <-outcomes; o.verdict == answered {
+		if o = <-outcomes; o.verdict == definitive {
 			break
 		}
 	}
@@ -207,9 +207,9 @@ func askServer[T any](ctx context.Context, api *API, server string, r request, t
 }
 
 // askAny is [ask] for a named server, or [call] if none is named.
-func askAny[T any](ctx context.Context, api *API, server string, r request) (T, error) {
+func callServerOrAny[T any](ctx context.Context, api *API, server string, r request) (T, error) {
 	if server == "" {
 		return call[T](ctx, api, r)
 	}
-	return ask[T](ctx, api, server, r)
+	return callServer[T](ctx, api, server, r)
 }

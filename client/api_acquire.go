@@ -46,7 +46,7 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 		if a.Reclaim && a.ReclaimToken == 0 {
 			send = api.reclaim
 		}
-		q := &queueing{wait: validWait(a)}
+		q := &waitState{wait: validWait(a)}
 		g, err := send(ctx, a, q.wait, q)
 		left := time.Until(until)
 		if named || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
@@ -68,18 +68,18 @@ func validWait(a wire.AcquireRequest) time.Duration {
 
 // acquire sends the request as it is, with retries. The call may take longer than other calls
 // by wait, also if this request does not join the queue.
-func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *queueing) (wire.Grant, error) {
+func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
 	if err != nil {
 		return wire.Grant{}, err
 	}
 	r.requestID, r.wait = a.RequestID, wait
-	r.fits = fits(func(g wire.Grant) bool { return g.Name == a.Name && g.Holder == a.Holder && g.Token != 0 })
+	r.matches = matchJSON(func(g wire.Grant) bool { return g.Name == a.Name && g.Holder == a.Holder && g.Token != 0 })
 	if a.WaitMillis == 0 {
-		r.call = "acquire"
+		r.batchKey = "acquire"
 	}
 	if validWait(a) > 0 {
-		r.queueing = q
+		r.waitState = q
 		r.waitBody = func(left time.Duration) []byte { // tries may run side by side
 			again := a
 			again.WaitMillis = waitMillis(left)
@@ -95,7 +95,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	}
 	api.tracker.sawGrant(a.Name, g.ClusterID, g.Token, how)
 	if refused, ok := errors.AsType[*Error](err); ok {
-		refused.otherTryOpen = refused.otherTryOpen || q.overlapped.Load()
+		refused.otherAttemptOpen = refused.otherAttemptOpen || q.overlapped.Load()
 		if refused.Lease != nil {
 			api.tracker.sawGrant(a.Name, refused.Lease.ClusterID, refused.Lease.Token, "")
 		}
@@ -118,7 +118,7 @@ func roundUp(d time.Duration) time.Duration {
 //     has another holder or is cooling, the acquire waits like any other.
 //  3. A node of an older version rejects the token. It gets a reclaim without one, which ends
 //     whichever grant the holder has when the request arrives.
-func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *queueing) (wire.Grant, error) {
+func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
 	waitUntil := time.Now().Add(wait)
 	step := a
 	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait) // the server rejects an invalid wait
@@ -130,7 +130,7 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		if !ok {
 			return g, err
 		}
-		open = open || refusal.otherTryOpen
+		open = open || refusal.otherAttemptOpen
 		busy := errors.Is(err, ErrHeld) || errors.Is(err, ErrCooling) || errors.Is(err, ErrWaitTimeout)
 		switch {
 		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
@@ -143,7 +143,7 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 			if open && !busy && !errors.Is(err, ErrRequestEnded) {
 				refusal.becomeUnknown()
 			}
-			refusal.otherTryOpen = open
+			refusal.otherAttemptOpen = open
 			return g, refusal
 		}
 		if wait > 0 {
@@ -198,10 +198,10 @@ func (api *API) Withdraw(ctx context.Context, a wire.AcquireRequest) error {
 
 // withdraw looks a request up after each pause, until it is settled. When pausing ends, no
 // further lookup begins.
-func (api *API) withdraw(ctx, pausing context.Context, a wire.AcquireRequest, pauses []time.Duration) (settled bool, err error) {
+func (api *API) withdraw(ctx, pauseCtx context.Context, a wire.AcquireRequest, pauses []time.Duration) (settled bool, err error) {
 	for _, pause := range pauses {
-		if !sleep(pausing, pause) {
-			return false, cancelled(pausing)
+		if !sleep(pauseCtx, pause) {
+			return false, cancelled(pauseCtx)
 		}
 		if settled, err = api.releaseIfGranted(ctx, a); settled {
 			break

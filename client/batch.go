@@ -43,23 +43,23 @@ const (
 	maxBlocking = 50 * time.Millisecond
 	// singleFor is how long a server that has refused a batch gets single calls. A newer version
 	// may take its place, so batches are tried again after that.
-	singleFor = time.Minute
+	unbatchedFor = time.Minute
 	// maxSharedBody bounds the body of a call that shares its request. Every valid one is smaller,
 	// and a larger one must not have others refused with it.
-	maxSharedBody = 30 << 10
+	maxBatchCallSize = 30 << 10
 )
 
 // collector gathers the calls to one URL.
-type collector struct {
+type batcher struct {
 	api    *API
 	server string // base URL
 	target string // URL of its batches
 
-	mu          sync.Mutex // guards what follows
-	busy        bool       // calls are being gathered, or a request keeps others waiting
-	crowded     bool       // there were several calls the last time
-	waiting     []*sharedCall
-	singleUntil time.Time // until then the server gets single calls
+	mu             sync.Mutex // guards what follows
+	busy           bool       // calls are being gathered, or a request keeps others waiting
+	crowded        bool       // there were several calls the last time
+	waiting        []*batchCall
+	unbatchedUntil time.Time // until then the server gets single calls
 	// Of the request that blocks others: since when, what ends that, and a timer for it if any wait.
 	blockedAt time.Time
 	unblock   func()
@@ -67,10 +67,10 @@ type collector struct {
 }
 
 // sharedCall is a call that may share its request with others.
-type sharedCall struct {
+type batchCall struct {
 	request request
-	within  *sharedRequest // nil until it is sent, and if it is sent alone
-	turn    chan turn      // has room for one
+	batch   *batchRequest // nil until it is sent, and if it is sent alone
+	turn    chan turn     // has room for one
 }
 
 // turn ends the wait of a call. Either it has the outcome, or the caller sends the call alone and
@@ -81,48 +81,48 @@ type turn struct {
 }
 
 // sharedRequest is a request with several calls.
-type sharedRequest struct {
-	calls  []*sharedCall
-	left   int // of them, those whose callers have not left; guarded by the collector's mutex
-	cancel context.CancelFunc
+type batchRequest struct {
+	calls   []*batchCall
+	callers int // of them, those whose callers have not left; guarded by the collector's mutex
+	cancel  context.CancelFunc
 }
 
 // collectorFor returns the collector of a call to a URL, nil if it must go alone.
-func (api *API) collectorFor(server, target string, r request) *collector {
+func (api *API) batcherFor(server, target string, r request) *batcher {
 	query, ok := strings.CutPrefix(target, server+r.path)
 	// A server responds with 504 to an acquire in a batch if the same request is already in the
 	// queue of the lease. Only a request that is sent alone gets the real outcome.
-	if r.call == "" || r.got504 || !ok || len(r.body) > maxSharedBody || r.unrenewedSince != 0 {
+	if r.batchKey == "" || r.got504 || !ok || len(r.body) > maxBatchCallSize || r.unrenewedSince != 0 {
 		return nil
 	}
 	target = server + batchPath + query
 	api.mu.Lock()
-	c := api.collectors[target]
+	c := api.batchers[target]
 	if c == nil {
-		c = &collector{api: api, server: server, target: target}
-		api.collectors[target] = c
+		c = &batcher{api: api, server: server, target: target}
+		api.batchers[target] = c
 	}
 	api.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Now().Before(c.singleUntil) {
+	if time.Now().Before(c.unbatchedUntil) {
 		return nil
 	}
 	return c
 }
 
 // exchange is [API.exchange] for a call that may share its request.
-func (c *collector) exchange(ctx context.Context, target string, r request) outcome {
-	r.cluster = cmp.Or(r.cluster, c.api.home.clusterID())
-	call := &sharedCall{request: r, turn: make(chan turn, 1)}
+func (c *batcher) submit(ctx context.Context, target string, r request) outcome {
+	r.cluster = cmp.Or(r.cluster, c.api.pin.clusterID())
+	call := &batchCall{request: r, turn: make(chan turn, 1)}
 	c.mu.Lock()
 	c.waiting = append(c.waiting, call)
 	first := !c.busy
 	c.busy = true
-	c.boundLocked()
+	c.limitBlockingLocked()
 	c.mu.Unlock()
 	if first {
-		c.next()
+		c.flush()
 	}
 	select {
 	case t := <-call.turn:
@@ -131,22 +131,22 @@ func (c *collector) exchange(ctx context.Context, target string, r request) outc
 			return *t.outcome
 		}
 		defer t.sent()
-		return c.api.exchangeAlone(ctx, c.server, target, r)
+		return c.api.exchange(ctx, c.server, target, r)
 	case <-ctx.Done():
 	}
 	if c.leave(call) {
-		return lostAnswer(c.server, r, ctx.Err())
+		return lostResponse(c.server, r, ctx.Err())
 	}
-	return outcome{verdict: nothing, err: unreachable(c.server, ctx.Err())}
+	return outcome{verdict: noEffect, err: unreachable(c.server, ctx.Err())}
 }
 
 // leave takes out a call that has its outcome or whose context has ended, and reports whether it
 // may have been sent.
-func (c *collector) leave(call *sharedCall) bool {
+func (c *batcher) leave(call *batchCall) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := call.within; s != nil {
-		if s.left--; s.left == 0 {
+	if s := call.batch; s != nil {
+		if s.callers--; s.callers == 0 {
 			s.cancel()
 		}
 		return true
@@ -161,33 +161,33 @@ func (c *collector) leave(call *sharedCall) bool {
 }
 
 // next sends the calls that wait. The caller has set busy, so nobody else does so at the time.
-func (c *collector) next() {
+func (c *batcher) flush() {
 	c.gather()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	calls := c.takeLocked()
 	c.crowded = len(calls) > 1
 	for len(c.waiting) > 0 { // no more calls fit into this request, so those behind it need not wait
-		c.dispatchLocked(calls, func() {})
+		c.sendLocked(calls, func() {})
 		calls = c.takeLocked()
 	}
 	if len(calls) == 0 { // they have left
 		c.busy = false
 		return
 	}
-	c.dispatchLocked(calls, c.beginLocked())
+	c.sendLocked(calls, c.blockLocked())
 }
 
 // dispatchLocked sends calls in one request. end is called when the request has ended.
-func (c *collector) dispatchLocked(calls []*sharedCall, end func()) {
+func (c *batcher) sendLocked(calls []*batchCall, end func()) {
 	if len(calls) == 1 {
 		calls[0].turn <- turn{sent: end}
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background()) // the request belongs to no single caller
-	s := &sharedRequest{calls: calls, left: len(calls), cancel: cancel}
+	s := &batchRequest{calls: calls, callers: len(calls), cancel: cancel}
 	for _, call := range calls {
-		call.within = s
+		call.batch = s
 	}
 	go c.send(ctx, s, end)
 }
@@ -195,7 +195,7 @@ func (c *collector) dispatchLocked(calls []*sharedCall, end func()) {
 // gather lets other goroutines run until they bring no more calls: an answer wakes many at
 // once, whose next calls should share a request. A caller who was alone the last time does
 // not wait for others.
-func (c *collector) gather() {
+func (c *batcher) gather() {
 	for quiet, before := 0, 0; quiet < 3; quiet++ {
 		c.mu.Lock()
 		now, crowded := len(c.waiting), c.crowded || len(c.waiting) > 1
@@ -212,7 +212,7 @@ func (c *collector) gather() {
 
 // takeLocked takes as many calls as fit into a request, in the order in which they came. A
 // request names one cluster, so all of its calls must be for that cluster.
-func (c *collector) takeLocked() []*sharedCall {
+func (c *batcher) takeLocked() []*batchCall {
 	n, size := 0, 0
 	for n < min(len(c.waiting), wire.MaxCalls) {
 		if size += c.waiting[n].request.size(); size > maxBatchBytes || c.waiting[n].request.cluster != c.waiting[0].request.cluster {
@@ -227,7 +227,7 @@ func (c *collector) takeLocked() []*sharedCall {
 
 // beginLocked is called when a request is sent, and end when it has been answered. The next
 // request is sent then, or after maxBlocking.
-func (c *collector) beginLocked() (end func()) {
+func (c *batcher) blockLocked() (end func()) {
 	c.blockedAt = time.Now()
 	c.unblock = sync.OnceFunc(func() {
 		c.mu.Lock()
@@ -240,7 +240,7 @@ func (c *collector) beginLocked() (end func()) {
 		more := c.busy
 		c.mu.Unlock()
 		if more {
-			go c.next()
+			go c.flush()
 		}
 	})
 	return c.unblock
@@ -248,29 +248,29 @@ func (c *collector) beginLocked() (end func()) {
 
 // boundLocked bounds how long the request under way blocks the calls behind it. As long as there
 // are none, no timer wakes the program.
-func (c *collector) boundLocked() {
+func (c *batcher) limitBlockingLocked() {
 	if c.unblock != nil && c.timer == nil {
 		c.timer = time.AfterFunc(time.Until(c.blockedAt.Add(maxBlocking)), c.unblock)
 	}
 }
 
 // send makes a request with several calls, and gives each its outcome.
-func (c *collector) send(ctx context.Context, s *sharedRequest, end func()) {
+func (c *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 	defer s.cancel()
 	defer end()
-	o := c.api.exchangeAlone(ctx, c.server, c.target, batchOf(s.calls))
+	o := c.api.exchange(ctx, c.server, c.target, encodeBatch(s.calls))
 	if o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests {
 		// It does not know the call, or a proxy does not, or something is wrong with one of
 		// them, for which the others should not suffer. Nothing happened.
 		c.mu.Lock()
-		c.singleUntil = time.Now().Add(singleFor)
+		c.unbatchedUntil = time.Now().Add(unbatchedFor)
 		c.mu.Unlock()
 		for _, call := range s.calls {
 			call.turn <- turn{sent: func() {}}
 		}
 		return
 	}
-	each := o.divide(s.calls)
+	each := o.split(s.calls)
 	for i, call := range s.calls {
 		call.turn <- turn{outcome: &each[i]}
 	}
@@ -281,9 +281,9 @@ func (c *collector) send(ctx context.Context, s *sharedRequest, end func()) {
 const batchPath = "/v1/batch"
 
 // size is the number of bytes that a call takes in a batch.
-func (r request) size() int { return len(r.call) + len(r.body) + len(`{"":},`) }
+func (r request) size() int { return len(r.batchKey) + len(r.body) + len(`{"":},`) }
 
-func batchOf(calls []*sharedCall) request {
+func encodeBatch(calls []*batchCall) request {
 	size := len(`{"calls":[]}`)
 	for _, call := range calls {
 		size += call.request.size()
@@ -293,16 +293,16 @@ func batchOf(calls []*sharedCall) request {
 		if i > 0 {
 			body = append(body, ',')
 		}
-		body = append(append(body, `{"`...), call.request.call...)
+		body = append(append(body, `{"`...), call.request.batchKey...)
 		body = append(append(append(body, `":`...), call.request.body...), '}')
 	}
 	return request{method: http.MethodPost, path: batchPath, cluster: calls[0].request.cluster, body: append(body, `]}`...)}
 }
 
 // divide makes of the outcome of a batch what each of its calls would have got alone.
-func (o outcome) divide(calls []*sharedCall) []outcome {
+func (o outcome) split(calls []*batchCall) []outcome {
 	each := make([]outcome, len(calls))
-	var results []result
+	var results []batchResult
 	if o.err == nil && o.status == http.StatusOK {
 		results = decodeResults(o.body, len(calls))
 	}
@@ -314,7 +314,7 @@ func (o outcome) divide(calls []*sharedCall) []outcome {
 		case len(results) != len(calls): // it tells each call the same, or does not fit any
 			each[i].location = strings.Replace(o.location, batchPath, call.request.path, 1)
 		default:
-			each[i].answer = o.answer.part(call.request, results[i])
+			each[i].response = o.response.forCall(call.request, results[i])
 		}
 	}
 	return each
@@ -322,7 +322,7 @@ func (o outcome) divide(calls []*sharedCall) []outcome {
 
 // part is the answer to one call of a batch. Without a value it keeps the body of the whole,
 // which fits no call.
-func (a answer) part(r request, one result) answer {
+func (a response) forCall(r request, one batchResult) response {
 	switch {
 	case one.Problem != nil:
 		var p wire.Problem
@@ -331,18 +331,18 @@ func (a answer) part(r request, one result) answer {
 		if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
 			a.location = "//" + escapeZone(p.Leader.Address) + r.path // with the scheme of this server
 		}
-	case r.call == "acquire" && one.Acquire != nil:
+	case r.batchKey == "acquire" && one.Acquire != nil:
 		a.value = *one.Acquire
-	case r.call == "renew" && one.Renew != nil:
+	case r.batchKey == "renew" && one.Renew != nil:
 		a.value = *one.Renew
-	case r.call == "release" && one.Release != nil:
+	case r.batchKey == "release" && one.Release != nil:
 		a.value = *one.Release
 	}
 	return a
 }
 
 // result is one of a batch. Its problem is left to the judge.
-type result struct {
+type batchResult struct {
 	wire.BatchResult
 	Problem json.RawMessage `json:"problem"`
 }
@@ -351,16 +351,16 @@ type result struct {
 //
 // All its callers wait for this, so the usual answer is read without reflection. Any other is left
 // to encoding/json: a newer server may send fields that are not known here.
-func decodeResults(body []byte, calls int) []result {
+func decodeResults(body []byte, calls int) []batchResult {
 	if results, err := readResults(body, calls); err == nil {
 		return results
 	}
 	return unmarshalResults(body)
 }
 
-func unmarshalResults(body []byte) []result {
+func unmarshalResults(body []byte) []batchResult {
 	var batch struct {
-		Results []result `json:"results"`
+		Results []batchResult `json:"results"`
 	}
 	if json.Unmarshal(body, &batch) != nil {
 		return nil
@@ -379,8 +379,8 @@ var (
 )
 
 // readResults reads the answer to a batch in which every call has succeeded.
-func readResults(body []byte, calls int) ([]result, error) {
-	results := make([]result, 0, calls)
+func readResults(body []byte, calls int) ([]batchResult, error) {
+	results := make([]batchResult, 0, calls)
 	err := strictjson.ReadObject(body, batchFields, func(r *strictjson.Reader, _ string) error {
 		member := func(call string) (err error) {
 			switch one := &results[len(results)-1]; call {
@@ -394,7 +394,7 @@ func readResults(body []byte, calls int) ([]result, error) {
 			return err
 		}
 		return r.Objects(calls, resultFields, func() func(string) error {
-			results = append(results, result{})
+			results = append(results, batchResult{})
 			return member
 		})
 	})
@@ -451,6 +451,6 @@ func readRelease(r *strictjson.Reader) (*wire.Release, error) {
 
 // Bounds of one renew-many: what the API takes, and a body below its 64 KiB.
 const (
-	maxBatch      = lease.MaxRenewals
+	maxRenewals   = lease.MaxRenewals
 	maxBatchBytes = 60 << 10
 )

@@ -251,7 +251,7 @@ func TestAPI_SharedRequest_OldServer(t *testing.T) {
 			t.Errorf("%d batches and %d single calls", g.count(batchPath), g.count("/v1/acquire"))
 		}
 		g.old = false
-		time.Sleep(singleFor)
+		time.Sleep(unbatchedFor)
 		acquireMany(t, api, 50)
 		if len(g.shared) == 0 { // how many there are is up to the scheduler
 			t.Error("the new version got single calls")
@@ -329,7 +329,7 @@ func TestReadResults_KnowsEveryField(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := []result{{BatchResult: sent[0]}, {BatchResult: sent[1]}, {BatchResult: sent[2]}}
+		want := []batchResult{{BatchResult: sent[0]}, {BatchResult: sent[1]}, {BatchResult: sent[2]}}
 		if got, err := readResults(body, len(sent)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s\nwas read as %+v, %v", body, got, err)
 		}

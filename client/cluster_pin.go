@@ -37,10 +37,10 @@ import (
 // Calls share the first search and the roll call. Both continue when the calls leave, so that callers
 // with short timeouts succeed eventually. Closing the API ends both without a decision.
 
-var errHomeUndecided = errors.New("it responded before the other servers had confirmed its cluster")
+var errPinUndecided = errors.New("it responded before the other servers had confirmed its cluster")
 
 // rollCallTimeout is how long a member may stay silent before it counts as gone.
-const rollCallTimeout = 2 * time.Second
+const memberProbeTimeout = 2 * time.Second
 
 const (
 	// clusterHeader names a cluster: in a response the server's, in a request the intended one.
@@ -74,39 +74,39 @@ func (o origin) matches(other origin) bool {
 }
 
 // home decides which responses a client accepts.
-type home struct {
-	servers  *servers
+type clusterPin struct {
+	servers  *serverList
 	required string // Config.ClusterID; never changes
 
-	mu       sync.Mutex // guards what follows
-	origin   origin     // zero while unknown
-	settled  bool
-	origins  map[string]origin // what each server said last
-	sizes    map[origin]int    // number of nodes, as far as a search has shown it
-	rollCall *rollCall         // nil unless one is in progress
+	mu      sync.Mutex // guards what follows
+	origin  origin     // zero while unknown
+	settled bool
+	origins map[string]origin // what each server said last
+	sizes   map[origin]int    // number of nodes, as far as a search has shown it
+	probe   *memberProbe      // nil unless one is in progress
 }
 
 // rollCall looks for a member of the home that still responds.
-type rollCall struct {
+type memberProbe struct {
 	cancel context.CancelFunc // ends the roll call without a move
 	done   chan struct{}
 }
 
-func newHome(list *servers, required string) *home {
-	return &home{servers: list, required: required, origins: make(map[string]origin), sizes: make(map[origin]int)}
+func newClusterPin(list *serverList, required string) *clusterPin {
+	return &clusterPin{servers: list, required: required, origins: make(map[string]origin), sizes: make(map[origin]int)}
 }
 
 // excludes reports whether Config.ClusterID rules out an origin.
-func (h *home) excludes(o origin) bool {
-	return h.required != "" && o.cluster != "" && o.cluster != h.required
+func (p *clusterPin) excludes(o origin) bool {
+	return p.required != "" && o.cluster != "" && o.cluster != p.required
 }
 
 // checkRequiredCluster returns an error unless the server may belong to the cluster that
 // Config.ClusterID names. It asks the server before the first request, because a node of an older
 // version ignores the cluster that a request names, and a proxy may drop that header.
 func (api *API) checkRequiredCluster(ctx context.Context, server string) *Error {
-	h := api.home
-	if h.required == "" || h.lastOrigin(server).cluster == h.required {
+	p := api.pin
+	if p.required == "" || p.lastOrigin(server).cluster == p.required {
 		return nil
 	}
 	r := get("/v1/status", nil)
@@ -114,18 +114,18 @@ func (api *API) checkRequiredCluster(ctx context.Context, server string) *Error 
 	if o.err != nil {
 		return o.err
 	}
-	if h.observe(server, o.origin); h.excludes(o.origin) {
-		return h.refusal(server, o.origin)
+	if p.observe(server, o.origin); p.excludes(o.origin) {
+		return p.refusal(server, o.origin)
 	}
 	return nil
 }
 
 // checkNotLeft returns the loss of a grant if the client has moved away from its cluster.
-func (h *home) checkNotLeft(cluster string) *Error {
+func (p *clusterPin) checkNotLeft(cluster string) *Error {
 	if cluster == "" {
 		return nil
 	}
-	if now := h.clusterID(); now != "" && now != cluster {
+	if now := p.clusterID(); now != "" && now != cluster {
 		detail := fmt.Sprintf("the grant belongs to cluster %s, which cluster %s has replaced", cluster, now)
 		return &Error{Problem: wire.Problem{Code: "lease_lost", Detail: detail}}
 	}
@@ -133,10 +133,10 @@ func (h *home) checkNotLeft(cluster string) *Error {
 }
 
 // lastOrigin returns what a server said about itself last.
-func (h *home) lastOrigin(server string) origin {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.origins[server]
+func (p *clusterPin) lastOrigin(server string) origin {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.origins[server]
 }
 
 // checkOrigin returns an error unless a response comes from the home. It waits for the search or
@@ -145,52 +145,52 @@ func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Er
 	if from.cluster == "" {
 		return nil
 	}
-	if !api.home.isSettled() && !api.awaitFirstSearch(ctx) {
-		return unreachable(server, errHomeUndecided)
+	if !api.pin.isSettled() && !api.awaitFirstSearch(ctx) {
+		return unreachable(server, errPinUndecided)
 	}
-	if api.home.observe(server, from) {
+	if api.pin.observe(server, from) {
 		return nil
 	}
-	if r := api.joinRollCall(from); r != nil {
+	if r := api.joinMemberProbe(from); r != nil {
 		select {
 		case <-r.done:
 		case <-ctx.Done():
 		}
 	}
-	return api.home.refusal(server, from)
+	return api.pin.refusal(server, from)
 }
 
 // joinRollCall returns the roll call in progress or starts one. It returns nil if the origin
 // cannot succeed the home.
-func (api *API) joinRollCall(successor origin) *rollCall {
-	h := api.home
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if successor.matches(h.origin) || h.excludes(successor) ||
-		successor.cluster != h.origin.cluster && 2*h.countLocked(successor) <= len(h.servers.given) {
+func (api *API) joinMemberProbe(successor origin) *memberProbe {
+	p := api.pin
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if successor.matches(p.origin) || p.excludes(successor) ||
+		successor.cluster != p.origin.cluster && 2*p.votesLocked(successor) <= len(p.servers.given) {
 		return nil
 	}
-	if h.rollCall != nil {
-		return h.rollCall
+	if p.probe != nil {
+		return p.probe
 	}
 	known := api.servers.order()
-	for server, o := range h.origins { // includes former leaders that only a redirect has named
-		if o.matches(h.origin) && !slices.Contains(known, server) {
+	for server, o := range p.origins { // includes former leaders that only a redirect has named
+		if o.matches(p.origin) && !slices.Contains(known, server) {
 			known = append(known, server)
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &rollCall{cancel: cancel, done: make(chan struct{})}
-	h.rollCall = r
+	r := &memberProbe{cancel: cancel, done: make(chan struct{})}
+	p.probe = r
 	go func() {
 		defer close(r.done)
 		defer cancel()
-		api.callRoll(ctx, known)
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.rollCall = nil
+		api.probeMembers(ctx, known)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.probe = nil
 		if ctx.Err() == nil { // a response from the home would have cancelled it, under this mutex
-			h.origin = successor
+			p.origin = successor
 			api.servers.forgetLeader()
 		}
 	}()
@@ -198,79 +198,79 @@ func (api *API) joinRollCall(successor origin) *rollCall {
 }
 
 // callRoll asks all servers concurrently, and returns when each has responded or failed.
-func (api *API) callRoll(ctx context.Context, servers []string) {
-	ctx, cancel := context.WithTimeout(ctx, rollCallTimeout)
+func (api *API) probeMembers(ctx context.Context, servers []string) {
+	ctx, cancel := context.WithTimeout(ctx, memberProbeTimeout)
 	defer cancel()
 	inParallel(len(servers), servers, func(server string) {
-		if v := api.viewOf(ctx, server); v.err == nil {
-			api.home.observe(server, v.origin)
+		if v := api.fetchStatus(ctx, server); v.err == nil {
+			api.pin.observe(server, v.origin)
 		}
 	})
 }
 
 // endRollCall ends the roll call in progress, if there is one, without a move.
-func (h *home) endRollCall() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.rollCall != nil {
-		h.rollCall.cancel()
+func (p *clusterPin) cancelProbe() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.probe != nil {
+		p.probe.cancel()
 	}
 }
 
 // observe records the origin of a response that has just arrived, and reports whether it is the
 // home.
-func (h *home) observe(server string, from origin) bool {
+func (p *clusterPin) observe(server string, from origin) bool {
 	if from.cluster == "" {
 		return true
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.origins[server] = from
-	if h.excludes(from) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.origins[server] = from
+	if p.excludes(from) {
 		return false
 	}
-	if h.origin.cluster == "" || !h.settled && !from.matches(h.origin) &&
-		cmp.Or(h.countLocked(from)-h.countLocked(h.origin), h.sizes[from]-h.sizes[h.origin]) > 0 {
-		h.origin = from
+	if p.origin.cluster == "" || !p.settled && !from.matches(p.origin) &&
+		cmp.Or(p.votesLocked(from)-p.votesLocked(p.origin), p.sizes[from]-p.sizes[p.origin]) > 0 {
+		p.origin = from
 	}
-	h.settled = h.settled || h.servers.isSingle()
-	if !from.matches(h.origin) {
+	p.settled = p.settled || p.servers.isSingle()
+	if !from.matches(p.origin) {
 		return false
 	}
-	h.origin.life = cmp.Or(h.origin.life, from.life)
-	if h.rollCall != nil {
-		h.rollCall.cancel()
+	p.origin.life = cmp.Or(p.origin.life, from.life)
+	if p.probe != nil {
+		p.probe.cancel()
 	}
 	return true
 }
 
 // refusal returns the error for a response that does not come from the home, or nil if it does.
-func (h *home) refusal(server string, from origin) *Error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if from.cluster == "" || from.matches(h.origin) {
+func (p *clusterPin) refusal(server string, from origin) *Error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if from.cluster == "" || from.matches(p.origin) {
 		return nil
 	}
-	detail := fmt.Sprintf("%s: is a node of cluster %s, not of cluster %s", host(server), from.cluster, cmp.Or(h.required, h.origin.cluster))
-	if from.cluster == h.origin.cluster {
-		detail = fmt.Sprintf("%s: belongs to life %s of the cluster, not to life %s", host(server), from.life, h.origin.life)
+	detail := fmt.Sprintf("%s: is a node of cluster %s, not of cluster %s", host(server), from.cluster, cmp.Or(p.required, p.origin.cluster))
+	if from.cluster == p.origin.cluster {
+		detail = fmt.Sprintf("%s: belongs to life %s of the cluster, not to life %s", host(server), from.life, p.origin.life)
 	}
 	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: detail}, Server: withoutIP(server), source: server}
 }
 
 // countLocked returns how many of the given servers have named the origin.
-func (h *home) countLocked(o origin) (n int) {
-	for _, given := range h.servers.given {
+func (p *clusterPin) votesLocked(o origin) (n int) {
+	for _, given := range p.servers.given {
 		agree, differ := 0, 0
-		for _, server := range h.servers.behind(given) {
-			if said, known := h.origins[server]; said.matches(o) {
+		for _, server := range p.servers.expand(given) {
+			if last, known := p.origins[server]; last.matches(o) {
 				agree++
 			} else if known {
 				differ++
 			}
 		}
 		// A name is asked as a whole until its addresses are known.
-		if agree > 0 && agree >= differ || agree+differ == 0 && h.origins[given].matches(o) {
+		if agree > 0 && agree >= differ || agree+differ == 0 && p.origins[given].matches(o) {
 			n++
 		}
 	}
@@ -278,41 +278,41 @@ func (h *home) countLocked(o origin) (n int) {
 }
 
 // setSize records how many nodes a cluster has.
-func (h *home) setSize(o origin, nodes int) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.sizes[o] = nodes
+func (p *clusterPin) setSize(o origin, nodes int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.sizes[o] = nodes
 }
 
 // mayChange reports whether the provisional home could still change once the pending servers
 // have responded.
-func (h *home) mayChange(pending int) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for server, o := range h.origins {
-		if h.servers.isGiven(server) && !o.matches(h.origin) {
+func (p *clusterPin) mayChange(pending int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for server, o := range p.origins {
+		if p.servers.isGiven(server) && !o.matches(p.origin) {
 			pending++
 		}
 	}
-	return !h.settled && h.origin.cluster != "" && pending > h.countLocked(h.origin)
+	return !p.settled && p.origin.cluster != "" && pending > p.votesLocked(p.origin)
 }
 
-func (h *home) isSettled() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.settled || h.servers.isSingle()
+func (p *clusterPin) isSettled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.settled || p.servers.isSingle()
 }
 
 // searched records the end of a search, which settles the home if any server has named one.
-func (h *home) searched() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.settled = h.settled || h.origin.cluster != ""
+func (p *clusterPin) searchEnded() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.settled = p.settled || p.origin.cluster != ""
 }
 
 // clusterID returns the ID of the home's cluster, or "" while it is unknown.
-func (h *home) clusterID() string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return cmp.Or(h.required, h.origin.cluster)
+func (p *clusterPin) clusterID() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return cmp.Or(p.required, p.origin.cluster)
 }

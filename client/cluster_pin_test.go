@@ -75,7 +75,7 @@ func TestClient_MovesOnlyWhenNoMemberResponds(t *testing.T) {
 					given := replaced(&changed, nodeOf(ours, first.RoundTrip), nodeOf(successor, second.RoundTrip))
 					c := holding(t, map[string]endpoint{"a:1": given, "b:2": member, "c:3": member}, "a:1")
 					defer c.Close()
-					time.Sleep(learnFirst)
+					time.Sleep(discoveryDelay)
 					if _, err := c.API().Lease(t.Context(), "x", ""); err != nil {
 						t.Fatal(err)
 					}

@@ -38,7 +38,7 @@ type validity struct {
 	confirmed time.Time     // when the latest request that was confirmed was sent
 	ttl       time.Duration // of the grant, as the server named it last
 	index     uint64        // of the entry in which it did
-	asked     ttlChange     // of the TTL, with an outcome that is not known
+	pending   ttlChange     // of the TTL, with an outcome that is not known
 }
 
 // ttlChange is a TTL that was asked for at a time; there is none if ttl is 0.
@@ -58,21 +58,21 @@ func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
 }
 
 // ask records that another TTL is asked for: the server may count by it from now on.
-func (v *validity) ask(ttl time.Duration, now time.Time) {
-	if open := v.asked; open.ttl > 0 { // one more, and the earlier one may end first
+func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
+	if open := v.pending; open.ttl > 0 { // one more, and the earlier one may end first
 		end := deadline(later(v.confirmed, open.at), open.ttl)
 		ttl = min(ttl, open.ttl)
 		now = earlier(now, end.Add(margin(ttl)-ttl))
 	}
-	v.asked = ttlChange{now, ttl}
+	v.pending = ttlChange{now, ttl}
 }
 
 // basis returns the time from which the lease counts, and for how long.
 func (v *validity) basis() (from time.Time, ttl time.Duration) {
-	if v.asked.ttl > 0 {
-		from = later(v.confirmed, v.asked.at)
-		if deadline(from, v.asked.ttl).Before(deadline(v.confirmed, v.ttl)) {
-			return from, v.asked.ttl
+	if v.pending.ttl > 0 {
+		from = later(v.confirmed, v.pending.at)
+		if deadline(from, v.pending.ttl).Before(deadline(v.confirmed, v.ttl)) {
+			return from, v.pending.ttl
 		}
 	}
 	return v.confirmed, v.ttl
@@ -109,7 +109,7 @@ func later(a, b time.Time) time.Time {
 // The table of survived silences in docs/CLIENT.md follows from these numbers.
 
 // lastCalls returns the times of the last calls of a lease, in ascending order.
-func lastCalls(from time.Time, ttl time.Duration) [6]time.Time {
+func finalRenewals(from time.Time, ttl time.Duration) [6]time.Time {
 	end := deadline(from, ttl)
 	stop := end.Add(-ttl / 4)
 	return [...]time.Time{
@@ -119,11 +119,11 @@ func lastCalls(from time.Time, ttl time.Duration) [6]time.Time {
 }
 
 // lastCallWindow is how much earlier a last call may be made in order to share a request.
-func lastCallWindow(ttl time.Duration) time.Duration { return ttl / 1000 }
+func finalRenewalWindow(ttl time.Duration) time.Duration { return ttl / 1000 }
 
 // nextLastCall returns the time of the first last call after t, or else the deadline.
-func nextLastCall(t, from time.Time, ttl time.Duration) time.Time {
-	for _, at := range lastCalls(from, ttl) {
+func nextFinalRenewal(t, from time.Time, ttl time.Duration) time.Time {
+	for _, at := range finalRenewals(from, ttl) {
 		if at.After(t) {
 			return at
 		}
@@ -133,5 +133,5 @@ func nextLastCall(t, from time.Time, ttl time.Duration) time.Time {
 
 // isUrgent reports whether the last calls of a lease have begun.
 func isUrgent(now, from time.Time, ttl time.Duration) bool {
-	return !now.Add(lastCallWindow(ttl)).Before(lastCalls(from, ttl)[0])
+	return !now.Add(finalRenewalWindow(ttl)).Before(finalRenewals(from, ttl)[0])
 }

@@ -154,7 +154,7 @@ func TestAPI_Broadcast_FollowsOnlyRedirectsToUnknownServers(t *testing.T) {
 				return reply(wire.Grant{Name: "x", Holder: "h", Token: 1})
 			}
 			api := network{"a:1": follower, "b:2": follower, "c:3": leader}.client(t, Config{Servers: servers})
-			_, err := api.renew(t.Context(), wire.RenewRequest{Name: "x", Holder: "h", Token: 1}, allAtOnce)
+			_, err := api.renew(t.Context(), wire.RenewRequest{Name: "x", Holder: "h", Token: 1}, broadcastOnce)
 			if err != nil || arrived.Load() != 1 || api.Leader() != "http://c:3" {
 				t.Errorf("servers %v: %v, %d renewals arrived, the leader is %q", servers, err, arrived.Load(), api.Leader())
 			}

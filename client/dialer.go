@@ -23,8 +23,8 @@ const (
 // dialer makes the connections of an API that was given no HTTP client.
 type dialer struct {
 	resolver
-	dialIP func(ctx context.Context, network, address string) (net.Conn, error)
-	trust  *tls.Config
+	dialIP    func(ctx context.Context, network, address string) (net.Conn, error)
+	tlsConfig *tls.Config
 	// byName is the client for servers that are identified by their host alone.
 	byName *http.Client
 
@@ -36,8 +36,8 @@ type dialer struct {
 type nameAndIP struct{ name, ip string }
 
 // newDialer returns a dialer that tells the server list when the addresses of a name change.
-func newDialer(trust *tls.Config, list *servers) *dialer {
-	d := &dialer{dialIP: new(net.Dialer).DialContext, trust: trust.Clone(), byIP: make(map[nameAndIP]*http.Client)}
+func newDialer(tlsConfig *tls.Config, list *serverList) *dialer {
+	d := &dialer{dialIP: new(net.Dialer).DialContext, tlsConfig: tlsConfig.Clone(), byIP: make(map[nameAndIP]*http.Client)}
 	d.resolver = resolver{
 		lookupHost: net.DefaultResolver.LookupHost,
 		changed: func(name string, ips []string) {
@@ -67,7 +67,7 @@ func (d *dialer) newClient(ipsOf func(ctx context.Context, name string) ([]strin
 	}
 	return &http.Client{CheckRedirect: keepRedirect, Transport: &http.Transport{
 		DialContext:         dial,
-		TLSClientConfig:     d.trust.Clone(),
+		TLSClientConfig:     d.tlsConfig.Clone(),
 		TLSHandshakeTimeout: DefaultTryTimeout,
 		MaxIdleConnsPerHost: 1024,
 		// A server closes an idle connection after 2 minutes. Stay below that, so that no

@@ -77,15 +77,15 @@ func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead fun
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
-		return mayRepeat(err), err
+		return isRetryable(err), err
 	}
 	defer func() { _ = l.Release() }() // also if lead panics
 	err, ended := leadWith(ctx, l, o.StepDown, lead)
 	if ctx.Err() != nil {
-		return false, joinOwn(context.Cause(ctx), err)
+		return false, joinLeadError(context.Cause(ctx), err)
 	}
 	if lost := l.Err(); errors.Is(lost, ErrLost) {
-		return true, joinOwn(lost, err)
+		return true, joinLeadError(lost, err)
 	}
 	if ended != nil && (err == nil || errors.Is(err, context.Canceled) || errors.Is(err, ended)) {
 		return true, ended
@@ -95,7 +95,7 @@ func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead fun
 
 // joinOwn returns the reason why the context of lead has ended, together with the error of lead
 // unless that only repeats the reason.
-func joinOwn(reason, err error) error {
+func joinLeadError(reason, err error) error {
 	switch {
 	case err == nil, err == context.Canceled, errors.Is(reason, err):
 		return reason
@@ -109,22 +109,22 @@ func joinOwn(reason, err error) error {
 // when it is to step down. It gives the error of lead, and why its context has ended, if
 // it had.
 func leadWith(ctx context.Context, l *Lease, stepDown <-chan struct{}, lead func(context.Context, *Lease) error) (err, ended error) {
-	leading, cancel := context.WithCancelCause(l.Context())
+	leadCtx, cancel := context.WithCancelCause(l.Context())
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })()
 	go func() {
 		select {
 		case <-stepDown:
 			cancel(errSteppedDown)
-		case <-leading.Done():
+		case <-leadCtx.Done():
 		}
 	}()
-	err = lead(leasesContext{leading, Leases{l}, cancel}, l)
-	return err, context.Cause(leading)
+	err = lead(leasesContext{leadCtx, Leases{l}, cancel}, l)
+	return err, context.Cause(leadCtx)
 }
 
 // mayRepeat reports whether an acquire that failed with err may succeed later.
-func mayRepeat(err error) bool {
+func isRetryable(err error) bool {
 	var e *Error
 	if errors.Is(err, ErrWaitTimeout) || errors.Is(err, ErrClosed) || !errors.As(err, &e) && !errors.Is(err, ErrLost) {
 		return false

@@ -106,9 +106,9 @@ type Error struct {
 
 	source string // the server that was unreachable, with its IP address
 
-	unsent       bool // no server has had the request
-	otherTryOpen bool // another try may still take effect
-	waited       bool // for a lease, until the context ended
+	unsent           bool // no server has had the request
+	otherAttemptOpen bool // another try may still take effect
+	waited           bool // for a lease, until the context ended
 }
 
 func (e *Error) Error() string {
@@ -183,7 +183,7 @@ const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 // unreachable is the error of a try that had no effect and brought no answer.
 func unreachable(server string, cause error) *Error {
 	return &Error{
-		Problem: wire.Problem{Code: codeUnreachable, Detail: host(server) + ": " + reason(cause)},
+		Problem: wire.Problem{Code: codeUnreachable, Detail: host(server) + ": " + describeCause(cause)},
 		Server:  withoutIP(server), Cause: cause, source: server,
 	}
 }
@@ -194,14 +194,14 @@ func outcomeUnknown(server string, cause error) *Error {
 		Problem: wire.Problem{
 			Code: codeUnknown,
 			Detail: fmt.Sprintf("%s: %s; the request may or may not have taken effect",
-				host(server), reason(cause)),
+				host(server), describeCause(cause)),
 		},
 		Server: withoutIP(server), Cause: cause,
 	}
 }
 
 // unexpected is the error of an answer that no leasehold server gives.
-func unexpected(server string, status int, what string) *Error {
+func unexpectedResponse(server string, status int, what string) *Error {
 	return &Error{
 		Problem: wire.Problem{
 			Status: status, Code: codeUnexpected,
@@ -213,7 +213,7 @@ func unexpected(server string, status int, what string) *Error {
 
 // reason says what went wrong with a connection, without the URL and the verb
 // that net/http puts around it.
-func reason(cause error) string {
+func describeCause(cause error) string {
 	switch {
 	case errors.Is(cause, io.EOF), errors.Is(cause, io.ErrUnexpectedEOF):
 		return "the connection broke before its answer"

@@ -24,7 +24,7 @@ const (
 )
 
 // stream is what one server sends to a watch.
-type stream struct {
+type eventStream struct {
 	watch  *watch
 	server string
 	life   string        // of the server's cluster; heartbeats do not repeat it
@@ -38,11 +38,11 @@ type stream struct {
 
 // run follows one server until its stream ends. If the verdict is answered, no
 // other server would say anything else.
-func (s *stream) run(ctx context.Context) (*Error, verdict) {
+func (s *eventStream) run(ctx context.Context) (*Error, verdict) {
 	r := get("/v1/events", s.watch.query())
-	r.stream = &streaming{ctx: ctx, contentType: "text/event-stream", idleTimeout: heartbeatTimeout}
-	opening, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errAttemptTimeout)
-	o := s.watch.api.try(opening, s.server, r)
+	r.stream = &streamOptions{ctx: ctx, contentType: "text/event-stream", idleTimeout: heartbeatTimeout}
+	openCtx, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errAttemptTimeout)
+	o := s.watch.api.attempt(openCtx, s.server, r)
 	cancel()
 	defer o.discard()
 	s.life = o.origin.life
@@ -51,16 +51,16 @@ func (s *stream) run(ctx context.Context) (*Error, verdict) {
 	}
 	switch {
 	case o.err != nil && errors.Is(o.err, ErrCompacted):
-		return o.err, nothing // another server may keep more events
+		return o.err, noEffect // another server may keep more events
 	case o.err != nil:
 		return o.err, o.verdict
 	}
 	start := time.Now()
 	s.leaderAt = start
-	for frames := newFrames(o.stream); ; {
+	for frames := newFrameReader(o.stream); ; {
 		f, e := frames.next()
 		if e != nil {
-			return s.lost(e), nothing
+			return s.lost(e), noEffect
 		}
 		first := s.lasted == 0
 		s.lasted = max(time.Since(start), 1)
@@ -74,28 +74,28 @@ func (s *stream) run(ctx context.Context) (*Error, verdict) {
 }
 
 // checkCluster checks that the index of the watch belongs to the cluster of the server.
-func (s *stream) checkCluster(cluster string) (*Error, verdict) {
+func (s *eventStream) checkCluster(cluster string) (*Error, verdict) {
 	w := s.watch
 	switch {
 	case cluster == "" || cluster == w.cluster:
-		return nil, answered
+		return nil, definitive
 	case w.cluster == "":
 		w.cluster = cluster
-		return nil, answered
+		return nil, definitive
 	}
 	recreated := &Error{Server: withoutIP(s.server), source: s.server, Problem: wire.Problem{
 		Code: codeUnreachable, Detail: fmt.Sprintf("cluster %s is gone, cluster %s was created in its place", w.cluster, cluster),
 	}}
 	if w.sinceGiven {
 		recreated.Status, recreated.Code = http.StatusGone, "compacted"
-		return recreated, answered
+		return recreated, definitive
 	}
 	w.cluster, w.index, w.indexKnown, w.lost = cluster, 0, true, recreated
-	return recreated, nothing // the next stream begins at the beginning
+	return recreated, noEffect // the next stream begins at the beginning
 }
 
 // handle handles one frame.
-func (s *stream) handle(ctx context.Context, f frame) (*Error, verdict) {
+func (s *eventStream) handle(ctx context.Context, f frame) (*Error, verdict) {
 	var err error
 	switch {
 	case f.event == "heartbeat":
@@ -106,7 +106,7 @@ func (s *stream) handle(ctx context.Context, f frame) (*Error, verdict) {
 	case f.event == "compacted":
 		e := &Error{Server: withoutIP(s.server)}
 		if err = f.decode(&e.Problem); err == nil {
-			return e, nothing
+			return e, noEffect
 		}
 	case f.id != "":
 		var ev wire.Event
@@ -115,23 +115,23 @@ func (s *stream) handle(ctx context.Context, f frame) (*Error, verdict) {
 		}
 	}
 	if err != nil {
-		return unexpected(s.server, http.StatusOK, err.Error()), notLeasehold
+		return unexpectedResponse(s.server, http.StatusOK, err.Error()), notLeasehold
 	}
-	return nil, answered
+	return nil, definitive
 }
 
-func (s *stream) event(ev wire.Event) *Error {
+func (s *eventStream) event(ev wire.Event) *Error {
 	w := s.watch
 	switch {
 	case !w.indexKnown:
-		return unexpected(s.server, http.StatusOK, "an event came before the first heartbeat")
+		return unexpectedResponse(s.server, http.StatusOK, "an event came before the first heartbeat")
 	case ev.Index <= w.index:
 		return nil
 	case w.until != nil && ev.Index > *w.until: // the entry at until had no event that matches
 		w.ended = true
 		return nil
 	case len(s.entry) > 0 && s.entry[0].Index != ev.Index:
-		return unexpected(s.server, http.StatusOK, fmt.Sprintf("more of index %d was announced, but index %d came", s.entry[0].Index, ev.Index))
+		return unexpectedResponse(s.server, http.StatusOK, fmt.Sprintf("more of index %d was announced, but index %d came", s.entry[0].Index, ev.Index))
 	}
 	if s.entry = append(s.entry, ev); ev.More {
 		return nil
@@ -147,11 +147,11 @@ func (s *stream) event(ev wire.Event) *Error {
 	return nil
 }
 
-func (s *stream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, verdict) {
+func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, verdict) {
 	w := s.watch
 	// Older nodes name their cluster only in heartbeats.
 	if err := w.api.checkOrigin(ctx, s.server, origin{beat.ClusterID, s.life}); err != nil {
-		return err, nothing
+		return err, noEffect
 	}
 	if err, v := s.checkCluster(beat.ClusterID); err != nil {
 		return err, v
@@ -160,7 +160,7 @@ func (s *stream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, ve
 		w.index, w.indexKnown = beat.Since, true
 	}
 	if w.stopAtUntil(); w.ended {
-		return nil, answered
+		return nil, definitive
 	}
 	now := time.Now()
 	switch {
@@ -170,13 +170,13 @@ func (s *stream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Error, ve
 		return &Error{
 			Problem: wire.Problem{Code: "no_leader", Detail: fmt.Sprintf("%s: has known no leader for %v", host(s.server), leaderTimeout)},
 			Server:  withoutIP(s.server), source: s.server,
-		}, nothing
+		}, noEffect
 	}
-	return nil, answered
+	return nil, definitive
 }
 
 // lost is the error of a stream that has ended.
-func (s *stream) lost(cause error) *Error {
+func (s *eventStream) lost(cause error) *Error {
 	switch {
 	case errors.Is(cause, context.DeadlineExceeded):
 		cause = fmt.Errorf("no heartbeat for %v", heartbeatTimeout)
@@ -200,17 +200,17 @@ type frame struct {
 
 // frames reads the frames of a stream, in the form that the HTML standard gives
 // for text/event-stream: lines of "name: value", and an empty line at the end.
-type frames struct{ lines *bufio.Scanner }
+type frameReader struct{ lines *bufio.Scanner }
 
-func newFrames(r io.Reader) *frames {
+func newFrameReader(r io.Reader) *frameReader {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxFrameLine)
-	return &frames{lines}
+	return &frameReader{lines}
 }
 
 // next reads a frame. A frame that was cut short is none: the error is io.EOF
 // after a whole one, and io.ErrUnexpectedEOF within one.
-func (f *frames) next() (frame, error) {
+func (f *frameReader) next() (frame, error) {
 	var next frame
 	begun := false
 	for f.lines.Scan() {

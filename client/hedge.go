@@ -34,15 +34,15 @@ const (
 // hedge is the tries of one request that are made side by side. The first one is made by the
 // caller, the others, if it comes to that, by goroutines.
 type hedge struct {
-	api      *API
-	request  request
-	asked    []string       // servers, the first one first
-	running  int            // tries without an outcome
-	tries    *tries         // gets those outcomes that are no answers
-	extra    sync.WaitGroup // the goroutines of all attempts but the first
-	outcomes chan outcome
-	searches chan found
-	result   chan outcome
+	api       *API
+	request   request
+	attempted []string       // servers, the first one first
+	running   int            // tries without an outcome
+	failures  *failureLog    // gets those outcomes that are no answers
+	extra     sync.WaitGroup // the goroutines of all attempts but the first
+	outcomes  chan outcome
+	searches  chan searchResult
+	result    chan outcome
 }
 
 // run searches for servers that can answer sooner than the first, and returns the first
@@ -57,23 +57,23 @@ func (h *hedge) run(ctx context.Context) outcome {
 		select {
 		case o := <-h.outcomes:
 			h.running--
-			h.tries.add(o)
-			if o.verdict == answered || h.running == 0 {
-				h.tries.abandoned = h.tries.abandoned || h.running > 0
+			h.failures.add(o)
+			if o.verdict == definitive || h.running == 0 {
+				h.failures.abandoned = h.failures.abandoned || h.running > 0
 				return o
 			}
 			next.Reset(searchPause)
 		case <-next.C:
 			go h.search(ctx)
 		case f := <-h.searches:
-			if slices.Contains(f.alive, h.asked[0]) {
+			if slices.Contains(f.alive, h.attempted[0]) {
 				if h.request.waitBody == nil { // else its health is checked, see whileHealthy
 					next.Reset(maxSearchPause)
 				}
 				continue
 			}
-			for _, other := range h.others(f) {
-				h.try(ctx, other)
+			for _, other := range h.alternatives(f) {
+				h.startAttempt(ctx, other)
 			}
 			if len(f.alive) == 0 {
 				pause = maxSearchPause
@@ -85,21 +85,21 @@ func (h *hedge) run(ctx context.Context) outcome {
 }
 
 // try starts a try at a server, unless it was asked, or as many as there is room for.
-func (h *hedge) try(ctx context.Context, server string) {
-	if server == "" || slices.Contains(h.asked, server) || len(h.asked) == cap(h.outcomes) {
+func (h *hedge) startAttempt(ctx context.Context, server string) {
+	if server == "" || slices.Contains(h.attempted, server) || len(h.attempted) == cap(h.outcomes) {
 		return
 	}
-	h.asked = append(h.asked, server)
+	h.attempted = append(h.attempted, server)
 	h.running++
 	h.extra.Go(func() {
-		ctx, cancel := h.api.tryContext(ctx, h.request)
+		ctx, cancel := h.api.attemptContext(ctx, h.request)
 		defer cancel()
-		h.outcomes <- h.api.try(ctx, server, h.request)
+		h.outcomes <- h.api.attempt(ctx, server, h.request)
 	})
 }
 
 func (h *hedge) search(ctx context.Context) {
-	f := h.api.find(ctx)
+	f := h.api.findLeader(ctx)
 	select {
 	case h.searches <- f:
 	case <-ctx.Done(): // a try has been answered
@@ -107,7 +107,7 @@ func (h *hedge) search(ctx context.Context) {
 }
 
 // others returns the servers that can answer instead of the first, which is silent.
-func (h *hedge) others(f found) []string {
+func (h *hedge) alternatives(f searchResult) []string {
 	switch {
 	case len(f.alive) == 0 && h.request.isRenewal:
 		return h.api.servers.order()
@@ -129,38 +129,38 @@ func hedgeDelay(ctx context.Context) time.Duration {
 
 // broadcast sends a renewal to all servers concurrently, and returns the first response of the
 // cluster. One server's refusal of a key, or at a limit, counts only if no other server does better.
-func (api *API) broadcast(ctx context.Context, r request) (answer, error) {
+func (api *API) broadcast(ctx context.Context, r request) (response, error) {
 	var attempts sync.WaitGroup
 	defer attempts.Wait() // no attempt outlives its call
-	tryCtx, cancel := api.tryContext(ctx, r)
+	attemptCtx, cancel := api.attemptContext(ctx, r)
 	defer cancel()
 	servers := api.servers.order()
 	outcomes := make(chan outcome, len(servers))
 	for _, server := range servers {
-		attempts.Go(func() { outcomes <- api.tryAmong(tryCtx, server, servers, r) })
+		attempts.Go(func() { outcomes <- api.broadcastAttempt(attemptCtx, server, servers, r) })
 	}
-	var t tries
+	var failures failureLog
 	var refused *Error
 	for range servers {
 		o := <-outcomes
 		switch {
-		case o.verdict != answered:
-			t.add(o)
+		case o.verdict != definitive:
+			failures.add(o)
 		case o.err != nil && isLocalRefusal(o.status):
 			if o.status == http.StatusForbidden && r.path == "/v1/renew-many" {
-				return answer{}, o.err // batch.run then renews each lease separately, which must not wait
+				return response{}, o.err // batch.run then renews each lease separately, which must not wait
 			}
 			refused = o.err
 		case o.err != nil:
-			return answer{}, o.err
+			return response{}, o.err
 		default:
-			return o.answer, nil
+			return o.response, nil
 		}
 	}
 	if refused != nil {
-		return answer{}, refused
+		return response{}, refused
 	}
-	return answer{}, t.err(ctx, r)
+	return response{}, failures.err(ctx, r)
 }
 
 // isLocalRefusal reports whether a status depends on the keys or the load of one server.

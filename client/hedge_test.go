@@ -174,7 +174,7 @@ func TestAPI_Find_PrefersTheLatestTerm(t *testing.T) {
 		// c is not known to the client, and is named by b.
 		api := network{"a:1": lead(3, 0), "b:2": follows("c:3"), "c:3": lead(4, 20*time.Millisecond), "d:4": hang}.client(t,
 			Config{Servers: []string{"a:1", "b:2", "d:4"}})
-		f := api.find(t.Context())
+		f := api.findLeader(t.Context())
 		if f.leader != "http://c:3" || len(f.alive) != 3 {
 			t.Errorf("found %+v", f)
 		}
@@ -234,7 +234,7 @@ func TestAPI_Acquire_HedgedAndUnknown_NamesItsRequest(t *testing.T) {
 func TestAPI_OnlyGivenServerPaused_AsksTheLearned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := network{"a:1": hang, "b:2": newGrants().RoundTrip}.client(t, Config{Servers: []string{"a:1"}})
-		api.servers.learn("http://a:1", []wire.Member{{Node: wire.Node{Address: "a:1"}}, {Node: wire.Node{Address: "b:2"}}})
+		api.servers.setMembers("http://a:1", []wire.Member{{Node: wire.Node{Address: "a:1"}}, {Node: wire.Node{Address: "b:2"}}})
 		begun := time.Now()
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil || time.Since(begun) > 400*time.Millisecond {
 			t.Errorf("%v after %v", err, time.Since(begun))

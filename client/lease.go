@@ -38,7 +38,7 @@ type Lease struct {
 	renewError error // of the latest try to renew, nil if it was confirmed
 	endCause   error // why the lease is over, nil as long as it is not
 
-	watcher watcher
+	notifier stateNotifier
 
 	changing      chan struct{} // full while a change of TTL or value is under way
 	changeUnknown bool          // the previous change was not confirmed; guarded by changing
@@ -47,13 +47,13 @@ type Lease struct {
 	released   chan struct{} // closed when releaseErr is set
 	releaseErr error
 
-	plan plan // guarded by the renewer's mutex
+	schedule schedule // guarded by the renewer's mutex
 }
 
 func newLease(c *Client, values context.Context, g wire.Grant, ttl time.Duration, sent time.Time) *Lease {
 	l := &Lease{
 		client: c, name: g.Name, token: g.Token, clusterID: g.ClusterID,
-		value: g.Value, validity: validity{confirmed: sent, ttl: ttl, index: g.Index}, changing: make(chan struct{}, 1), released: make(chan struct{}), plan: plan{heapIndex: -1},
+		value: g.Value, validity: validity{confirmed: sent, ttl: ttl, index: g.Index}, changing: make(chan struct{}, 1), released: make(chan struct{}), schedule: schedule{heapIndex: -1},
 	}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(values), leaseKey(l.name), l))
 	return l
@@ -202,7 +202,7 @@ func (l *Lease) begin(ctx context.Context) (_ context.Context, done func(), err 
 }
 
 // renewal is the result of one: the TTL and the index that the answer names, or an error.
-type renewal struct {
+type renewalResult struct {
 	sent      time.Time
 	ttlMillis int64
 	index     uint64
@@ -210,8 +210,8 @@ type renewal struct {
 }
 
 // renewed records the result of a renewal, also the answer to one that was sent long ago.
-func (l *Lease) renewed(r renewal) {
-	if left := l.client.api.home.checkNotLeft(l.clusterID); left != nil {
+func (l *Lease) renewed(r renewalResult) {
+	if left := l.client.api.pin.checkNotLeft(l.clusterID); left != nil {
 		r.err = left // a success would be about another grant with the same token
 	}
 	if refusal, ok := isLoss(r.err); ok {
@@ -263,7 +263,7 @@ const (
 	// releaseTimeout bounds a release. After it the lease ends by its TTL.
 	releaseTimeout = 5 * time.Second
 	// lostTimeout is the same for a lease whose TTL is about to end, or has.
-	lostTimeout = time.Second
+	minReleaseTimeout = time.Second
 )
 
 // Release gives the lease back, after everything that it protects has come to its
@@ -315,7 +315,7 @@ func (l *Lease) sendRelease(ctx context.Context, before error) error {
 		return before
 	}
 	from, ttl := l.basis()
-	timeout := min(max(time.Until(from.Add(ttl)), lostTimeout), releaseTimeout)
+	timeout := min(max(time.Until(from.Add(ttl)), minReleaseTimeout), releaseTimeout)
 	err := l.client.releaseGrant(ctx, l.clusterID, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
 	if before != nil {
 		return before

@@ -165,7 +165,7 @@ func TestClient_Close_ReleasesAllLeasesWithinOneTimeout(t *testing.T) {
 				return g.RoundTrip(r)
 			}}, "a:1")
 			var all Leases
-			for i := range 3 * releasers {
+			for i := range 3 * maxConcurrentReleases {
 				all = append(all, mustAcquire(t, c, fmt.Sprint("x", i), AcquireOptions{}))
 			}
 			closing.Store(true)

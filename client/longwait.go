@@ -47,7 +47,7 @@ import (
 const overlap = 5 * time.Second
 
 // queueing is the state of a wait under one request ID, shared by all its connections.
-type queueing struct {
+type waitState struct {
 	// wait is the whole time to wait.
 	wait time.Duration
 	// overlapped is set once a second connection was opened. From then on, the refusal on one
@@ -64,14 +64,14 @@ func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWa
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
 	var o outcome
-	if r.left() > lease.MaxWait {
-		o = exchangeOverlapping(ctx, r, func(ctx context.Context) outcome { return api.exchangeAlone(ctx, server, target, r) })
+	if r.waitLeft() > lease.MaxWait {
+		o = exchangeOverlapping(ctx, r, func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) })
 	} else {
-		o = api.exchangeAlone(ctx, server, target, r)
+		o = api.exchange(ctx, server, target, r)
 	}
 	// A server that cannot queue a request says so, and a silent server fails its health check.
-	if ctx.Err() != nil && o.verdict == unknown && time.Since(begun) > healthInterval+healthTimeout {
-		r.queueing.served.Store(true)
+	if ctx.Err() != nil && o.verdict == unknownEffect && time.Since(begun) > healthInterval+healthTimeout {
+		r.waitState.served.Store(true)
 	}
 	return o
 }
@@ -93,7 +93,7 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 	open := func() waitConn {
 		ctx, cancel := context.WithCancel(ctx)
 		c := waitConn{outcome: make(chan outcome, 1), close: cancel}
-		if r.left() > lease.MaxWait {
+		if r.waitLeft() > lease.MaxWait {
 			c.extendAt = time.Now().Add(lease.MaxWait - overlap)
 		}
 		conns.Go(func() {
@@ -106,12 +106,12 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 	var earlier *outcome // the latest failure of a connection that reached the server
 	for failures := 0; ; {
 		if o, ended := first.awaitExtension(ctx); ended {
-			if o.verdict == nothing && earlier != nil {
+			if o.verdict == noEffect && earlier != nil {
 				return *earlier // it says more, and may mean that the request is still queued
 			}
 			return o
 		}
-		r.queueing.overlapped.Store(true)
+		r.waitState.overlapped.Store(true)
 		second := open()
 		select {
 		case o := <-first.outcome:
@@ -119,7 +119,7 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 				return o
 			}
 			first, failures = second, 0
-			if o.verdict != nothing {
+			if o.verdict != noEffect {
 				earlier = &o
 			}
 		case o := <-second.outcome:

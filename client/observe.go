@@ -51,7 +51,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holding, er
 				yield(Holding{}, cancelled(ctx))
 				return
 			case errors.Is(err, ErrCompacted): // it has fallen behind, and reads afresh
-			case !yield(Holding{}, err) || !mayRepeat(err):
+			case !yield(Holding{}, err) || !isRetryable(err):
 				return
 			}
 			o.failed = o.failed || !errors.Is(err, ErrCompacted)
@@ -84,7 +84,7 @@ func (o *observer) follow(ctx context.Context) error {
 	if o.emit(now); o.ended {
 		return nil
 	}
-	var entry change
+	var entry entryChange
 	for ev, err := range o.client.api.watch(ctx, WatchOptions{Prefix: o.name, Since: &now.Index}, true) {
 		if err != nil {
 			return err
@@ -98,29 +98,29 @@ func (o *observer) follow(ctx context.Context) error {
 		if err := o.apply(ctx, entry, ev.Index); err != nil || o.ended {
 			return err
 		}
-		entry = change{}
+		entry = entryChange{}
 	}
 	return nil
 }
 
 // change is what one entry of the log has done to a lease.
-type change struct {
+type entryChange struct {
 	ended bool   // a grant, and made none
 	token uint64 // of the grant that it made or renewed; 0: neither
 }
 
-func (c *change) add(ev wire.Event) {
+func (c *entryChange) add(ev wire.Event) {
 	switch ev.Kind {
 	case "granted", "renewed": // a renewal may have changed the value
-		*c = change{token: ev.Token}
+		*c = entryChange{token: ev.Token}
 	case "released", "expired", "revoked", "reclaimed":
-		*c = change{ended: true}
+		*c = entryChange{ended: true}
 	}
 }
 
 // apply emits what an entry has changed. Events do not have the value, so it is
 // read; if the lease has changed again by then, there will be an event that says so.
-func (o *observer) apply(ctx context.Context, entry change, index uint64) error {
+func (o *observer) apply(ctx context.Context, entry entryChange, index uint64) error {
 	switch {
 	case entry.ended:
 		o.emit(Holding{Name: o.name, ClusterID: o.last.ClusterID, Index: index})

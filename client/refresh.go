@@ -80,17 +80,17 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 		return wire.Grant{}, cancelled(ctx)
 	}
 	if l.changeUnknown { // what is on its way from before is refused after this one
-		if g, err := l.send(ctx, wire.RenewRequest{Name: l.name, Holder: r.Holder, Token: l.token}); err != nil {
+		if g, err := l.sendChange(ctx, wire.RenewRequest{Name: l.name, Holder: r.Holder, Token: l.token}); err != nil {
 			return g, err
 		}
 	}
-	l.askTTL(ttl)
-	g, err := l.send(ctx, r)
+	l.requestTTL(ttl)
+	g, err := l.sendChange(ctx, r)
 	if l.changeUnknown = err != nil; l.changeUnknown {
 		return g, err
 	}
 	l.update(func() {
-		l.validity.asked = ttlChange{} // servers now refuse every copy of an earlier change
+		l.validity.pending = ttlChange{} // servers now refuse every copy of an earlier change
 		if r.Value != nil {
 			l.value = *r.Value
 		}
@@ -100,8 +100,8 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 
 // send sends a renewal until it is not overtaken. What overtakes it may be a try of its own
 // whose answer was lost. Then the outcome is unknown unless a later one succeeds.
-func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, error) {
-	r, err := renewalOf(renew)
+func (l *Lease) sendChange(ctx context.Context, renew wire.RenewRequest) (wire.Grant, error) {
+	r, err := renewRequest(renew)
 	if err != nil {
 		return wire.Grant{}, err
 	}
@@ -114,7 +114,7 @@ func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, 
 		g, err := call[wire.Grant](ctx, l.client.api, r)
 		e, failed := errors.AsType[*Error](err)
 		if failed && e.Code == codeRenewed {
-			unknown = unknown || e.otherTryOpen
+			unknown = unknown || e.otherAttemptOpen
 			if sleep(ctx, backoff(round)) {
 				r.unrenewedSince = e.Index
 				continue
@@ -125,7 +125,7 @@ func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, 
 		if _, lost := isLoss(err); failed && unknown && !lost {
 			e.becomeUnknown()
 		}
-		l.renewed(renewal{sent, g.TTLMillis, g.Index, err})
+		l.renewed(renewalResult{sent, g.TTLMillis, g.Index, err})
 		l.client.renewer.renewEarlier(l)
 		return g, err
 	}
@@ -133,10 +133,10 @@ func (l *Lease) send(ctx context.Context, renew wire.RenewRequest) (wire.Grant, 
 
 // askTTL records that a TTL is about to be sent, unless it is 0. A server may count by it from
 // now on.
-func (l *Lease) askTTL(ttl time.Duration) {
+func (l *Lease) requestTTL(ttl time.Duration) {
 	if ttl == 0 {
 		return
 	}
-	l.update(func() { l.validity.ask(ttl, time.Now()) })
+	l.update(func() { l.validity.requestTTL(ttl, time.Now()) })
 	l.client.renewer.renewEarlier(l)
 }

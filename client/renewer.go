@@ -43,14 +43,14 @@ type renewer struct {
 }
 
 // plan is when a lease is renewed next, and what is under way for it.
-type plan struct {
-	at        time.Time // when something must be done
-	covered   time.Time // the latest renewal stands in for the last calls up to this time
-	trying    bool      // a renewal has been sent, and is not overdue
-	batches   []*batch  // that it is in, the latest last
-	failures  int       // since the last confirmed renewal
-	heapIndex int       // in the heap, -1 if it is not there
-	added     bool      // the renewer has accepted the lease, now or earlier
+type schedule struct {
+	at        time.Time       // when something must be done
+	covered   time.Time       // the latest renewal stands in for the last calls up to this time
+	inFlight  bool            // a renewal has been sent, and is not overdue
+	batches   []*renewalBatch // that it is in, the latest last
+	failures  int             // since the last confirmed renewal
+	heapIndex int             // in the heap, -1 if it is not there
+	added     bool            // the renewer has accepted the lease, now or earlier
 }
 
 func newRenewer(c *Client) *renewer {
@@ -95,13 +95,13 @@ func (r *renewer) replace(l *Lease) (older *Lease, err error) {
 	}
 	r.removeLocked(older)
 	r.byName[l.name] = l
-	l.plan.at, l.plan.added = renewAt(l.basis()), true
+	l.schedule.at, l.schedule.added = renewAt(l.basis()), true
 	heap.Push(&r.leases, l)
 	if !r.running {
 		r.running = true
 		go r.run()
 	}
-	if l.plan.heapIndex == 0 {
+	if l.schedule.heapIndex == 0 {
 		r.wakeUp()
 	}
 	return older, nil
@@ -115,7 +115,7 @@ func (r *renewer) remove(l *Lease) bool {
 	if len(r.leases) == 0 {
 		r.wakeUp()
 	}
-	return l.plan.added
+	return l.schedule.added
 }
 
 // removeLocked takes a lease out. A request that has no other left is given up.
@@ -123,18 +123,18 @@ func (r *renewer) removeLocked(l *Lease) {
 	if l == nil {
 		return
 	}
-	if l.plan.heapIndex >= 0 {
-		heap.Remove(&r.leases, l.plan.heapIndex)
+	if l.schedule.heapIndex >= 0 {
+		heap.Remove(&r.leases, l.schedule.heapIndex)
 	}
 	if r.byName[l.name] == l {
 		delete(r.byName, l.name)
 	}
-	for _, b := range l.plan.batches {
+	for _, b := range l.schedule.batches {
 		if b.live--; b.live == 0 {
 			b.cancel()
 		}
 	}
-	l.plan.batches = nil
+	l.schedule.batches = nil
 }
 
 // close lists the leases that are renewed. No more are taken.
@@ -160,7 +160,7 @@ func (r *renewer) run() {
 		case <-timer.C:
 		case <-r.wake:
 		}
-		lost, batches, next, more := r.dueNow(time.Now())
+		lost, batches, next, more := r.takeDue(time.Now())
 		for _, l := range lost {
 			l.expire()
 		}
@@ -176,7 +176,7 @@ func (r *renewer) run() {
 
 // dueNow takes from the heap what is due: leases that are lost, and others to renew. next is
 // when something is due again; there are no more if no lease is left.
-func (r *renewer) dueNow(now time.Time) (lost []*Lease, batches []*batch, next time.Time, more bool) {
+func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch, next time.Time, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var due, expiring []*Lease
@@ -184,11 +184,11 @@ func (r *renewer) dueNow(now time.Time) (lost []*Lease, batches []*batch, next t
 		l := r.leases[0]
 		from, ttl := l.basis()
 		end, window := deadline(from, ttl), batchWindow(ttl)
-		if l.plan.trying {
-			window = lastCallWindow(ttl)
+		if l.schedule.inFlight {
+			window = finalRenewalWindow(ttl)
 		}
-		early := len(due) > 0 && !now.Add(window).Before(l.plan.at)
-		if now.Before(l.plan.at) && !early {
+		early := len(due) > 0 && !now.Add(window).Before(l.schedule.at)
+		if now.Before(l.schedule.at) && !early {
 			break
 		}
 		if !now.Before(end) {
@@ -196,13 +196,13 @@ func (r *renewer) dueNow(now time.Time) (lost []*Lease, batches []*batch, next t
 			heap.Pop(&r.leases) // expire does the rest
 			continue
 		}
-		if now.Before(l.plan.at) && !l.plan.at.Before(end) { // only its deadline is left, but leases behind it may join the batch
+		if now.Before(l.schedule.at) && !l.schedule.at.Before(end) { // only its deadline is left, but leases behind it may join the batch
 			expiring = append(expiring, heap.Pop(&r.leases).(*Lease))
 			continue
 		}
 		due = append(due, l)
-		l.plan.trying, l.plan.covered = true, now.Add(lastCallWindow(ttl))
-		l.plan.at = earlier(now.Add(renewalTimeout(ttl)), nextLastCall(l.plan.covered, from, ttl))
+		l.schedule.inFlight, l.schedule.covered = true, now.Add(finalRenewalWindow(ttl))
+		l.schedule.at = earlier(now.Add(renewalTimeout(ttl)), nextFinalRenewal(l.schedule.covered, from, ttl))
 		heap.Fix(&r.leases, 0)
 	}
 	for _, l := range expiring {
@@ -212,33 +212,33 @@ func (r *renewer) dueNow(now time.Time) (lost []*Lease, batches []*batch, next t
 		r.running = false
 		return lost, nil, next, false
 	}
-	return lost, r.batchesLocked(now, due), r.leases[0].plan.at, true
+	return lost, r.batchesLocked(now, due), r.leases[0].schedule.at, true
 }
 
 // finished records what came of a lease in a batch, and plans its next renewal.
-func (r *renewer) finished(l *Lease, b *batch, result renewal) {
+func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	b.report(l, result.err)
 	l.renewed(result) // if that ends the lease it is removed
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.Index(l.plan.batches, b)
-	if i < 0 || l.plan.heapIndex < 0 {
+	i := slices.Index(l.schedule.batches, b)
+	if i < 0 || l.schedule.heapIndex < 0 {
 		return
 	}
-	latest := i == len(l.plan.batches)-1
-	l.plan.batches = slices.Delete(l.plan.batches, i, i+1)
+	latest := i == len(l.schedule.batches)-1
+	l.schedule.batches = slices.Delete(l.schedule.batches, i, i+1)
 	b.live--
 	from, ttl := l.basis()
 	switch {
-	case !latest || !l.plan.trying: // another one has been sent, or is about to be
-		r.moveLocked(l, l.plan.at)
+	case !latest || !l.schedule.inFlight: // another one has been sent, or is about to be
+		r.rescheduleLocked(l, l.schedule.at)
 	case result.err == nil:
-		l.plan.trying, l.plan.failures = false, 0
-		r.moveLocked(l, renewAt(from, ttl))
+		l.schedule.inFlight, l.schedule.failures = false, 0
+		r.rescheduleLocked(l, renewAt(from, ttl))
 	default:
-		l.plan.trying = false
-		l.plan.failures++
-		r.moveLocked(l, retryAt(time.Now(), l.plan.failures, ttl, b.jitter))
+		l.schedule.inFlight = false
+		l.schedule.failures++
+		r.rescheduleLocked(l, retryAt(time.Now(), l.schedule.failures, ttl, b.jitter))
 	}
 }
 
@@ -246,18 +246,18 @@ func (r *renewer) finished(l *Lease, b *batch, result renewal) {
 func (r *renewer) renewEarlier(l *Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if l.plan.heapIndex >= 0 {
-		r.moveLocked(l, earlier(l.plan.at, renewAt(l.basis())))
+	if l.schedule.heapIndex >= 0 {
+		r.rescheduleLocked(l, earlier(l.schedule.at, renewAt(l.basis())))
 	}
 }
 
 // moveLocked plans the next step for a lease at a time, or at its next last call or its deadline
 // if that is earlier.
-func (r *renewer) moveLocked(l *Lease, at time.Time) {
+func (r *renewer) rescheduleLocked(l *Lease, at time.Time) {
 	from, ttl := l.basis()
-	l.plan.at = earlier(at, nextLastCall(l.plan.covered, from, ttl))
-	heap.Fix(&r.leases, l.plan.heapIndex)
-	if l.plan.heapIndex == 0 {
+	l.schedule.at = earlier(at, nextFinalRenewal(l.schedule.covered, from, ttl))
+	heap.Fix(&r.leases, l.schedule.heapIndex)
+	if l.schedule.heapIndex == 0 {
 		r.wakeUp()
 	}
 }
@@ -266,16 +266,16 @@ func (r *renewer) moveLocked(l *Lease, at time.Time) {
 type leaseHeap []*Lease
 
 func (h leaseHeap) Len() int           { return len(h) }
-func (h leaseHeap) Less(i, j int) bool { return h[i].plan.at.Before(h[j].plan.at) }
+func (h leaseHeap) Less(i, j int) bool { return h[i].schedule.at.Before(h[j].schedule.at) }
 
 func (h leaseHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].plan.heapIndex, h[j].plan.heapIndex = i, j
+	h[i].schedule.heapIndex, h[j].schedule.heapIndex = i, j
 }
 
 func (h *leaseHeap) Push(x any) {
 	l := x.(*Lease)
-	l.plan.heapIndex = len(*h)
+	l.schedule.heapIndex = len(*h)
 	*h = append(*h, l)
 }
 
@@ -284,7 +284,7 @@ func (h *leaseHeap) Pop() any {
 	l := old[len(old)-1]
 	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
-	l.plan.heapIndex = -1
+	l.schedule.heapIndex = -1
 	return l
 }
 
@@ -297,10 +297,10 @@ func (r *renewer) find(name string) *Lease {
 
 // maxSingles is how many renewals go out at the same time to servers that do not know
 // renew-many.
-const maxSingles = 32
+const maxSingleRenewals = 32
 
 // batch is leases that are renewed by one request.
-type batch struct {
+type renewalBatch struct {
 	renewer *renewer
 	leases  []*Lease
 	ctx     context.Context
@@ -308,18 +308,18 @@ type batch struct {
 	live    int     // of its leases, those that are not over; guarded by the renewer's mutex
 	jitter  float64 // of the backoff after a failure, see retryAt
 	// persistence is allAtOnce if one of the leases is close to its deadline, else oneRound.
-	persistence persistence
-	failed      sync.Once // reports one failure, even if the leases are renewed one by one
+	retryMode retryMode
+	failed    sync.Once // reports one failure, even if the leases are renewed one by one
 }
 
 // batchesLocked divides leases into batches. Their names are distinct within one.
-func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*batch) {
+func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
 	for len(due) > 0 {
 		var later []*Lease
-		b, bytes := &batch{renewer: r, jitter: rand.Float64(), persistence: oneRound}, 0
+		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), retryMode: oneRound}, 0
 		for i, l := range due {
 			// Of the body: {"name":"…","token":18446744073709551615},
-			if bytes += len(l.name) + 41; len(b.leases) == maxBatch || bytes > maxBatchBytes {
+			if bytes += len(l.name) + 41; len(b.leases) == maxRenewals || bytes > maxBatchBytes {
 				later = append(later, due[i:]...)
 				break
 			}
@@ -329,10 +329,10 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*batch) {
 		for _, l := range b.leases {
 			from, own := l.basis()
 			if isUrgent(now, from, own) {
-				b.persistence = allAtOnce
+				b.retryMode = broadcastOnce
 			}
 			ttl = max(ttl, own)
-			l.plan.batches = append(l.plan.batches, b)
+			l.schedule.batches = append(l.schedule.batches, b)
 		}
 		b.live = len(b.leases)
 		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // later an answer proves nothing
@@ -344,7 +344,7 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*batch) {
 // run asks each server at most once. When to ask again is up to the renewer, which
 // sends new batches anyway: if each also repeated itself, there would soon be several
 // for each lease, all asking servers that are down.
-func (b *batch) run() {
+func (b *renewalBatch) run() {
 	defer b.cancel()
 	if len(b.leases) == 1 {
 		b.renewOne(b.leases[0])
@@ -355,17 +355,17 @@ func (b *batch) run() {
 	for _, l := range b.leases {
 		many.Renewals = append(many.Renewals, wire.Renewal{Name: l.name, Token: l.token})
 	}
-	answer, err := b.renewer.client.api.renewMany(b.ctx, many, b.persistence)
+	resp, err := b.renewer.client.api.renewMany(b.ctx, many, b.retryMode)
 	switch {
-	case err != nil && refusesAll(err):
+	case err != nil && refusesBatch(err):
 		// This server does not know the call, or something is wrong with one of the
 		// renewals, for which the others should not suffer.
-		inParallel(maxSingles, b.leases, b.renewOne)
+		inParallel(maxSingleRenewals, b.leases, b.renewOne)
 	default:
 		for i, l := range b.leases {
-			result := renewal{sent: sent, err: err}
+			result := renewalResult{sent: sent, err: err}
 			if err == nil {
-				result = resultOf(answer, i, sent)
+				result = resultOf(resp, i, sent)
 			}
 			b.renewer.finished(l, b, result)
 		}
@@ -374,7 +374,7 @@ func (b *batch) run() {
 
 // report passes the failure of a renewal to Config.OnError. A loss is reported when the lease
 // ends, and a renewal that was cancelled because its leases have ended has not failed.
-func (b *batch) report(l *Lease, err error) {
+func (b *renewalBatch) report(l *Lease, err error) {
 	if _, lost := isLoss(err); err == nil || lost || errors.Is(b.ctx.Err(), context.Canceled) {
 		return
 	}
@@ -388,22 +388,22 @@ func (b *batch) report(l *Lease, err error) {
 }
 
 // refusesAll reports whether the server has refused a whole batch and will again.
-func refusesAll(err error) bool {
+func refusesBatch(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Status >= 400 && e.Status < 500 && e.Status != http.StatusTooManyRequests
 }
 
-func (b *batch) renewOne(l *Lease) {
+func (b *renewalBatch) renewOne(l *Lease) {
 	sent := time.Now()
-	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, b.persistence)
-	b.renewer.finished(l, b, renewal{sent, g.TTLMillis, g.Index, err})
+	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, b.retryMode)
+	b.renewer.finished(l, b, renewalResult{sent, g.TTLMillis, g.Index, err})
 }
 
 // resultOf returns what came of one renewal in a batch that was sent at sent.
-func resultOf(answer wire.RenewMany, i int, sent time.Time) renewal {
-	r := answer.Results[i]
+func resultOf(resp wire.RenewMany, i int, sent time.Time) renewalResult {
+	r := resp.Results[i]
 	if r.Renewed {
-		return renewal{sent: sent, ttlMillis: r.TTLMillis, index: answer.Index}
+		return renewalResult{sent: sent, ttlMillis: r.TTLMillis, index: resp.Index}
 	}
-	return renewal{sent: sent, err: &Error{Problem: wire.Problem{Code: r.Code, Detail: r.Detail, How: r.How, Index: r.Index, Token: r.Token}}}
+	return renewalResult{sent: sent, err: &Error{Problem: wire.Problem{Code: r.Code, Detail: r.Detail, How: r.How, Index: r.Index, Token: r.Token}}}
 }

@@ -21,7 +21,7 @@ type request struct {
 	path   string // escaped, with its query
 	body   []byte // nil for a read
 	// call is its name in a batch. Empty: it must be sent alone.
-	call string
+	batchKey string
 	// got504 is set once a server has responded to an attempt with 504 (outcome unknown).
 	got504 bool
 	// requestID of an acquire, for the errors.
@@ -35,7 +35,7 @@ type request struct {
 	waitUntil time.Time
 	waitBody  func(left time.Duration) []byte
 	// queueing is set together with waitBody.
-	queueing *queueing
+	waitState *waitState
 	// deadline of all tries together.
 	deadline time.Time
 	// leaderOnly: no other node answers this call, so who answers it leads.
@@ -47,31 +47,31 @@ type request struct {
 	// endsGrant: a retry may find the grant ended by an earlier try.
 	endsGrant bool
 	// persistence says whether the call retries, or leaves that to its caller.
-	persistence persistence
+	retryMode retryMode
 	// fits reports whether this is an answer to the request, and decodes it. Nil: any is.
-	fits func(*answer) bool
+	matches func(*response) bool
 	// anyCluster: the answer of a server counts, whichever cluster it belongs to.
 	anyCluster bool
 	// cluster, if set, is the only cluster that may apply the request, even if the client moves.
 	cluster string
 	// named is set if the caller has chosen the server, and so its scheme.
-	named bool
+	serverChosen bool
 	// stream, if set, describes a successful response that is returned unread.
-	stream *streaming
+	stream *streamOptions
 }
 
 // fits returns the check of an answer of one type.
-func fits[T any](ok func(T) bool) func(*answer) bool {
-	return func(a *answer) bool {
+func matchJSON[T any](check func(T) bool) func(*response) bool {
+	return func(a *response) bool {
 		if value, decoded := a.value.(T); decoded {
-			return ok(value)
+			return check(value)
 		}
 		var value T
 		if json.Unmarshal(a.body, &value) != nil {
 			return false
 		}
 		a.value = value
-		return ok(value)
+		return check(value)
 	}
 }
 
@@ -79,7 +79,7 @@ func fits[T any](ok func(T) bool) func(*answer) bool {
 func (r request) writes() bool { return r.body != nil }
 
 // left is how much of the wait is left.
-func (r request) left() time.Duration {
+func (r request) waitLeft() time.Duration {
 	if r.waitBody == nil {
 		return 0
 	}
@@ -90,7 +90,7 @@ func (r request) left() time.Duration {
 func (r request) httpRequest(ctx context.Context, url, key string) (*http.Request, error) {
 	body := r.body
 	if r.waitBody != nil {
-		body = r.waitBody(r.left())
+		body = r.waitBody(r.waitLeft())
 	}
 	req, err := http.NewRequestWithContext(ctx, r.method, url, bytes.NewReader(body))
 	if err != nil {

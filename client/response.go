@@ -15,13 +15,13 @@ import (
 
 // maxAnswer bounds an answer in bytes. A full page of leases with values of the
 // largest size, every byte of them escaped, is below it.
-const maxAnswer = 64 << 20
+const maxResponseSize = 64 << 20
 
 // usualAnswer is how much room is made for an answer because its header says so.
-const usualAnswer = 256 << 10
+const maxPreallocation = 256 << 10
 
 // answer is an HTTP response that has been read to its end, unless it is a stream.
-type answer struct {
+type response struct {
 	status   int
 	location string
 	origin   origin
@@ -31,24 +31,24 @@ type answer struct {
 }
 
 // discard closes the stream of a response that is not used.
-func (a answer) discard() {
+func (a response) discard() {
 	if a.stream != nil {
 		_ = a.stream.Close()
 	}
 }
 
-func readAnswer(resp *http.Response, err error) (answer, error) {
+func readResponse(resp *http.Response, err error) (response, error) {
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer resp.Body.Close()
 	var text bytes.Buffer
-	text.Grow(int(min(max(resp.ContentLength, 0), usualAnswer)) + bytes.MinRead) // not step by step
-	if _, err := text.ReadFrom(io.LimitReader(resp.Body, maxAnswer)); err != nil {
-		return answer{}, err
+	text.Grow(int(min(max(resp.ContentLength, 0), maxPreallocation)) + bytes.MinRead) // not step by step
+	if _, err := text.ReadFrom(io.LimitReader(resp.Body, maxResponseSize)); err != nil {
+		return response{}, err
 	}
 	body := text.Bytes()
-	return answer{status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body), body: body}, nil
+	return response{status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body), body: body}, nil
 }
 
 // verdict is what a try tells about the request. It decides what follows.
@@ -56,20 +56,20 @@ type verdict int
 
 const (
 	// answered: the cluster has said what came of the request. That is the result.
-	answered verdict = iota
+	definitive verdict = iota
 	// nothing: it had no effect, as after a 503 or without a connection. The next server
 	// is asked.
-	nothing
+	noEffect
 	// unknown: it may or may not have had an effect, as when the connection broke after it
 	// was sent. The next server is asked, unless the request must not be repeated.
-	unknown
+	unknownEffect
 	// notLeasehold: something that is no leasehold server has answered.
 	notLeasehold
 )
 
 // outcome is what came of a try. Without an answer, and after a refusal, there is an err.
 type outcome struct {
-	answer
+	response
 	verdict    verdict
 	err        *Error
 	redirected bool // another server received the request first
@@ -77,7 +77,7 @@ type outcome struct {
 
 // redirect returns the base URL of the server that a redirect points at, and the
 // whole URL.
-func (a answer) redirect(from string) (server, target string, ok bool) {
+func (a response) redirectTarget(from string) (server, target string, ok bool) {
 	base, err := url.Parse(from)
 	if err != nil {
 		return "", "", false
@@ -94,58 +94,58 @@ func (a answer) redirect(from string) (server, target string, ok bool) {
 }
 
 // judged returns the outcome of an exchange after its response, if there is one, has been judged.
-func (o outcome) judged(server string, r request) outcome {
+func (o outcome) classified(server string, r request) outcome {
 	if o.err != nil {
 		return o
 	}
-	return o.judge(server, r)
+	return o.classify(server, r)
 }
 
 // judge says what the answer of a server means for the request. Another service may have
 // got the address of a node, so a success counts only if it fits the request. A header with
 // the name of the product would say less: a proxy may drop it.
-func (a answer) judge(server string, r request) outcome {
+func (a response) classify(server string, r request) outcome {
 	if a.status >= 200 && a.status <= 299 {
 		if r.stream != nil && a.stream == nil {
 			what := fmt.Sprintf("%s (the content type is not %s)", excerpt(a.body), r.stream.contentType)
-			return outcome{answer: a, verdict: notLeasehold, err: unexpected(server, a.status, what)}
+			return outcome{response: a, verdict: notLeasehold, err: unexpectedResponse(server, a.status, what)}
 		}
-		if r.fits != nil && !r.fits(&a) {
-			return outcome{answer: a, verdict: notLeasehold, err: unexpected(server, a.status, excerpt(a.body))}
+		if r.matches != nil && !r.matches(&a) {
+			return outcome{response: a, verdict: notLeasehold, err: unexpectedResponse(server, a.status, excerpt(a.body))}
 		}
-		return outcome{answer: a, verdict: answered}
+		return outcome{response: a, verdict: definitive}
 	}
 	e := &Error{Server: withoutIP(server)}
 	known := json.Unmarshal(a.body, &e.Problem) == nil && e.Code != ""
 	if !known {
-		e = unexpected(server, a.status, excerpt(a.body))
+		e = unexpectedResponse(server, a.status, excerpt(a.body))
 	}
 	e.Status = a.status
 	switch {
 	case a.status == http.StatusTemporaryRedirect,
 		known && (a.status == http.StatusServiceUnavailable || a.status == http.StatusMisdirectedRequest):
-		return outcome{answer: a, verdict: nothing, err: e}
+		return outcome{response: a, verdict: noEffect, err: e}
 	case known && e.Code == codeUnknown && r.writes():
-		return outcome{answer: a, verdict: unknown, err: e}
+		return outcome{response: a, verdict: unknownEffect, err: e}
 	case known && a.status == http.StatusInternalServerError && r.writes():
 		// Something broke in the node, and nobody knows whether before the entry was on its way.
 		e.Code, e.Detail = codeUnknown, fmt.Sprintf("%s: %s; the request may or may not have taken effect", e.Code, e.Detail)
-		return outcome{answer: a, verdict: unknown, err: e}
+		return outcome{response: a, verdict: unknownEffect, err: e}
 	case !known && (a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout):
 		// Something on the way to the server lost the request or its answer.
-		return lostAnswer(server, r, errors.New(e.Detail))
+		return lostResponse(server, r, errors.New(e.Detail))
 	case !known:
-		return outcome{answer: a, verdict: notLeasehold, err: e}
+		return outcome{response: a, verdict: notLeasehold, err: e}
 	}
-	return outcome{answer: a, verdict: answered, err: e}
+	return outcome{response: a, verdict: definitive, err: e}
 }
 
 // lostAnswer is the outcome of a request that was sent, and whose answer did not come.
-func lostAnswer(server string, r request, cause error) outcome {
+func lostResponse(server string, r request, cause error) outcome {
 	if r.writes() {
-		return outcome{verdict: unknown, err: outcomeUnknown(server, cause)}
+		return outcome{verdict: unknownEffect, err: outcomeUnknown(server, cause)}
 	}
-	return outcome{verdict: nothing, err: unreachable(server, cause)}
+	return outcome{verdict: noEffect, err: unreachable(server, cause)}
 }
 
 // excerpt returns the start of a body that is not what it should be.
@@ -159,13 +159,13 @@ func excerpt(body []byte) string {
 
 func decode(body []byte, into any, server string) error {
 	if err := json.Unmarshal(body, into); err != nil {
-		return unexpected(server, http.StatusOK, excerpt(body))
+		return unexpectedResponse(server, http.StatusOK, excerpt(body))
 	}
 	return nil
 }
 
 // streaming describes a response whose body is returned to the caller unread.
-type streaming struct {
+type streamOptions struct {
 	// ctx bounds the reading of the body. The context of an attempt bounds only the wait for the header.
 	ctx         context.Context
 	contentType string
@@ -173,13 +173,13 @@ type streaming struct {
 }
 
 // isStream reports whether a response is the stream that was requested.
-func (s *streaming) isStream(resp *http.Response) bool {
+func (s *streamOptions) isStream(resp *http.Response) bool {
 	return resp.StatusCode == http.StatusOK && strings.HasPrefix(resp.Header.Get("Content-Type"), s.contentType)
 }
 
 // roundTrip sends a request. It returns the expected stream unread, and reads any other response
 // to its end.
-func (s *streaming) roundTrip(hc *http.Client, req *http.Request) (answer, error) {
+func (s *streamOptions) roundTrip(hc *http.Client, req *http.Request) (response, error) {
 	attempt := req.Context()
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(attempt))
 	stopCaller := context.AfterFunc(s.ctx, func() { cancel(context.Cause(s.ctx)) })
@@ -190,19 +190,19 @@ func (s *streaming) roundTrip(hc *http.Client, req *http.Request) (answer, error
 	resp, err := hc.Do(req.WithContext(ctx))
 	if err != nil {
 		defer body.end(nil)
-		return answer{}, body.explain(err)
+		return response{}, body.explain(err)
 	}
 	body.body = resp.Body
 	if !s.isStream(resp) {
 		defer body.end(nil)
-		a, err := readAnswer(resp, nil)
+		a, err := readResponse(resp, nil)
 		return a, body.explain(err)
 	}
 	if !stopAttempt() { // the attempt has ended just now, and is cancelling the stream
 		_ = body.Close()
-		return answer{}, context.Cause(attempt)
+		return response{}, context.Cause(attempt)
 	}
-	return answer{status: resp.StatusCode, origin: originOf(resp.Header, nil), stream: body}, nil
+	return response{status: resp.StatusCode, origin: originOf(resp.Header, nil), stream: body}, nil
 }
 
 // streamBody is a response body that may take any time in total. A read fails with

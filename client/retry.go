@@ -15,12 +15,12 @@ import (
 )
 
 // persistence is how a call goes through the servers.
-type persistence int
+type retryMode int
 
 const (
-	untilAnswered persistence = iota // one server after the other, in round after round
+	untilDefinitive retryMode = iota // one server after the other, in round after round
 	oneRound                         // one server after the other, once; the caller retries
-	allAtOnce                        // all servers concurrently, once; see [API.broadcast]
+	broadcastOnce                    // all servers concurrently, once; see [API.broadcast]
 )
 
 // call makes a request to whichever server can serve it, and decodes the answer.
@@ -35,9 +35,9 @@ func call[T any](ctx context.Context, api *API, r request) (T, error) {
 
 // retry asks the servers, the leader first, in round after round, until the cluster has
 // answered the request or time is up.
-func (api *API) retry(ctx context.Context, r request) (answer, error) {
+func (api *API) retry(ctx context.Context, r request) (response, error) {
 	if api.closed.Load() {
-		return answer{}, ErrClosed
+		return response{}, ErrClosed
 	}
 	if api.closing != nil {
 		var cancel context.CancelFunc
@@ -46,13 +46,13 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 	}
 	r.waitUntil = time.Now().Add(r.wait)
 	r.deadline = r.waitUntil.Add(api.timeout)
-	if r.persistence == allAtOnce {
+	if r.retryMode == broadcastOnce {
 		return api.broadcast(ctx, r)
 	}
 	r.deadline = r.deadline.Add(api.awaitGiven(ctx))
-	var t tries
-	pause := pauses{api.servers.nextLeader()}
-	trouble := newTrouble(ctx, r)
+	var failures failureLog
+	pause := backoffTimer{api.servers.nextLeader()}
+	outage := newOutageTimer(ctx, r)
 	first := true // the context of that try also has the deadline of the call, see tryContext
 	for round := 0; ; round++ {
 		order, otherServices := api.servers.order(), 0
@@ -60,13 +60,13 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 			if ctx.Err() != nil {
 				break
 			}
-			if err := api.home.checkNotLeft(r.cluster); err != nil {
-				return answer{}, err
+			if err := api.pin.checkNotLeft(r.cluster); err != nil {
+				return response{}, err
 			}
-			trouble.trying()
-			o := api.hedge(ctx, server, r, &t)
-			if o.verdict == answered && o.err == nil {
-				return o.answer, nil
+			outage.attemptStarted()
+			o := api.hedgedAttempt(ctx, server, r, &failures)
+			if o.verdict == definitive && o.err == nil {
+				return o.response, nil
 			}
 			if first {
 				first = false
@@ -77,64 +77,64 @@ func (api *API) retry(ctx context.Context, r request) (answer, error) {
 			if o.err.RequestID == "" {
 				o.err.RequestID = r.requestID
 			}
-			if o.verdict == answered {
-				o.err.otherTryOpen = t.abandoned || t.unknown != nil
-				return answer{}, r.refusal(o.err)
+			if o.verdict == definitive {
+				o.err.otherAttemptOpen = failures.abandoned || failures.unknown != nil
+				return response{}, r.interpretRefusal(o.err)
 			}
 			if o.status == http.StatusGatewayTimeout {
 				r.got504 = true
 			}
-			trouble.failed(func() error { return t.err(ctx, r) })
-			if o.verdict == unknown && r.notIdempotent {
-				return answer{}, t.err(ctx, r)
+			outage.attemptFailed(func() error { return failures.err(ctx, r) })
+			if o.verdict == unknownEffect && r.notIdempotent {
+				return response{}, failures.err(ctx, r)
 			}
 			if o.verdict == notLeasehold {
 				// Another service may have the address now. Asking again is useless if all
 				// servers are like that, and wrong if it may have passed on a request that must
 				// not be repeated.
-				if otherServices++; t.unknown == nil && (r.notIdempotent || otherServices == len(order)) {
-					return answer{}, o.err
+				if otherServices++; failures.unknown == nil && (r.notIdempotent || otherServices == len(order)) {
+					return response{}, o.err
 				}
 			}
 		}
-		if r.persistence == oneRound || !pause.after(ctx, round) {
-			return answer{}, t.err(ctx, r)
+		if r.retryMode == oneRound || !pause.wait(ctx, round) {
+			return response{}, failures.err(ctx, r)
 		}
 	}
 }
 
 // hedge makes a try at a server, and others where others can answer sooner. Tries that are
 // over without an answer of the cluster are added to t.
-func (api *API) hedge(ctx context.Context, server string, r request, t *tries) outcome {
+func (api *API) hedgedAttempt(ctx context.Context, server string, r request, failures *failureLog) outcome {
 	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as is known
-	if r.notIdempotent && !onlyServer && !api.servers.answeredWithin(maxSearchPause) {
+	if r.notIdempotent && !onlyServer && !api.servers.respondedWithin(maxSearchPause) {
 		// It cannot be sent a second time, so look where it should go before it is.
-		searching, cancel := context.WithDeadline(ctx, r.deadline)
-		if leader := api.find(searching).leader; leader != "" {
+		searchCtx, cancel := context.WithDeadline(ctx, r.deadline)
+		if leader := api.findLeader(searchCtx).leader; leader != "" {
 			server = leader
 		}
 		cancel()
 	}
-	tryCtx, cancel := api.tryContext(ctx, r)
+	attemptCtx, cancel := api.attemptContext(ctx, r)
 	defer cancel()
 	if r.notIdempotent || onlyServer {
-		o := api.try(tryCtx, server, r)
-		t.add(o)
+		o := api.attempt(attemptCtx, server, r)
+		failures.add(o)
 		return o
 	}
 	begun := make(chan *hedge, 1)
-	timer := time.AfterFunc(hedgeDelay(tryCtx), func() {
+	timer := time.AfterFunc(hedgeDelay(attemptCtx), func() {
 		h := &hedge{
-			api: api, request: r, asked: []string{server}, running: 1, tries: t, result: make(chan outcome, 1),
-			outcomes: make(chan outcome, len(api.servers.all())+2), searches: make(chan found),
+			api: api, request: r, attempted: []string{server}, running: 1, failures: failures, result: make(chan outcome, 1),
+			outcomes: make(chan outcome, len(api.servers.all())+2), searches: make(chan searchResult),
 		}
 		begun <- h
 		h.result <- h.run(ctx)
 		cancel()
 	})
-	o := api.try(tryCtx, server, r)
+	o := api.attempt(attemptCtx, server, r)
 	if timer.Stop() { // the usual case
-		t.add(o)
+		failures.add(o)
 		return o
 	}
 	h := <-begun
@@ -151,8 +151,8 @@ var errAttemptTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
 
 // tryContext bounds an attempt, also by the deadline of the whole call. A call that succeeds at
 // the first attempt then needs one context instead of two, which is a good part of its cost.
-func (api *API) tryContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
-	deadline := time.Now().Add(api.tryTimeout + r.left())
+func (api *API) attemptContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
+	deadline := time.Now().Add(api.attemptTimeout + r.waitLeft())
 	if r.deadline.Before(deadline) {
 		deadline = r.deadline
 	}
@@ -163,18 +163,18 @@ func (api *API) tryContext(ctx context.Context, r request) (context.Context, con
 }
 
 // refusal returns what a refusal means to the caller.
-func (r request) refusal(e *Error) *Error {
+func (r request) interpretRefusal(e *Error) *Error {
 	switch {
 	case r.waitBody != nil && (e.Code == "held" || e.Code == "cooling"):
 		// A wait that is over by the time that a server can serve it is refused as if the
 		// request did not wait.
 		e.Code, e.Detail = "wait_timeout", "the wait is over: "+e.Detail
-	case r.endsGrant && e.otherTryOpen && e.Code == "lease_lost" && e.How == "":
+	case r.endsGrant && e.otherAttemptOpen && e.Code == "lease_lost" && e.How == "":
 		return &Error{Server: e.Server, Problem: wire.Problem{
 			Code:   codeUnknown,
 			Detail: "the grant is over, but the cluster no longer knows whether an earlier try of this request has ended it",
 		}}
-	case r.writes() && e.otherTryOpen && refusedBeforeLog(e.Status):
+	case r.writes() && e.otherAttemptOpen && refusedBeforeLog(e.Status):
 		e.becomeUnknown()
 	}
 	return e
@@ -191,7 +191,7 @@ func refusedBeforeLog(status int) bool {
 }
 
 // tries keeps the errors of the failed tries of one call.
-type tries struct {
+type failureLog struct {
 	// unknown is the last try whose outcome is unknown. It is never forgotten: that
 	// a later try had no effect does not tell what came of this one.
 	unknown *Error
@@ -204,41 +204,41 @@ type tries struct {
 	// a server that is not there.
 	refused *Error
 	// unanswered has the last error of each server that gave no answer.
-	unanswered map[string]*Error
+	noResponse map[string]*Error
 }
 
 // add records a try, unless it was answered.
-func (t *tries) add(o outcome) {
-	t.redirected = t.redirected || o.redirected
+func (failures *failureLog) add(o outcome) {
+	failures.redirected = failures.redirected || o.redirected
 	switch {
-	case o.verdict == answered:
-	case o.verdict == unknown:
-		t.unknown = o.err
+	case o.verdict == definitive:
+	case o.verdict == unknownEffect:
+		failures.unknown = o.err
 	case o.err.Status != 0:
-		t.refused = o.err
-	case t.unanswered[o.err.source] == nil || !errors.Is(o.err, context.DeadlineExceeded):
+		failures.refused = o.err
+	case failures.noResponse[o.err.source] == nil || !errors.Is(o.err, context.DeadlineExceeded):
 		// That time ran out says less than what had been wrong before.
-		if t.unanswered == nil {
-			t.unanswered = make(map[string]*Error)
+		if failures.noResponse == nil {
+			failures.noResponse = make(map[string]*Error)
 		}
-		t.unanswered[o.err.source] = o.err
+		failures.noResponse[o.err.source] = o.err
 	}
 }
 
 // err is the error of a call that has no answer of the cluster. It is one of its own, for the
 // caller may have been told an earlier one while the call goes on, see [WithTrouble].
-func (t *tries) err(ctx context.Context, r request) error {
-	e := &Error{unsent: t.unknown == nil && t.refused == nil && (!t.redirected || r.waitBody == nil)}
+func (failures *failureLog) err(ctx context.Context, r request) error {
+	e := &Error{unsent: failures.unknown == nil && failures.refused == nil && (!failures.redirected || r.waitBody == nil)}
 	switch {
-	case t.unknown != nil:
-		*e = *t.unknown
+	case failures.unknown != nil:
+		*e = *failures.unknown
 	case errors.Is(ctx.Err(), context.Canceled):
 		// The caller stopped waiting while nothing had happened yet.
 		e.Code, e.Detail = codeCancelled, context.Cause(ctx).Error()
-	case t.refused != nil:
-		*e = *t.refused
+	case failures.refused != nil:
+		*e = *failures.refused
 	default:
-		e.Code, e.Detail = codeUnreachable, t.reasons()
+		e.Code, e.Detail = codeUnreachable, failures.reasons()
 	}
 	e.RequestID = r.requestID // which an error from a hedged try does not have
 	e.Cause = errors.Join(e.Cause, context.Cause(ctx))
@@ -246,13 +246,13 @@ func (t *tries) err(ctx context.Context, r request) error {
 }
 
 // reasons says for every server why it gave no answer.
-func (t *tries) reasons() string {
-	if len(t.unanswered) == 0 {
+func (failures *failureLog) reasons() string {
+	if len(failures.noResponse) == 0 {
 		return "time was up before a server was asked"
 	}
 	var why []string
-	for _, server := range slices.Sorted(maps.Keys(t.unanswered)) {
-		why = append(why, t.unanswered[server].Detail)
+	for _, server := range slices.Sorted(maps.Keys(failures.noResponse)) {
+		why = append(why, failures.noResponse[server].Detail)
 	}
 	return strings.Join(why, "; ")
 }
@@ -290,10 +290,10 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // pauses are the backoffs of one call. The one in which another call finds a new leader ends
 // early: the cluster recognises a retry only until the others have ended 1,024 more grants. That
 // happens once, or a leader that is known by two names could keep the call from ever pausing.
-type pauses struct{ newLeader <-chan struct{} }
+type backoffTimer struct{ newLeader <-chan struct{} }
 
 // after waits before the next round. It returns false if ctx ended first.
-func (p *pauses) after(ctx context.Context, round int) bool {
+func (p *backoffTimer) wait(ctx context.Context, round int) bool {
 	select {
 	case <-time.After(backoff(round)):
 	case <-p.newLeader:
@@ -305,7 +305,7 @@ func (p *pauses) after(ctx context.Context, round int) bool {
 
 // troubleAfter is how long a request that waits may find no server that serves it before
 // that is reported, and reported again. A failover takes less.
-const troubleAfter = 5 * time.Second
+const reportOutageAfter = 5 * time.Second
 
 type troubleKey struct{}
 
@@ -313,35 +313,35 @@ type troubleKey struct{}
 // [Forever]. If for some seconds no server can serve such a call, tell is called with the
 // reason, and every few seconds again as long as that lasts. The call goes on. Without it a
 // wrong address looks like a lease that is held.
-func WithTrouble(ctx context.Context, tell func(error)) context.Context {
-	return context.WithValue(ctx, troubleKey{}, tell)
+func WithTrouble(ctx context.Context, report func(error)) context.Context {
+	return context.WithValue(ctx, troubleKey{}, report)
 }
 
 // trouble measures for how long no server has served a request that waits.
-type trouble struct {
-	report func(error) // nil if nobody wants to know
-	since  time.Time
-	tried  time.Time // when the latest try began
+type outageTimer struct {
+	report       func(error) // nil if nobody wants to know
+	since        time.Time
+	attemptStart time.Time // when the latest try began
 }
 
-func newTrouble(ctx context.Context, r request) trouble {
-	t := trouble{since: time.Now()}
+func newOutageTimer(ctx context.Context, r request) outageTimer {
+	failures := outageTimer{since: time.Now()}
 	if r.wait > 0 {
-		t.report, _ = ctx.Value(troubleKey{}).(func(error))
+		failures.report, _ = ctx.Value(troubleKey{}).(func(error))
 	}
-	return t
+	return failures
 }
 
-func (t *trouble) trying() { t.tried = time.Now() }
+func (failures *outageTimer) attemptStarted() { failures.attemptStart = time.Now() }
 
 // failed is called after a try that was not answered. One that lasted longer than a health
 // check takes to fail has waited at a healthy server.
-func (t *trouble) failed(why func() error) {
-	if time.Since(t.tried) > healthInterval+healthTimeout {
-		t.since = time.Now()
+func (failures *outageTimer) attemptFailed(why func() error) {
+	if time.Since(failures.attemptStart) > healthInterval+healthTimeout {
+		failures.since = time.Now()
 	}
-	if t.report != nil && time.Since(t.since) >= troubleAfter {
-		t.since = time.Now()
-		t.report(why())
+	if failures.report != nil && time.Since(failures.since) >= reportOutageAfter {
+		failures.since = time.Now()
+		failures.report(why())
 	}
 }

@@ -368,9 +368,9 @@ func TestPauses_EndEarlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newLeader := make(chan struct{})
 		close(newLeader)
-		pause, begun := pauses{newLeader}, time.Now()
-		pause.after(t.Context(), 10)
-		pause.after(t.Context(), 10)
+		pause, begun := backoffTimer{newLeader}, time.Now()
+		pause.wait(t.Context(), 10)
+		pause.wait(t.Context(), 10)
 		if took := time.Since(begun); took < maxBackoff/2 || took >= maxBackoff {
 			t.Errorf("two pauses took %v, want the time of one", took)
 		}

@@ -22,29 +22,29 @@ const (
 // search asks all servers at the same time who leads. Calls that look for the
 // leader at the same time share one.
 type search struct {
-	sharing int  // calls; guarded by the API's mutex
-	kept    bool // it continues without calls; guarded by the API's mutex
-	cancel  context.CancelFunc
-	done    chan struct{} // closed when found is set
-	found   found
+	callers  int  // calls; guarded by the API's mutex
+	detached bool // it continues without calls; guarded by the API's mutex
+	cancel   context.CancelFunc
+	done     chan struct{} // closed when found is set
+	result   searchResult
 }
 
 // found is the result of a search.
-type found struct {
+type searchResult struct {
 	leader string // base URL of the server that says it leads, in the latest term
 	term   uint64
 	alive  []string // the servers that have answered
 }
 
 // find makes a search or joins one. It finds nothing if ctx ends first.
-func (api *API) find(ctx context.Context) found {
+func (api *API) findLeader(ctx context.Context) searchResult {
 	s := api.joinSearch()
 	defer api.leaveSearch(s)
 	select {
 	case <-s.done:
-		return s.found
+		return s.result
 	case <-ctx.Done():
-		return found{}
+		return searchResult{}
 	}
 }
 
@@ -54,7 +54,7 @@ func (api *API) awaitFirstSearch(ctx context.Context) bool {
 	s := api.joinSearch()
 	defer api.leaveSearch(s)
 	api.mu.Lock()
-	s.kept = true
+	s.detached = true
 	api.mu.Unlock()
 	select {
 	case <-s.done:
@@ -65,11 +65,11 @@ func (api *API) awaitFirstSearch(ctx context.Context) bool {
 }
 
 // dropKeptSearch makes the search in progress end with its last call, or now if it has none.
-func (api *API) dropKeptSearch() {
+func (api *API) dropDetachedSearch() {
 	api.mu.Lock()
 	defer api.mu.Unlock()
 	if s := api.search; s != nil {
-		if s.kept = false; s.sharing == 0 {
+		if s.detached = false; s.callers == 0 {
 			api.endSearchLocked(s)
 		}
 	}
@@ -79,16 +79,16 @@ func (api *API) joinSearch() *search {
 	api.mu.Lock()
 	defer api.mu.Unlock()
 	if s := api.search; s != nil {
-		s.sharing++
+		s.callers++
 		return s
 	}
 	// Not with the caller's context: others may join.
 	ctx, cancel := context.WithTimeout(context.Background(), searchTimeout)
-	s := &search{sharing: 1, cancel: cancel, done: make(chan struct{})}
+	s := &search{callers: 1, cancel: cancel, done: make(chan struct{})}
 	api.search = s
 	go func() {
 		defer close(s.done)
-		s.found = api.askAll(ctx)
+		s.result = api.runSearch(ctx)
 		api.mu.Lock()
 		defer api.mu.Unlock()
 		api.endSearchLocked(s)
@@ -100,7 +100,7 @@ func (api *API) joinSearch() *search {
 func (api *API) leaveSearch(s *search) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
-	if s.sharing--; s.sharing == 0 && !s.kept {
+	if s.callers--; s.callers == 0 && !s.detached {
 		api.endSearchLocked(s)
 	}
 }
@@ -114,7 +114,7 @@ func (api *API) endSearchLocked(s *search) {
 }
 
 // view is how a server sees itself.
-type view struct {
+type serverStatus struct {
 	server string
 	status wire.Status
 	origin origin
@@ -122,22 +122,22 @@ type view struct {
 }
 
 // askAll asks the servers, and those that they name as their leader.
-func (api *API) askAll(ctx context.Context) found {
+func (api *API) runSearch(ctx context.Context) searchResult {
 	defer func() {
 		if !errors.Is(ctx.Err(), context.Canceled) { // else its callers have left it half way
-			api.home.searched()
+			api.pin.searchEnded()
 		}
 	}()
-	var asked []string
-	views := make(chan view)
+	var requested []string
+	statuses := make(chan serverStatus)
 	ask := func(server string) {
-		if slices.Contains(asked, server) {
+		if slices.Contains(requested, server) {
 			return
 		}
-		asked = append(asked, server)
+		requested = append(requested, server)
 		go func() {
 			select {
-			case views <- api.viewOf(ctx, server):
+			case statuses <- api.fetchStatus(ctx, server):
 			case <-ctx.Done():
 			}
 		}()
@@ -145,13 +145,13 @@ func (api *API) askAll(ctx context.Context) found {
 	for _, server := range api.servers.order() {
 		ask(server)
 	}
-	var f found
-	var seen []view
+	var f searchResult
+	var seen []serverStatus
 	var grace <-chan time.Time
-	for answers := 0; answers < len(asked); answers++ {
-		var v view
+	for responses := 0; responses < len(requested); responses++ {
+		var v serverStatus
 		select {
-		case v = <-views:
+		case v = <-statuses:
 		case <-grace:
 			return f
 		case <-ctx.Done():
@@ -160,18 +160,18 @@ func (api *API) askAll(ctx context.Context) found {
 		if v.err != nil {
 			continue
 		}
-		api.home.setSize(v.origin, 1+len(v.status.Peers))
-		api.home.observe(v.server, v.origin)
+		api.pin.setSize(v.origin, 1+len(v.status.Peers))
+		api.pin.observe(v.server, v.origin)
 		seen = append(seen, v)
 		if l := v.status.Leader; l != nil && l.Address != "" && v.status.Role != "leader" {
-			if named := baseURL(api.servers.scheme, l.Address); !slices.ContainsFunc(asked, sameHost(named)) {
+			if named := baseURL(api.servers.scheme, l.Address); !slices.ContainsFunc(requested, sameHost(named)) {
 				ask(named)
 			}
 		}
 		before := f.leader
 		f = api.evaluate(seen)
 		// A leader may be that of another cluster until enough have answered.
-		if f.leader != "" && (f.leader != before || grace == nil) && !api.home.mayChange(len(asked)-answers-1) {
+		if f.leader != "" && (f.leader != before || grace == nil) && !api.pin.mayChange(len(requested)-responses-1) {
 			grace = time.After(searchGrace)
 		}
 	}
@@ -180,9 +180,9 @@ func (api *API) askAll(ctx context.Context) found {
 
 // evaluate returns what the servers of our cluster have said. Which cluster that is may have
 // become clear with the last answer.
-func (api *API) evaluate(seen []view) (f found) {
+func (api *API) evaluate(seen []serverStatus) (f searchResult) {
 	for _, v := range seen {
-		if api.home.refusal(v.server, v.origin) != nil {
+		if api.pin.refusal(v.server, v.origin) != nil {
 			continue
 		}
 		f.alive = append(f.alive, v.server)
@@ -198,13 +198,13 @@ func sameHost(server string) func(string) bool {
 }
 
 // viewOf asks one server how it sees itself.
-func (api *API) viewOf(ctx context.Context, server string) view {
+func (api *API) fetchStatus(ctx context.Context, server string) serverStatus {
 	r := get("/v1/status", nil)
 	o := api.roundTrip(ctx, server, server+r.path, r)
 	if o.err != nil {
-		return view{server: server, err: o.err}
+		return serverStatus{server: server, err: o.err}
 	}
-	v := view{server: server, origin: o.origin}
+	v := serverStatus{server: server, origin: o.origin}
 	v.err = json.Unmarshal(o.body, &v.status)
 	return v
 }

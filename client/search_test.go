@@ -9,7 +9,7 @@ import (
 func TestAPI_Search_NobodyJoinsOneThatEnds(t *testing.T) {
 	api := network{"a:1": hang}.client(t, Config{Servers: []string{"a:1"}})
 	joined := make(chan *search)
-	ends := &search{sharing: 1, cancel: func() {
+	ends := &search{callers: 1, cancel: func() {
 		go func() { joined <- api.joinSearch() }()
 		for range 100 {
 			runtime.Gosched()

@@ -29,54 +29,54 @@ const balancerAttempts = 8
 // try sends a request to one server, and to the leader that it names. At most one redirect is
 // followed: a second one means that leadership is moving, and the call retries in the next round.
 // The context is the attempt's, see [API.tryContext].
-func (api *API) try(ctx context.Context, server string, r request) outcome {
-	o, redirected := api.exchange(ctx, server, server+r.path, r), false
+func (api *API) attempt(ctx context.Context, server string, r request) outcome {
+	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
-		leader, target, ok := o.redirect(server + r.path)
+		leader, target, ok := o.redirectTarget(server + r.path)
 		if !ok {
-			return outcome{verdict: answered, err: unexpected(server, o.status, "it names no server to ask instead")}
+			return outcome{verdict: definitive, err: unexpectedResponse(server, o.status, "it names no server to ask instead")}
 		}
 		redirected = true
 		err := api.servers.checkRedirect(server, leader, *api.key.Load())
 		if err == nil {
 			api.servers.setLeader(leader)
 			server = leader
-			o = api.exchange(ctx, server, target, r)
+			o = api.dispatch(ctx, server, target, r)
 			break
 		}
 		if sent >= balancerAttempts/len(api.servers.given) {
-			return outcome{verdict: nothing, err: redirectRefused(server, leader, err), redirected: true}
+			return outcome{verdict: noEffect, err: redirectRefused(server, leader, err), redirected: true}
 		}
-		o = api.exchange(ctx, server, server+r.path, r)
+		o = api.dispatch(ctx, server, server+r.path, r)
 	}
-	o = o.judged(server, r)
+	o = o.classified(server, r)
 	o.redirected = redirected
 	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
 		// The caller has left or has run out of time, which says nothing about the server.
-	case o.verdict != answered:
+	case o.verdict != definitive:
 		api.servers.failed(server)
 	case r.leaderOnly:
-		api.servers.leaderAnswered(server)
-		api.learnMembers(server)
+		api.servers.leaderResponded(server)
+		api.discoverMembers(server)
 	}
 	return o
 }
 
 // tryAmong is [API.try] for one server of a broadcast. It follows no redirect to another of these
 // servers, which would make the leader commit the renewal once for each follower.
-func (api *API) tryAmong(ctx context.Context, server string, servers []string, r request) outcome {
-	o := api.exchange(ctx, server, server+r.path, r)
+func (api *API) broadcastAttempt(ctx context.Context, server string, servers []string, r request) outcome {
+	o := api.dispatch(ctx, server, server+r.path, r)
 	if o.err != nil {
 		return o
 	}
 	if o.status == http.StatusTemporaryRedirect {
-		if leader, _, _ := o.redirect(server + r.path); !slices.Contains(servers, leader) {
-			return api.try(ctx, server, r)
+		if leader, _, _ := o.redirectTarget(server + r.path); !slices.Contains(servers, leader) {
+			return api.attempt(ctx, server, r)
 		}
 	}
-	if o = o.judge(server, r); o.verdict == answered && !isLocalRefusal(o.status) {
-		api.servers.leaderAnswered(server)
+	if o = o.classify(server, r); o.verdict == definitive && !isLocalRefusal(o.status) {
+		api.servers.leaderResponded(server)
 	}
 	return o
 }
@@ -91,43 +91,43 @@ func redirectRefused(server, leader string, why error) *Error {
 
 // exchange sends the request to a URL and reads the answer, which is not judged yet. Without
 // one there is an error, and the verdict says whether the request can have had an effect.
-func (api *API) exchange(ctx context.Context, server, target string, r request) outcome {
+func (api *API) dispatch(ctx context.Context, server, target string, r request) outcome {
 	if err := ctx.Err(); err != nil { // a shared request would not notice it
 		return api.notSent(server, err)
 	}
-	if r.queueing != nil {
+	if r.waitState != nil {
 		return api.exchangeWaiting(ctx, server, target, r)
 	}
-	if c := api.collectorFor(server, target, r); c != nil {
-		return c.exchange(ctx, target, r)
+	if c := api.batcherFor(server, target, r); c != nil {
+		return c.submit(ctx, target, r)
 	}
-	return api.exchangeAlone(ctx, server, target, r)
+	return api.exchange(ctx, server, target, r)
 }
 
 // exchangeAlone is exchange with an HTTP request of its own.
-func (api *API) exchangeAlone(ctx context.Context, server, target string, r request) outcome {
+func (api *API) exchange(ctx context.Context, server, target string, r request) outcome {
 	if r.anyCluster {
 		return api.roundTrip(ctx, server, target, r)
 	}
 	if err := api.checkRequiredCluster(ctx, server); err != nil {
-		return outcome{verdict: nothing, err: err}
+		return outcome{verdict: noEffect, err: err}
 	}
-	r.cluster = cmp.Or(r.cluster, api.home.clusterID())
+	r.cluster = cmp.Or(r.cluster, api.pin.clusterID())
 	o := api.roundTrip(ctx, server, target, r)
 	if o.err != nil {
 		return o
 	}
 	if err := api.checkOrigin(ctx, server, o.origin); err != nil {
 		o.discard()
-		if errors.Is(err, errHomeUndecided) { // the server may well be a member
-			return lostAnswer(server, r, errHomeUndecided)
+		if errors.Is(err, errPinUndecided) { // the server may well be a member
+			return lostResponse(server, r, errPinUndecided)
 		}
 		// Another life, or an older node of another cluster, may have applied the request. That
 		// has no effect at home, but the client may move there before the next attempt.
 		if r.notIdempotent && o.status == http.StatusOK {
-			return lostAnswer(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
+			return lostResponse(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
 		}
-		return outcome{verdict: nothing, err: err}
+		return outcome{verdict: noEffect, err: err}
 	}
 	return o
 }
@@ -135,8 +135,8 @@ func (api *API) exchangeAlone(ctx context.Context, server, target string, r requ
 // roundTrip makes one HTTP request, and accepts the response from any cluster.
 func (api *API) roundTrip(ctx context.Context, server, target string, r request) outcome {
 	key := *api.key.Load()
-	if err := api.servers.checkServer(server, key != "" && !r.named); err != nil {
-		return outcome{verdict: nothing, err: unreachable(server, err)}
+	if err := api.servers.checkServer(server, key != "" && !r.serverChosen); err != nil {
+		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
 	if r.waitBody != nil {
 		var stop func()
@@ -146,13 +146,13 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	var conn connTrace
 	req, err := r.httpRequest(httptrace.WithClientTrace(ctx, conn.trace()), target, key)
 	if err != nil {
-		return outcome{verdict: nothing, err: unreachable(server, err)}
+		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
-	var a answer
+	var a response
 	if hc := api.httpClientFor(req); r.stream != nil {
 		a, err = r.stream.roundTrip(hc, req)
 	} else {
-		a, err = readAnswer(hc.Do(req))
+		a, err = readResponse(hc.Do(req))
 	}
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
@@ -161,11 +161,11 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	case err != nil && conn.neverConnected(err, api.tracesConns):
 		return api.notSent(server, err)
 	case err != nil:
-		return lostAnswer(server, r, err)
+		return lostResponse(server, r, err)
 	case a.status == http.StatusUnauthorized && key != *api.key.Load():
-		return outcome{verdict: nothing, err: a.judge(server, r).err} // the next attempt has the new key
+		return outcome{verdict: noEffect, err: a.classify(server, r).err} // the next attempt has the new key
 	}
-	return outcome{answer: a, verdict: answered}
+	return outcome{response: a, verdict: definitive}
 }
 
 // httpClientFor returns the HTTP client for the server of a request. If the URL carries an IP
@@ -184,7 +184,7 @@ func (api *API) notSent(server string, cause error) outcome {
 	if errors.Is(cause, context.DeadlineExceeded) && api.dialer != nil && api.dialer.isWaitingFor(hostname(server)) {
 		cause = errLookupPending
 	}
-	return outcome{verdict: nothing, err: unreachable(server, cause)}
+	return outcome{verdict: noEffect, err: unreachable(server, cause)}
 }
 
 // connTrace records whether a request got a connection at all. Until then nothing has been

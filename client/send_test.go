@@ -97,8 +97,8 @@ func TestAPI_Exchange_TimeUpBeforeTheConnection_HadNoEffect(t *testing.T) {
 	c := dial(t, f.URL)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	o := c.exchange(ctx, f.URL, f.URL+"/v1/acquire", request{method: "POST", body: []byte("{}")})
-	if o.verdict != nothing || !errors.Is(o.err, ErrUnavailable) {
+	o := c.dispatch(ctx, f.URL, f.URL+"/v1/acquire", request{method: "POST", body: []byte("{}")})
+	if o.verdict != noEffect || !errors.Is(o.err, ErrUnavailable) {
 		t.Errorf("verdict %v, %v; want nothing, unavailable", o.verdict, o.err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // servers is the list of servers to ask, and which of them is taken for the
 // leader.
-type servers struct {
+type serverList struct {
 	given     []string // base URLs; never changes
 	scheme    string   // of a server that is known by its address
 	onlyGiven bool     // discovery is off
@@ -32,21 +32,21 @@ type servers struct {
 	// every call.
 	ranked []string
 	// learned is when a leader was asked for the members last, and who led then.
-	learned     time.Time
-	learnedFrom string
+	discoveredAt   time.Time
+	discoveredFrom string
 	// leader is the base URL of the server that answered for the cluster last,
 	// or that others named. Empty while unknown. It need not be a given one.
-	leader     string
-	answeredAt time.Time // when the leader answered last
-	answeredBy string    // who led then
+	leader      string
+	respondedAt time.Time // when the leader answered last
+	respondedBy string    // who led then
 	// newLeader is closed, and replaced, when another server than that answers as the leader.
 	newLeader chan struct{}
 }
 
-func newServers(config Config) (*servers, error) {
-	s := &servers{
+func newServerList(config Config) (*serverList, error) {
+	s := &serverList{
 		scheme: config.scheme(), onlyGiven: config.DisableDiscovery, onlyHTTPS: true,
-		split: make(map[string][]string), learned: time.Now(), newLeader: make(chan struct{}),
+		split: make(map[string][]string), discoveredAt: time.Now(), newLeader: make(chan struct{}),
 	}
 	for _, address := range config.Servers {
 		base, err := parseServer(address, s.scheme)
@@ -69,7 +69,7 @@ var (
 )
 
 // checkServer returns an error if a request must not be sent to the server.
-func (s *servers) checkServer(server string, hasKey bool) error {
+func (s *serverList) checkServer(server string, hasKey bool) error {
 	switch {
 	case s.onlyGiven && !s.isGiven(server):
 		return errNotGiven
@@ -80,17 +80,17 @@ func (s *servers) checkServer(server string, hasKey bool) error {
 }
 
 // checkRedirect returns an error if a redirect must not be followed.
-func (s *servers) checkRedirect(from, to, key string) error {
+func (s *serverList) checkRedirect(from, to, key string) error {
 	if key != "" && isHTTPS(from) && !isHTTPS(to) {
 		return errPlaintext
 	}
 	return s.checkServer(to, key != "")
 }
 
-func (s *servers) isGiven(server string) bool { return slices.Contains(s.given, withoutIP(server)) }
+func (s *serverList) isGiven(server string) bool { return slices.Contains(s.given, withoutIP(server)) }
 
 // setIPs records the IP addresses of a name. Servers that remain keep their rank.
-func (s *servers) setIPs(name string, ips []string) {
+func (s *serverList) setIPs(name string, ips []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, given := range s.given {
@@ -107,17 +107,17 @@ func (s *servers) setIPs(name string, ips []string) {
 }
 
 // behind returns the servers that a given server stands for.
-func (s *servers) behind(given string) []string {
+func (s *serverList) expand(given string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.split[given]
 }
 
 // isSingle reports whether one server was given, and it is one host.
-func (s *servers) isSingle() bool { return len(s.given) == 1 && len(s.behind(s.given[0])) == 1 }
+func (s *serverList) isSingle() bool { return len(s.given) == 1 && len(s.expand(s.given[0])) == 1 }
 
 // order returns the servers in the order in which to ask them: the leader first.
-func (s *servers) order() []string {
+func (s *serverList) order() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.leader == "" {
@@ -133,7 +133,7 @@ func (s *servers) order() []string {
 }
 
 // all returns the servers that were given, and then those that were learned.
-func (s *servers) all() []string {
+func (s *serverList) all() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []string
@@ -148,47 +148,47 @@ func (s *servers) all() []string {
 	return all
 }
 
-func (s *servers) currentLeader() string {
+func (s *serverList) currentLeader() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.leader
 }
 
 // setLeader: another server says that this one leads.
-func (s *servers) setLeader(server string) {
+func (s *serverList) setLeader(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader = server
 }
 
 // leaderAnswered: the server has answered as a leader does.
-func (s *servers) leaderAnswered(server string) {
+func (s *serverList) leaderResponded(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leader, s.answeredAt = server, time.Now()
-	if server != s.answeredBy {
+	s.leader, s.respondedAt = server, time.Now()
+	if server != s.respondedBy {
 		close(s.newLeader)
-		s.answeredBy, s.newLeader = server, make(chan struct{})
+		s.respondedBy, s.newLeader = server, make(chan struct{})
 	}
 }
 
 // nextLeader returns a channel that is closed when a new leader has answered a call.
-func (s *servers) nextLeader() <-chan struct{} {
+func (s *serverList) nextLeader() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newLeader
 }
 
 // answeredWithin reports whether the leader has answered within d.
-func (s *servers) answeredWithin(d time.Duration) bool {
+func (s *serverList) respondedWithin(d time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.leader != "" && !s.answeredAt.IsZero() && time.Since(s.answeredAt) < d
+	return s.leader != "" && !s.respondedAt.IsZero() && time.Since(s.respondedAt) < d
 }
 
 // failed forgets that the server leads, and puts it last. It leaves a newer hint
 // alone, which another call may have learned meanwhile.
-func (s *servers) failed(server string) {
+func (s *serverList) failed(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.leader == server {
@@ -200,48 +200,48 @@ func (s *servers) failed(server string) {
 }
 
 // forgetLeader is called after a move to another cluster, whose leader and members are unknown.
-func (s *servers) forgetLeader() {
+func (s *serverList) forgetLeader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leader, s.learnedFrom = "", ""
+	s.leader, s.discoveredFrom = "", ""
 }
 
 const (
 	// learnAgain is how often a leader is asked for the members, and learnFirst when the
 	// first one is: few clients that end at once need them.
-	learnAgain = time.Minute
-	learnFirst = time.Second
+	discoveryInterval = time.Minute
+	discoveryDelay    = time.Second
 )
 
 // learnMembers asks a leader that has just answered for the members, if it is time: they
 // may all have been replaced since the client was given its list of servers.
-func (api *API) learnMembers(leader string) {
+func (api *API) discoverMembers(leader string) {
 	if api.background == nil || !api.servers.shouldRefreshMembers(leader) || !api.background.enter() {
 		return
 	}
 	go func() {
 		defer api.background.leave()
-		if cluster, err := askServer[wire.Cluster](api.background.ctx, api, leader, clusterRequest(), api.tryTimeout); err == nil {
-			api.servers.learn(leader, cluster.Members)
+		if cluster, err := sendOnce[wire.Cluster](api.background.ctx, api, leader, clusterRequest(), api.attemptTimeout); err == nil {
+			api.servers.setMembers(leader, cluster.Members)
 			api.prefetch(api.servers.all()) // a failover must not wait for a slow name server
 		}
 	}()
 }
 
 // shouldRefreshMembers reports whether to ask a leader for the members, once for all callers.
-func (s *servers) shouldRefreshMembers(leader string) bool {
+func (s *serverList) shouldRefreshMembers(leader string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	since := time.Since(s.learned)
-	if s.onlyGiven || since < learnFirst || leader == s.learnedFrom && since < learnAgain {
+	since := time.Since(s.discoveredAt)
+	if s.onlyGiven || since < discoveryDelay || leader == s.discoveredFrom && since < discoveryInterval {
 		return false
 	}
-	s.learned, s.learnedFrom = time.Now(), leader
+	s.discoveredAt, s.discoveredFrom = time.Now(), leader
 	return true
 }
 
 // learn puts members behind the servers that were given, and drops those that are gone.
-func (s *servers) learn(from string, members []wire.Member) {
+func (s *serverList) setMembers(from string, members []wire.Member) {
 	base, err := url.Parse(from)
 	if err != nil || len(members) == 0 {
 		return

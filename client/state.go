@@ -61,7 +61,7 @@ func (l *Lease) stateLocked() State {
 // which the timer notices, or [Lease.update] changes the lease. The timer may be late, so a caller
 // can see the state Uncertain while seen is still Held. An update therefore compares the states
 // both before and after its change. Otherwise a renewal would hide that the lease was uncertain.
-type watcher struct {
+type stateNotifier struct {
 	changed chan struct{} // nil if Changed has not been called since the last change
 	seen    State         // the state when the channel was made
 	timer   *time.Timer   // fires when a renewal is overdue
@@ -103,10 +103,10 @@ func (l *Lease) Changed() <-chan struct{} {
 	if l.endCause != nil {
 		return l.ctx.Done()
 	}
-	if l.watcher.changed == nil {
-		l.watcher = watcher{make(chan struct{}), l.stateLocked(), time.AfterFunc(l.untilOverdueLocked(), l.notify)}
+	if l.notifier.changed == nil {
+		l.notifier = stateNotifier{make(chan struct{}), l.stateLocked(), time.AfterFunc(l.untilOverdueLocked(), l.notify)}
 	}
-	return l.watcher.changed
+	return l.notifier.changed
 }
 
 func (l *Lease) untilOverdueLocked() time.Duration { return time.Until(overdue(l.validity.basis())) }
@@ -130,7 +130,7 @@ func (l *Lease) notify() {
 
 // notifyLocked closes the channel of Changed if the state has changed.
 func (l *Lease) notifyLocked() {
-	w := &l.watcher
+	w := &l.notifier
 	if w.changed == nil {
 		return
 	}

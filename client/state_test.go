@@ -20,7 +20,7 @@ func TestLease_Changed_BesideARenewal(t *testing.T) {
 				for range i % 50 { // each time at another moment
 					l.Value()
 				}
-				l.renewed(renewal{sent: time.Now(), ttlMillis: 1000})
+				l.renewed(renewalResult{sent: time.Now(), ttlMillis: 1000})
 				close(renewed)
 			}()
 			changed := l.Changed()
@@ -53,7 +53,7 @@ func TestLease_Changed_WithALateTimer(t *testing.T) {
 		if state := l.State(); state != Uncertain {
 			t.Fatalf("the lease is %v", state)
 		}
-		l.renewed(renewal{sent: time.Now()})
+		l.renewed(renewalResult{sent: time.Now()})
 		select {
 		case <-changed:
 		default:

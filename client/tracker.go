@@ -17,7 +17,7 @@ type leaseTracker struct{ client *Client }
 func (t leaseTracker) beforeAcquire(a wire.AcquireRequest) {
 	if l := t.client.ownLease(a.Name, a.ReclaimToken); l != nil && a.TTLMillis > 0 {
 		// The new grant may replace this lease, and expire before the lease would.
-		l.askTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
+		l.requestTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
 	}
 }
 
@@ -64,7 +64,7 @@ func (t leaseTracker) sawEndedGrant(name string, token uint64, refusal *Error) {
 
 // ownLease returns the lease that the client holds under that token in its current cluster, or nil.
 func (c *Client) ownLease(name string, token uint64) *Lease {
-	if l := c.renewer.find(name); l != nil && l.token == token && c.api.home.checkNotLeft(l.clusterID) == nil {
+	if l := c.renewer.find(name); l != nil && l.token == token && c.api.pin.checkNotLeft(l.clusterID) == nil {
 		return l
 	}
 	return nil

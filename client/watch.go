@@ -60,7 +60,7 @@ func (api *API) watch(ctx context.Context, o WatchOptions, needLeader bool) iter
 			yield(wire.Event{}, ErrClosed)
 			return
 		}
-		w := &watch{api: api, prefix: cmp.Or(o.Name, o.Prefix), name: o.Name, until: o.Until, moved: o.Moved, needLeader: needLeader, yield: yield, cluster: api.home.clusterID()}
+		w := &watch{api: api, prefix: cmp.Or(o.Name, o.Prefix), name: o.Name, until: o.Until, moved: o.Moved, needLeader: needLeader, yield: yield, cluster: api.pin.clusterID()}
 		if o.Since != nil {
 			w.index, w.indexKnown, w.sinceGiven = *o.Since, true, true
 			w.stopAtUntil()
@@ -102,13 +102,13 @@ func (w *watch) stopAtUntil() {
 
 // follow goes from stream to stream. It returns nil when the watch has ended.
 func (w *watch) follow(ctx context.Context) error {
-	var t tries
+	var failed failureLog
 	var compacted *Error
 	lastAlive := time.Now()
 	lastAlive = lastAlive.Add(w.api.awaitGiven(ctx))
 	for at, failures, otherServices := 0, 0, 0; !w.ended; at++ {
 		servers := w.api.servers.all()
-		s := &stream{watch: w, server: servers[at%len(servers)]}
+		s := &eventStream{watch: w, server: servers[at%len(servers)]}
 		err, v := s.run(ctx)
 		if otherServices++; v != notLeasehold {
 			otherServices = 0
@@ -119,7 +119,7 @@ func (w *watch) follow(ctx context.Context) error {
 		case ctx.Err() != nil:
 			cause := context.Cause(ctx)
 			return &Error{Problem: wire.Problem{Code: codeCancelled, Detail: cause.Error()}, Cause: cause}
-		case v == answered, otherServices == len(servers):
+		case v == definitive, otherServices == len(servers):
 			return err
 		}
 		if s.lasted > 0 {
@@ -129,7 +129,7 @@ func (w *watch) follow(ctx context.Context) error {
 			}
 		}
 		if s.lasted >= minStream {
-			failures, compacted, t = 0, nil, tries{}
+			failures, compacted, failed = 0, nil, failureLog{}
 		}
 		if compacted != nil && w.index >= compacted.Index {
 			compacted = nil // another server has kept what was missing
@@ -137,12 +137,12 @@ func (w *watch) follow(ctx context.Context) error {
 		if errors.Is(err, ErrCompacted) {
 			compacted = err // but another server may keep more
 		} else {
-			t.add(outcome{verdict: nothing, err: err})
+			failed.add(outcome{verdict: noEffect, err: err})
 		}
 		if failures++; failures%len(servers) != 0 {
 			continue
 		}
-		if e := w.roundFailed(&t, compacted, err, time.Since(lastAlive)); e != nil {
+		if e := w.roundFailed(&failed, compacted, err, time.Since(lastAlive)); e != nil {
 			return e
 		}
 		sleep(ctx, backoff(failures/len(servers)-1)) // if ctx ends the next stream does at once
@@ -152,16 +152,16 @@ func (w *watch) follow(ctx context.Context) error {
 
 // roundFailed returns the error that ends the watch after every server has failed, nil if it
 // goes on. last is the error of the latest stream, silent for how long none has sent anything.
-func (w *watch) roundFailed(t *tries, compacted, last *Error, silent time.Duration) error {
+func (w *watch) roundFailed(failed *failureLog, compacted, last *Error, silent time.Duration) error {
 	switch {
 	case compacted != nil:
 		return compacted
 	case silent <= w.api.timeout:
 		return nil
-	case t.refused != nil:
-		return t.refused
+	case failed.refused != nil:
+		return failed.refused
 	}
-	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: t.reasons()}, Cause: last.Cause}
+	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: failed.reasons()}, Cause: last.Cause}
 }
 
 // filter leaves out of an entry the events about other names than the one that is wanted.

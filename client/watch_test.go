@@ -318,7 +318,7 @@ func TestAPI_Watch_Nonsense(t *testing.T) {
 
 // Frames come in the forms that the standard allows.
 func TestFrames(t *testing.T) {
-	f := newFrames(strings.NewReader(": comment\n\n\n\nid:1\r\nevent: a\r\nretry: 5\r\ndata: x\r\ndata:y\r\n\r\ndata: cut"))
+	f := newFrameReader(strings.NewReader(": comment\n\n\n\nid:1\r\nevent: a\r\nretry: 5\r\ndata: x\r\ndata:y\r\n\r\ndata: cut"))
 	var got []string
 	for {
 		next, err := f.next()
@@ -331,7 +331,7 @@ func TestFrames(t *testing.T) {
 	if want := "[// 1/a/x\ny unexpected EOF]"; fmt.Sprint(got) != want {
 		t.Errorf("got %q, want %q", fmt.Sprint(got), want)
 	}
-	if _, err := newFrames(strings.NewReader("data: " + strings.Repeat("x", maxFrameLine))).next(); err == nil || errors.Is(err, io.EOF) {
+	if _, err := newFrameReader(strings.NewReader("data: " + strings.Repeat("x", maxFrameLine))).next(); err == nil || errors.Is(err, io.EOF) {
 		t.Errorf("a line without end: %v", err)
 	}
 }
