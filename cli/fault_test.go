@@ -152,7 +152,7 @@ func TestFault_SlowFsync(t *testing.T) {
 		t.Errorf("an acquire took %v", took)
 	}
 	x.fault(leader, "heal", "f1").expect(t, exitDone, "healed f1, slow_fsync by 300ms", "")
-	run(t, x.nodes[leader].address, "fault", "heal", "f1").expect(t, exitError, "", "not_found: not found: no fault f1 is on in node "+leader)
+	run(t, x.nodes[leader].address, "fault", "heal", "f1").expect(t, exitError, "", "not_found: not found: fault f1 is not active on node "+leader)
 	run(t, x.nodes[leader].address, "fault", "heal").expect(t, exitDone, leader+": nothing to heal", "")
 }
 

@@ -31,13 +31,13 @@ func TestKeys(t *testing.T) {
 		code           int
 		stdout, stderr string
 	}{
-		{"list", exitError, "", "unauthenticated: this node asks for a key; send it as X-Leasehold-Key\nthe key of a command is that of --key-file or LEASEHOLD_KEY\n"},
+		{"list", exitError, "", "unauthenticated: this node requires an API key; send the key in the header X-Leasehold-Key\nthe key of a command is that of --key-file or LEASEHOLD_KEY\n"},
 		{"status", exitError, "refuses", "unauthenticated: "},
 		{"list --key-file " + keys, exitUsage, "", "has several lines"},
 		{"list --key-file none", exitUsage, "", "--key-file: open none"},
 		{"acquire --holder w1 --key-file " + nightly + " jobs/a", exitDone, "token       4\n", ""},
-		{"acquire --key-file " + nightly + " other/a", exitError, "", "forbidden: the key is not for that: nightly may write jobs/, and this is other/a\n"},
-		{"revoke --token 4 --reason x --key-file " + nightly + " jobs/a", exitError, "", "and this call needs admin\n"},
+		{"acquire --key-file " + nightly + " other/a", exitError, "", "forbidden: the API key does not allow this request: key nightly has the permission \"write jobs/\", which does not cover the name other/a\n"},
+		{"revoke --token 4 --reason x --key-file " + nightly + " jobs/a", exitError, "", "but this endpoint needs the role admin\n"},
 		{"revoke --token 4 --reason x --key-file " + ops + " jobs/a", exitDone, "revoked", ""},
 		{"renew --holder w1 --token 4 --key-file " + nightly + " jobs/a", exitLost, "", "x (by ops)"},
 		{"bench --clients 1 --duration TIME --warmup 0s --key-file " + ops, exitDone, "ops/s", ""},

@@ -106,7 +106,7 @@ func decodeBatch(body []byte, ttl strictjson.Bounds) (items []batchItem, err err
 func decodeBatchItem(text []byte, ttl strictjson.Bounds) (item batchItem) {
 	item.err = strictjson.ReadObject(text, callFields, func(r *strictjson.Reader, call string) error {
 		if item.call != "" {
-			return r.Refuse("is a second call in one object; give each its own")
+			return r.Refuse("is a second call in the same object; put each call in its own object")
 		}
 		item.call = call
 		body, err := r.Text()
@@ -121,7 +121,7 @@ func decodeBatchItem(text []byte, ttl strictjson.Bounds) (item batchItem) {
 				cmd.RequestID = "r-" + rand.Text()
 			}
 			if err == nil && cmd.Wait > 0 {
-				err = &lease.FieldError{Field: "wait_ms", Detail: "must be 0 in a batch; send an acquire that waits by itself"}
+				err = &lease.FieldError{Field: "wait_ms", Detail: "must be 0 in a batch; send a waiting acquire as a separate request"}
 			}
 			item.name, item.command = cmd.Name, cmd
 		case "renew":
@@ -136,7 +136,7 @@ func decodeBatchItem(text []byte, ttl strictjson.Bounds) (item batchItem) {
 		return err
 	})
 	if item.err == nil && item.call == "" {
-		item.err = &lease.FieldError{Field: "body", Detail: "has no call; it must have one of " + callFields.String()}
+		item.err = &lease.FieldError{Field: "body", Detail: "has no call; it must contain one of " + callFields.String()}
 	}
 	return item
 }

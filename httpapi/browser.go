@@ -28,7 +28,7 @@ func (s *Server) checkHost(r *http.Request) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: a web page asked under the name %s, which is no member's; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
+	return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
 }
 
 // addresses of this node and of all members: while the cluster forms, of those that it begins with.

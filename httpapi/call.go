@@ -36,7 +36,7 @@ type call struct {
 	waited time.Duration
 }
 
-var errTooLarge = fmt.Errorf("%w: at most %d bytes are taken", errBodyTooLarge, maxBody)
+var errTooLarge = fmt.Errorf("%w: the limit is %d bytes", errBodyTooLarge, maxBody)
 
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
@@ -65,7 +65,7 @@ func (c *call) readBody(w http.ResponseWriter) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("%w: it must arrive within %v", errBodyTimeout, bodyTimeout)
 	}
-	return &lease.FieldError{Field: "body", Detail: fmt.Sprintf("did not arrive whole: %v", err)}
+	return &lease.FieldError{Field: "body", Detail: fmt.Sprintf("could not be read completely: %v", err)}
 }
 
 // checkConnected drops a request whose client has hung up. The network, or a pause of this
@@ -84,7 +84,7 @@ func (c *call) checkConnected() error {
 // checkNoBody refuses a body for a call that takes none.
 func (c *call) checkNoBody() error {
 	if len(c.body) > 0 {
-		return &lease.FieldError{Field: "body", Detail: "is not expected; this call takes none"}
+		return &lease.FieldError{Field: "body", Detail: "must be empty for this endpoint"}
 	}
 	return nil
 }

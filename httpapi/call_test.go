@@ -56,7 +56,7 @@ func TestServer_DeclaredTooLarge(t *testing.T) {
 // Requests that are for no path are told so.
 func TestServer_NoPath(t *testing.T) {
 	s := newServer(t, newFake())
-	for request, says := range map[string]string{"OPTIONS *": "whole server", "CONNECT h1:1": "no proxy"} {
+	for request, says := range map[string]string{"OPTIONS *": "whole server", "CONNECT h1:1": "not a proxy"} {
 		method, target, _ := strings.Cut(request, " ")
 		w := do(t, s, method, target, "")
 		if p := problemIn(t, w); w.Code != 400 || p.Field != "path" || !strings.Contains(p.Detail, says) {

@@ -32,7 +32,7 @@ const (
 type compactedError struct{ since, floor uint64 }
 
 func (e *compactedError) Error() string {
-	return fmt.Sprintf("this node keeps the events after index %d, those after index %d are asked for", e.floor, e.since)
+	return fmt.Sprintf("this node keeps only the events after index %d, but the request needs the events after index %d", e.floor, e.since)
 }
 
 // subscription is one reader of events.

@@ -17,7 +17,7 @@ const faultsPath = "/v1/faults"
 
 func (s *Server) checkLab() error {
 	if s.lab == nil {
-		return fmt.Errorf("%w: node %s was not started with --lab, so nothing can be made to go wrong in it", errForbidden, s.nodeID)
+		return fmt.Errorf("%w: fault injection is off because node %s was not started with --lab; restart the node with that flag", errForbidden, s.nodeID)
 	}
 	return nil
 }
@@ -62,11 +62,11 @@ func (s *Server) healFault(c *call) (response, error) {
 	}
 	id := c.r.PathValue("id")
 	if id == "" || len(id) > maxFaultID {
-		return response{}, &lease.FieldError{Field: "id", Detail: fmt.Sprintf("must be 1 to %d bytes; GET %s lists those that there are", maxFaultID, faultsPath)}
+		return response{}, &lease.FieldError{Field: "id", Detail: fmt.Sprintf("must be 1 to %d bytes; GET %s lists the active faults", maxFaultID, faultsPath)}
 	}
 	a := s.lab.Heal(id)
 	if a == nil {
-		return response{}, fmt.Errorf("%w: no fault %s is on in node %s; it may have healed itself", errNotFound, utf8text.Clip(id), s.nodeID)
+		return response{}, fmt.Errorf("%w: fault %s is not active on node %s; it may have ended already", errNotFound, utf8text.Clip(id), s.nodeID)
 	}
 	return response{body: s.faultsOf([]*lab.Active{a})}, nil
 }

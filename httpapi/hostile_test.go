@@ -129,7 +129,7 @@ var hostile = []struct {
 	{"rooted prefix", "GET", "/v1/leases?prefix=/a", ``, 400, "invalid_argument", "prefix", "segment"},
 	{"prefix with an empty segment", "GET", "/v1/leases?prefix=a//", ``, 400, "invalid_argument", "prefix", "segment"},
 	{"after no name", "GET", "/v1/leases?after=a%2F..%2Fb", ``, 400, "invalid_argument", "after", "segment"},
-	{"request id twice", "POST", "/v1/acquire?request_id=r2", acquireWith(`{`, `{"request_id":"r1",`), 400, "invalid_argument", "request_id", "once"},
+	{"request id twice", "POST", "/v1/acquire?request_id=r2", acquireWith(`{`, `{"request_id":"r1",`), 400, "invalid_argument", "request_id", "only one request ID"},
 	{"empty request id in the query", "POST", "/v1/acquire?request_id=", acquireBody, 400, "invalid_argument", "request_id", "empty"},
 	{"bad request id in the query", "POST", "/v1/acquire?request_id=a%2Fb", acquireBody, 400, "invalid_argument", "request_id", "128"},
 

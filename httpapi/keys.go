@@ -16,10 +16,10 @@ import (
 )
 
 var (
-	errUnauthenticated = errors.New("this node asks for a key")
-	errNotAllowed      = errors.New("the key is not for that")
+	errUnauthenticated = errors.New("this node requires an API key")
+	errNotAllowed      = errors.New("the API key does not allow this request")
 	// errKeyRemoved is the cause of a context that ended with the key of its request.
-	errKeyRemoved = fmt.Errorf("%w: the one of this request was taken back meanwhile", errUnauthenticated)
+	errKeyRemoved = fmt.Errorf("%w, and this request's key was removed while the request was in flight", errUnauthenticated)
 )
 
 // authorize finds out whose request it is and whether that one may make such a call. For
@@ -33,10 +33,10 @@ func (s *Server) authorize(c *call, needed keys.Role) error {
 		return err
 	}
 	if c.key = s.keys.Ring().Find(secret); c.key == nil {
-		return fmt.Errorf("%w, and does not know the one that was sent", errUnauthenticated)
+		return fmt.Errorf("%w, and the key that was sent is unknown", errUnauthenticated)
 	}
 	if c.key.Role < needed {
-		return fmt.Errorf("%w: %s may %s, and this call needs %s", errNotAllowed, c.key.Name, c.key.May(), needed)
+		return fmt.Errorf("%w: key %s has the permission %q, but this endpoint needs the role %s", errNotAllowed, c.key.Name, c.key.May(), needed)
 	}
 	return nil
 }
@@ -51,9 +51,9 @@ func (c *call) sentKey() (string, error) {
 		return textproto.TrimString(secret), nil
 	}
 	if from, redirected := c.query[via]; redirected {
-		return "", fmt.Errorf("%w, and the key was lost in the redirect from %s; send it as %s", errUnauthenticated, utf8text.Clip(from), wire.KeyHeader)
+		return "", fmt.Errorf("%w, and the key was lost in the redirect from %s; send the key in the header %s", errUnauthenticated, utf8text.Clip(from), wire.KeyHeader)
 	}
-	return "", fmt.Errorf("%w; send it as %s", errUnauthenticated, wire.KeyHeader)
+	return "", fmt.Errorf("%w; send the key in the header %s", errUnauthenticated, wire.KeyHeader)
 }
 
 // checkWrite refuses a write to a lease or register of that name if the key is not for it.
@@ -61,7 +61,7 @@ func (c *call) checkWrite(name string) error {
 	if c.key == nil || c.key.MayWrite(name) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s may %s, and this is %s", errNotAllowed, c.key.Name, c.key.May(), name)
+	return fmt.Errorf("%w: key %s has the permission %q, which does not cover the name %s", errNotAllowed, c.key.Name, c.key.May(), name)
 }
 
 // cancelOnKeyRemoval makes a request that may last for long end when its key is taken back.

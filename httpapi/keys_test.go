@@ -145,12 +145,12 @@ func TestServer_Keys_Headers(t *testing.T) {
 		{"/v1/acquire", wire.KeyHeader, k.secrets["writer"], 200, ""},
 		{"/v1/acquire", "Authorization", "Bearer " + k.secrets["writer"], 200, ""},
 		{"/v1/acquire", "Authorization", "bearer  " + k.secrets["writer"], 200, ""},
-		{"/v1/acquire", "Authorization", "Basic " + k.secrets["writer"], 401, "send it as X-Leasehold-Key"},
-		{"/v1/acquire", "X-Other", "x", 401, "this node asks for a key; send it as X-Leasehold-Key"},
-		{"/v1/acquire?via=n2", "X-Other", "x", 401, "the key was lost in the redirect from n2; send it as X-Leasehold-Key"},
-		{"/v1/acquire", wire.KeyHeader, k.secrets["writer"] + "x", 401, "does not know the one that was sent"},
-		{"/v1/acquire", wire.KeyHeader, k.secrets["reader"], 403, "reader may read, and this call needs write"},
-		{"/v1/revoke", wire.KeyHeader, k.secrets["writer"], 403, "writer may write jobs/, and this call needs admin"},
+		{"/v1/acquire", "Authorization", "Basic " + k.secrets["writer"], 401, "send the key in the header X-Leasehold-Key"},
+		{"/v1/acquire", "X-Other", "x", 401, "this node requires an API key; send the key in the header X-Leasehold-Key"},
+		{"/v1/acquire?via=n2", "X-Other", "x", 401, "the key was lost in the redirect from n2; send the key in the header X-Leasehold-Key"},
+		{"/v1/acquire", wire.KeyHeader, k.secrets["writer"] + "x", 401, "the key that was sent is unknown"},
+		{"/v1/acquire", wire.KeyHeader, k.secrets["reader"], 403, "key reader has the permission \"read\", but this endpoint needs the role write"},
+		{"/v1/revoke", wire.KeyHeader, k.secrets["writer"], 403, "key writer has the permission \"write jobs/\", but this endpoint needs the role admin"},
 	} {
 		w := askAs(s, "POST", c.target, `{"name":"jobs/a","holder":"h","ttl_ms":10000}`, c.header, c.value)
 		if w.Code != c.status || c.says != "" && !strings.Contains(problemIn(t, w).Detail, c.says) {
@@ -175,7 +175,7 @@ func TestServer_Keys_TakenOut(t *testing.T) {
 		k.takeOut(t, "writer")
 		begun := time.Now()
 		resp, body := receive(t, waiter)
-		if resp.StatusCode != 401 || !strings.Contains(body, "taken back") {
+		if resp.StatusCode != 401 || !strings.Contains(body, "key was removed") {
 			t.Errorf("who waits was told %d %s", resp.StatusCode, body)
 		}
 		if text, err := s.meter.Text(b.Gauges(), 0); err != nil || strings.Contains(text, `leasehold_request_seconds_count{call="acquire"}`) {

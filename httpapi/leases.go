@@ -60,7 +60,7 @@ func requestID(c *call, inBody string) (string, error) {
 	if inBody != "" && inBody != inQuery {
 		return "", &lease.FieldError{
 			Field:  "request_id",
-			Detail: fmt.Sprintf("is %q in the body and %q in the query; give it once", inBody, inQuery),
+			Detail: fmt.Sprintf("is %q in the body and %q in the query; send only one request ID", inBody, inQuery),
 		}
 	}
 	return inQuery, nil
@@ -180,7 +180,7 @@ const renewPath = "/v1/renew"
 // relies on a check that would not be made.
 func refuseUnsupportedCondition(r *http.Request, rt route) error {
 	if _, given := r.Header[unrenewedHeader]; given && rt.pattern != renewPath {
-		return &lease.FieldError{Field: unrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renew by itself"}
+		return &lease.FieldError{Field: unrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renewal as a separate request"}
 	}
 	return nil
 }

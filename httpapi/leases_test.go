@@ -28,7 +28,7 @@ func TestServer_RenewMany(t *testing.T) {
 	checkResponse(t, newServer(t, b), "POST", "/v1/renew-many",
 		` { "renewals" : [ {"name":"jobs/a","token":12} , {"token":9,"name":"jobs/b"} ] , "holder":"h" } `,
 		`{"results":[{"name":"jobs/a","token":12,"renewed":true,"ttl_ms":10000,"remaining_ms":4500},`+
-			`{"name":"jobs/b","token":9,"renewed":false,"code":"lease_lost","detail":"lease is lost: the grant of token 9 ended at index 11 (g did not renew it within its TTL; it expired at index 11); stop what it protected, and acquire again for a newer token","how":"expired","index":11}],`+
+			`{"name":"jobs/b","token":9,"renewed":false,"code":"lease_lost","detail":"lease is lost: the grant of token 9 ended at index 11 (g did not renew it within its TTL; it expired at index 11); stop the work that the lease protected, and acquire it again to get a new token","how":"expired","index":11}],`+
 			`"term":3,"index":20}`, "20")
 	want := lease.RenewMany{Holder: "h", Renewals: []lease.Renewal{{Name: "jobs/a", Token: 12}, {Name: "jobs/b", Token: 9}}}
 	if len(b.calls) != 1 || !reflect.DeepEqual(b.calls[0], want) {
@@ -146,7 +146,7 @@ func TestServer_CoolingLease(t *testing.T) {
 	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+last+place+`}`, "30")
 	b.view.Last = nil // more grants have ended since than are remembered
 	checkResponse(t, s, "GET", "/v1/leases/jobs/a", "", head+tail+
-		`"last":{"token":12,"holder":"","how":"","index":18,"at":"2023-11-14T22:13:20.123Z","why":"it expired or was revoked at index 18; more is no longer known"}`+place+`}`, "30")
+		`"last":{"token":12,"holder":"","how":"","index":18,"at":"2023-11-14T22:13:20.123Z","why":"the grant expired or was revoked at index 18; the details are no longer kept"}`+place+`}`, "30")
 
 	g := *fakeGrant
 	g.LockDelay = 3 * time.Second

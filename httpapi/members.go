@@ -83,7 +83,7 @@ var (
 func decodeNodeID(body []byte, fields strictjson.Fields) (id string, err error) {
 	err = strictjson.ReadObject(body, fields, func(r *strictjson.Reader, _ string) (err error) {
 		if id, err = r.String(); err == nil && !utf8text.IsName(id) {
-			err = r.Refuse("is no node id, which is 1 to 64 of A-Z a-z 0-9 . _ -")
+			err = r.Refuse("is not a valid node ID; use 1 to 64 characters from A-Z a-z 0-9 . _ -")
 		}
 		return err
 	})

@@ -28,7 +28,7 @@ func (noMeter) Answered(_, _ string)           {}
 func (noMeter) Took(_ string, _ time.Duration) {}
 func (noMeter) Waited(time.Duration)           {}
 func (noMeter) Text(cluster.Gauges, int) (string, error) {
-	return "", fmt.Errorf("%w: this node counts nothing", errNotFound)
+	return "", fmt.Errorf("%w: this node does not collect metrics", errNotFound)
 }
 
 func (s *Server) metrics(*call) (response, error) {

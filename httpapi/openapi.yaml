@@ -123,7 +123,7 @@ paths:
                   value:
                     {"results":[{"name":"jobs/nightly","token":4,"renewed":true,"ttl_ms":3600000,"remaining_ms":3599999},
                      {"name":"jobs/weekly","token":1,"renewed":false,"code":"lease_lost",
-                     "detail":"lease is lost: token 1 is no live grant of this lease, nor among the last 1024 that ended (no such grant); stop what it protected, and acquire again for a newer token"}],
+                     "detail":"lease is lost: token 1 is no live grant of this lease, nor among the last 1024 that ended (no such grant); stop the work that the lease protected, and acquire it again to get a new token"}],
                      "term":2,"index":11}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
@@ -915,7 +915,7 @@ components:
             not_leader:
               value:
                 {"type":"about:blank","title":"Temporary Redirect","status":307,"code":"not_leader",
-                 "detail":"node n1 at 127.0.0.1:8001 is the leader; send this request there, as curl does with -L","leader":{"id":"n1",
+                 "detail":"node n1 at 127.0.0.1:8001 is the leader; send the request to the leader (curl does so with -L)","leader":{"id":"n1",
                  "address":"127.0.0.1:8001"}}
     Invalid:
       description: Nothing happened. Mend the `field`; `detail` says what would be right.
@@ -1057,14 +1057,14 @@ components:
             held:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"held",
-                 "detail":"lease is held: token 4 is live; ask again when it may be free","lease":{"name":"jobs/nightly","state":"held",
+                 "detail":"lease is held: token 4 is live; retry later, or set wait_ms to wait for the lease","lease":{"name":"jobs/nightly","state":"held",
                  "holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599803,"request_id":"alice-1",
                  "granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,"waiters":0,
                  "cluster_id":"3ca863fe2b42d099","term":2,"index":6},"retry_after_ms":3599804,"request_id":"r-MA2B6JLCJ2T3IJHXNGPM5AH5KQ"}
             cooling:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"cooling",
-                 "detail":"lease is cooling: the lock delay that began at index 23 still runs; ask again when the lock delay is over",
+                 "detail":"lease is cooling: the lock delay that began at index 23 still runs; retry when the lock delay has ended",
                  "lease":{"name":"jobs/clean","state":"cooling","lock_delay_ms":60000,"cooling_since":23,"remaining_ms":59979,"renewals":0,
                  "waiters":0,"last":{"token":22,"holder":"carol","how":"revoked","reason":"carol hangs","index":23,
                  "at":"2026-12-01T01:21:48.537Z","why":"an operator revoked it at index 23: carol hangs"},"cluster_id":"1274c674029de746",
@@ -1072,7 +1072,7 @@ components:
             wait_timeout:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"wait_timeout",
-                 "detail":"the wait is over: bob gave up the place of index 7: its wait was over; ask again, from the end of the queue",
+                 "detail":"the wait is over: bob gave up the place of index 7: its wait was over; a retry starts at the end of the queue",
                  "lease":{"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3598707,
                  "request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,
                  "waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":8},"retry_after_ms":3598708,"request_id":"bob-1"}
@@ -1089,7 +1089,7 @@ components:
             not_holder:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"not_holder",
-                 "detail":"token belongs to another holder: token 4 is live but bob does not hold it; give the holder that acquired it",
+                 "detail":"token belongs to another holder: token 4 is live but bob does not hold it; set holder to the holder that acquired the lease",
                  "lease":{"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599895,
                  "value":"10.0.0.7:9000","request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z",
                  "renewed_at":"2026-12-01T00:56:53.710Z","renewals":1,"waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":10}}
@@ -1108,7 +1108,7 @@ components:
             released:
               value:
                 {"type":"about:blank","title":"Gone","status":410,"code":"lease_lost",
-                 "detail":"lease is lost: the grant of token 4 ended at index 13 (alice released it at index 13); stop what it protected, and acquire again for a newer token",
+                 "detail":"lease is lost: the grant of token 4 ended at index 13 (alice released it at index 13); stop the work that the lease protected, and acquire it again to get a new token",
                  "lease":{"name":"jobs/nightly","state":"held","holder":"bob","token":13,"ttl_ms":3600000,"remaining_ms":3599880,
                  "request_id":"bob-2","granted_at":"2026-12-01T01:21:45.815Z","renewed_at":"2026-12-01T01:21:45.815Z","renewals":0,
                  "waiters":0,"last":{"token":4,"holder":"alice","how":"released","index":13,"at":"2026-12-01T01:21:45.815Z",
@@ -1117,14 +1117,14 @@ components:
             expired:
               value:
                 {"type":"about:blank","title":"Gone","status":410,"code":"lease_lost",
-                 "detail":"lease is lost: the grant of token 17 ended at index 18 (erin did not renew it within its TTL; it expired at index 18); stop what it protected, and acquire again for a newer token",
+                 "detail":"lease is lost: the grant of token 17 ended at index 18 (erin did not renew it within its TTL; it expired at index 18); stop the work that the lease protected, and acquire it again to get a new token",
                  "lease":{"name":"jobs/hourly","state":"free","renewals":0,"waiters":0,"last":{"token":17,"holder":"erin","how":"expired",
                  "index":18,"at":"2026-12-01T01:21:47.148Z","why":"erin did not renew it within its TTL; it expired at index 18"},
                  "cluster_id":"1274c674029de746","term":2,"index":19},"how":"expired","index":18,"token":17}
             revoked:
               value:
                 {"type":"about:blank","title":"Gone","status":410,"code":"lease_lost",
-                 "detail":"lease is lost: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); stop what it protected, and acquire again for a newer token",
+                 "detail":"lease is lost: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); stop the work that the lease protected, and acquire it again to get a new token",
                  "lease":{"name":"jobs/nightly","state":"free","renewals":0,"waiters":0,"last":{"token":13,"holder":"bob","how":"revoked",
                  "reason":"bob hangs","index":20,"at":"2026-12-01T01:21:48.323Z","why":"an operator revoked it at index 20: bob hangs"},
                  "cluster_id":"1274c674029de746","term":2,"index":21},"how":"revoked","index":20,"token":13}
@@ -1141,7 +1141,7 @@ components:
             request_ended:
               value:
                 {"type":"about:blank","title":"Gone","status":410,"code":"request_ended",
-                 "detail":"request has ended: the grant that this request made ended at index 13 (alice released it at index 13); acquire with a new request_id for a newer token",
+                 "detail":"request has ended: the grant that this request made ended at index 13 (alice released it at index 13); acquire with a new request_id to get a new token",
                  "lease":{"name":"jobs/nightly","state":"held","holder":"bob","token":13,"ttl_ms":3600000,"remaining_ms":3599777,
                  "request_id":"bob-2","granted_at":"2026-12-01T01:21:45.815Z","renewed_at":"2026-12-01T01:21:45.815Z","renewals":0,
                  "waiters":0,"last":{"token":4,"holder":"alice","how":"released","index":13,"at":"2026-12-01T01:21:45.815Z",
@@ -1165,12 +1165,12 @@ components:
             overtaken:
               value:
                 {"type":"about:blank","title":"Precondition Failed","status":412,"code":"stale_token",
-                 "detail":"token is stale: token 4 came after token 13 had been seen; nothing was written, and nothing with this token ever will be: a write with a higher one was accepted",
+                 "detail":"token is stale: token 4 came after token 13 had been seen; nothing was written, and the register will never accept this token because it has accepted a higher token",
                  "highest_token":13}
             not_live:
               value:
                 {"type":"about:blank","title":"Precondition Failed","status":412,"code":"stale_token",
-                 "detail":"token is not live: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); nothing was written: whoever sent this no longer holds the lease, or never did",
+                 "detail":"token is not live: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); nothing was written, because the sender does not hold the lease",
                  "how":"revoked","index":20,"token":13,"highest_token":13}
     Renewed:
       description: Nothing happened. The grant was renewed at `index`, after the one that `X-Leasehold-Unrenewed-Since` names.
@@ -1246,7 +1246,7 @@ components:
             no_leader:
               value:
                 {"type":"about:blank","title":"Service Unavailable","status":503,"code":"no_leader",
-                 "detail":"the leader cannot be reached from here: node n3 sent this request here, but n2 does not lead either; nothing happened, ask again",
+                 "detail":"cannot redirect to the leader: node n3 redirected this request here, but n2 is not the leader either; nothing happened, so retry the request",
                  "retry_after_ms":1000}
     ReadUnavailable:
       description: Ask again after `retry_after_ms`, any node, or with `consistency=stale`.
@@ -1261,7 +1261,7 @@ components:
             no_leader:
               value:
                 {"type":"about:blank","title":"Service Unavailable","status":503,"code":"no_leader",
-                 "detail":"the leader cannot be reached from here: node n3 sent this request here, but n2 does not lead either; nothing happened, ask again",
+                 "detail":"cannot redirect to the leader: node n3 redirected this request here, but n2 is not the leader either; nothing happened, so retry the request",
                  "retry_after_ms":1000}
     NotReady:
       description: No leader is known or this node is not caught up. Send clients to another node.

@@ -44,12 +44,12 @@ var errorTable = []struct {
 	{
 		err:    withRetry(refusal(nil, fakeLease, lease.Event{Cause: lease.ErrHeld, Other: 12}), 1500*time.Millisecond+1),
 		status: 409, want: wire.Problem{Code: "held", RetryAfterMillis: new(int64(1501))},
-		says: []string{"token 12 is live", "ask again"}, retry: "2", index: "20", lease: lease.Held,
+		says: []string{"token 12 is live", "retry later"}, retry: "2", index: "20", lease: lease.Held,
 	},
 	{
 		err:    withRetry(refusal(nil, fakeLease, lease.Event{Cause: lease.ErrHeld, Other: 12, Holder: fakeLease.Grant.Holder}), time.Second),
 		status: 409, want: wire.Problem{Code: "held", RetryAfterMillis: new(int64(1000))},
-		says: []string{"token 12 is live", "the same holder"}, retry: "1", index: "20", lease: lease.Held,
+		says: []string{"token 12 is live", "this holder already holds"}, retry: "1", index: "20", lease: lease.Held,
 	},
 	{
 		err:    refusal(nil, fakeLease, lease.Event{Cause: lease.ErrNotHolder, Token: 12, Holder: "x"}),

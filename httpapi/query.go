@@ -48,12 +48,12 @@ func unescape(param, raw string) (string, error) {
 		return &lease.FieldError{Field: param, Detail: fmt.Sprintf(format, args...)}
 	}
 	if strings.Contains(raw, ";") {
-		return "", bad(`has a ";", which does not separate parameters; write &, or %%3B if it is meant`)
+		return "", bad(`has a ";", which does not separate parameters; use & as the separator, or %%3B for a literal semicolon`)
 	}
 	if strings.Contains(raw, "+") {
 		// A form means a space by it, a URL means a plus. Names may contain one,
 		// so a guess would now and then pick the wrong lease.
-		return "", bad(`has a bare "+", which some programs take for a space; write %%2B`)
+		return "", bad(`has a bare "+", which is ambiguous; use %%2B for a plus sign or %%20 for a space`)
 	}
 	text, err := url.PathUnescape(raw)
 	if err != nil {
@@ -66,9 +66,9 @@ func unescape(param, raw string) (string, error) {
 }
 
 func unknownParameter(name string, known []string) error {
-	detail := "is not a parameter of this call, which takes none"
+	detail := "is not a parameter of this endpoint, which takes none"
 	if len(known) > 0 {
-		detail = "is not a parameter of this call, which takes " + strings.Join(known, ", ")
+		detail = "is not a parameter of this endpoint, which takes " + strings.Join(known, ", ")
 	}
 	if name == "" {
 		return &lease.FieldError{Field: "query", Detail: "has a parameter without a name"}

@@ -119,9 +119,9 @@ func TestServer_PutRegister_Errors(t *testing.T) {
 			want: wire.Problem{Code: "stale_token", HighestToken: 12},
 			says: []string{"no such grant", "token 99"}, index: "20",
 		},
-		{ // to repeat it is to write again
+		{ // to repeat it would write a second time
 			err: &cluster.Unknown{Cause: errors.New("leadership lost")}, status: 504,
-			want: wire.Problem{Code: "outcome_unknown"}, says: []string{"leadership lost", "read the register", "is to write again"}, index: "40",
+			want: wire.Problem{Code: "outcome_unknown"}, says: []string{"leadership lost", "read the register", "would write a second time"}, index: "40",
 		},
 		{ // waiting does not help, so there is no Retry-After
 			err: &cluster.LimitError{Code: cluster.TooManyRegisters, Detail: "there are 10000 registers"}, status: 429,

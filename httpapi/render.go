@@ -67,7 +67,7 @@ func addCooldown(l *wire.Lease, c *lease.Cooldown, left time.Duration) {
 	if l.Last == nil { // more grants have ended since than are remembered
 		l.Last = &wire.Last{
 			Token: c.Token, Index: c.Since, At: wallTime(c.At),
-			Why: fmt.Sprintf("it expired or was revoked at index %d; more is no longer known", c.Since),
+			Why: fmt.Sprintf("the grant expired or was revoked at index %d; the details are no longer kept", c.Since),
 		}
 	}
 }

@@ -103,7 +103,7 @@ func (s *Server) write(w http.ResponseWriter, status int, contentType string, bo
 	w.Header()["Content-Length"] = []string{strconv.Itoa(len(body))}
 	w.WriteHeader(status)
 	if _, err := w.Write(body); err != nil {
-		s.log.Debug("could not write an answer", "error", err)
+		s.log.Debug("could not write a response", "error", err)
 	}
 }
 

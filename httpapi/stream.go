@@ -206,7 +206,7 @@ func (s *Server) disconnectSlowReaders(applied uint64) {
 	s.streams.setWriteDeadline(time.Now(), func(st *stream) bool {
 		slow := st.tooSlow(applied)
 		if slow {
-			s.log.Info("a reader is too slow and is cut off",
+			s.log.Info("disconnected a client that reads its stream too slowly",
 				"client", st.client, "blocked", st.blocked(), "place", st.sent.Load(), "applied", applied)
 		}
 		return slow

@@ -35,13 +35,13 @@ func Read(body []byte) (Body, error) {
 		}
 	}
 	if err := json.Unmarshal(body, &l); err != nil {
-		return Body{}, fmt.Errorf("is no Lease in JSON: %w", err)
+		return Body{}, fmt.Errorf("is not a valid Lease in JSON: %w", err)
 	}
 	return Body{Name: l.Metadata.Name, UID: l.Metadata.UID, Holder: l.Spec.HolderIdentity, Seconds: l.Spec.LeaseDurationSeconds}, nil
 }
 
 // errVersion refuses a DELETE that is for one version only: a renewal could come right before it.
-var errVersion = errors.New("has a precondition on resourceVersion, and only uid is possible; nothing was deleted")
+var errVersion = errors.New("has a precondition on resourceVersion, but only uid is supported; nothing was deleted")
 
 // ReadDelete reads the options of a DELETE, which may be absent.
 func ReadDelete(body []byte) (Body, error) {
@@ -78,7 +78,7 @@ func ReadDelete(body []byte) (Body, error) {
 		DryRun        []string
 	}
 	if err := json.Unmarshal(body, &options); err != nil {
-		return b, fmt.Errorf("has no options in JSON: %w", err)
+		return b, fmt.Errorf("is not a valid DeleteOptions object in JSON: %w", err)
 	}
 	if options.Preconditions.ResourceVersion != "" {
 		return b, errVersion
@@ -125,7 +125,7 @@ func unwrap(envelope []byte) (raw []byte, err error) {
 	return raw, err
 }
 
-var errProtobuf = errors.New("is no Lease in protobuf")
+var errProtobuf = errors.New("is not a valid Kubernetes object in protobuf")
 
 // eachField calls do with each field of a message: a text or an inner message, or a number.
 func eachField(message []byte, do func(n protowire.Number, text []byte, number uint64) error) error {

@@ -136,10 +136,10 @@ type Row struct {
 
 var columns = []Column{
 	{Name: "Name", Type: "string", Format: "name", Description: "Name of the lease, without its namespace."},
-	{Name: "Holder", Type: "string", Description: "Who holds it."},
-	{Name: "Token", Type: "string", Description: "Its fencing token."},
-	{Name: "Duration", Type: "string", Description: "How long it lasts without a renewal."},
-	{Name: "Renewed", Type: "string", Description: "When it was renewed last."},
+	{Name: "Holder", Type: "string", Description: "Holder of the lease."},
+	{Name: "Token", Type: "string", Description: "Fencing token of the grant."},
+	{Name: "Duration", Type: "string", Description: "How long the grant lasts without a renewal."},
+	{Name: "Renewed", Type: "string", Description: "Time of the last renewal."},
 }
 
 // TableOf returns leases as rows.

@@ -130,7 +130,7 @@ func constant(body any) func(*Request) (Response, error) {
 // listEvents lists the Kubernetes Events of a namespace. The list is always empty.
 func listEvents(r *Request) (Response, error) {
 	if r.boolParam("watch") {
-		return Response{}, &lease.FieldError{Field: "watch", Detail: "is not possible for events, because this server keeps none"}
+		return Response{}, &lease.FieldError{Field: "watch", Detail: "is not supported for events, because this server does not store them"}
 	}
 	return Response{Body: kube.NoEvents}, nil
 }

@@ -24,7 +24,7 @@ import (
 func leaseName(r *Request, rest string) (string, error) {
 	name := r.HTTP.PathValue("namespace") + "/" + rest
 	if strings.Contains(rest, "/") {
-		return "", &lease.FieldError{Field: "metadata.name", Detail: "has a slash"}
+		return "", &lease.FieldError{Field: "metadata.name", Detail: "must not contain a slash"}
 	}
 	return name, lease.CheckName(name)
 }
@@ -111,7 +111,7 @@ func updateLease(r *Request) (Response, error) {
 	}
 	token, err := strconv.ParseUint(b.UID, 10, 64)
 	if err != nil || token == 0 {
-		return Response{}, &lease.FieldError{Field: "metadata.uid", Detail: "must be that of the Lease that was read last"}
+		return Response{}, &lease.FieldError{Field: "metadata.uid", Detail: "must be the uid of the Lease that the client read last"}
 	}
 	if err := r.Server.CheckWrite(name); err != nil {
 		return Response{}, err
@@ -162,7 +162,7 @@ func deleteLease(r *Request) (Response, error) {
 		return Response{}, &lease.FieldError{Field: "body", Detail: err.Error()}
 	}
 	if b.DryRun {
-		return Response{}, &lease.FieldError{Field: "dryRun", Detail: "is not possible here; nothing was deleted"}
+		return Response{}, &lease.FieldError{Field: "dryRun", Detail: "is not supported; nothing was deleted"}
 	}
 	if err := r.Server.CheckConnected(); err != nil { // by now somebody else may hold it
 		return Response{}, err

@@ -65,9 +65,9 @@ func (r *Request) checkQuery() error {
 	}
 	switch watch := r.boolParam("watch"); {
 	case watch && r.Query["continue"] != "":
-		return &lease.FieldError{Field: "continue", Detail: "is not possible in a watch"}
+		return &lease.FieldError{Field: "continue", Detail: "is not supported in a watch"}
 	case !watch && r.Query["sendInitialEvents"] != "":
-		return &lease.FieldError{Field: "sendInitialEvents", Detail: "is possible only in a watch"}
+		return &lease.FieldError{Field: "sendInitialEvents", Detail: "is supported only in a watch"}
 	}
 	return nil
 }
