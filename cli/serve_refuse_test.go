@@ -142,7 +142,7 @@ func TestServe_AddressInUse_Refuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	begin(t, path, u.address).refused(t, exitError, "cannot listen on "+u.address+": another process on this machine already does")
+	begin(t, path, u.address).refused(t, exitError, "cannot listen on "+u.address+": another process on this machine is listening there")
 	l.Close()
 	sameState(t, path, u.path)
 	u.serves(t, path)

@@ -15,36 +15,35 @@ import (
 )
 
 const (
-	// handshakeTimeout is how long a connection may take to say what it is, a peer to
-	// read an answer, and a listener to accept what is ready for it.
+	// handshakeTimeout limits how long a new connection may take to identify itself, how long a
+	// peer may take to read a response, and how long a connection waits for an Accept call.
 	handshakeTimeout = 10 * time.Second
-	// minUndecidedAge is the least age of an undecided connection that is closed: when
-	// thousands come at once, a busy machine needs a moment to read what they have said
-	// long ago.
-	minUndecidedAge = time.Second
+	// minUnidentifiedAge is how old an unidentified connection must be before it may be closed to
+	// make room. When thousands of connections arrive together, a busy machine needs a moment to
+	// read the bytes that they have already sent.
+	minUnidentifiedAge = time.Second
 
 	minAcceptPause = 5 * time.Millisecond
 	maxAcceptPause = time.Second
 )
 
-// Who may have how many of the process's file descriptors: connections that have not
-// said what they are an eighth, clients what is left when those, the disk and the other
-// nodes have theirs.
+// These limits divide the file descriptors of the process. Unidentified connections get at most one
+// eighth, and reservedFiles are set aside. Clients get the rest.
 var (
-	maxUndecided = min(1024, openFiles()/8)
-	maxClients   = max(openFiles()-maxUndecided-forDiskAndPeers, 8)
+	maxUnidentified = min(1024, openFiles()/8)
+	maxClients      = max(openFiles()-maxUnidentified-reservedFiles, 8)
 )
 
-// forDiskAndPeers is enough for a node of five: up to ten connections with each of the
-// others, and the files of the log and of a snapshot.
-const forDiskAndPeers = 64
+// reservedFiles is the number of file descriptors that a node needs for itself. It is enough for a
+// cluster of five: up to ten connections to each other node, plus the log and snapshot files.
+const reservedFiles = 64
 
-// MaxClients is how many connections clients may have at once, so that the node always
-// has the file descriptors that it needs itself.
+// MaxClients returns the maximum number of concurrent client connections. The limit ensures that
+// the node always has enough file descriptors for its own use.
 func MaxClients() int { return maxClients }
 
-// acceptLoop takes connections in until the transport is closed. It does
-// nothing with them itself, so none can hold up the next.
+// acceptLoop accepts connections until the transport is closed. Each connection is handled on its
+// own goroutine, so a slow connection cannot delay the next.
 func (t *Transport) acceptLoop() {
 	pause := time.Duration(0)
 	for {
@@ -52,23 +51,23 @@ func (t *Transport) acceptLoop() {
 		switch {
 		case err == nil:
 			pause = 0
-			if t.accepted(raw, t.receive) {
-				t.warnings.warn("too many connections that say nothing, closed the oldest", "limit", maxUndecided)
+			if t.addAccepted(raw, t.receive) {
+				t.warnings.warn("too many connections have not identified themselves; closed the oldest", "limit", maxUnidentified)
 			}
 			continue
 		case t.ctx.Err() != nil:
 			return
 		case errors.Is(err, net.ErrClosed):
-			// Nobody can reach this node any more. Those who wait for connections
-			// must learn of it.
-			t.cfg.Logger.Error("the listener is gone", "address", t.addr, "error", err)
+			// This node is now unreachable. Close both sub-listeners, so that their blocked Accept
+			// calls fail too.
+			t.cfg.Logger.Error("the listener was closed unexpectedly", "address", t.addr, "error", err)
 			t.raft.Close()
 			t.http.Close()
 			return
 		}
-		// Out of file descriptors, most likely. That passes.
+		// The process has probably run out of file descriptors, which is temporary.
 		pause = min(max(2*pause, minAcceptPause), maxAcceptPause)
-		t.cfg.Logger.Error("cannot accept a connection, trying again", "address", t.addr, "error", err, "pause", pause)
+		t.cfg.Logger.Error("cannot accept a connection; retrying", "address", t.addr, "error", err, "pause", pause)
 		select {
 		case <-time.After(pause):
 		case <-t.ctx.Done():
@@ -77,7 +76,8 @@ func (t *Transport) acceptLoop() {
 	}
 }
 
-// receive finds out what a connection is and passes it on, or closes it.
+// receive routes an incoming connection. If that fails, it closes the connection and logs the
+// error.
 func (t *Transport) receive(c *conn) {
 	err := t.route(c)
 	if err == nil {
@@ -86,15 +86,16 @@ func (t *Transport) receive(c *conn) {
 	c.Close()
 	switch {
 	case t.ctx.Err() != nil, errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, os.ErrDeadlineExceeded):
-		// Port scanners, health checks and browsers that connect in advance.
+		// These errors are normal for port scanners, health checks, and browsers that connect in
+		// advance.
 		t.cfg.Logger.Debug("connection ended early", "from", c.RemoteAddr(), "error", err)
 	default:
-		t.warnings.warn("connection not taken", "from", c.RemoteAddr(), "error", err)
+		t.warnings.warn("rejected an incoming connection", "from", c.RemoteAddr(), "error", err)
 	}
 }
 
-// route passes a connection on. After an error it is the caller's to close;
-// else it is somebody else's.
+// route identifies a connection and hands it to its handler, which then owns it. If route returns
+// an error, the caller must close the connection.
 func (t *Transport) route(c *conn) error {
 	if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
@@ -112,7 +113,7 @@ func (t *Transport) route(c *conn) error {
 		}
 	}
 	if !isNode {
-		t.decided(c, false)
+		t.markIdentified(c, false)
 		if err := c.passFrom(t.ctx, faults.Clients); err != nil {
 			return err
 		}
@@ -122,19 +123,20 @@ func (t *Transport) route(c *conn) error {
 	if err != nil {
 		return err
 	}
-	t.decided(c, true)
+	t.markIdentified(c, true)
 	return t.routePeer(c, preamble)
 }
 
-// routePeer answers a preamble and passes the connection on to its channel.
+// routePeer responds to the preamble of another node and hands the connection to the requested
+// channel.
 func (t *Transport) routePeer(c *conn, preamble frame) error {
-	if c.faulty != nil { // only a lab needs the sender this early, which costs a second decoding
+	if c.faulty != nil { // only lab mode needs the sender this early, which costs a second decoding
 		if err := c.passFrom(t.ctx, preamble.sender()); err != nil {
 			return err
 		}
 	}
 	if t.cfg.TLS != nil && !c.Encrypted() {
-		// The dialer has shown no certificate, so it learns nothing about the cluster but that there is one.
+		// The dialer has presented no certificate, so it learns only whether a cluster exists.
 		return errors.Join(errPlainNode, refuse(c, errPlainNode, Hello{Formed: t.cfg.Self().Formed}))
 	}
 	channel, from, err := t.admit(preamble)
@@ -149,12 +151,13 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 	case ChannelRaft:
 		return t.raft.deliver(c)
 	case ChannelJoin:
-		return t.answerJoin(c, from)
+		return t.serveJoin(c, from)
 	}
-	return t.answerProbes(c, from)
+	return t.serveProbes(c, from)
 }
 
-// admit says which channel a preamble gets, or why none.
+// admit validates a preamble. It returns the requested channel, or the reason for refusing the
+// connection.
 func (t *Transport) admit(preamble frame) (channel string, from Hello, err error) {
 	if err := preamble.checkVersion(); err != nil {
 		return "", from, err
@@ -168,7 +171,8 @@ func (t *Transport) admit(preamble frame) (channel string, from Hello, err error
 	if channel == ChannelRaft && t.raft.isClosed() {
 		return "", from, errors.New("Raft has stopped on this node")
 	}
-	// Admit comes first, because its reason matters more: the dialer may have been removed.
+	// Admit runs before the check of from.To because its error is more important: the dialer may
+	// have been removed from the cluster.
 	if err := t.cfg.Admit(channel, from); err != nil {
 		return "", from, err
 	}
@@ -184,8 +188,8 @@ func refuse(c *conn, reason error, self Hello) error {
 	return err
 }
 
-// sendHello answers a preamble or a question that has been read. The Hello is
-// sampled here, so it is newer than what it answers.
+// sendHello responds to a preamble or probe request that has already been read. The Hello is
+// sampled here, so it is newer than the request.
 func (t *Transport) sendHello(c *conn) error {
 	f, err := newFrame(kindOK, t.cfg.Self())
 	if err != nil {
@@ -195,22 +199,22 @@ func (t *Transport) sendHello(c *conn) error {
 	return err
 }
 
-// answerProbes answers questions until the peer goes away, or is no longer admitted; how
-// long it lets the connection rest is its own affair. It is closed on return.
-func (t *Transport) answerProbes(c *conn, from Hello) error {
+// serveProbes responds to probe requests until the peer disconnects or is no longer admitted, and
+// then closes the connection. There is no idle timeout between requests.
+func (t *Transport) serveProbes(c *conn, from Hello) error {
 	defer c.Close()
 	for {
 		if err := c.SetDeadline(time.Time{}); err != nil {
 			return err
 		}
-		var asked [1]byte
-		if _, err := io.ReadFull(c, asked[:]); err != nil {
+		var request [1]byte
+		if _, err := io.ReadFull(c, request[:]); err != nil {
 			return err
 		}
-		if asked[0] != question {
-			return fmt.Errorf("byte %#02x on a probe connection, where only a question can be", asked[0])
+		if request[0] != probeRequest {
+			return fmt.Errorf("unexpected byte %#02x on a probe connection", request[0])
 		}
-		// A peer that does not read its answers must not keep us here.
+		// A peer that does not read its responses must not block this goroutine forever.
 		if err := c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 			return err
 		}
@@ -223,14 +227,14 @@ func (t *Transport) answerProbes(c *conn, from Hello) error {
 	}
 }
 
-// warnings logs at most one warning a second: a peer that is refused comes back
-// many times a second, and a scanner must not fill the disk.
+// warnings logs at most one warning per second. A refused peer reconnects many times per second,
+// and a port scanner must not be able to fill the disk.
 type warnings struct {
 	logger hclog.Logger
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	last    time.Time
-	skipped int // since last
+	skipped int // number of warnings suppressed since the last logged warning
 }
 
 func (w *warnings) warn(message string, keysAndValues ...any) {

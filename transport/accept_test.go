@@ -160,7 +160,7 @@ func TestTransport_TooManyUndecided_ClosesOldest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _, n2 := openPair(t)
 		start := time.Now()
-		silent := make([]net.Conn, maxUndecided)
+		silent := make([]net.Conn, maxUnidentified)
 		for i := range silent {
 			silent[i] = connect(t, m, "n1:1")
 		}
@@ -172,7 +172,7 @@ func TestTransport_TooManyUndecided_ClosesOldest(t *testing.T) {
 			}
 			p.Close()
 		}
-		time.Sleep(minUndecidedAge - time.Nanosecond)
+		time.Sleep(minUnidentifiedAge - time.Nanosecond)
 		ask()
 		silent[0].SetReadDeadline(time.Now())
 		if _, err := silent[0].Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -182,7 +182,7 @@ func TestTransport_TooManyUndecided_ClosesOldest(t *testing.T) {
 		time.Sleep(time.Nanosecond)
 		ask()
 		conntest.WantEnd(t, silent[0], io.EOF)
-		conntest.WantElapsed(t, start, minUndecidedAge)
+		conntest.WantElapsed(t, start, minUnidentifiedAge)
 		for _, c := range silent[1:] {
 			c.SetReadDeadline(time.Now())
 			if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -204,12 +204,12 @@ func TestTransport_Decided_StaysOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := probe(t, n2, "n1:1")
-		silent := make([]net.Conn, maxUndecided)
+		silent := make([]net.Conn, maxUnidentified)
 		for i := range silent {
 			silent[i] = connect(t, m, "n1:1")
 		}
 		synctest.Wait()
-		time.Sleep(minUndecidedAge)
+		time.Sleep(minUnidentifiedAge)
 		connect(t, m, "n1:1") // the one too many
 		synctest.Wait()
 

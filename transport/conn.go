@@ -15,36 +15,36 @@ import (
 	"leasehold/transport/faulty"
 )
 
-// conn is a connection that ends with its transport, if not before.
+// conn is a connection that is owned by a Transport. Closing the transport closes the connection.
 type conn struct {
 	net.Conn
 	transport *Transport
-	// first was read to find out what the connection is, and is still its
-	// reader's to read. Only the goroutine that reads touches it.
+	// first holds the byte that was read to identify the protocol, until Read returns it again.
+	// Only the reading goroutine accesses it.
 	first []byte
-	// place in the list of undecided connections, nil when not there. Guarded by
-	// the transport's mutex.
-	place *list.Element
-	since time.Time // it came in
-	// withNode: at the other end is a node. Guarded by the transport's mutex.
+	// listEntry is the connection's element in Transport.unidentified, or nil if the connection is
+	// not in that list. It is guarded by the transport's mutex.
+	listEntry *list.Element
+	since     time.Time // when the connection was accepted or dialed
+	// withNode is true if the peer is a node. It is guarded by the transport's mutex.
 	withNode bool
-	// dialedBy is the ID of the admitted node that has dialed this open connection, or empty. It is
-	// guarded by the transport's mutex.
+	// dialedBy is the ID of the admitted node that dialed this connection. It is empty for any
+	// other connection, and after Close. It is guarded by the transport's mutex.
 	dialedBy string
-	// faulty is the Conn of a lab, else nil.
+	// faulty is the wrapper that injects faults in lab mode. Otherwise it is nil.
 	faulty *faulty.Conn
-	// secure is the TLS above Conn, nil if there is none. It is set before anybody but
-	// its own goroutine has the connection.
+	// secure is the TLS layer on top of Conn, or nil for a plaintext connection. It is set before
+	// the connection is shared with other goroutines.
 	secure *tls.Conn
 	// certified is the certificate chain of the node at the other end. It is nil for a client,
 	// without TLS, and until the handshake has verified the chain.
 	certified atomic.Pointer[certs.Peer]
-	// closeNotify: Close sends the close_notify of TLS first, which clients expect. It may
-	// block for seconds, so between nodes it is left out.
+	// closeNotify makes Close send the TLS close_notify alert first, which clients expect. Sending
+	// the alert can block for seconds, so connections between nodes omit it.
 	closeNotify bool
 }
 
-// newConn takes charge of a connection of the network.
+// newConn wraps a connection of the underlying network.
 func (t *Transport) newConn(raw net.Conn) *conn {
 	c := &conn{Conn: raw, transport: t, since: time.Now()}
 	if t.links != nil {
@@ -54,15 +54,16 @@ func (t *Transport) newConn(raw net.Conn) *conn {
 	return c
 }
 
-// setPeer puts a connection that was dialled under the faults of its link.
+// setPeer names the peer of an outgoing connection, so that the faults injected on the link to that
+// peer apply. It does nothing outside lab mode.
 func (c *conn) setPeer(peer string) {
 	if c.faulty != nil {
 		c.faulty.SetPeer(peer)
 	}
 }
 
-// passFrom does the same when it is known who has sent what was read so far, and waits
-// until that may pass.
+// passFrom is the equivalent of setPeer for an incoming connection. It also waits until the
+// injected faults would have let through the bytes that were already read.
 func (c *conn) passFrom(ctx context.Context, peer string) error {
 	if c.faulty == nil {
 		return nil
@@ -97,8 +98,8 @@ func (c *conn) readSocket(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// CloseWrite is there for net/http, which ends a connection with it so that the
-// client can still read the answer.
+// CloseWrite shuts down the sending side. net/http calls it before closing a connection, so that
+// the client can still read the response.
 func (c *conn) CloseWrite() error {
 	if c.secure != nil {
 		return c.secure.CloseWrite()
@@ -109,20 +110,21 @@ func (c *conn) CloseWrite() error {
 	return errors.ErrUnsupported
 }
 
-// SetWriteBuffer is there for streams that must notice when nobody reads them. A
-// network without such a buffer notices anyway.
+// SetWriteBuffer sets the size of the socket's send buffer. A streaming response uses a small
+// buffer to notice a client that has stopped reading. On a network without such a buffer, the
+// stream notices anyway.
 func (c *conn) SetWriteBuffer(bytes int) error {
-	below := c.Conn
+	underlying := c.Conn
 	if c.faulty != nil {
-		below = c.faulty.Conn
+		underlying = c.faulty.Conn
 	}
-	if sized, ok := below.(interface{ SetWriteBuffer(bytes int) error }); ok {
+	if sized, ok := underlying.(interface{ SetWriteBuffer(bytes int) error }); ok {
 		return sized.SetWriteBuffer(bytes)
 	}
 	return errors.ErrUnsupported
 }
 
-// SyscallConn is there for those who must know whether the other side is gone.
+// SyscallConn exposes the socket, so that a caller can check whether the peer has disconnected.
 func (c *conn) SyscallConn() (syscall.RawConn, error) {
 	if raw, ok := c.Conn.(syscall.Conn); ok {
 		return raw.SyscallConn()
@@ -130,7 +132,8 @@ func (c *conn) SyscallConn() (syscall.RawConn, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// HungUp says the same of a network that has no kernel to ask.
+// HungUp reports whether the peer has disconnected. It works only on the in-memory network, which
+// has no socket for SyscallConn to expose.
 func (c *conn) HungUp() bool {
 	memory, ok := c.Conn.(interface{ HungUp() bool })
 	return ok && memory.HungUp()
@@ -144,15 +147,15 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// Abort is Close without the close_notify of TLS, so it never waits for the other side.
+// Abort is like Close but omits the TLS close_notify alert, so it never waits for the peer.
 func (c *conn) Abort() error {
 	c.transport.remove(c)
 	return c.Conn.Close()
 }
 
-// withContext runs f, which reads from and writes to c, and closes c under it when
-// ctx ends. If that happened the error is the cause of ctx, whatever f returned:
-// the connection is gone. A deadline on c is neither needed nor left behind.
+// withContext runs f, which performs I/O on c, and interrupts f by closing c if ctx ends. In that
+// case the connection is unusable, so withContext returns the cause of ctx regardless of f's
+// result. It does not set a deadline on c.
 func withContext(ctx context.Context, c net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	err := f()
@@ -162,7 +165,7 @@ func withContext(ctx context.Context, c net.Conn, f func() error) error {
 	return err
 }
 
-// address is a net.Addr for an address that may be known by name only.
+// address is a net.Addr that may contain a host name instead of an IP address.
 type address struct{ network, text string }
 
 var _ net.Addr = address{}

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLayer is what raft.NetworkTransport runs over.
+// raftLayer is the raft.StreamLayer that raft.NetworkTransport uses.
 type raftLayer struct {
 	*subListener
 	transport *Transport
@@ -22,12 +22,13 @@ var _ raft.StreamLayer = raftLayer{}
 // dialPause is how long a Raft dial waits before it retries.
 const dialPause = 50 * time.Millisecond
 
-// Member names the node that a connection is meant for. The zero Member stands for any node.
+// Member identifies the node that a connection is meant for. The zero Member matches any node.
 type Member struct {
 	ID string `json:"id"`
-	// Incarnation is that of the member's data directory, or empty if the dialer does not know it.
+	// Incarnation identifies the member's data directory (see [Hello]). It is empty if the dialer
+	// does not know the incarnation.
 	Incarnation string `json:"incarnation,omitempty"`
-	// Address is the address that the member must call its own, or empty if any will do.
+	// Address is the address that the member must advertise. If it is empty, any address matches.
 	Address string `json:"address,omitempty"`
 }
 
@@ -44,7 +45,7 @@ func (m Member) check(h Hello) error {
 	return nil
 }
 
-// Dial is [Transport.DialRaft] to whichever node listens at address. A timeout of 0 means 10 seconds.
+// Dial calls [Transport.DialRaft] and accepts any node at address. A timeout of 0 means 10 seconds.
 func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 {
 		timeout = handshakeTimeout
@@ -54,13 +55,13 @@ func (l raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.
 	return l.transport.DialRaft(ctx, Member{}, string(address))
 }
 
-// DialRaft connects to the Raft of a member at address. It retries until ctx ends or the transport
-// closes, so a member that returns is reached immediately.
+// DialRaft opens a Raft connection to a member at address. It retries until ctx ends or the
+// transport closes, so a member that comes back is reached immediately.
 func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (net.Conn, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
-	var reason error // of the latest try that did not merely run out of time
+	var reason error // error of the latest attempt that was not merely interrupted by ctx
 	for {
 		c, _, err := t.dial(ctx, Target{Member: to, Address: address}, kindRaft)
 		if err == nil {
@@ -79,20 +80,21 @@ func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (ne
 	}
 }
 
-// Target says where a dial goes, and how long it may take.
+// Target describes the destination and the time limit of a dial.
 type Target struct {
-	// Address is the node's host and port. Under TLS its certificate must name that host.
+	// Address is the node's host and port. With TLS, the node's certificate must name that host.
 	Address string
-	// Endpoint is one result of [Transport.Resolve] for Address. If it is empty, any of them will do.
+	// Endpoint is one of the results of [Transport.Resolve] for Address. If it is empty, the dial
+	// may use any of the results.
 	Endpoint string
-	// Member is the node that must listen there. Another node refuses the connection. The dialer
-	// checks too, because older releases ignore whom a preamble names.
+	// Member is the node that is expected at Address. Any other node refuses the connection. The
+	// dialer also checks the response, because older releases ignore the "to" field of a preamble.
 	Member Member
-	// RoundTrip limits each round trip of the dial, but not the lookup of a name. 0 means no limit.
+	// RoundTrip limits each round trip of the dial, but not the DNS lookup. 0 means no limit.
 	RoundTrip time.Duration
 }
 
-// limit returns a context for a step of the dial that takes so many round trips.
+// limit returns a context for a step of the dial that takes the given number of round trips.
 func (to Target) limit(ctx context.Context, trips time.Duration) (context.Context, context.CancelFunc) {
 	if to.RoundTrip == 0 {
 		return ctx, func() {}
@@ -100,8 +102,8 @@ func (to Target) limit(ctx context.Context, trips time.Duration) (context.Contex
 	return context.WithTimeout(ctx, trips*to.RoundTrip)
 }
 
-// dial connects to a node for the channel that kind stands for, and returns its response to the
-// preamble. The error is a *RefusedError if the node does not admit this one.
+// dial connects to a node on the channel selected by kind, and returns the Hello from the node's
+// response. The error is a *RefusedError if the remote node refuses the connection.
 func (t *Transport) dial(ctx context.Context, to Target, kind byte) (*conn, Hello, error) {
 	c, hello, err := t.tryDial(ctx, to, kind)
 	if refused := (*RefusedError)(nil); err != nil && !errors.As(err, &refused) {
@@ -110,7 +112,7 @@ func (t *Transport) dial(ctx context.Context, to Target, kind byte) (*conn, Hell
 	return c, hello, err
 }
 
-// connect opens the connection below TLS and the preamble.
+// connect opens the underlying connection, without a TLS handshake or a preamble.
 func (t *Transport) connect(ctx context.Context, to Target) (_ *conn, err error) {
 	endpoints := []string{to.Endpoint}
 	if to.Endpoint == "" {
@@ -126,12 +128,12 @@ func (t *Transport) connect(ctx context.Context, to Target) (_ *conn, err error)
 	}
 	raw, err := dialAny(ctx, t.cfg.Network, endpoints)
 	if ctx.Err() != nil && err != nil {
-		err = context.Cause(ctx) // says more than "operation was canceled"
+		err = context.Cause(ctx) // more informative than "operation was canceled"
 	}
 	if err != nil {
 		return nil, err
 	}
-	c, err := t.dialled(raw)
+	c, err := t.addDialed(raw)
 	if err == nil {
 		c.setPeer(peer)
 	}
@@ -158,16 +160,16 @@ func (t *Transport) tryDial(ctx context.Context, to Target, kind byte) (*conn, H
 	}
 	ctx, stop := to.limit(ctx, trips)
 	defer stop()
-	var answer frame
+	var response frame
 	err = withContext(ctx, c, func() (err error) {
-		answer, err = t.handshake(c, to.Member, kind)
+		response, err = t.handshake(c, to.Member, kind)
 		return err
 	})
 	if err != nil {
 		c.Close()
 		return nil, Hello{}, explainTLS(err)
 	}
-	hello, err := answer.answered(address)
+	hello, err := response.parseResponse(address)
 	if err == nil {
 		err = to.Member.check(hello)
 	}
@@ -186,11 +188,11 @@ func (t *Transport) tryDial(ctx context.Context, to Target, kind byte) (*conn, H
 	return c, hello, nil
 }
 
-// handshake sends the preamble and reads the answer.
+// handshake sends the preamble and reads the response.
 func (t *Transport) handshake(c *conn, to Member, kind byte) (frame, error) {
 	self := t.cfg.Self()
 	self.To = to
-	if kind != kindProbe && t.cfg.Credential != nil { // probes also go to addresses that strangers have named
+	if kind != kindProbe && t.cfg.Credential != nil { // probes also go to addresses from untrusted sources
 		self.Credential = t.cfg.Credential()
 	}
 	preamble, err := newFrame(kind, self)
@@ -200,9 +202,9 @@ func (t *Transport) handshake(c *conn, to Member, kind byte) (frame, error) {
 	if _, err := c.Write(preamble.bytes()); err != nil {
 		return frame{}, err
 	}
-	answer, err := readFrame(c)
+	response, err := readFrame(c)
 	if errors.Is(err, io.EOF) {
-		return frame{}, errors.New("it closed the connection without an answer")
+		return frame{}, errors.New("the node closed the connection without a response")
 	}
-	return answer, err
+	return response, err
 }

@@ -48,13 +48,13 @@ func TestTransport_RaftDial_WaitsForNode(t *testing.T) {
 func TestTransport_Refusal_Arrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		var asked []string
+		var request []string
 		m := memory.New()
 		open(t, "n1", m.Host("n1:1"), "n1:1", func(c *Config) {
 			c.Admit = func(channel string, from Hello) error {
 				mu.Lock()
 				defer mu.Unlock()
-				asked = append(asked, channel+" "+from.ID)
+				request = append(request, channel+" "+from.ID)
 				return errors.New("another cluster")
 			}
 		})
@@ -71,7 +71,7 @@ func TestTransport_Refusal_Arrives(t *testing.T) {
 				t.Errorf("got %+v", refused)
 			}
 		}
-		if got, want := fmt.Sprint(asked), "[raft n2 probe n2]"; got != want {
+		if got, want := fmt.Sprint(request), "[raft n2 probe n2]"; got != want {
 			t.Errorf("Admit was asked %s, want %s", got, want)
 		}
 	})
@@ -97,11 +97,11 @@ func TestTransport_OtherVersion(t *testing.T) {
 			m, _, _ := openPair(t)
 			c := connect(t, m, "n1:1")
 			conntest.Send(t, c, string(other.bytes()))
-			answer, err := readFrame(c)
+			response, err := readFrame(c)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := answer.answered("n1:1"); !strings.Contains(fmt.Sprint(err), "the other node speaks version 9") {
+			if _, err := response.parseResponse("n1:1"); !strings.Contains(fmt.Sprint(err), "received version 9") {
 				t.Errorf("answer: got %v", err)
 			}
 			conntest.WantEnd(t, c, io.EOF)
@@ -112,7 +112,7 @@ func TestTransport_OtherVersion(t *testing.T) {
 			m, n1, _ := openPair(t)
 			answerWith(t, m, "other:1", string(other.bytes()))
 			_, err := n1.Probe(soon(t), "other:1")
-			if !strings.Contains(fmt.Sprint(err), "the other node speaks version 9") {
+			if !strings.Contains(fmt.Sprint(err), "received version 9") {
 				t.Errorf("got %v", err)
 			}
 		})
@@ -130,11 +130,11 @@ func listen(t *testing.T, m *memory.Network, at string) net.Listener {
 
 // answerWith listens at an address, answers one connection with some bytes and
 // keeps it open until the test is over.
-func answerWith(t *testing.T, m *memory.Network, at, answer string) {
+func answerWith(t *testing.T, m *memory.Network, at, response string) {
 	l := listen(t, m, at)
 	go func() {
 		if c, err := l.Accept(); err == nil {
-			io.WriteString(c, answer)
+			io.WriteString(c, response)
 			<-t.Context().Done()
 			c.Close()
 		}
@@ -144,21 +144,21 @@ func answerWith(t *testing.T, m *memory.Network, at, answer string) {
 // Dialling what is no node ends in time and in an error that says what is wrong.
 func TestTransport_Dial_NoNode(t *testing.T) {
 	tests := map[string]struct {
-		answer string
-		want   string
-		after  time.Duration
+		response string
+		want     string
+		after    time.Duration
 	}{
-		"another server": {"HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak as a leasehold node", 0},
+		"another server": {"HTTP/1.1 400 Bad Request\r\n\r\n", "is not a leasehold node", 0},
 		"no answer":      {"", "context deadline exceeded", 3 * time.Second},
 		"half an answer": {magic + "\x01\x01\x00\x05", "context deadline exceeded", 3 * time.Second},
-		"no hello":       {magic + "\x01\x01\x00\x01{", "hello is not readable", 0},
-		"odd kind":       {magic + "\x01\x05\x00\x01{", "does not speak as a leasehold node", 0},
+		"no hello":       {magic + "\x01\x01\x00\x01{", "cannot decode the other node's hello", 0},
+		"odd kind":       {magic + "\x01\x05\x00\x01{", "is not a leasehold node", 0},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, n1, _ := openPair(t)
-				answerWith(t, m, "other:1", test.answer)
+				answerWith(t, m, "other:1", test.response)
 				start := time.Now()
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()
@@ -180,7 +180,7 @@ func TestTransport_Dial_NoNode(t *testing.T) {
 					c.Close()
 				}
 			}()
-			if _, err := n1.Probe(soon(t), "other:1"); !strings.Contains(fmt.Sprint(err), "closed the connection without an answer") {
+			if _, err := n1.Probe(soon(t), "other:1"); !strings.Contains(fmt.Sprint(err), "closed the connection without a response") {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -1,31 +1,31 @@
-// Package transport gives a node its one address, for everything: Raft between
-// the nodes, the questions that nodes ask each other, and HTTP for clients. The
-// leader's Raft address is then its URL, and there is one port to remember.
+// Package transport serves all traffic of a node on one address: Raft between nodes, probes between
+// nodes, and HTTP for clients. The leader's Raft address is therefore also its URL, and an operator
+// has only one port to configure.
 //
 //	                              first byte
 //	                    ┌─ not 0x00 ───────────────────▶ HTTP()   a net.Listener
 //	listener ─▶ accept ─┤
 //	                    └─ 0x00: preamble ┬─ "raft" ───▶ Raft()   a raft.StreamLayer
-//	                       Admit decides  ├─ "probe" ──▶ answered here, see Probe
-//	                                      └─ "join" ───▶ answered by Config.Join
+//	                       Admit decides  ├─ "probe" ──▶ handled here, see Probe
+//	                                      └─ "join" ───▶ handled by Config.Join
 //
-// Under TLS all this comes after a handshake, which begins with 0x16. In it the dialler says
-// by ALPN what it is: "leasehold/1" is a node, and has to show a certificate; everybody else
-// is a client. A transport with a certificate takes no node without one.
+// With TLS, a handshake (whose first byte is 0x16) comes before all of this. The dialer identifies
+// itself through ALPN: a node offers "leasehold/1" and must present a certificate, and any other
+// dialer is a client. A transport that has a certificate refuses nodes that have none.
 //
-// Four nouns:
+// Start reading at Transport.route in accept.go for incoming connections, and at Transport.dial in
+// dial.go for outgoing connections. The main types are:
 //
-//   - a [Transport] owns the listener and every connection made through it;
-//   - a [Hello] is what a node says of itself, in the preamble and in answers;
-//   - a [Probe] is a connection on which another node is asked for its Hello
-//     again and again;
-//   - a [Network] is what lies below: [TCP], or in tests a
-//     network in memory (transport/memory).
+//   - [Transport] owns the listener and every incoming and outgoing connection.
+//   - [Hello] is a node's description of itself: its identity, its term and more.
+//   - [Probe] is a connection on which a node repeatedly requests the Hello of another node.
+//   - [Network] is the underlying network: [TCP], or an in-memory network in tests (package
+//     transport/memory).
 //
 // # Protocol between nodes
 //
-// The dialler sends a preamble and waits for the answer before it sends
-// anything else. Both have one form:
+// The dialer first sends a frame called the preamble, which selects a channel (raft, probe or
+// join). It waits for the response before it sends anything else. All frames have the same format:
 //
 //	 0      1      2      3      4         5               6      7      8
 //	┌──────┬──────┬──────┬──────┬─────────┬───────────────┬─────────────┬────────┐
@@ -33,37 +33,38 @@
 //	│ magic                     │ 1       │ see below     │ big-endian  │ JSON   │
 //	└───────────────────────────┴─────────┴───────────────┴─────────────┴────────┘
 //
-//	preamble  kind 1 raft, 2 probe,    body: the dialler's Hello, and optionally
+//	preamble  kind 1 raft, 2 probe,    body: the dialer's Hello, and optionally
 //	               3 join                    "to": {"id": …, "incarnation": …}
-//	answer    kind 1 ok                body: the receiver's Hello
-//	          kind 2 refused           body: {"text": why, "from": Hello}
+//	response  kind 1 ok                body: the receiver's Hello
+//	          kind 2 refused           body: {"text": reason, "from": Hello}
 //
-// Neither HTTP nor TLS can begin with 0x00, so one byte decides, and it is the
-// only one that has to be put back for the HTTP server. Two bytes of length
-// bound every body to 64 KiB before anything is allocated. The form and the
-// place of the version are the same in every version, so that nodes which do
-// not understand each other can still say so.
+// Neither HTTP nor TLS can begin with 0x00, so the first byte identifies the protocol, and only
+// that byte has to be replayed to the HTTP server. The two-byte length limits every body to 64 KiB
+// before any memory is allocated. The frame format and the position of the version byte never
+// change, so nodes with incompatible versions can still report the mismatch.
 //
-// A preamble with "to" is meant for that [Member], and every other node refuses it. Addresses
-// change hands, so a response must never be credited to a member just because of its address.
+// A preamble with "to" is meant for that [Member], and every other node refuses it. An address can
+// pass from one node to another, so a response must never be attributed to a member only because it
+// came from the member's address.
 //
-// After an ok, a raft connection carries the bytes of raft.NetworkTransport. On
-// a probe connection the dialler sends questions of one byte, '?', and each is
-// answered by a frame of kind ok with a Hello that was sampled after the
-// question had come in:
+// After an ok, a raft connection carries the bytes of raft.NetworkTransport. On a probe connection
+// the dialer sends probe requests, each of which is the single byte '?'. The receiver responds with
+// an ok frame whose Hello was sampled after the request arrived:
 //
-//	dialler    preamble ─────▶         '?' ─────▶          '?' ─────▶
+//	dialer     preamble ─────▶         '?' ─────▶          '?' ─────▶
 //	receiver             ◀───── Hello      ◀───── Hello        ◀───── Hello
 //
-// On a join connection the receiver's Hello is followed by a second frame of kind ok, whose body
-// is an [Admission], and by the end.
+// On a join connection the receiver sends its Hello, then a second ok frame whose body is an
+// [Admission], and then closes the connection.
 //
 // # Limits
 //
-// A connection has 10 seconds to say what it is: the first byte for HTTP, the
-// whole preamble for a node. At most 1,024 connections may be in that state,
-// fewer where the process may open few files; one more closes the oldest of them, if
-// that is at least a second old.
-// Without TLS the transport does not authenticate peers. That is left to Admit, which sees the
-// credential in their preamble.
+// A new connection has 10 seconds to identify itself: a client must send its first byte, and a node
+// its whole preamble. Until then the connection is called unidentified. The limit for unidentified
+// connections is 1,024, or less if the process has a low limit on open files. At the limit, each
+// new connection closes the oldest unidentified connection, provided that the oldest has been open
+// for at least one second.
+//
+// Without TLS the transport does not authenticate peers. That is left to [Config.Admit], which
+// receives the credential in the peer's preamble.
 package transport

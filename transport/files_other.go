@@ -4,5 +4,5 @@ package transport
 
 import "math"
 
-// openFiles is how many file descriptors this process may have.
+// openFiles returns the maximum number of file descriptors that this process may have open.
 func openFiles() int { return math.MaxInt32 }

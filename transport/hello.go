@@ -1,40 +1,41 @@
 package transport
 
-// Hello is what a node says of itself when another connects to it, and in
-// answer to every probe.
+// Hello is a node's description of itself. Both nodes send a Hello when they connect, and a node
+// sends its current Hello in response to every probe.
 type Hello struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
-	// Incarnation is drawn at random when a data folder is first used. A node
-	// that comes back with another one has lost its memory.
+	// Incarnation is a random value that is chosen when a data directory is first used. A node that
+	// comes back with a different incarnation has lost its data.
 	Incarnation string `json:"incarnation"`
-	// ClusterID is empty while the node knows of no cluster.
+	// ClusterID is empty until the node knows its cluster.
 	ClusterID string `json:"cluster_id,omitempty"`
-	// Listed is the list of first members, as id to address: the one that the
-	// cluster was formed with, before that the one that the node was started with.
-	// Nil if it knows none.
+	// Listed maps the IDs of the initial members to their addresses. It is the list that the
+	// cluster was formed with or, before the cluster is formed, the list that the node was started
+	// with. It is nil if the node has neither list.
 	Listed map[string]string `json:"listed,omitempty"`
-	// Founders maps the ids of the first members to their incarnations, once the
-	// node has seen all of them. Nil before.
+	// Founders maps the IDs of the initial members to their incarnations. It is nil until the node
+	// has seen all initial members.
 	Founders map[string]string `json:"founders,omitempty"`
-	// MemberSince is the index of a configuration in which the node was a member: 1 for a
-	// first member. 0 if it is none yet, or runs a version that does not say.
+	// MemberSince is the log index of a configuration that includes the node, and 1 for an initial
+	// member. It is 0 if the node is not a member yet, or runs a version without this field.
 	MemberSince uint64 `json:"member_since,omitempty"`
-	// AddressSince is the index of a configuration that has the node at the address it has saved.
-	// It is 0 if the node does not know one.
+	// AddressSince is the log index of a configuration that lists the node at its saved address. It
+	// is 0 if the node knows no such configuration.
 	AddressSince uint64 `json:"address_since,omitempty"`
-	// MovingFrom is the address that the node has saved, if that is not Address.
+	// MovingFrom is the address saved in the node's data directory, if that differs from Address.
 	MovingFrom string `json:"moving_from,omitempty"`
-	// To is the member that the node means to reach. Only a preamble has it.
+	// To is the member that the dialer wants to reach. It is set only in a preamble.
 	To Member `json:"to,omitzero"`
-	// Credential is the result of [Config.Credential]. Only the preamble of a Raft or join connection has it.
+	// Credential is the result of [Config.Credential]. It is set only in the preamble of a Raft or
+	// join connection.
 	Credential string `json:"credential,omitempty"`
-	// Keys is the ID of the node's keys file. It is empty if the node has none, or runs a version
-	// that sends no Credential.
+	// Keys is the ID of the node's keys file. It is empty if the node has no keys file, or runs a
+	// version that sends no Credential.
 	Keys string `json:"keys,omitempty"`
-	// Formed: the node has Raft state, so it may have voted.
+	// Formed is true if the node has Raft state, which means that it may have voted.
 	Formed bool `json:"formed,omitempty"`
-	// Running: Raft runs, and Term and LastIndex are its own.
+	// Running is true if Raft is running on the node. Term and LastIndex then come from Raft.
 	Running   bool   `json:"running,omitempty"`
 	Term      uint64 `json:"term,omitempty"`
 	LastIndex uint64 `json:"last_index,omitempty"`
@@ -42,12 +43,13 @@ type Hello struct {
 	Marks []Mark `json:"marks,omitempty"`
 	// Unreachable lists the IDs of the members that do not respond to the node's probes.
 	Unreachable []string `json:"unreachable,omitempty"`
-	// Crash is set for a moment after the node has found its leader gone. Older versions never set it.
+	// Crash is set for a short time after the node has detected that its leader crashed. Older
+	// versions never set it.
 	Crash *CrashReport `json:"crash,omitempty"`
 }
 
-// CrashReport says that the leader of Term has closed all its connections to a follower, and refuses
-// new ones.
+// CrashReport is a follower's report that the leader of Term has closed all its connections to the
+// follower and refuses new connections.
 type CrashReport struct {
 	Term uint64 `json:"term"`
 	// LastTerm and LastIndex identify the last entry in the follower's log.

@@ -2,16 +2,16 @@ package transport
 
 import "time"
 
-// idleTimeoutConn is a connection whose deadline bounds how long nothing moves, not the whole
-// of what is sent. Raft sets one deadline for a message and its answer. A message to a
-// node that has fallen behind carries hundreds of entries, and a slow link needs longer
-// for them; sent again from the start each time, they would never arrive.
+// idleTimeoutConn is a connection whose deadline limits the time without progress instead of the
+// total time. Raft sets a single deadline for a request and its response. A request to a lagging
+// follower carries hundreds of entries, and on a slow link it can take longer than that deadline.
+// Each retry would start from the beginning, so the entries would never arrive.
 type idleTimeoutConn struct {
 	*conn
-	timeout time.Duration // of the latest deadline, 0 if there is none
+	timeout time.Duration // duration of the most recent deadline, or 0 if there is no deadline
 }
 
-// bytesPerDeadline is how many bytes must pass within a deadline.
+// bytesPerDeadline is how many bytes must be written before the deadline is extended.
 const bytesPerDeadline = 16 << 10
 
 func (c *idleTimeoutConn) SetDeadline(t time.Time) error {
@@ -22,7 +22,7 @@ func (c *idleTimeoutConn) SetDeadline(t time.Time) error {
 	return c.conn.SetDeadline(t)
 }
 
-// Write moves the deadline with each piece that the network has taken.
+// Write writes p in chunks and extends the deadline after each chunk.
 func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		var n int

@@ -1,7 +1,7 @@
 package transport
 
-// ConnectedFrom reports whether a connection that the node with this ID has dialed is open. A
-// connection counts until its user here has closed it, not just until the other side has.
+// ConnectedFrom reports whether the node with the given ID has an open connection to this node. A
+// connection counts as open until it is closed locally, even if the peer has already closed it.
 func (t *Transport) ConnectedFrom(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -9,7 +9,8 @@ func (t *Transport) ConnectedFrom(id string) bool {
 }
 
 // Disconnects returns a channel that receives a value after [Transport.ConnectedFrom] has become
-// false for some node. It is meant for one receiver, and several such events may yield one value.
+// false for some node. The channel is meant for one receiver. Several disconnects may be merged
+// into one value.
 func (t *Transport) Disconnects() <-chan struct{} { return t.disconnects }
 
 // addInbound records which node has dialed a connection.

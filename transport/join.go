@@ -6,37 +6,40 @@ import (
 	"fmt"
 )
 
-// Admission is the answer to a node that asks to become a member.
+// Admission is the response to a join request, in which a node asks to become a member.
 type Admission struct {
-	// Index of the configuration in which it is one, 0 if it is none.
+	// Index is the log index of a configuration that includes the joining node, or 0 if the node is
+	// not a member.
 	Index uint64 `json:"index,omitempty"`
-	// Term is the responding node's term, read after it knew that configuration to be committed.
+	// Term is the responding node's term, read after that node knew that the configuration at Index
+	// was committed.
 	Term uint64 `json:"term,omitempty"`
 	// LogTerm is the term of a committed entry at or after Index.
 	LogTerm uint64 `json:"log_term,omitempty"`
-	// Leader is the address of the node to ask instead.
+	// Leader is the address of the node to which the request should be sent instead.
 	Leader string `json:"leader,omitempty"`
-	// Waiting says what has to happen first, for people.
+	// Waiting is a human-readable description of what must happen before the node can join.
 	Waiting string `json:"waiting,omitempty"`
-	// Pending is set if the responding node's log has the move that was asked for.
+	// Pending is set if the responding node's log contains the requested address change.
 	Pending *PendingMove `json:"pending,omitempty"`
 }
 
-// PendingMove describes a log entry that moves a member, and is not known to be committed.
+// PendingMove describes a log entry that changes a member's address (a move) and is not yet known
+// to be committed.
 type PendingMove struct {
 	Index uint64 `json:"index"`
-	// Term is the responding node's current term, in which its log ends.
+	// Term is the responding node's current term. The last entry of its log has this term.
 	Term uint64 `json:"term"`
-	// StoredBy lists voters that had stored the move and an entry of Term before they left Term. It
-	// never lists the moving member itself.
+	// StoredBy lists voters that stored both the move and an entry of Term before they advanced to
+	// a later term. It never lists the moving member itself.
 	StoredBy []string `json:"stored_by"`
 	// Majority is the number of voters that make a majority.
 	Majority int `json:"majority"`
 }
 
-// Join asks the node at address to make this one a member, within ctx and 10 seconds at
-// most. It also returns what that node says of itself. After any error this node may be a
-// member all the same; asking again tells.
+// Join asks the node at address to add this node to the cluster, and also returns the remote node's
+// Hello. It gives up when ctx ends, or after 10 seconds. After an error, this node may or may not
+// have become a member; retry to find out.
 func (t *Transport) Join(ctx context.Context, address string) (Admission, Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -46,22 +49,23 @@ func (t *Transport) Join(ctx context.Context, address string) (Admission, Hello,
 		return a, hello, err
 	}
 	defer c.Close()
-	var answer frame
+	var response frame
 	err = withContext(ctx, c, func() (err error) {
-		answer, err = readFrame(c)
+		response, err = readFrame(c)
 		return err
 	})
 	if err == nil {
-		err = json.Unmarshal(answer.body, &a)
+		err = json.Unmarshal(response.body, &a)
 	}
 	if err != nil {
-		return Admission{}, hello, fmt.Errorf("no answer from node at %s: %w", address, err)
+		return Admission{}, hello, fmt.Errorf("no response from node at %s: %w", address, err)
 	}
 	return a, hello, nil
 }
 
-// answerJoin answers on a connection that has got this node's Hello, and closes it.
-func (t *Transport) answerJoin(c *conn, from Hello) error {
+// serveJoin sends the Admission and closes the connection. The caller has already sent this node's
+// Hello.
+func (t *Transport) serveJoin(c *conn, from Hello) error {
 	defer c.Close()
 	f, err := newFrame(kindOK, t.cfg.Join(t.ctx, from))
 	if err != nil {

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// subListener is a listener that is handed its connections by the transport.
+// subListener is a net.Listener that receives its connections from Transport.route.
 type subListener struct {
 	addr   net.Addr
-	conns  chan net.Conn // unbuffered, so that none is stranded by Close
+	conns  chan net.Conn // unbuffered, so that Close cannot leak a queued connection
 	closed chan struct{}
 	once   sync.Once
 }
@@ -21,8 +21,8 @@ func newSubListener(addr net.Addr) *subListener {
 	return &subListener{addr: addr, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-// Accept returns the next connection; net.ErrClosed once the listener, or its
-// transport, is closed.
+// Accept returns the next connection. It returns net.ErrClosed once the listener or its transport
+// is closed.
 func (l *subListener) Accept() (net.Conn, error) {
 	if l.isClosed() {
 		return nil, net.ErrClosed
@@ -35,8 +35,8 @@ func (l *subListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept. Connections that were accepted stay open; the transport
-// and its other listener go on.
+// Close makes all current and future Accept calls fail. It does not affect connections that were
+// already accepted, the transport, or the transport's other listener.
 func (l *subListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
@@ -53,9 +53,8 @@ func (l *subListener) isClosed() bool {
 	}
 }
 
-// deliver passes a connection on, free of the deadlines that it was received
-// under. It fails if nobody accepts it in time; the connection is then the
-// caller's to close.
+// deliver clears the connection's deadlines and hands it to an Accept call. It fails if no Accept
+// call takes the connection in time, and the caller must then close the connection.
 func (l *subListener) deliver(c net.Conn) error {
 	if err := c.SetDeadline(time.Time{}); err != nil {
 		return err
@@ -68,6 +67,6 @@ func (l *subListener) deliver(c net.Conn) error {
 	case <-l.closed:
 		return net.ErrClosed
 	case <-timer.C:
-		return errors.New("nobody accepted it for " + handshakeTimeout.String())
+		return errors.New("the connection was not accepted within " + handshakeTimeout.String())
 	}
 }

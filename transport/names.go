@@ -10,29 +10,31 @@ import (
 	"time"
 )
 
-// Resolver is implemented by a [Network] that has host names. The transport then looks names up
-// itself, so that a slow name server does not use up the time allowed for a connection.
+// Resolver is implemented by a [Network] that supports host names. The transport then resolves
+// names in a separate step, so that a slow name server does not use up the time allowed for
+// connecting.
 type Resolver interface {
 	// LookupHost returns the IP addresses of a host, like [net.Resolver.LookupHost].
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
 const (
-	// lookupTimeout allows for several name servers that are down, at 5 seconds each.
+	// lookupTimeout is long enough to skip several unresponsive name servers, at 5 seconds each.
 	lookupTimeout = 30 * time.Second
-	// lookupPatience is how long a dial waits for a fresh result before it uses the previous one.
-	lookupPatience = 100 * time.Millisecond
-	// maxNames bounds the cache, because names also come from the hellos of other nodes.
+	// freshLookupWait is how long a dial waits for a fresh result before it uses the cached result.
+	freshLookupWait = 100 * time.Millisecond
+	// maxNames limits the size of the cache, because host names also come from other nodes.
 	maxNames = 256
 	// nextEndpointAfter is how long a dial waits for one IP address before it also tries the next.
 	nextEndpointAfter = 100 * time.Millisecond
 )
 
-// names remembers the latest result for each host name.
+// names caches the latest DNS result for each host name.
 //
-// Every dial starts a lookup, or shares the one in progress. A lookup continues after its callers
-// have given up, so only the first dials to a name depend on the speed of the name server. An
-// outdated IP address is harmless, because the preamble names the member that a dial is meant for.
+// Every dial starts a lookup, or shares the lookup that is in progress. A lookup continues after
+// its callers have given up, so only the first dials to a name depend on the speed of the name
+// server. An outdated IP address is harmless, because the preamble names the member that a dial is
+// meant for.
 type names struct {
 	mu     sync.Mutex // guards byHost and the fields of its values
 	byHost map[string]*name
@@ -41,12 +43,12 @@ type names struct {
 type name struct {
 	ips []string
 	err error
-	// done is closed when the lookup in progress ends. It is nil if there is none.
+	// done is closed when the lookup in progress ends. It is nil if no lookup is in progress.
 	done chan struct{}
 }
 
-// Resolve returns the endpoints (IP address and port) that an address stands for, within ctx and
-// 10 seconds at most. An address without a host name is its own only endpoint.
+// Resolve returns the endpoints (IP address and port) of an address. It gives up when ctx ends, or
+// after 10 seconds. An address without a host name is returned unchanged as the only endpoint.
 func (t *Transport) Resolve(ctx context.Context, address string) ([]string, error) {
 	resolver, hasNames := t.cfg.Network.(Resolver)
 	host, port, err := net.SplitHostPort(address)
@@ -54,13 +56,13 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 		return []string{address}, nil
 	}
 	entry, done, known := t.names.refresh(t.ctx, resolver, host)
-	patience := handshakeTimeout
+	maxWait := handshakeTimeout
 	if known {
-		patience = lookupPatience
+		maxWait = freshLookupWait
 	}
 	select {
 	case <-done:
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 	case <-ctx.Done():
 	}
 	t.names.mu.Lock()
@@ -75,8 +77,8 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	return endpoints, entry.err
 }
 
-// refresh makes sure that a lookup of host is in progress. It reports whether an earlier lookup
-// has left a result.
+// refresh starts a lookup of host unless a lookup is already in progress. It reports whether the
+// result of an earlier lookup is cached.
 func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ *name, done <-chan struct{}, known bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -102,7 +104,8 @@ func (n *names) lookUp(ctx context.Context, resolver Resolver, host string, entr
 	dnsErr, _ := errors.AsType[*net.DNSError](err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	// The known addresses outlast a failure of the name server, but not its word that the name is gone.
+	// Keep the cached addresses if the name server fails, but not if it reports that the name no
+	// longer exists.
 	if err == nil || len(entry.ips) == 0 || dnsErr != nil && dnsErr.IsNotFound {
 		entry.ips, entry.err = ips, err
 	}
@@ -111,7 +114,7 @@ func (n *names) lookUp(ctx context.Context, resolver Resolver, host string, entr
 }
 
 // dialAny returns the first connection that succeeds, or else the error of the first endpoint. It
-// starts on the next endpoint when an attempt fails or is slow (as in RFC 8305).
+// dials the next endpoint as soon as an attempt fails or is slow (as in RFC 8305).
 func dialAny(ctx context.Context, network Network, endpoints []string) (net.Conn, error) {
 	if len(endpoints) == 1 {
 		return network.Dial(ctx, endpoints[0])

@@ -6,20 +6,18 @@ import (
 	"time"
 )
 
-// Network is how nodes reach each other: [TCP], or a network in
-// memory in tests.
-// Its connections behave as those of TCP do.
+// Network is the underlying network between nodes: [TCP], or an in-memory network in tests. Its
+// connections must behave like TCP connections.
 type Network interface {
-	// Listen binds an address. The error is that of the network, and is
-	// syscall.EADDRINUSE if another listener has the address.
+	// Listen binds an address. The error wraps syscall.EADDRINUSE if the address is already in use.
 	Listen(address string) (net.Listener, error)
-	// Dial connects, or gives up with an error when ctx ends.
+	// Dial connects to an address. It fails if ctx ends first.
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// keepAlive finds out in 30 seconds that the host at the other end is gone. A
-// host that lost its power says no goodbye, and both a probe that waits for its
-// next question and a client's waiting request are silent for long.
+// keepAlive detects a dead remote host within 30 seconds. A host that loses power does not close
+// its connections. Silence alone proves nothing, because idle probe connections and the requests of
+// waiters are also silent for a long time.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 
 type tcp struct{}
@@ -29,8 +27,8 @@ var (
 	_ Resolver = tcp{}
 )
 
-// TCP is the network of the operating system. Small packets leave at once
-// (TCP_NODELAY, which is Go's default), and hosts that vanished are noticed.
+// TCP returns the operating system's TCP network. Its connections send small packets immediately
+// (TCP_NODELAY, which is Go's default) and use keep-alives to detect dead hosts.
 func TCP() Network { return tcp{} }
 
 func (tcp) Listen(address string) (net.Listener, error) {

@@ -119,8 +119,8 @@ func TestProbe_Ask_OneAtATime(t *testing.T) {
 		first := make(chan error)
 		go func() { _, err := p.Ask(soon(t)); first <- err }()
 		synctest.Wait()
-		if _, err := p.Ask(soon(t)); !errors.Is(err, errAsking) {
-			t.Errorf("second Ask: got %v, want %v", err, errAsking)
+		if _, err := p.Ask(soon(t)); !errors.Is(err, errConcurrentAsk) {
+			t.Errorf("second Ask: got %v, want %v", err, errConcurrentAsk)
 		}
 		if err := <-first; err != nil {
 			t.Errorf("first Ask: %v", err)
@@ -141,15 +141,15 @@ func TestProbe_Close_EndsAsk(t *testing.T) {
 				m, n1, _ := openPair(t)
 				p := probe(t, n1, "n2:1")
 				m.Cut("n1:1", "n2:1")
-				asked := make(chan error)
-				go func() { _, err := p.Ask(context.Background()); asked <- err }()
+				request := make(chan error)
+				go func() { _, err := p.Ask(context.Background()); request <- err }()
 				synctest.Wait()
 				for range 2 {
 					if err := closeIt(n1, p); err != nil {
 						t.Errorf("Close: %v", err)
 					}
 				}
-				if err := <-asked; !errors.Is(err, net.ErrClosed) {
+				if err := <-request; !errors.Is(err, net.ErrClosed) {
 					t.Errorf("Ask: got %v, want net.ErrClosed", err)
 				}
 			})
@@ -185,7 +185,7 @@ func TestTransport_ProbeAnswers_NotRead(t *testing.T) {
 		m.Cut("n2:1", "n1:1")
 		questions := make([]byte, 32<<10)
 		for i := range questions {
-			questions[i] = question
+			questions[i] = probeRequest
 		}
 		if _, err := p.conn.Write(questions); err != nil {
 			t.Fatal(err)

@@ -15,15 +15,15 @@ import (
 // tlsHandshake is the first byte of every TLS connection.
 const tlsHandshake = 0x16
 
-// errPlainNode refuses a node that would speak in the clear.
-var errPlainNode = errors.New("the nodes of this cluster speak TLS with each other; start this one with --tls-cert, --tls-key and --tls-ca too")
+// errPlainNode is the reason for refusing a node that connects without TLS.
+var errPlainNode = errors.New("this cluster requires TLS between nodes; start the connecting node with --tls-cert, --tls-key and --tls-ca")
 
-// acceptTLS has the other side choose by ALPN what it is: a node, which has to show a
-// certificate, or a client.
+// acceptTLS performs the server side of the TLS handshake. The negotiated ALPN protocol shows
+// whether the peer is a node, which must present a certificate, or a client.
 func (c *conn) acceptTLS(ctx context.Context, own *certs.Node) (isNode bool, err error) {
 	c.secure = tls.Server(socket{c}, own.Server())
 	if err := c.secure.HandshakeContext(ctx); err != nil {
-		return false, fmt.Errorf("no TLS: %w", err)
+		return false, fmt.Errorf("TLS handshake failed: %w", err)
 	}
 	isNode = c.secure.ConnectionState().NegotiatedProtocol == certs.Protocol
 	c.closeNotify = !isNode
@@ -33,7 +33,8 @@ func (c *conn) acceptTLS(ctx context.Context, own *certs.Node) (isNode bool, err
 	return isNode, nil
 }
 
-// dialTLS has the connection begin with a handshake, if the nodes speak TLS.
+// dialTLS adds the client side of TLS to the connection, unless own is nil. The handshake happens
+// on the first write.
 func (c *conn) dialTLS(own *certs.Node, address string) error {
 	if own == nil {
 		return nil
@@ -51,7 +52,7 @@ func (c *conn) dialTLS(own *certs.Node, address string) error {
 	return nil
 }
 
-// recheckPeriod is how often the certificates of connected nodes are checked again.
+// recheckPeriod is how often the certificates of connected nodes are verified again.
 const recheckPeriod = time.Second
 
 // closeUntrusted closes the connections, incoming and outgoing, to nodes whose certificate has
@@ -83,18 +84,19 @@ func (t *Transport) closeUntrusted() {
 	}
 }
 
-// explainTLS says of an answer that is no TLS what it means between nodes.
+// explainTLS replaces the error that a plaintext response causes in a TLS handshake with a message
+// that says how to fix the configuration.
 func explainTLS(err error) error {
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-		return errors.New("it speaks no TLS; start it with --tls-cert, --tls-key and --tls-ca too")
+		return errors.New("the node does not use TLS; start it with --tls-cert, --tls-key and --tls-ca")
 	}
 	return err
 }
 
-// Encrypted reports whether the connection is under TLS.
+// Encrypted reports whether the connection uses TLS.
 func (c *conn) Encrypted() bool { return c.secure != nil }
 
-// socket is a conn below its TLS.
+// socket gives the TLS layer access to the raw bytes of a conn.
 type socket struct{ *conn }
 
 func (s socket) Read(p []byte) (int, error)  { return s.readSocket(p) }

@@ -96,8 +96,8 @@ func TestTransport_TLS_Strangers(t *testing.T) {
 			to   string
 			want string
 		}{
-			{plain, "n1:1", "the nodes of this cluster speak TLS with each other"},
-			{n1, "n2:1", "it speaks no TLS"},
+			{plain, "n1:1", "this cluster requires TLS between nodes"},
+			{n1, "n2:1", "the node does not use TLS"},
 			{foreign, "n1:1", "unknown authority"},
 			{n1, "n3:1", "unknown authority"},
 		} {
@@ -126,8 +126,8 @@ func TestTransport_TLS_Strangers(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, _ = c.Write(preamble.bytes()) // it may be refused before
-			if answer, err := readFrame(c); err == nil {
-				t.Errorf("as %q: a stranger was answered %s", protocols, answer.body)
+			if response, err := readFrame(c); err == nil {
+				t.Errorf("as %q: a stranger was answered %s", protocols, response.body)
 			}
 			c.Close()
 		}

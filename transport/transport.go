@@ -18,62 +18,61 @@ import (
 	"leasehold/transport/faulty"
 )
 
-// Config of a [Transport]. Address, Network, Self and Admit are required.
+// Config configures a [Transport]. Address, Network, Self and Admit are required.
 type Config struct {
-	// Address is what peers and clients dial, host:port. Port 0 with an empty
-	// Bind stands for whatever port was free; see [Transport.Addr].
+	// Address is the host:port that peers and clients dial. If the port is 0 and Bind is empty, the
+	// system chooses a free port; see [Transport.Addr].
 	Address string
-	// Bind is where to listen; empty means Address.
+	// Bind is the address to listen on. It defaults to Address.
 	Bind    string
 	Network Network
-	// Self returns this node's current Hello. It is called for every preamble
-	// and every answer, from several goroutines, and must not block.
+	// Self returns this node's current Hello. It is called for every preamble and every response.
+	// It must be safe for concurrent use and must not block.
 	Self func() Hello
-	// Credential returns a secret for the Admit of other nodes. It may be nil.
+	// Credential returns a secret that other nodes check in their Admit function. It may be nil.
 	Credential func() string
-	// Admit says whether the peer that sent this Hello may use the channel,
-	// [ChannelRaft], [ChannelProbe] or [ChannelJoin]. The text of an error is sent to the peer.
-	// It is called from several goroutines and must not block.
+	// Admit returns nil if the peer that sent the Hello may use the channel, which is
+	// [ChannelRaft], [ChannelProbe] or [ChannelJoin]. Otherwise the text of the error is sent to
+	// the peer. Admit must be safe for concurrent use and must not block.
 	Admit func(channel string, from Hello) error
-	// Expect says whether a node that was dialled is the one that was meant. May be nil.
+	// Expect returns an error if a dialed node is not the intended node. It may be nil.
 	Expect func(channel, address string, h Hello) error
-	// Join answers a node that asks to become a member. May be nil.
+	// Join handles the request of a node that wants to become a member. It may be nil.
 	Join func(ctx context.Context, from Hello) Admission
-	// TLS has the certificate of this node. Without one it speaks in the clear, and with
-	// it to no node that does.
+	// TLS holds this node's certificate. If it is nil, all traffic is plaintext. Otherwise all
+	// connections to and from other nodes must use TLS.
 	TLS *certs.Node
-	// Lab has the faults of the links, in a lab. Else it is nil.
+	// Lab supplies the injected link faults in lab mode. Otherwise it is nil.
 	Lab *lab.Injector
 	// Logger may be nil.
 	Logger hclog.Logger
 }
 
-// Transport owns a node's address and all connections that come in there or
-// that were dialled through it.
+// Transport owns a node's listener and all of the node's incoming and outgoing connections.
 type Transport struct {
 	cfg      Config
 	listener net.Listener
-	addr     address // advertised
+	addr     address // the advertised address
 	raft     *subListener
 	http     *subListener
 	warnings warnings
 	names    names
-	links    *faulty.Links // nil but in a lab
+	links    *faulty.Links // nil outside lab mode
 
 	disconnects chan struct{} // buffered 1; see Disconnects
 
-	// ctx ends when Close begins, and with it dials and pauses.
+	// ctx is canceled when Close begins, which interrupts dials and retry delays.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	wg     sync.WaitGroup // the accept loop, and a goroutine for each arrival and each probe
+	wg     sync.WaitGroup // the accept loop, closeUntrusted, and the handlers of incoming connections
 
-	mu     sync.Mutex // guards what follows, and is never held while waiting
+	mu     sync.Mutex // guards the fields below; never held while waiting
 	closed bool
 	conns  map[*conn]struct{}
-	// undecided holds, oldest first, each *conn that came in and has not yet said
-	// what it is.
-	undecided *list.List
-	inbound   map[string]int // number of open connections that each node has dialed, by ID
+	// unidentified holds each incoming *conn that has not yet identified itself as a client or a
+	// node, oldest first.
+	unidentified *list.List
+	inbound      map[string]int // number of open connections that each node has dialed, by ID
 }
 
 // Open binds the address and starts to accept connections.
@@ -92,7 +91,7 @@ func Open(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg: cfg, listener: listener, addr: advertised(cfg, listener),
 		warnings: warnings{logger: cfg.Logger},
-		conns:    make(map[*conn]struct{}), undecided: list.New(),
+		conns:    make(map[*conn]struct{}), unidentified: list.New(),
 		inbound: make(map[string]int), disconnects: make(chan struct{}, 1),
 		links: faulty.New(cfg.Lab, func() map[string]string { return cfg.Self().Listed }),
 	}
@@ -107,13 +106,13 @@ func Open(cfg Config) (*Transport, error) {
 
 func bindError(bind string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("cannot listen on %s: another process on this machine already does: %w", bind, err)
+		return fmt.Errorf("cannot listen on %s: another process on this machine is listening there: %w", bind, err)
 	}
 	return fmt.Errorf("cannot listen on %s: %w", bind, err)
 }
 
-// advertised is the address of the configuration, unless that leaves the choice
-// of the port to the system.
+// advertised returns the configured address, or the listener's address if the configuration lets
+// the system choose the port.
 func advertised(cfg Config, l net.Listener) address {
 	if _, port, err := net.SplitHostPort(cfg.Address); err == nil && port == "0" && cfg.Bind == "" {
 		return address{l.Addr().Network(), l.Addr().String()}
@@ -121,21 +120,19 @@ func advertised(cfg Config, l net.Listener) address {
 	return address{l.Addr().Network(), cfg.Address}
 }
 
-// Addr is the advertised address.
+// Addr returns the advertised address.
 func (t *Transport) Addr() net.Addr { return t.addr }
 
-// HTTP is the listener of the connections that clients make. Its Addr is the
-// one that was bound.
+// HTTP returns the listener for client connections. Its Addr is the bound address.
 func (t *Transport) HTTP() net.Listener { return t.http }
 
-// Raft is the stream layer for raft.NetworkTransport. Its Addr is the
-// advertised one. Closing it ends its Accept only; [Transport.Close] ends its
-// connections.
+// Raft returns the stream layer for raft.NetworkTransport. Its Addr is the advertised address.
+// Closing the layer only stops Accept; [Transport.Close] closes the connections.
 func (t *Transport) Raft() raft.StreamLayer { return raftLayer{t.raft, t} }
 
-// Close ends the listener, both listeners made from it and every connection
-// that came in or was dialled, and waits until its goroutines have returned. It
-// must not be called from Self or Admit. Further calls do nothing but wait.
+// Close closes the listener, the HTTP and Raft listeners, and every connection, and waits for the
+// transport's goroutines to return. Further calls only wait. Close must not be called from
+// Config.Self or Config.Admit.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	first := !t.closed
@@ -161,9 +158,9 @@ func (t *Transport) Close() error {
 	return err
 }
 
-// dialled takes charge of a connection that this node made. It fails with
-// net.ErrClosed, and closes it, if the transport is closed.
-func (t *Transport) dialled(raw net.Conn) (*conn, error) {
+// addDialed registers an outgoing connection. If the transport is closed, it closes the connection
+// and returns net.ErrClosed.
+func (t *Transport) addDialed(raw net.Conn) (*conn, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -176,14 +173,15 @@ func (t *Transport) dialled(raw net.Conn) (*conn, error) {
 	return c, nil
 }
 
-// accepted takes charge of a connection that came in, and has f deal with it on
-// a goroutine of its own. It reports whether another one had to go for it.
+// addAccepted registers an incoming connection and runs f for it on a new goroutine. It reports
+// whether another connection was closed to make room.
 //
-// Of too many undecided connections the oldest goes: an honest client speaks at
-// once, so it is the least likely to be one. Closing the newest instead would
-// let 1,024 silent connections keep everybody out. One that has only just come is
-// not closed: it may have spoken, and nobody has listened yet.
-func (t *Transport) accepted(raw net.Conn, f func(*conn)) (crowded bool) {
+// If there are too many unidentified connections, the oldest is closed. A real client sends its
+// first bytes immediately, so the oldest connection is the least likely to be a real client.
+// Closing the newest instead would let 1,024 silent connections lock everyone out. A connection
+// younger than minUnidentifiedAge is never closed, because its bytes may have arrived without
+// having been read yet.
+func (t *Transport) addAccepted(raw net.Conn, f func(*conn)) (evicted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -191,22 +189,22 @@ func (t *Transport) accepted(raw net.Conn, f func(*conn)) (crowded bool) {
 		return false
 	}
 	now := time.Now()
-	if t.undecided.Len() >= maxUndecided {
-		oldest := t.undecided.Front().Value.(*conn)
-		if crowded = now.Sub(oldest.since) >= minUndecidedAge; crowded {
-			t.decidedLocked(oldest)
-			oldest.Conn.Close() // its own goroutine notices and does the rest
+	if t.unidentified.Len() >= maxUnidentified {
+		oldest := t.unidentified.Front().Value.(*conn)
+		if evicted = now.Sub(oldest.since) >= minUnidentifiedAge; evicted {
+			t.removeUnidentifiedLocked(oldest)
+			oldest.Conn.Close() // its goroutine gets a read error and cleans up
 		}
 	}
 	c := t.newConn(raw)
-	c.place = t.undecided.PushBack(c)
+	c.listEntry = t.unidentified.PushBack(c)
 	t.conns[c] = struct{}{}
 	t.wg.Go(func() { f(c) })
-	return crowded
+	return evicted
 }
 
-// Connections counts those with clients, and with other nodes. One that has not said what
-// it is counts as that of a client.
+// Connections returns the number of open connections with clients and with other nodes. An
+// unidentified connection counts as a client connection.
 func (t *Transport) Connections() (clients, nodes int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -218,26 +216,26 @@ func (t *Transport) Connections() (clients, nodes int) {
 	return len(t.conns) - nodes, nodes
 }
 
-// decided notes that the connection has said what it is.
-func (t *Transport) decided(c *conn, withNode bool) {
+// markIdentified records whether the peer of a connection is a node or a client.
+func (t *Transport) markIdentified(c *conn, withNode bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.withNode = withNode
-	t.decidedLocked(c)
+	t.removeUnidentifiedLocked(c)
 }
 
-func (t *Transport) decidedLocked(c *conn) {
-	if c.place != nil {
-		t.undecided.Remove(c.place)
-		c.place = nil
+func (t *Transport) removeUnidentifiedLocked(c *conn) {
+	if c.listEntry != nil {
+		t.unidentified.Remove(c.listEntry)
+		c.listEntry = nil
 	}
 }
 
-// remove forgets a connection that its user has closed.
+// remove unregisters a connection that is being closed.
 func (t *Transport) remove(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.decidedLocked(c)
+	t.removeUnidentifiedLocked(c)
 	t.removeInboundLocked(c)
 	delete(t.conns, c)
 }

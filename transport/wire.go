@@ -10,67 +10,66 @@ import (
 	"strings"
 )
 
-// The channels that a preamble can ask for, as Config.Admit gets to see them.
+// These are the channels that a preamble can request, as they are passed to Config.Admit.
 const (
 	ChannelRaft  = "raft"
 	ChannelProbe = "probe"
 	ChannelJoin  = "join"
 )
 
-// magic begins every frame. Its first byte can begin neither an HTTP request
-// (a letter) nor a TLS handshake (0x16).
+// magic begins every frame. Its first byte differs from the first byte of an HTTP request (a
+// letter) and of a TLS handshake (0x16).
 const magic = "\x00LSH"
 
-// version of the protocol in doc.go.
+// version is the version of the protocol that doc.go describes.
 const version = 1
 
-// Kinds of a preamble.
+// These are the frame kinds of a preamble.
 const (
 	kindRaft  byte = 1
 	kindProbe byte = 2
 	kindJoin  byte = 3
 )
 
-// Kinds of an answer.
+// These are the frame kinds of a response.
 const (
 	kindOK      byte = 1
 	kindRefused byte = 2
 )
 
-// question asks for a fresh Hello on a probe connection.
-const question byte = '?'
+// probeRequest is the byte that requests a fresh Hello on a probe connection.
+const probeRequest byte = '?'
 
 const (
 	headerLen  = len(magic) + 4
 	maxBody    = math.MaxUint16
-	maxRefusal = 1024 // bytes of a refusal's text that are sent
+	maxRefusal = 1024 // a refusal's text is truncated to this many bytes
 )
 
-// errNotNode: the bytes are not those of a leasehold node.
-var errNotNode = errors.New("what is there does not speak as a leasehold node")
+// errNotNode means that the received bytes do not follow the protocol between nodes.
+var errNotNode = errors.New("the peer is not a leasehold node")
 
-// frame is a preamble or an answer.
+// frame is a preamble or a response.
 type frame struct {
 	version byte
 	kind    byte
 	body    []byte
 }
 
-// newFrame makes a frame of this version around the JSON of v. It fails if that
-// is longer than a frame can carry.
+// newFrame returns a frame of the current version whose body is the JSON encoding of v. It fails if
+// the body is longer than maxBody.
 func newFrame(kind byte, v any) (frame, error) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return frame{}, err
 	}
 	if len(body) > maxBody {
-		return frame{}, fmt.Errorf("%d bytes to say where a frame carries at most %d", len(body), maxBody)
+		return frame{}, fmt.Errorf("frame body of %d bytes exceeds the limit of %d bytes", len(body), maxBody)
 	}
 	return frame{version, kind, body}, nil
 }
 
-// bytes is the frame as it goes over the wire. It is sent in one write, so that
-// it leaves in one packet.
+// bytes encodes the frame into one buffer, so that a single write can send it in one packet.
 func (f frame) bytes() []byte {
 	b := make([]byte, 0, headerLen+len(f.body))
 	b = append(b, magic...)
@@ -79,9 +78,9 @@ func (f frame) bytes() []byte {
 	return append(b, f.body...)
 }
 
-// readFrame reads one frame and not a byte beyond it: what follows belongs to
-// whoever gets the connection next. It fails with errNotNode as soon as the
-// magic is wrong, io.EOF if there was nothing, io.ErrUnexpectedEOF within a frame.
+// readFrame reads exactly one frame. It does not read ahead, because the following bytes belong to
+// the next owner of the connection. It returns errNotNode as soon as the magic is wrong, io.EOF if
+// the stream ends before the frame, and io.ErrUnexpectedEOF if it ends inside the frame.
 func readFrame(r io.Reader) (frame, error) {
 	var header [headerLen]byte
 	mark, rest := header[:len(magic)], header[len(magic):]
@@ -102,7 +101,8 @@ func readFrame(r io.Reader) (frame, error) {
 	return f, nil
 }
 
-// noEOF keeps an end in the middle from looking like a proper one.
+// noEOF converts io.EOF to io.ErrUnexpectedEOF, so that a truncated frame does not look like a
+// clean disconnect.
 func noEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -110,31 +110,32 @@ func noEOF(err error) error {
 	return err
 }
 
-// checkVersion fails with a message that makes sense on both sides.
+// checkVersion returns an error if the frame has a different protocol version. The message is
+// worded for the logs of both nodes.
 func (f frame) checkVersion() error {
 	if f.version == version {
 		return nil
 	}
-	return fmt.Errorf("the other node speaks version %d of the protocol between nodes, this one version %d: run the same release on both", f.version, version)
+	return fmt.Errorf("protocol version mismatch: received version %d, expected version %d; run the same release on both nodes", f.version, version)
 }
 
-// hello reads the body of a preamble or an ok. Fields it does not know are
-// passed over, so that a later release can add some.
+// hello decodes the body of a preamble or an ok response. It ignores unknown fields, so that a
+// later release can add fields.
 func (f frame) hello() (Hello, error) {
 	var h Hello
 	if err := json.Unmarshal(f.body, &h); err != nil {
-		return Hello{}, fmt.Errorf("the other node's hello is not readable: %w", err)
+		return Hello{}, fmt.Errorf("cannot decode the other node's hello: %w", err)
 	}
 	return h, nil
 }
 
-// sender is the id in a preamble, empty if that cannot be read.
+// sender returns the node ID in a preamble, or "" if the preamble cannot be decoded.
 func (f frame) sender() string {
 	h, _ := f.hello()
 	return h.ID
 }
 
-// channel is the name of the channel that a preamble asks for.
+// channel returns the name of the channel that a preamble requests.
 func (f frame) channel() (string, error) {
 	switch f.kind {
 	case kindRaft:
@@ -144,19 +145,19 @@ func (f frame) channel() (string, error) {
 	case kindJoin:
 		return ChannelJoin, nil
 	}
-	return "", fmt.Errorf("there is no channel %d", f.kind)
+	return "", fmt.Errorf("unknown channel %d", f.kind)
 }
 
-// RefusedError: the other node was reached, and does not let this one in.
+// RefusedError means that the remote node was reached but refused this node.
 type RefusedError struct {
-	Address string // that was dialled
-	Text    string // what the other node gave as its reason
-	From    Hello  // what it said of itself
-	// RemovedAt is the index of a configuration in which this node is no member any more, 0 if
-	// that is not the reason.
+	Address string // the address that was dialed
+	Text    string // the reason that the remote node gave
+	From    Hello  // the remote node's Hello
+	// RemovedAt is the log index of a configuration that no longer includes this node. It is 0
+	// unless this node was refused because it was removed.
 	RemovedAt uint64
-	// MovedTo is the address at which the cluster knows this node, if the reason is that this node
-	// has another one.
+	// MovedTo is the address that the cluster has on record for this node. It is empty unless this
+	// node was refused because it uses a different address.
 	MovedTo string
 }
 
@@ -164,14 +165,16 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("node at %s refused: %s", e.Address, e.Text)
 }
 
-// Removed refuses a node that was a member.
+// Removed is the error with which Config.Admit refuses a former member. Index is the log index of a
+// configuration that no longer includes that member.
 type Removed struct{ Index uint64 } // of a configuration without it
 
 func (e *Removed) Error() string {
 	return fmt.Sprintf("you were removed from the cluster at index %d", e.Index)
 }
 
-// Moved refuses a node whose address is stale.
+// Moved is the error with which Config.Admit refuses a member that uses a stale address. Address is
+// the address that the cluster has on record for that member.
 type Moved struct{ Address string } // at which the cluster knows the member
 
 func (e *Moved) Error() string { return "this member has moved to " + e.Address }
@@ -184,7 +187,7 @@ type refusal struct {
 	MovedTo   string `json:"moved_to,omitempty"`
 }
 
-// newRefusal makes the frame that carries the reason to the other node.
+// newRefusal returns the frame that reports a refusal and its reason to the dialer.
 func newRefusal(reason error, self Hello) (frame, error) {
 	text := reason.Error()
 	if len(text) > maxRefusal {
@@ -200,8 +203,9 @@ func newRefusal(reason error, self Hello) (frame, error) {
 	return newFrame(kindRefused, r)
 }
 
-// answered reads an answer of the node at address. A refusal is a *RefusedError.
-func (f frame) answered(address string) (Hello, error) {
+// parseResponse decodes a response from the node at address. It returns a refusal as a
+// *RefusedError.
+func (f frame) parseResponse(address string) (Hello, error) {
 	if err := f.checkVersion(); err != nil {
 		return Hello{}, err
 	}
@@ -211,7 +215,7 @@ func (f frame) answered(address string) (Hello, error) {
 	case kindRefused:
 		var r refusal
 		if err := json.Unmarshal(f.body, &r); err != nil {
-			return Hello{}, fmt.Errorf("the other node's refusal is not readable: %w", err)
+			return Hello{}, fmt.Errorf("cannot decode the other node's refusal: %w", err)
 		}
 		return Hello{}, &RefusedError{Address: address, Text: r.Text, From: r.From, RemovedAt: r.RemovedAt, MovedTo: r.MovedTo}
 	}

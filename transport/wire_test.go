@@ -72,7 +72,7 @@ func TestFrame_TooLong(t *testing.T) {
 		t.Fatal(err)
 	}
 	var refused *RefusedError
-	if _, err := f.answered("n1:1"); !errors.As(err, &refused) {
+	if _, err := f.parseResponse("n1:1"); !errors.As(err, &refused) {
 		t.Fatalf("got %v, want a *RefusedError", err)
 	}
 	if len(refused.Text) > maxRefusal+len("…") || !utf8.ValidString(refused.Text) || strings.ContainsRune(refused.Text, utf8.RuneError) {
@@ -111,7 +111,7 @@ func FuzzPreamble(f *testing.F) {
 		if err := got.checkVersion(); (err == nil) != (got.version == version) {
 			t.Errorf("version %d: got error %v", got.version, err)
 		}
-		if hello, err := got.answered("n1:1"); err == nil && got.kind != kindOK {
+		if hello, err := got.parseResponse("n1:1"); err == nil && got.kind != kindOK {
 			t.Errorf("kind %d was taken for an ok with %+v", got.kind, hello)
 		}
 	})

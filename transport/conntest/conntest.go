@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Send writes a text.
+// Send writes text to c and stops the test if the write fails.
 func Send(t *testing.T, c net.Conn, text string) {
 	t.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
@@ -17,7 +17,7 @@ func Send(t *testing.T, c net.Conn, text string) {
 	}
 }
 
-// WantText expects the connection to yield just that, waiting for it.
+// WantText reads len(want) bytes from c and checks that they equal want.
 func WantText(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want))
@@ -26,7 +26,7 @@ func WantText(t *testing.T, c net.Conn, want string) {
 	}
 }
 
-// WantSilence expects the connection to yield nothing for so long.
+// WantSilence checks that nothing can be read from c for the duration d.
 func WantSilence(t *testing.T, c net.Conn, d time.Duration) {
 	t.Helper()
 	c.SetReadDeadline(time.Now().Add(d))
@@ -40,7 +40,7 @@ func WantSilence(t *testing.T, c net.Conn, d time.Duration) {
 	}
 }
 
-// WantEnd expects the connection to be over for its reader, and closes it.
+// WantEnd checks that the next read from c fails with the error want, and then closes c.
 func WantEnd(t *testing.T, c net.Conn, want error) {
 	t.Helper()
 	if n, err := c.Read(make([]byte, 1)); n != 0 || !errors.Is(err, want) {
@@ -49,7 +49,8 @@ func WantEnd(t *testing.T, c net.Conn, want error) {
 	c.Close()
 }
 
-// WantElapsed expects exactly that much time of a bubble to have passed.
+// WantElapsed checks that exactly the duration want has passed since start. It is meant for the
+// fake clock of testing/synctest.
 func WantElapsed(t *testing.T, start time.Time, want time.Duration) {
 	t.Helper()
 	if got := time.Since(start); got != want {

@@ -1,4 +1,3 @@
-// Package conntest says what tests expect of a connection.
-//
-// One noun: a net.Conn, on which a test calls [Send] and then [WantText], [WantSilence] or [WantEnd].
+// Package conntest provides test assertions for a net.Conn. A test typically calls [Send] on one
+// end of a connection, and then [WantText], [WantSilence] or [WantEnd] on the other end.
 package conntest

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Wait waits for a signal of cond, whose lock is held, or for the first of some moments.
-// As in a net.Conn, the zero time stands for none.
-func Wait(cond *sync.Cond, moments ...time.Time) {
+// Wait blocks until cond is signaled or the earliest of the deadlines passes. The caller must hold
+// cond's lock. As in a net.Conn, the zero time means no deadline.
+func Wait(cond *sync.Cond, deadlines ...time.Time) {
 	var first time.Time
-	for _, m := range moments {
-		if first.IsZero() || !m.IsZero() && m.Before(first) {
-			first = m
+	for _, d := range deadlines {
+		if first.IsZero() || !d.IsZero() && d.Before(first) {
+			first = d
 		}
 	}
 	if !first.IsZero() {

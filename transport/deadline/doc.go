@@ -1,5 +1,4 @@
-// Package deadline lets connections that are made of memory wait as those of the
-// kernel do: for something to happen, but no longer than until a deadline.
-//
-// One noun: the deadline, which bounds a [Wait].
+// Package deadline provides [Wait], which waits on a condition variable with a deadline. The
+// connections of transport/memory and transport/faulty use it to implement the read and write
+// deadlines of net.Conn.
 package deadline

@@ -12,44 +12,44 @@ import (
 	"leasehold/faults"
 )
 
-// closeTimeout is how long a write may take whose user has closed the connection: a peer
-// that does not read must not keep it for ever.
+// closeTimeout limits a pending write after Close, so that a peer that does not read cannot keep
+// the connection open forever.
 const closeTimeout = 10 * time.Second
 
-// maxHeld is how many bytes of a direction are held back before its writer has to
-// wait, as in a socket of TCP.
+// maxHeld is how many bytes each direction queues before the sender blocks, like the buffer of a
+// TCP socket.
 const maxHeld = 256 << 10
 
-// Conn is a connection that holds back what the faults of its link do not let
-// pass yet. It behaves as TCP does on a bad network: writes return before anything
-// has arrived, until the buffer is full; nothing overtakes and nothing is lost; what
-// was written before a Close arrives, and so does the end; deadlines hold.
+// Conn is a connection that holds back bytes according to the faults on its link. It behaves like
+// TCP on a bad network. Writes return before the bytes arrive, until the buffer is full. Bytes are
+// never reordered or lost. Bytes written before Close arrive, followed by EOF. Deadlines work as
+// usual.
 //
-// While no fault affects it, reads and writes go straight through. From the first
-// fault of a direction on its bytes go by way of a queue and a goroutine:
+// While no fault applies, reads and writes go directly to the underlying connection. Once a fault
+// affects a direction, the bytes of that direction pass through a queue and a goroutine:
 //
-//	Write ─▶ out ─▶ send    ─▶ the connection below     until out is empty again
-//	Read  ◀─ in  ◀─ receive ◀─ the connection below     for good
+//	Write ─▶ out ─▶ send    ─▶ underlying connection     until out is empty again
+//	Read  ◀─ in  ◀─ receive ◀─ underlying connection     permanently
 //
-// Deadlines are set on the connection below only while there is no queue.
+// Deadlines are set on the underlying connection only while the queue is not in use.
 type Conn struct {
-	net.Conn // below
+	net.Conn // the underlying connection
 	links    *Links
-	made     time.Time
+	created  time.Time
 
-	mu      sync.Mutex // guards what follows; never held while waiting for the network
-	changed *sync.Cond // signalled when any of it, or a fault, changes
+	mu      sync.Mutex // guards the fields below; never held during network I/O
+	changed *sync.Cond // signaled when a field below or a fault changes
 	hasPeer bool       // SetPeer was called
-	peer    string     // its id, empty if that is not known
+	peer    string     // the peer's node ID, or empty if it is unknown
 
 	in, out            queue
-	receiving, sending bool // whose goroutine runs
+	receiving, sending bool // whether the receive and send goroutines are running
 	direct             int  // writes in flight that bypass the queue
 	sendError          error
 	readDeadline       time.Time
 	writeDeadline      time.Time
-	halfClosed, closed bool // by its user
-	closedBelow        bool // the connection below is closed
+	halfClosed, closed bool // CloseWrite or Close was called
+	underlyingClosed   bool // the underlying connection is closed
 }
 
 var (
@@ -57,8 +57,8 @@ var (
 	_ syscall.Conn = (*Conn)(nil)
 )
 
-// SetPeer says who is at the other end: a node by its id, which is empty if it is not
-// known, or faults.Clients.
+// SetPeer names the other end of the connection. The id is a node ID, "" for an unknown node, or
+// faults.Clients.
 func (c *Conn) SetPeer(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,22 +82,23 @@ func (c *Conn) faultyLocked(d faults.Direction) bool {
 	return false
 }
 
-// segmentLocked makes a segment that is sent in a direction now.
+// segmentLocked returns a segment that is sent now in direction d, with the delays that currently
+// apply.
 func (c *Conn) segmentLocked(d faults.Direction, b []byte) *segment {
 	s := &segment{bytes: bytes.Clone(b), sent: time.Now()}
 	if c.hasPeer {
 		s.delays = c.links.delays(c.peer, d)
-		if len(s.delays) > 0 || c.links.blocked(c.peer, d, c.made) != nil {
+		if len(s.delays) > 0 || c.links.blocked(c.peer, d, c.created) != nil {
 			c.links.injector.CountHeldBack()
 		}
 	}
 	return s
 }
 
-// passesLocked reports whether a segment may pass now, and if not when to ask next: the zero
-// time stands for the next change.
+// passesLocked reports whether a segment may be delivered now. If not, next is the time to check
+// again. The zero time means that the caller must wait for a fault to change.
 func (c *Conn) passesLocked(s *segment, d faults.Direction) (ok bool, next time.Time) {
-	if c.hasPeer && c.links.blocked(c.peer, d, c.made) != nil {
+	if c.hasPeer && c.links.blocked(c.peer, d, c.created) != nil {
 		return false, time.Time{}
 	}
 	due := s.due()
@@ -107,7 +108,7 @@ func (c *Conn) passesLocked(s *segment, d faults.Direction) (ok bool, next time.
 // usableLocked returns an error if the connection is closed or its deadline has passed.
 func (c *Conn) usableLocked(until time.Time) error {
 	switch {
-	case c.closed || c.closedBelow:
+	case c.closed || c.underlyingClosed:
 		return net.ErrClosed
 	case !until.IsZero() && !time.Now().Before(until):
 		return os.ErrDeadlineExceeded
@@ -119,33 +120,33 @@ func (c *Conn) failed(op string, err error) error {
 	return &net.OpError{Op: op, Net: c.LocalAddr().Network(), Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Close ends the connection for its user. What is held back, and the news of the
-// end, follow when they may.
+// Close closes the connection for the caller immediately. The queued outgoing bytes and the EOF
+// reach the peer when the faults allow.
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || c.closedBelow {
+	if c.closed || c.underlyingClosed {
 		return c.failed("close", net.ErrClosed)
 	}
 	c.closed = true
 	c.in = queue{}
 	c.changed.Broadcast()
 	if !c.sending && (c.direct > 0 || !c.faultyLocked(faults.Out)) {
-		c.closedBelow = true
+		c.underlyingClosed = true
 		c.links.remove(c)
 		return c.Conn.Close()
 	}
 	s := c.segmentLocked(faults.Out, nil)
 	s.end = endsConn
 	c.sendLocked(s)
-	c.boundWriteLocked() // what is being written now
+	c.boundWriteLocked() // also limits a write that is already in progress
 	if !c.receiving {
-		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // frees who reads past the queue
+		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // interrupts a Read that bypasses the queue
 	}
 	return nil
 }
 
-// CloseWrite sends the end of this direction.
+// CloseWrite shuts down the sending side. The peer receives EOF after the queued bytes.
 func (c *Conn) CloseWrite() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,12 +170,12 @@ func closeWrite(c net.Conn) error {
 	return errors.ErrUnsupported
 }
 
-// abort ends the connection below, whatever is held back.
+// abort closes the underlying connection without delivering the queued bytes.
 func (c *Conn) abort() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.closedBelow {
-		c.closedBelow = true
+	if !c.underlyingClosed {
+		c.underlyingClosed = true
 		_ = c.Conn.Close()
 	}
 	c.changed.Broadcast()
@@ -207,14 +208,15 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// SyscallConn is for those who ask the kernel whether the other side is gone. While
-// the news of that would be held back, the kernel is not asked.
+// SyscallConn exposes the socket, so that a caller can check whether the peer has disconnected.
+// While a fault affects incoming traffic, Control does not call its function, because the fault
+// must also hide the disconnect.
 func (c *Conn) SyscallConn() (syscall.RawConn, error) {
-	below, ok := c.Conn.(syscall.Conn)
+	underlying, ok := c.Conn.(syscall.Conn)
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}
-	raw, err := below.SyscallConn()
+	raw, err := underlying.SyscallConn()
 	if err != nil {
 		return nil, err
 	}

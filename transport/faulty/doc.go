@@ -1,17 +1,17 @@
-// Package faulty puts the link faults of a lab between a node's connections and the
-// network. A node without a lab has nothing of it. It wraps any net.Conn, so that TCP and
-// the network in memory fail alike.
+// Package faulty applies the link faults of lab mode (--lab) to a node's connections. Outside lab
+// mode, connections are not wrapped. The package can wrap any net.Conn, so faults have the same
+// effect on TCP and on the in-memory network.
 //
-//	transport ─▶ Conn ─▶ TCP, or the network in memory
-//	               │ holds back what may not pass yet
+//	transport ─▶ Conn ─▶ TCP, or the in-memory network
+//	               │ holds back bytes while a fault applies
 //	               ▼
-//	             Links ─▶ lab.Injector: which faults are on
+//	             Links ─▶ lab.Injector: the active faults
 //
-// Three nouns: the [Links] of a node are all its connections, and know who is at the other end;
-// a [Conn] is one of them; a segment is what one write sent or one read received, and waits in a
-// queue of the Conn while a fault holds it back.
+// Start reading at [Conn] in conn.go, which wraps one connection. The bytes of one write or read
+// form a segment, which waits in a queue of the Conn while a fault holds it back. [Links] tracks
+// all connections of a node and their peers.
 //
-// A peer is known by the id in its Hello, and before that, when it is dialled, by
-// its address: from the list of first members, or from an earlier Hello. Clients, which speak
-// HTTP, are faults.Clients.
+// Faults select peers by node ID, which a peer sends in its Hello. Until a dialed peer has
+// responded, its ID is looked up by address, in earlier Hellos or in the list of initial members.
+// All HTTP clients share the ID faults.Clients.
 package faulty

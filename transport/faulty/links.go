@@ -10,21 +10,21 @@ import (
 	"leasehold/faults/lab"
 )
 
-// Links are all the connections of a node, and the peers at their other ends.
+// Links tracks all connections of a node and the peers at their other ends.
 type Links struct {
 	injector *lab.Injector
-	listed   func() map[string]string // addresses of nodes by their ids
-	unwatch  func()                   // ends the calls of the injector
+	listed   func() map[string]string // returns the known nodes, as a map from ID to address
+	unwatch  func()                   // unsubscribes from the injector's changes
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	conns  map[*Conn]struct{}
-	ids    map[string]string // of nodes, by address, from their Hellos
+	ids    map[string]string // node IDs by address, learned from Hellos
 	closed bool
-	wg     sync.WaitGroup // the goroutines of conns
+	wg     sync.WaitGroup // the send and receive goroutines of all connections
 }
 
-// New makes the links of a node, without connections; nil without an injector. The function
-// lists the addresses of the nodes that it knows, by their ids.
+// New returns a Links without connections, or nil if injector is nil. The function listed returns
+// the known nodes, as a map from ID to address.
 func New(injector *lab.Injector, listed func() map[string]string) *Links {
 	if injector == nil {
 		return nil
@@ -34,9 +34,10 @@ func New(injector *lab.Injector, listed func() map[string]string) *Links {
 	return l
 }
 
-// Wrap puts a connection under the faults. None affects it before [Conn.SetPeer].
-func (l *Links) Wrap(below net.Conn) *Conn {
-	c := &Conn{Conn: below, links: l, made: time.Now()}
+// Wrap returns a connection that is subject to injected faults. No fault affects the connection
+// until [Conn.SetPeer] is called.
+func (l *Links) Wrap(underlying net.Conn) *Conn {
+	c := &Conn{Conn: underlying, links: l, created: time.Now()}
 	c.changed = sync.NewCond(&c.mu)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,14 +45,14 @@ func (l *Links) Wrap(below net.Conn) *Conn {
 	return c
 }
 
-// remove forgets a connection that is closed below.
+// remove unregisters a Conn whose underlying connection is closed.
 func (l *Links) remove(c *Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, c)
 }
 
-// start runs a goroutine of a connection, unless all of them are to end.
+// start runs f on a new goroutine, unless Close has been called. It reports whether f was started.
 func (l *Links) start(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +62,7 @@ func (l *Links) start(f func()) bool {
 	return !l.closed
 }
 
-// wake makes every connection look at the faults again.
+// wake makes every connection check the faults again.
 func (l *Links) wake() {
 	for _, c := range l.all() {
 		c.wake()
@@ -77,7 +78,7 @@ func (l *Links) all() (list []*Conn) {
 	return list
 }
 
-// Close breaks what is left of every connection, and waits for their goroutines.
+// Close aborts all remaining connections and waits for their goroutines.
 func (l *Links) Close() {
 	if l == nil {
 		return
@@ -99,8 +100,8 @@ func (l *Links) SetID(address, id string) {
 	l.ids[address] = id
 }
 
-// peerAt is the id of the node at an address, empty if that is not known: then only
-// faults for all nodes affect it.
+// peerAt returns the ID of the node at an address, or "" if the ID is unknown. An unknown node is
+// affected only by faults that apply to all nodes.
 func (l *Links) peerAt(address string) string {
 	l.mu.Lock()
 	id := l.ids[address]
@@ -116,8 +117,8 @@ func (l *Links) peerAt(address string) string {
 	return ""
 }
 
-// Handshake takes as long as the packets of a TCP handshake with an address would now,
-// and returns the id of the node that is thought to be there.
+// Handshake waits as long as the current faults would delay a TCP handshake with address. It
+// returns the ID of the node that is expected at that address.
 func (l *Links) Handshake(ctx context.Context, address string) (peer string, err error) {
 	if l == nil {
 		return "", nil
@@ -129,8 +130,8 @@ func (l *Links) Handshake(ctx context.Context, address string) (peer string, err
 	return peer, l.Pass(ctx, peer, faults.In)
 }
 
-// Pass waits until something that is sent now on a new connection has passed, or ctx
-// ends.
+// Pass waits as long as the faults would hold back a packet that is sent now on a new connection,
+// or until ctx ends.
 func (l *Links) Pass(ctx context.Context, peer string, d faults.Direction) error {
 	packet := segment{sent: time.Now(), delays: l.delays(peer, d)}
 	for counted := false; ; {
@@ -158,15 +159,15 @@ func (l *Links) Pass(ctx context.Context, peer string, d faults.Direction) error
 	}
 }
 
-// blocked returns a fault by which nothing passes now on a connection that was made at
-// that time, nil if there is none. Only connections older than a jam are in it.
-func (l *Links) blocked(peer string, d faults.Direction, made time.Time) *lab.Active {
+// blocked returns a fault that currently blocks a connection created at the given time, or nil if
+// there is no such fault. A jam blocks only the connections that existed when it began.
+func (l *Links) blocked(peer string, d faults.Direction, created time.Time) *lab.Active {
 	for a := range l.injector.OnLink(peer, d) {
 		switch a.Fault.Kind {
 		case faults.Cut:
 			return a
 		case faults.Jam:
-			if !made.After(a.Begun) {
+			if !created.After(a.Begun) {
 				return a
 			}
 		}
@@ -174,14 +175,14 @@ func (l *Links) blocked(peer string, d faults.Direction, made time.Time) *lab.Ac
 	return nil
 }
 
-// retransmission is how long TCP waits before it sends again what was lost, at first.
-// Each further time it waits twice as long, but no longer than maxRetransmission.
+// retransmission is the initial TCP retransmission timeout. It doubles after each further loss, up
+// to maxRetransmission.
 const (
 	retransmission    = 200 * time.Millisecond
 	maxRetransmission = 32 * retransmission
 )
 
-// delays are those of something that is sent now.
+// delays returns the delays that the active faults add to a segment that is sent now.
 func (l *Links) delays(peer string, d faults.Direction) (all []delay) {
 	for a := range l.injector.OnLink(peer, d) {
 		by := time.Duration(0)
@@ -192,9 +193,9 @@ func (l *Links) delays(peer string, d faults.Direction) (all []delay) {
 				by += time.Duration(l.injector.Random(int64(f.Jitter()) + 1))
 			}
 		case faults.Loss:
-			// What is sent again after the fault has ended is not lost.
-			for again := retransmission; l.injector.Random(100) < f.Percent && by < a.Remaining(); again = min(2*again, maxRetransmission) {
-				by += again
+			// A retransmission after the end of the fault is never lost.
+			for timeout := retransmission; l.injector.Random(100) < f.Percent && by < a.Remaining(); timeout = min(2*timeout, maxRetransmission) {
+				by += timeout
 			}
 		}
 		if by > 0 {

@@ -10,7 +10,7 @@ import (
 	"leasehold/transport/deadline"
 )
 
-// Read returns what has come through.
+// Read returns the bytes that the faults have let through.
 func (c *Conn) Read(b []byte) (int, error) {
 	c.mu.Lock()
 	if !c.receiving && !c.faultyLocked(faults.In) {
@@ -25,7 +25,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 			c.mu.Unlock()
 			return n, err
 		}
-		// A fault has begun while it was waiting for this.
+		// A fault began while the read was blocked, so the result must go through the queue.
 		c.queueReceivedLocked(b[:n], err)
 	}
 	defer c.mu.Unlock()
@@ -45,7 +45,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 }
 
-// startReceivingLocked starts the goroutine that fills the queue, if it does not run.
+// startReceivingLocked starts the goroutine that fills the incoming queue, unless it is already
+// running.
 func (c *Conn) startReceivingLocked() {
 	if c.receiving || c.in.ended() {
 		return
@@ -54,7 +55,7 @@ func (c *Conn) startReceivingLocked() {
 	c.receiving = c.links.start(c.receive)
 }
 
-// queueReceivedLocked puts what was read from below into the queue.
+// queueReceivedLocked queues the result of a read from the underlying connection.
 func (c *Conn) queueReceivedLocked(b []byte, err error) {
 	if len(b) > 0 {
 		c.in.put(c.segmentLocked(faults.In, b))
@@ -67,8 +68,8 @@ func (c *Conn) queueReceivedLocked(b []byte, err error) {
 	c.changed.Broadcast()
 }
 
-// takeLocked takes from the first segment. One that ends the connection stays, for the
-// next who reads.
+// takeLocked copies bytes from the first incoming segment into b. A segment that ends the
+// connection stays in the queue, so that later reads return the same error.
 func (c *Conn) takeLocked(b []byte) (int, error) {
 	s := c.in.first()
 	if s.end != endsNothing {
@@ -79,18 +80,18 @@ func (c *Conn) takeLocked(b []byte) (int, error) {
 	if len(s.bytes) == 0 {
 		c.in.segments = c.in.segments[1:]
 	}
-	c.changed.Broadcast() // there is room
+	c.changed.Broadcast() // the receive goroutine now has room
 	return n, nil
 }
 
-// receive reads from below until there is nothing more. After Close it goes on, so
-// that what was written before still gets through, and keeps nothing.
+// receive fills the incoming queue until a read from the underlying connection fails. After Close
+// it continues to read and discards the bytes, so that earlier writes still reach the peer.
 func (c *Conn) receive() {
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := c.Conn.Read(buffer)
 		c.mu.Lock()
-		for c.in.bytes >= maxHeld && !c.closed && !c.closedBelow {
+		for c.in.bytes >= maxHeld && !c.closed && !c.underlyingClosed {
 			c.changed.Wait()
 		}
 		if !c.closed {

@@ -6,16 +6,16 @@ import (
 	"leasehold/faults/lab"
 )
 
-// segment is what one write sent, or one read received: or the end of a connection.
+// segment holds the bytes of one write or read, or marks the end of the stream.
 type segment struct {
 	bytes  []byte
 	end    end
-	err    error // what the reader is told at the end
+	err    error // the error that Read returns at the end of the stream
 	sent   time.Time
 	delays []delay
 }
 
-// end says what ends with a segment.
+// end says whether a segment closes the sending side, the whole connection, or nothing.
 type end int
 
 const (
@@ -24,13 +24,14 @@ const (
 	endsConn
 )
 
-// delay is by how much a fault makes a segment late. It counts until the fault heals.
+// delay is the latency that one fault adds to a segment. It no longer applies once the fault is
+// healed.
 type delay struct {
 	fault *lab.Active
 	by    time.Duration
 }
 
-// delayedBy is the first fault that delays the segment and has not healed.
+// delayedBy returns the first unhealed fault that delays the segment, or nil.
 func (s *segment) delayedBy() *lab.Active {
 	for _, d := range s.delays {
 		if !d.fault.Healed() {
@@ -40,7 +41,7 @@ func (s *segment) delayedBy() *lab.Active {
 	return nil
 }
 
-// due is when the segment may pass.
+// due returns the earliest time at which the segment may be delivered.
 func (s *segment) due() time.Time {
 	due := s.sent
 	for _, d := range s.delays {

@@ -8,7 +8,8 @@ import (
 	"leasehold/transport/deadline"
 )
 
-// Write returns when all of b is sent or held back. After an error some of it is.
+// Write returns when all of b has been sent or queued. After an error, part of b may have been
+// sent.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	if !c.sending && !c.faultyLocked(faults.Out) {
@@ -43,21 +44,21 @@ func (c *Conn) Write(b []byte) (int, error) {
 	}
 }
 
-// sendLocked puts a segment into the queue, and starts the goroutine that empties it.
+// sendLocked queues a segment and starts the send goroutine if necessary.
 func (c *Conn) sendLocked(s *segment) {
 	c.out.put(s)
 	c.changed.Broadcast()
 	if !c.sending {
-		_ = c.Conn.SetWriteDeadline(time.Time{}) // if it fails, so will the write
+		_ = c.Conn.SetWriteDeadline(time.Time{}) // if this fails, the write will fail too
 		c.sending = c.links.start(c.send)
 	}
 }
 
-// send writes what is in the queue when it may pass, and ends when there is no more.
+// send writes each queued segment as soon as the faults allow, and returns when the queue is empty.
 func (c *Conn) send() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for !c.closedBelow {
+	for !c.underlyingClosed {
 		s := c.out.first()
 		if s == nil {
 			break
@@ -77,7 +78,7 @@ func (c *Conn) send() {
 			c.sendError = err
 		}
 		if s.end == endsConn {
-			c.closedBelow = true
+			c.underlyingClosed = true
 		}
 		c.changed.Broadcast()
 	}
@@ -85,10 +86,11 @@ func (c *Conn) send() {
 	_ = c.Conn.SetWriteDeadline(c.writeDeadline)
 }
 
-// boundWriteLocked gives a write below closeTimeout, once the user has closed the connection.
+// boundWriteLocked limits writes on the underlying connection to closeTimeout. It is used after
+// Close.
 func (c *Conn) boundWriteLocked() { _ = c.Conn.SetWriteDeadline(time.Now().Add(closeTimeout)) }
 
-// deliver passes a segment on to the connection below.
+// deliver writes a segment to the underlying connection, or performs the close that it marks.
 func (c *Conn) deliver(s *segment) error {
 	switch s.end {
 	case endsConn:

@@ -11,17 +11,17 @@ import (
 	"leasehold/transport/deadline"
 )
 
-// window is how many bytes a direction of a connection holds before its
-// writer has to wait.
+// window is how many bytes each direction of a connection buffers before Write blocks.
 const window = 64 << 10
 
 // conn is one end of a connection.
 type conn struct {
 	network       *Network
 	local, remote addr
-	changed       *sync.Cond // shared by both ends; signalled when the rest changes
+	changed       *sync.Cond // shared by both ends; signaled when the fields below change
 
-	// Guarded by network.mu. Each pipe is the in of one end and the out of the other.
+	// The fields below are guarded by network.mu. The in pipe of one end is the out pipe of the
+	// other end.
 	in, out                     *pipe
 	closed                      bool
 	readDeadline, writeDeadline time.Time
@@ -29,13 +29,13 @@ type conn struct {
 
 var _ net.Conn = (*conn)(nil)
 
-// connectLocked makes both ends of a connection.
+// connectLocked creates both ends of a connection.
 func (n *Network) connectLocked(from, to string) (near, far *conn) {
-	there := &pipe{link: n.linkLocked(from, to)}
+	forward := &pipe{link: n.linkLocked(from, to)}
 	back := &pipe{link: n.linkLocked(to, from)}
 	changed := sync.NewCond(&n.mu)
-	near = &conn{network: n, local: addr(from), remote: addr(to), changed: changed, in: back, out: there}
-	far = &conn{network: n, local: near.remote, remote: near.local, changed: changed, in: there, out: back}
+	near = &conn{network: n, local: addr(from), remote: addr(to), changed: changed, in: back, out: forward}
+	far = &conn{network: n, local: near.remote, remote: near.local, changed: changed, in: forward, out: back}
 	n.connected[near], n.connected[far] = struct{}{}, struct{}{}
 	return near, far
 }
@@ -50,7 +50,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		}
 		c.in.deliver(now)
 		if n := c.in.consume(b); n > 0 || len(b) == 0 {
-			c.changed.Broadcast() // there is room for the writer
+			c.changed.Broadcast() // a blocked writer now has room
 			return n, nil
 		}
 		if c.in.ended {
@@ -60,7 +60,7 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// Write returns when all of b is on its way. After an error some of it is.
+// Write returns when all of b is in flight. After an error, part of b may be in flight.
 func (c *conn) Write(b []byte) (int, error) {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
@@ -70,7 +70,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		if err := c.usable(now, c.writeDeadline); err != nil {
 			return written, c.failed("write", err)
 		}
-		// That the peer closed is learned when its end has come through.
+		// A writer notices that the peer has closed only after the peer's EOF has arrived.
 		if c.in.deliver(now); c.in.ended {
 			return written, c.failed("write", syscall.EPIPE)
 		}
@@ -95,8 +95,8 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// closeLocked sends the end after what was written. The other end, if it is
-// open, goes on reading until it gets there.
+// closeLocked sends EOF after the bytes that were already written. The other end can still read
+// those bytes.
 func (c *conn) closeLocked() {
 	if c.closed {
 		return
@@ -107,7 +107,7 @@ func (c *conn) closeLocked() {
 	c.changed.Broadcast()
 }
 
-// HungUp reports whether the end of what the other side sends has arrived, read or not.
+// HungUp reports whether the peer's EOF has arrived, even if unread bytes precede it.
 func (c *conn) HungUp() bool {
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
@@ -137,7 +137,7 @@ func (c *conn) set(change func()) error {
 		return c.failed("set", net.ErrClosed)
 	}
 	change()
-	c.changed.Broadcast() // who waits must wait for the new moment
+	c.changed.Broadcast() // blocked calls must use the new deadline
 	return nil
 }
 
@@ -155,22 +155,22 @@ func (c *conn) failed(op string, err error) error {
 	return &net.OpError{Op: op, Net: network, Source: c.local, Addr: c.remote, Err: err}
 }
 
-// pipe is one direction of a connection. Guarded by the mutex of its Network.
+// pipe is one direction of a connection. It is guarded by the mutex of its Network.
 type pipe struct {
 	link     *link
-	arrived  []byte    // ready to be read
-	ended    bool      // all that was sent has arrived, and so has the end
-	inFlight []segment // in the order of sending
-	held     int       // bytes in both
+	arrived  []byte    // bytes that are ready to be read
+	ended    bool      // all bytes and the EOF have arrived
+	inFlight []segment // segments that have not arrived yet, oldest first
+	held     int       // total number of bytes in arrived and inFlight
 }
 
-// segment is what one write sent, or the end of the connection.
+// segment holds the bytes of one write, or marks EOF.
 type segment struct {
-	bytes []byte // nil for the end
+	bytes []byte // nil for EOF
 	at    time.Time
 }
 
-// put sends as much of b as there is room for, and returns how much that was.
+// put sends as much of b as fits in the window, and returns the number of bytes sent.
 func (p *pipe) put(b []byte, now time.Time) int {
 	b = b[:min(len(b), window-p.held)]
 	if len(b) > 0 {
@@ -184,8 +184,8 @@ func (p *pipe) end(now time.Time) {
 	p.inFlight = append(p.inFlight, segment{nil, now.Add(p.link.delay)})
 }
 
-// deliver moves what is due to the other side, unless the link is cut. Nothing
-// overtakes: a segment sent after a delay was shortened waits for those before.
+// deliver moves the segments that are due from inFlight to arrived, unless the link is cut.
+// Segments stay in order, even if the delay was shortened between two writes.
 func (p *pipe) deliver(now time.Time) {
 	for !p.link.cut && len(p.inFlight) > 0 && !now.Before(p.inFlight[0].at) {
 		p.arrived = append(p.arrived, p.inFlight[0].bytes...)
@@ -201,8 +201,8 @@ func (p *pipe) consume(b []byte) int {
 	return n
 }
 
-// next is when something will arrive that has not yet; zero if that cannot be
-// told.
+// next returns the arrival time of the next segment. It returns the zero time if nothing is in
+// flight or the link is cut.
 func (p *pipe) next() time.Time {
 	if p.link.cut || len(p.inFlight) == 0 {
 		return time.Time{}

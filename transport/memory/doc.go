@@ -1,15 +1,15 @@
-// Package memory is a network inside the process, for tests. It behaves as TCP does
-// where a program can tell: writes return before they are delivered, a writer
-// is held up only by a full buffer, what was written before a Close arrives. (net.Pipe
-// has no buffer: each write waits for its reader.)
+// Package memory implements an in-memory network for tests. To a program it behaves like TCP: a
+// write returns before the bytes are delivered, a writer blocks only when the buffer is full, and
+// bytes written before Close still arrive. (net.Pipe is unsuitable because it has no buffer, so
+// each write waits for a reader.)
 //
-// Three nouns: a [Network] connects addresses; a [Host] is the network as one address has it;
-// a link is one direction between two addresses.
+// Start reading at [Network] in network.go, which connects addresses and injects faults. A [Host]
+// is the view of the network from one address, and implements transport.Network.
 //
-// Faults belong to a link. On one that is cut, bytes and ends of connections stall; after
-// healing all of them arrive, as TCP would see to by sending again. To connect takes both
-// directions, as the handshake of TCP does.
+// Faults apply to a link, which is one direction between two addresses. While a link is cut, its
+// bytes and EOFs are held back. After the link heals they all arrive, just as TCP would retransmit
+// them. Opening a connection needs both directions, like a TCP handshake.
 //
-// It has no goroutines and waits only on condition variables, so it can be used
-// in a bubble of testing/synctest. All of it is safe for concurrent use.
+// The package starts no goroutines and blocks only on condition variables, so it works inside a
+// testing/synctest bubble. All types are safe for concurrent use.
 package memory

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// network is what net.Addr and errors call it, as "tcp" is for TCP.
+// network is the network name in addresses and errors, like "tcp" for TCP.
 const network = "memory"
 
 type addr string
@@ -13,14 +13,14 @@ type addr string
 func (addr) Network() string  { return network }
 func (a addr) String() string { return string(a) }
 
-// listener holds the connections that were made and not yet accepted.
+// listener holds the connections that have been dialed but not yet accepted.
 type listener struct {
 	network *Network
 	host    *endpoint
 	addr    addr
-	changed *sync.Cond // signalled when the rest changes
+	changed *sync.Cond // signaled when the fields below change
 
-	// Guarded by network.mu.
+	// The fields below are guarded by network.mu.
 	closed  bool
 	backlog []*conn
 }

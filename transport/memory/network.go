@@ -11,22 +11,22 @@ import (
 	"leasehold/transport/deadline"
 )
 
-// Network connects addresses, which are any text.
+// Network is an in-memory network. Any string can be an address.
 type Network struct {
 	// mu guards the whole network, and is never held while waiting.
 	mu sync.Mutex
-	// changed is signalled when a waiting dial should look again.
+	// changed is signaled when a blocked Dial should check its condition again.
 	changed   *sync.Cond
 	hosts     map[string]*endpoint
-	links     map[[2]string]*link // by from and to
-	isolated  map[string]bool     // hosts whose future links begin cut
+	links     map[[2]string]*link // keyed by source and destination address
+	isolated  map[string]bool     // addresses whose new links start out cut
 	connected map[*conn]struct{}
 }
 
-// endpoint is what lives at one address.
+// endpoint holds the state of one address.
 type endpoint struct {
 	crashes  int
-	listener *listener // nil if nobody listens
+	listener *listener // nil if nothing listens on the address
 }
 
 // link is one direction between two addresses.
@@ -35,7 +35,7 @@ type link struct {
 	delay time.Duration
 }
 
-// New makes a network without faults.
+// New returns a network without faults.
 func New() *Network {
 	n := &Network{
 		hosts: make(map[string]*endpoint), links: make(map[[2]string]*link),
@@ -45,14 +45,14 @@ func New() *Network {
 	return n
 }
 
-// Cut stalls everything that goes from one address to the other, new
-// connections in both directions included. What had arrived can still be read.
+// Cut holds back all traffic from one address to the other. It also blocks new connections between
+// the two addresses in both directions. Bytes that have already arrived can still be read.
 func (n *Network) Cut(from, to string) { n.setCut(true, [2]string{from, to}) }
 
-// Heal ends a cut. What had stalled arrives.
+// Heal undoes [Network.Cut]. The traffic that was held back then arrives.
 func (n *Network) Heal(from, to string) { n.setCut(false, [2]string{from, to}) }
 
-// HealAll ends every cut, and every isolation. Delays stay.
+// HealAll undoes every cut and every isolation. It does not remove delays.
 func (n *Network) HealAll() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -63,8 +63,8 @@ func (n *Network) HealAll() {
 	n.wakeLocked()
 }
 
-// Partition cuts both directions between addresses on different sides.
-// Addresses that are on no side reach everybody, and earlier cuts stay.
+// Partition cuts both directions between addresses on different sides. It does not affect addresses
+// that are on no side, and earlier cuts remain.
 func (n *Network) Partition(sides ...[]string) {
 	var cuts [][2]string
 	for i, side := range sides {
@@ -81,8 +81,8 @@ func (n *Network) Partition(sides ...[]string) {
 	n.setCut(true, cuts...)
 }
 
-// Isolate cuts an address off from all others, also from those that appear
-// later. It still reaches itself.
+// Isolate cuts an address off from all other addresses, including addresses that are first used
+// later. The address can still reach itself.
 func (n *Network) Isolate(address string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -95,20 +95,18 @@ func (n *Network) Isolate(address string) {
 	}
 }
 
-// Delay makes everything that is sent from one address to the other from now
-// on take that long.
+// Delay sets the latency of all future traffic from one address to the other.
 func (n *Network) Delay(from, to string, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.linkLocked(from, to).delay = d
 }
 
-// Crash ends the process at an address, as kill -9 does: its listener and all
-// its connections are gone at once. Peers receive what was sent before and then
-// the end of the connection, as soon as the links let that through. What is
-// left of the process cannot use the network either: each [Host] that was made
-// for the address so far no longer dials. To start the process again, make a new
-// one, or Listen on the old one.
+// Crash simulates kill -9 of the process at an address: its listener and all its connections close
+// immediately. Peers receive the bytes that were already sent and then EOF, as soon as the links
+// allow. Goroutines of the crashed process may still be running, so every existing [Host] of the
+// address fails to dial from now on. To restart the process, create a new Host or call Listen on
+// the old Host.
 func (n *Network) Crash(address string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -135,8 +133,8 @@ func (n *Network) setCut(cut bool, links ...[2]string) {
 	n.wakeLocked()
 }
 
-// deliverLocked lets what has reached its end by now count as arrived, before
-// the links change.
+// deliverLocked delivers every segment that is already due. It is called before the links change,
+// so that a cut does not affect bytes that should have arrived earlier.
 func (n *Network) deliverLocked() {
 	now := time.Now()
 	for c := range n.connected {
@@ -144,7 +142,7 @@ func (n *Network) deliverLocked() {
 	}
 }
 
-// wakeLocked makes everybody who waits for a link look again.
+// wakeLocked wakes every blocked Dial, Read and Write, so that they check their links again.
 func (n *Network) wakeLocked() {
 	n.changed.Broadcast()
 	for c := range n.connected {
@@ -170,25 +168,24 @@ func (n *Network) endpointLocked(address string) *endpoint {
 	return h
 }
 
-// Host is the network as one process at an address sees it. It is a
-// transport.Network.
+// Host is the network as seen by one process at one address. It implements transport.Network.
 type Host struct {
 	network *Network
 	address string
-	// crashes of the address that this process came after. If there have been more
-	// since, this process is dead. Guarded by network.mu.
+	// crashes is the crash count of the address when this process started. If the count has
+	// increased since then, this process has crashed. It is guarded by network.mu.
 	crashes int
 }
 
-// Host is the network as seen from an address. It can listen on that address
-// only; one that never listens, such as "client", can still dial.
+// Host returns the view of the network from an address. The Host can listen only on that address. A
+// Host that never listens, such as a client, can still dial.
 func (n *Network) Host(address string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return &Host{network: n, address: address, crashes: n.endpointLocked(address).crashes}
 }
 
-// Listen binds the address of the host. Another one is syscall.EADDRNOTAVAIL.
+// Listen binds the host's address. It fails with syscall.EADDRNOTAVAIL for any other address.
 func (h *Host) Listen(address string) (net.Listener, error) {
 	n := h.network
 	n.mu.Lock()
@@ -205,8 +202,8 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	return at.listener, nil
 }
 
-// Dial fails at once with syscall.ECONNREFUSED if nobody listens, and waits
-// while a link is cut.
+// Dial connects to an address. It blocks while the link is cut in either direction, and fails with
+// syscall.ECONNREFUSED if nothing listens on the address.
 func (h *Host) Dial(ctx context.Context, to string) (net.Conn, error) {
 	n := h.network
 	defer context.AfterFunc(ctx, func() {
@@ -225,8 +222,8 @@ func (h *Host) Dial(ctx context.Context, to string) (net.Conn, error) {
 
 func (h *Host) dialLocked(ctx context.Context, to string) (net.Conn, error) {
 	n := h.network
-	there, back := n.linkLocked(h.address, to), n.linkLocked(to, h.address)
-	var answer time.Time // when the handshake is over; zero while it could not begin
+	forward, back := n.linkLocked(h.address, to), n.linkLocked(to, h.address)
+	var established time.Time // when the handshake completes; zero until it has begun
 	for {
 		at := n.endpointLocked(to)
 		switch {
@@ -234,12 +231,12 @@ func (h *Host) dialLocked(ctx context.Context, to string) (net.Conn, error) {
 			return nil, ctx.Err()
 		case h.crashes != n.endpointLocked(h.address).crashes:
 			return nil, syscall.ENETDOWN
-		case there.cut || back.cut:
+		case forward.cut || back.cut:
 			n.changed.Wait()
-		case answer.IsZero():
-			answer = time.Now().Add(there.delay + back.delay)
-		case time.Now().Before(answer):
-			deadline.Wait(n.changed, answer)
+		case established.IsZero():
+			established = time.Now().Add(forward.delay + back.delay)
+		case time.Now().Before(established):
+			deadline.Wait(n.changed, established)
 		case at.listener == nil:
 			return nil, syscall.ECONNREFUSED
 		default:
