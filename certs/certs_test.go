@@ -228,7 +228,7 @@ openssl x509 -req -in n1.csr -CA ca.pem -CAkey ca-key.pem -CAcreateserial -days 
 func TestCreate_Refusals(t *testing.T) {
 	for _, host := range []string{"", "10.0.0.1:8001", "a/b", "*.example", "[::1]"} {
 		folder := filepath.Join(t.TempDir(), "certs")
-		if _, err := Create(folder, host); err == nil || !strings.Contains(err.Error(), "is no host") {
+		if _, err := Create(folder, host); err == nil || !strings.Contains(err.Error(), "invalid host") {
 			t.Errorf("%q: %v", host, err)
 		}
 		if _, err := os.Stat(folder); err == nil {
@@ -246,7 +246,7 @@ func TestCreate_FilesOfOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, host := range []string{"ca", "CA", "ca-key", "n1-key", "N1-KEY"} {
-		if file, err := Create(folder, host); err == nil || !strings.Contains(err.Error(), "name another host of this node first") {
+		if file, err := Create(folder, host); err == nil || !strings.Contains(err.Error(), "list another host of this node first") {
 			t.Errorf("%s: got %s, %v", host, file, err)
 		}
 	}

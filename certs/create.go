@@ -26,16 +26,15 @@ import (
 const (
 	authorityLasts = 10 * 365 * 24 * time.Hour
 	nodeLasts      = 365 * 24 * time.Hour
-	// early is for machines whose clocks are behind.
+	// early backdates each certificate, for machines whose clocks are behind.
 	early = time.Hour
-	// authorityName begins the names of its files.
+	// authorityName is the base name of the CA's files.
 	authorityName = "ca"
 )
 
-// Create makes a certificate for the node with these hosts, which are names or IP
-// addresses, and puts it into the folder under the first: HOST.pem and HOST-key.pem. One
-// that is there is replaced. It also is good for this machine's own use, as localhost. The
-// authority is made with the first one, and used again for all others.
+// Create issues a node certificate for the given host names or IP addresses, and for localhost. It
+// writes HOST.pem and HOST-key.pem into dir, where HOST is the first host, and replaces existing
+// files. The first call for a directory also creates the CA, which later calls reuse.
 func Create(dir string, hosts ...string) (certFile string, err error) {
 	issued, err := Issue(dir, hosts...)
 	return issued.File, err
@@ -70,8 +69,8 @@ func Issue(dir string, hosts ...string) (Issued, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return Issued{}, err
 	}
-	// Two that made the authority at the same time would leave the key of one and the
-	// certificate of the other.
+	// Lock the directory. Two processes that created the CA concurrently could leave the key of one
+	// CA next to the certificate of the other.
 	making, err := os.Open(dir)
 	if err != nil {
 		return Issued{}, err
@@ -91,20 +90,20 @@ func Issue(dir string, hosts ...string) (Issued, error) {
 	return Issued{base + ".pem", template.NotAfter, shortened}, sign(template, ca.Leaf, ca.PrivateKey, base)
 }
 
-// CheckHosts refuses what is no host, and a first one whose files would be those of the
-// authority or of another host.
+// CheckHosts returns an error if a host is neither a host name nor an IP address, or if the files
+// named after the first host would overwrite the CA's files or another host's key.
 func CheckHosts(hosts ...string) error {
 	for _, host := range hosts {
 		if net.ParseIP(host) == nil && !isHostName(host) {
-			return fmt.Errorf("%q is no host: it must be a name or an IP address, without a port", host)
+			return fmt.Errorf("invalid host %q: must be a host name or an IP address, without a port", host)
 		}
 	}
-	first := strings.ToLower(hosts[0]) // there are disks that take N1 for n1
+	first := strings.ToLower(hosts[0]) // some file systems are case-insensitive
 	if owner, isKey := strings.CutSuffix(first, "-key"); isKey {
-		return fmt.Errorf("%s.pem is where the key of %q is; name another host of this node first", hosts[0], owner)
+		return fmt.Errorf("the file name %s.pem is reserved for the key of %q; list another host of this node first", hosts[0], owner)
 	}
 	if first == authorityName {
-		return fmt.Errorf("%s.pem is the authority that signs the nodes; name another host of this node first", hosts[0])
+		return fmt.Errorf("the file name %s.pem is reserved for the CA; list another host of this node first", hosts[0])
 	}
 	return nil
 }
@@ -115,7 +114,7 @@ func isHostName(name string) bool {
 	})
 }
 
-// authority reads that of the folder, or makes it.
+// authority loads the CA from dir, and creates it first if it does not exist.
 func authority(dir string) (tls.Certificate, error) {
 	base := filepath.Join(dir, authorityName)
 	_, errCert := os.Stat(base + ".pem")
@@ -133,10 +132,10 @@ func authority(dir string) (tls.Certificate, error) {
 	key, errKey := reload.ReadFile(base + "-key.pem")
 	ca, _, err := parsePair(base+".pem", cert, base+"-key.pem", key)
 	if err := cmp.Or(errCert, errKey, err); err != nil {
-		return ca, fmt.Errorf("the authority that signs the nodes cannot be read: %w", err)
+		return ca, fmt.Errorf("cannot read the CA: %w", err)
 	}
 	if !ca.Leaf.IsCA {
-		return ca, fmt.Errorf("%s.pem is the certificate of no authority", base)
+		return ca, fmt.Errorf("%s.pem is not a CA certificate", base)
 	}
 	if now := time.Now(); now.After(ca.Leaf.NotAfter) || now.Before(ca.Leaf.NotBefore) {
 		return ca, fmt.Errorf("%s.pem: %w; check the clock, or use an empty directory to create a new CA", base, validityError(ca.Leaf))
@@ -144,8 +143,8 @@ func authority(dir string) (tls.Certificate, error) {
 	return ca, nil
 }
 
-// sign makes a key and a certificate for it, and writes both. Without a key of its parent
-// the certificate signs itself.
+// sign generates a key and a certificate, and writes both. If parentKey is nil, the certificate is
+// self-signed.
 func sign(template, parent *x509.Certificate, parentKey crypto.PrivateKey, base string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -169,8 +168,8 @@ func sign(template, parent *x509.Certificate, parentKey crypto.PrivateKey, base 
 	return writePEM(base+".pem", "CERTIFICATE", cert, 0o644)
 }
 
-// writePEM puts a file in its place whole, for a node may be reading it. Between the two of
-// a pair they do not fit, and the node waits for the second.
+// writePEM replaces a file atomically, because a running node may be reading it. A key and its
+// certificate do not match until both have been written; the node keeps its old pair until then.
 func writePEM(name, kind string, der []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
 	if err != nil {

@@ -1,13 +1,14 @@
-// Package certs has the certificates by which nodes prove to each other, and to clients,
-// who they are.
+// Package certs creates and loads the TLS certificates with which nodes authenticate to each other
+// and to clients.
 //
-//	ca.pem ──signs──▶ 10.0.0.1.pem    one for each node, for both directions
+//	ca.pem ──signs──▶ 10.0.0.1.pem    one per node, used as server and as client certificate
 //	   ▲                   ▲
-//	   └── Node: both of the files, followed while the node runs
+//	   └── Node: loads both files, and reloads them when they change
 //
-// Two nouns: [Files] says where the certificates are, which [Create] makes; a [Node] has read them.
+// Start reading at [Open] in node.go, which loads the [Files] of a node into a [Node]. [Create] in
+// create.go writes those files.
 //
-// The authority signs nodes only: whoever has a certificate from it may be a node. Which
-// of the two a connection is for, the client says in the handshake, by ALPN: [Protocol] is
-// a node and must show a certificate, everything else is a client and is asked for none.
+// The CA must sign only nodes, because anyone who has a certificate from it can act as a node. A
+// dialer identifies itself in the TLS handshake through ALPN. A dialer that offers [Protocol] is a
+// node and must present a certificate. Any other dialer is a client and needs no certificate.
 package certs

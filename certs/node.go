@@ -16,33 +16,34 @@ import (
 	"leasehold/reload"
 )
 
-// Protocol is what nodes speak with each other, in the ALPN of a handshake.
+// Protocol is the ALPN protocol name of connections between nodes.
 const Protocol = "leasehold/1"
 
-// Files of a node, in PEM. Host is that by which others reach it.
+// Files names the PEM files of a node. Host is the name or IP address at which others reach the
+// node.
 type Files struct {
 	Cert, Key, CA string
 	Host          string
 }
 
-// Node is the certificate of a node and the authority that it trusts, read again when the
-// files have changed. They are taken when they are good as a whole; until then the old ones
-// stay in force.
+// Node holds a node's certificate and its trusted CAs, and reloads them when the files change. New
+// files take effect only when all of them are valid together. Until then the previous contents stay
+// in use.
 type Node struct {
 	set    atomic.Pointer[set]
 	files  *reload.Files
 	cancel context.CancelFunc
 }
 
-// set is what one reading of the files gave.
+// set is the result of loading the files once.
 type set struct {
 	roots                *x509.CertPool
 	firstToExpire        *x509.Certificate // in this node's verified chain
-	toNodes              *tls.Config       // for a connection that this node makes
-	fromNodes, fromUsers *tls.Config       // for one that comes in
+	toNodes              *tls.Config       // for outgoing connections
+	fromNodes, fromUsers *tls.Config       // for incoming connections
 }
 
-// Open reads the files and follows them until Close.
+// Open loads the files, and reloads them on every change until Close.
 func Open(f Files, logger hclog.Logger) (*Node, error) {
 	n := new(Node)
 	files := &reload.Files{
@@ -65,7 +66,7 @@ func Open(f Files, logger hclog.Logger) (*Node, error) {
 	return n, nil
 }
 
-// reportExpiry logs an error, once for each set of files, when the chain in force has expired.
+// reportExpiry logs an error, once for each set of files, when the current chain has expired.
 func (n *Node) reportExpiry(ctx context.Context, logger hclog.Logger) {
 	var reported *set
 	for {
@@ -89,21 +90,21 @@ func (n *Node) Reload() {
 	}
 }
 
-// Failures counts the looks that found something new which could not be used.
+// Failures returns the number of failed reload attempts.
 func (n *Node) Failures() uint64 { return n.files.Failures() }
 
-// Close ends the looks at the files. A nil Node has none.
+// Close stops reloading the files. It does nothing for a nil Node.
 func (n *Node) Close() {
 	if n != nil {
 		n.cancel()
 	}
 }
 
-// Ends returns the time at which the chain in force expires. That is before the end of the node's
-// own certificate if an intermediate or the root expires first.
+// Ends returns the time at which the current chain expires. That is earlier than the expiry of the
+// node's own certificate if an intermediate or the root expires first.
 func (n *Node) Ends() time.Time { return n.set.Load().firstToExpire.NotAfter }
 
-// Err returns an error if the chain in force has expired. It returns nil for a nil Node.
+// Err returns an error if the current chain has expired. It returns nil for a nil Node.
 func (n *Node) Err() error {
 	if n == nil {
 		return nil
@@ -118,7 +119,7 @@ func (s *set) expired() error {
 	return nil
 }
 
-// Server is for the connections that come in.
+// Server returns the TLS configuration for incoming connections.
 func (n *Node) Server() *tls.Config {
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		s := n.set.Load()
@@ -129,14 +130,14 @@ func (n *Node) Server() *tls.Config {
 	}}
 }
 
-// Client is for a connection to the node at that host.
+// Client returns the TLS configuration for a connection to the node at host.
 func (n *Node) Client(host string) *tls.Config {
 	config := n.set.Load().toNodes.Clone()
 	config.ServerName = host
 	return config
 }
 
-// read checks what the files say together.
+// read parses the files and checks that they are valid together.
 func (f Files) read(cert, key, ca []byte, now time.Time) (*set, error) {
 	pair, chain, err := parsePair(f.Cert, cert, f.Key, key)
 	if err != nil {
@@ -157,8 +158,8 @@ func (f Files) read(cert, key, ca []byte, now time.Time) (*set, error) {
 		fromNodes: &tls.Config{
 			Certificates: own, ClientCAs: roots, ClientAuth: tls.RequireAndVerifyClientCert,
 			NextProtos: []string{Protocol}, MinVersion: tls.VersionTLS13,
-			// A node that resumes a session would not be asked for its certificate again,
-			// also when its authority is trusted no longer.
+			// A node that resumed a session would not present its certificate again, even if its CA
+			// were no longer trusted.
 			SessionTicketsDisabled: true,
 		},
 		fromUsers: &tls.Config{Certificates: own, NextProtos: []string{"http/1.1"}},

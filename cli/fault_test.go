@@ -137,7 +137,7 @@ func TestFault_DropReply(t *testing.T) {
 	leader := x.leader()
 	x.fault(leader, "drop-reply", "--count", "1", "--path", "/v1/acquire", "--for", "1m").expect(t, exitDone, "f1: drop_reply 1 of /v1/acquire for 1m0s", "")
 	run(t, x.nodes[leader].address, "acquire", "--holder", "h", "--ttl", "1h", "jobs/a").expect(t, exitDone, "replayed", "")
-	x.said(leader, "it has done its count")
+	x.said(leader, "it has dropped the requested number of responses")
 }
 
 // A slow disk of the leader makes every write slow, for as long as it lasts.
@@ -186,7 +186,7 @@ func TestFault_StopDuringCut(t *testing.T) {
 	if took := time.Since(start); took > 5*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	x.said(id, `FAULT healed: id=f3 what="cut to and from clients for 10m0s" why="this node stops"`)
+	x.said(id, `FAULT healed: id=f3 what="cut to and from clients for 10m0s" why="this node is stopping"`)
 	x.leader(id)
 }
 
@@ -264,7 +264,7 @@ func TestFault_Usage(t *testing.T) {
 		{"cut --for 11m", "duration_ms must be a whole number from 1 to 600000, not 660000"},
 		{"cut --for 5", "a duration is written like"},
 		{"cut --for 1s --direction up", "direction must be out, in or both"},
-		{"cut --for 1s --peers n2,n2", "peers has n2 in it twice"},
+		{"cut --for 1s --peers n2,n2", "peers contains n2 twice"},
 		{"cut --for 1s n2", "no arguments are expected"},
 		{"cut --for 1s --delay 5ms", "flag provided but not defined: --delay"},
 		{"delay --for 1s", "--delay is missing"},

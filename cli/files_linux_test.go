@@ -98,7 +98,7 @@ func TestExec_Lost_KeyRefused(t *testing.T) {
 	if err := os.WriteFile(keys, []byte(rest), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code := p.code(t); code != exitLost || !strings.Contains(p.stderr.String(), "the last try: unauthenticated: ") {
+	if code := p.code(t); code != exitLost || !strings.Contains(p.stderr.String(), "last attempt: unauthenticated: ") {
 		t.Errorf("exit code %d, %q", code, p.stderr.String())
 	}
 }
@@ -126,6 +126,6 @@ func TestKey_EndsWithinItsWrite(t *testing.T) {
 			t.Fatalf("with room for %d bytes: exit code %d, %v\n%s", room, code, err, after)
 		}
 		addKey(t, keys, "name", "read")
-		run(t, "", "key", "--keys", keys, "before", "read").expect(t, exitUsage, "", "has a key of before already")
+		run(t, "", "key", "--keys", keys, "before", "read").expect(t, exitUsage, "", "already has a key named before")
 	}
 }

@@ -280,7 +280,7 @@ func TestHold_WriteToldLate(t *testing.T) {
 	if took := wrote.ClockMillis - wrote.SentMillis; took < hold.MinPause.Milliseconds() || wrote.Index != s.register(t, "n").Writes[0].Index {
 		t.Errorf("it was sent %d ms before it was told of: %+v", took, wrote)
 	}
-	if text, want := wrote.Sentence(), fmt.Sprintf("accepted at index %d, and was sent ", wrote.Index); !strings.Contains(text, want) {
+	if text, want := wrote.Sentence(), fmt.Sprintf("accepted at index %d (sent ", wrote.Index); !strings.Contains(text, want) {
 		t.Errorf("people read %q, want %q in it", text, want)
 	}
 }

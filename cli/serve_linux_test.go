@@ -157,9 +157,9 @@ func TestServe_HangUpReloads(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		p.logs(t, "cannot be used", 2)
+		p.logs(t, "cannot reload the", 2)
 		p.signal(t, syscall.SIGHUP)
-		p.logs(t, "cannot be used", 4)
+		p.logs(t, "cannot reload the", 4)
 		p.signal(t, syscall.SIGTERM)
 		if code := p.code(t); code != exitDone || !strings.Contains(p.stderr.String(), "signal: terminated") {
 			t.Errorf("exit code %d; want the node to run until TERM", code)

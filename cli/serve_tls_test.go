@@ -128,7 +128,7 @@ func TestTLS_Renewal(t *testing.T) {
 	before := serial()
 	renew("127.0.0.1-key.pem")
 	s.until(t, "it complains of half a pair", func() bool {
-		return strings.Contains(s.stderr.String(), "new certificates cannot be used, the old ones stay in force")
+		return strings.Contains(s.stderr.String(), "cannot reload the certificates; the previous certificates stay in use")
 	})
 	if got := serial(); got != before {
 		t.Errorf("with half a new pair the certificate is %s, was %s", got, before)

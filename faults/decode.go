@@ -6,7 +6,7 @@ import (
 	"leasehold/strictjson"
 )
 
-// faultFields are those of all kinds together. [Fault.Validate] knows which a kind needs.
+// faultFields lists the fields of all kinds. [Fault.Validate] checks which fields a kind needs.
 var (
 	faultFields = strictjson.Fields{Names: []string{
 		"fault", "duration_ms", "peers", "direction", "delay_ms", "jitter_ms", "percent", "count", "path", "shift_ms",
@@ -14,14 +14,15 @@ var (
 	stepFields = strictjson.Fields{Names: slices.Concat([]string{"at_ms", "node"}, faultFields.Names)}
 )
 
-// Parse reads a fault that a node can have. Every error is a *[strictjson.FieldError].
+// Parse decodes and validates a fault that a node can inject into itself. Every error is a
+// *[strictjson.FieldError].
 func Parse(data []byte) (Fault, error) {
 	var f Fault
 	if err := strictjson.ReadObject(data, faultFields, f.read); err != nil {
 		return Fault{}, err
 	}
 	if f.Kind.OfProcess() {
-		return Fault{}, refuse("fault", "is %s, which a node cannot do to itself; that is for schedules", f.Kind)
+		return Fault{}, refuse("fault", "is %s, which a node cannot inject into itself; use it in a schedule instead", f.Kind)
 	}
 	return f, f.Validate()
 }
@@ -29,7 +30,7 @@ func Parse(data []byte) (Fault, error) {
 // parseStep reads a line of a schedule.
 func parseStep(data []byte) (Step, error) {
 	var s Step
-	timed := false // 0 is a time too
+	timed := false // at_ms may be 0, so its presence is tracked separately
 	err := strictjson.ReadObject(data, stepFields, func(r *strictjson.Reader, name string) (err error) {
 		switch name {
 		case "at_ms":
@@ -46,7 +47,7 @@ func parseStep(data []byte) (Step, error) {
 	case err != nil:
 		return Step{}, err
 	case !timed:
-		return Step{}, refuse("at_ms", "is missing; it says when, in milliseconds after the start")
+		return Step{}, refuse("at_ms", "is missing; set it to the time of the step, in milliseconds after the start")
 	}
 	return s, s.Validate()
 }
@@ -84,11 +85,11 @@ func (f *Fault) read(r *strictjson.Reader, name string) (err error) {
 	return err
 }
 
-// text reads a string that is not empty: a field without a value is left out.
+// text reads a non-empty string. A field without a value must be omitted.
 func text(r *strictjson.Reader) (string, error) {
 	s, err := r.String()
 	if err == nil && s == "" {
-		err = r.Refuse("is empty; leave it out if it has no value")
+		err = r.Refuse("is empty; omit the field if it has no value")
 	}
 	return s, err
 }

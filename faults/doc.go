@@ -1,21 +1,21 @@
-// Package faults is the vocabulary of what can be made to go wrong: one JSON
-// object for a line of a schedule, for POST /v1/faults, for the command line and
-// for the page. docs/FAULTS.md is the same for people.
+// Package faults defines the faults that can be injected into a cluster. The same JSON object
+// describes a fault in a schedule file, in POST /v1/faults, on the command line and in the web UI.
+// docs/FAULTS.md is the user documentation.
 //
 //	{"at_ms":4000,"node":"leader","fault":"cut","peers":["n2"],"direction":"both","duration_ms":2500}
 //	└───── a Step has these ────┘ └──────────────────── a Fault ───────────────────┘
 //
-// Four nouns:
+// Start reading at kinds.go, which lists every kind of fault and its fields. The main types are:
 //
-//   - a [Fault] is one thing that goes wrong, for a while;
-//   - its [Kind] says what, and which other fields it has: the table is in kinds.go;
-//   - a [Step] is a fault at a time, on a node;
-//   - a [Schedule] is a list of steps. It can be written down and played again.
+//   - [Fault] is one failure with a duration.
+//   - [Kind] says what fails, and which other fields the Fault has.
+//   - [Step] is a fault with a start time and a target node.
+//   - [Schedule] is a list of steps, which can be saved and replayed.
 //
-// The package only says what is meant. What is on in a node is kept by package
-// faults/lab, and done by those who own what fails: the links by transport, disk and
-// clocks by cluster, answers by httpapi.
+// This package only describes faults. Package faults/lab tracks the active faults of a node, and
+// the package that owns a component makes it fail: transport for network links, cluster for the
+// disk and the clocks, and httpapi for responses.
 //
-// Reading is as strict as that of the API: a field that is unknown, given twice,
-// null, of another type, out of bounds, or not one of the kind's is refused by name.
+// Decoding is as strict as in the HTTP API. A field that is unknown, duplicated, null, of the wrong
+// type, out of range or invalid for the kind causes an error that names the field.
 package faults

@@ -10,43 +10,44 @@ import (
 	"leasehold/utf8text"
 )
 
-// Fault is one thing that goes wrong, for a while. A field that is zero is absent.
+// Fault describes one injected failure. A field with the zero value counts as absent.
 type Fault struct {
 	Kind Kind `json:"fault"`
-	// Peers are the ids of the nodes at the other end, or [Clients]. None: all other
-	// nodes.
+	// Peers selects the links that a link fault affects, by node ID or [Clients]. An empty list
+	// means all other nodes.
 	Peers     []string  `json:"peers,omitempty"`
 	Direction Direction `json:"direction,omitempty"`
 
 	DelayMillis  int64  `json:"delay_ms,omitempty"`
-	JitterMillis int64  `json:"jitter_ms,omitempty"` // up to so much more, at random
-	Percent      int64  `json:"percent,omitempty"`   // of packets lost, or of true time
-	Count        int64  `json:"count,omitempty"`     // of answers
-	Path         string `json:"path,omitempty"`      // of the requests whose answers
-	ShiftMillis  int64  `json:"shift_ms,omitempty"`  // of the wall clock, also back
+	JitterMillis int64  `json:"jitter_ms,omitempty"` // maximum random extra delay
+	Percent      int64  `json:"percent,omitempty"`   // packet loss, or clock speed
+	Count        int64  `json:"count,omitempty"`     // number of responses to drop
+	Path         string `json:"path,omitempty"`      // request path whose responses are dropped
+	ShiftMillis  int64  `json:"shift_ms,omitempty"`  // wall clock offset; may be negative
 
-	// DurationMillis is how long it lasts. Every fault has an end, since one for clients
-	// also keeps them from lifting it through /v1/faults. Only a kill or a stop may have
-	// none: that node stays down until the schedule is over. A transfer needs none.
+	// DurationMillis is how long the fault lasts. A fault must end by itself, because a fault that
+	// affects clients also keeps them from healing it through /v1/faults. Only a kill or a stop may
+	// omit the duration, and the node then stays down until the schedule ends. A transfer needs no
+	// duration.
 	DurationMillis int64 `json:"duration_ms,omitzero"`
 }
 
-// Bounds of what a fault may have.
+// These are the limits for the fields of a Fault.
 const (
 	MaxDuration = 10 * time.Minute
 	MaxDelay    = time.Minute
-	MaxShift    = 24 * time.Hour // to either side
+	MaxShift    = 24 * time.Hour // in either direction
 	MaxCount    = 1000
 	MaxPeers    = 16
 	MaxPath     = 255 // bytes
 )
 
-// bounds of a whole number, both included.
+// bounds is an inclusive range of integers.
 type bounds struct{ min, max int64 }
 
 func (b bounds) has(n int64) bool { return b.min <= n && n <= b.max }
 
-// boundsOf the numbers. Those of percent depend on the kind.
+// boundsOf holds the range of each numeric field, except percent, whose range depends on the kind.
 var boundsOf = map[string]bounds{
 	"duration_ms": {1, MaxDuration.Milliseconds()},
 	"delay_ms":    {1, MaxDelay.Milliseconds()},
@@ -60,22 +61,22 @@ func refuse(field, format string, args ...any) error {
 	return &strictjson.FieldError{Field: field, Detail: fmt.Sprintf(format, args...)}
 }
 
-// Duration is how long the fault lasts.
+// Duration returns how long the fault lasts.
 func (f Fault) Duration() time.Duration { return millis(f.DurationMillis) }
 
-// Delay is how long it delays, without the jitter.
+// Delay returns the injected delay, without the jitter.
 func (f Fault) Delay() time.Duration { return millis(f.DelayMillis) }
 
-// Jitter is up to how much longer it delays.
+// Jitter returns the maximum random delay that is added to Delay.
 func (f Fault) Jitter() time.Duration { return millis(f.JitterMillis) }
 
-// Shift is how far it puts the wall clock forward.
+// Shift returns how far the fault moves the wall clock forward.
 func (f Fault) Shift() time.Duration { return millis(f.ShiftMillis) }
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// Touches reports whether it is a fault of the link to a peer in one direction. The peer
-// is the id of a node, or [Clients].
+// Touches reports whether the fault affects the link to peer in direction d. The peer is a node ID
+// or [Clients].
 func (f Fault) Touches(peer string, d Direction) bool {
 	if !f.Kind.OfLink() || f.Direction != "" && f.Direction != Both && f.Direction != d {
 		return false
@@ -86,7 +87,7 @@ func (f Fault) Touches(peer string, d Direction) bool {
 	return slices.Contains(f.Peers, peer)
 }
 
-// Validate returns what is wrong with a fault, if anything, as a *[strictjson.FieldError].
+// Validate returns a *[strictjson.FieldError] if the fault is invalid.
 func (f Fault) Validate() error {
 	form := formOf(f.Kind)
 	if form == nil {
@@ -112,32 +113,33 @@ func (f Fault) Validate() error {
 	return f.checkTexts()
 }
 
-// ValidateOn is Validate for the node that is to have the fault, which has no link to itself.
+// ValidateOn is like [Fault.Validate], and also checks that Peers does not include the node on
+// which the fault is injected. A node has no link to itself.
 func (f Fault) ValidateOn(node string) error {
 	if err := f.Validate(); err != nil {
 		return err
 	}
 	if slices.Contains(f.Peers, node) {
-		return refuse("peers", "has %s in it, which is the node that is to have the fault; name those at the other end", node)
+		return refuse("peers", "contains %s, the node on which the fault is injected; list only the nodes at the other end of the link", node)
 	}
 	return nil
 }
 
-// numbers by name.
+// numbers returns the numeric fields by name.
 func (f Fault) numbers() map[string]int64 {
 	return map[string]int64{
 		"delay_ms": f.DelayMillis, "jitter_ms": f.JitterMillis, "percent": f.Percent, "count": f.Count, "shift_ms": f.ShiftMillis,
 	}
 }
 
-// given names the fields that are not absent, but for fault and duration_ms.
+// given returns the names of the fields that are set, except fault and duration_ms.
 func (f Fault) given() (names []string) {
 	for name, n := range f.numbers() {
 		if n != 0 {
 			names = append(names, name)
 		}
 	}
-	slices.Sort(names) // so that of two mistakes always the same one is told
+	slices.Sort(names) // makes the reported error deterministic
 	if f.Peers != nil {
 		names = append(names, "peers")
 	}
@@ -152,14 +154,14 @@ func (f Fault) given() (names []string) {
 
 func (f Fault) checkTexts() error {
 	if f.Peers != nil && (len(f.Peers) == 0 || len(f.Peers) > MaxPeers) {
-		return refuse("peers", "must be a list of 1 to %d ids of nodes, or %q for HTTP; leave it out for all other nodes", MaxPeers, Clients)
+		return refuse("peers", "must be a list of 1 to %d node IDs, or %q for HTTP clients; omit it to select all other nodes", MaxPeers, Clients)
 	}
 	for i, id := range f.Peers {
 		if !utf8text.IsName(id) {
-			return refuse("peers", "has %q in it, but an id is 1 to 64 of A-Z a-z 0-9 . _ -", utf8text.Clip(id))
+			return refuse("peers", "contains %q, but a node ID must be 1 to 64 characters from A-Z a-z 0-9 . _ -", utf8text.Clip(id))
 		}
 		if slices.Contains(f.Peers[:i], id) {
-			return refuse("peers", "has %s in it twice", id)
+			return refuse("peers", "contains %s twice", id)
 		}
 	}
 	switch f.Direction {
@@ -168,15 +170,15 @@ func (f Fault) checkTexts() error {
 		return refuse("direction", "must be %s, %s or %s, not %q", Out, In, Both, utf8text.Clip(string(f.Direction)))
 	}
 	if f.Path != "" && !isPath(f.Path) {
-		return refuse("path", "must be 1 to %d printable ASCII characters, the first of them a slash, not %q", MaxPath, utf8text.Clip(f.Path))
+		return refuse("path", "must be 1 to %d printable ASCII characters and begin with a slash, not %q", MaxPath, utf8text.Clip(f.Path))
 	}
 	return nil
 }
 
-// mayLast reports whether a fault may have no duration.
+// mayLast reports whether a fault of this kind may omit its duration.
 func (f *form) mayLast() bool { return f.kind == Kill || f.kind == Stop || f.kind == Transfer }
 
-// boundsOf a number of this kind.
+// boundsOf returns the range of a numeric field for this kind.
 func (f *form) boundsOf(name string) (bounds, bool) {
 	if name == "percent" {
 		return f.percent, true
@@ -189,7 +191,7 @@ func (f *form) boundsOf(name string) (bounds, bool) {
 func (f *form) String() string {
 	text := strings.Join(append(slices.Clone(f.fields[:f.required]), "duration_ms"), ", ")
 	if rest := f.fields[f.required:]; len(rest) > 0 {
-		text += " and, if wanted, " + strings.Join(rest, ", ")
+		text += " and optionally " + strings.Join(rest, ", ")
 	}
 	return text
 }
@@ -198,7 +200,7 @@ func isPath(text string) bool {
 	return len(text) <= MaxPath && text[0] == '/' && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
-// String is the fault as a person would say it: "cut out to n2 for 2.5s".
+// String describes the fault for people, for example "cut traffic to n2 for 2.5s".
 func (f Fault) String() string {
 	parts := []string{string(f.Kind)}
 	add := func(given bool, format string, args ...any) {
@@ -219,9 +221,9 @@ func (f Fault) String() string {
 		}
 		switch f.Direction {
 		case Out:
-			add(true, "what goes to %s", peers)
+			add(true, "traffic to %s", peers)
 		case In:
-			add(true, "what comes from %s", peers)
+			add(true, "traffic from %s", peers)
 		default:
 			add(true, "to and from %s", peers)
 		}

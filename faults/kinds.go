@@ -5,86 +5,87 @@ import (
 	"strings"
 )
 
-// Kind says what goes wrong.
+// Kind identifies the type of a fault.
 type Kind string
 
-// What goes wrong on a link, which is one direction between this node and a peer.
+// These faults affect a link, which is one direction between this node and a peer.
 const (
-	// Cut: bytes, ends of connections and new connections stall, and flow again after.
+	// Cut holds back all bytes, disconnects and new connections until the fault ends.
 	Cut Kind = "cut"
-	// Jam: what is written to the connections that there are is kept back, and comes
-	// at once at the end. New connections pass, and so overtake.
+	// Jam holds back the bytes of existing connections, and delivers them all when the fault ends.
+	// New connections are not affected, so their bytes overtake the older bytes.
 	Jam Kind = "jam"
-	// Delay: all that is sent comes later, in its order.
+	// Delay adds latency to all traffic, without reordering it.
 	Delay Kind = "delay"
-	// Loss: some of what is sent is lost and, as TCP has it, sent again later.
+	// Loss simulates packet loss. As in TCP, the lost bytes are retransmitted after a timeout.
 	Loss Kind = "loss"
 )
 
-// What goes wrong in front of clients. Link faults with the peer [Clients] do so, too.
+// This fault affects clients. So does a link fault whose peers include [Clients].
 const (
-	// DropReply: a request is carried out, and its connection closed without an answer.
+	// DropReply executes a request and then closes its connection without a response.
 	DropReply Kind = "drop_reply"
 )
 
-// What goes wrong with the disk.
+// These faults affect the disk.
 const (
-	// SlowFsync: every write of the log, of term and vote takes longer.
+	// SlowFsync delays every write of the log, the term and the vote.
 	SlowFsync Kind = "slow_fsync"
-	// DiskFull: such writes fail, for want of space.
+	// DiskFull makes writes of the log, the term and the vote fail as if the disk were full.
 	DiskFull Kind = "disk_full"
 )
 
-// What goes wrong with clocks.
+// These faults affect clocks and timers.
 const (
-	// ClockRate: the lease clock runs too fast or too slowly.
+	// ClockRate makes the lease clock, which measures TTLs, run too fast or too slowly.
 	ClockRate Kind = "clock_rate"
-	// ClockStall: the lease clock stands still.
+	// ClockStall stops the lease clock.
 	ClockStall Kind = "clock_stall"
-	// WallShift: the wall clock is wrong.
+	// WallShift sets the wall clock forward or back.
 	WallShift Kind = "wall_shift"
-	// LateExpiry: the timers of leases outlive the leadership that set them.
+	// LateExpiry keeps a leader's expiry timers running after it has lost leadership.
 	LateExpiry Kind = "late_expiry"
-	// LateProposal: the thread that does what falls due stands still again and again.
+	// LateProposal repeatedly stalls the goroutine that proposes expiries and other timed commands.
 	LateProposal Kind = "late_proposal"
 )
 
-// What happens to a whole process. These stand in schedules only, for a node cannot
-// do them to itself.
+// These faults affect a whole process. They can appear only in schedules, because a node cannot
+// inject them into itself.
 const (
-	// Kill is SIGKILL, and a start at the end.
+	// Kill sends SIGKILL, and restarts the node when the fault ends.
 	Kill Kind = "kill"
-	// Pause is SIGSTOP, and SIGCONT at the end.
+	// Pause sends SIGSTOP, and SIGCONT when the fault ends.
 	Pause Kind = "pause"
-	// Stop is SIGTERM, and a start at the end.
+	// Stop sends SIGTERM, and restarts the node when the fault ends.
 	Stop Kind = "stop"
-	// Replace is SIGKILL and the loss of the disk. The node starts with an empty one, and at
-	// the end the member that it was is removed, so that it can join.
+	// Replace sends SIGKILL and restarts the node with an empty data directory. When the fault
+	// ends, the old member is removed from the cluster, so that the node can join again.
 	Replace Kind = "replace"
-	// Transfer has the leader hand over, at once.
+	// Transfer makes the leader transfer leadership immediately.
 	Transfer Kind = "transfer"
 )
 
-// Clients stands among the peers of a fault for everybody who speaks HTTP.
+// Clients is the entry in [Fault.Peers] that stands for all HTTP clients.
 const Clients = "clients"
 
-// Direction of a link, as seen from the node that has the fault.
+// Direction is the direction of a link, as seen from the node that has the fault.
 type Direction string
 
-// The directions. The empty Direction is Both.
+// These are the directions. The empty Direction means Both.
 const (
 	Out  Direction = "out" // what this node sends
-	In   Direction = "in"  // what it receives
+	In   Direction = "in"  // what this node receives
 	Both Direction = "both"
 )
 
-// form is what a fault of some kind looks like.
+// form describes the fields of one kind of fault.
 type form struct {
 	kind Kind
-	// fields that it takes besides duration_ms. It must have the first required ones.
+	// fields lists the allowed fields besides duration_ms. The required fields come first, and
+	// required is their number.
 	fields   []string
 	required int
-	percent  bounds // of its percent, if it takes one
+	percent  bounds // range of the percent field, if the kind has that field
 }
 
 var forms = []form{
@@ -115,7 +116,7 @@ func formOf(k Kind) *form {
 	return &forms[i]
 }
 
-// Kinds lists all of them.
+// Kinds returns all kinds of fault.
 func Kinds() []Kind {
 	var all []Kind
 	for _, f := range forms {
@@ -124,11 +125,11 @@ func Kinds() []Kind {
 	return all
 }
 
-// NodeKinds lists those that a node can have, which is all but those of a process.
+// NodeKinds returns the kinds that a node can inject into itself: all except the process faults.
 func NodeKinds() []Kind { return slices.DeleteFunc(Kinds(), Kind.OfProcess) }
 
-// Fields are the names of the fields that a fault of this kind may have besides
-// fault and duration_ms, and how many of the first it must have.
+// Fields returns the fields that a fault of this kind may have besides fault and duration_ms. The
+// required fields come first, and required is their number.
 func (k Kind) Fields() (names []string, required int) {
 	if f := formOf(k); f != nil {
 		return slices.Clone(f.fields), f.required
@@ -136,10 +137,10 @@ func (k Kind) Fields() (names []string, required int) {
 	return nil, 0
 }
 
-// OfLink reports whether it is a fault of links.
+// OfLink reports whether the kind affects network links.
 func (k Kind) OfLink() bool { return k == Cut || k == Jam || k == Delay || k == Loss }
 
-// OfProcess reports whether it happens to a whole process.
+// OfProcess reports whether the kind affects a whole process.
 func (k Kind) OfProcess() bool {
 	return slices.Contains([]Kind{Kill, Pause, Stop, Replace, Transfer}, k)
 }

@@ -69,9 +69,9 @@ func TestServer_Batch_Hostile(t *testing.T) {
 		`{"calls":{}}`:                 "a list of 1 to 256 objects, not an object",
 		`{"calls":[7]}`:                "must be an object, not a number",
 		`{"calls":[` + good:            "a comma or a closing bracket is missing",
-		`{"calls":[{"renew":{]}`:       "an object does not end",
-		`{"calls":[{"renew":{"a\`:      "an object does not end",
-		`{"calls":[` + good + `]}}`:    "goes on",
+		`{"calls":[{"renew":{]}`:       "unterminated object",
+		`{"calls":[{"renew":{"a\`:      "unterminated object",
+		`{"calls":[` + good + `]}}`:    "extra data",
 		`{"calls":` + calls(257) + `}`: "more than 256",
 	} {
 		if _, err := decodeBatch([]byte(body), defaultTTL); err == nil || !strings.Contains(err.Error(), says) {

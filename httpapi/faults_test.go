@@ -168,7 +168,7 @@ func TestFaults_LinkToItself(t *testing.T) {
 	s.enableLab(lab.New(nil, 1))
 	defer s.lab.Close()
 	p := problemIn(t, do(t, s, "POST", "/v1/faults", `{"fault":"cut","peers":["n2","n1"],"duration_ms":1000}`))
-	if p.Status != 400 || p.Field != "peers" || !strings.Contains(p.Detail, "has n1 in it") || !s.lab.Empty() {
+	if p.Status != 400 || p.Field != "peers" || !strings.Contains(p.Detail, "contains n1") || !s.lab.Empty() {
 		t.Errorf("got %+v", p)
 	}
 }

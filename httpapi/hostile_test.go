@@ -31,9 +31,9 @@ var hostile = []struct {
 	{"no colon", "POST", "/v1/acquire", `{"name" "a"}`, 400, "invalid_argument", "body", "JSON"},
 	{"no quotes", "POST", "/v1/acquire", `{name:"a"}`, 400, "invalid_argument", "body", "JSON"},
 	{"a comment", "POST", "/v1/acquire", `{/**/"name":"a"}`, 400, "invalid_argument", "body", "JSON"},
-	{"two documents", "POST", "/v1/acquire", acquireBody + acquireBody, 400, "invalid_argument", "body", "after the end"},
-	{"trailing data", "POST", "/v1/acquire", acquireBody + `x`, 400, "invalid_argument", "body", "after the end"},
-	{"trailing NUL", "POST", "/v1/acquire", acquireBody + "\x00", 400, "invalid_argument", "body", "after the end"},
+	{"two documents", "POST", "/v1/acquire", acquireBody + acquireBody, 400, "invalid_argument", "body", "extra data after"},
+	{"trailing data", "POST", "/v1/acquire", acquireBody + `x`, 400, "invalid_argument", "body", "extra data after"},
+	{"trailing NUL", "POST", "/v1/acquire", acquireBody + "\x00", 400, "invalid_argument", "body", "extra data after"},
 	{"too large", "POST", "/v1/acquire", `{"name":"` + strings.Repeat("a", maxBody) + `"}`, 413, "body_too_large", "", "65536"},
 	{"too large by spaces", "POST", "/v1/acquire", acquireBody + strings.Repeat(" ", maxBody), 413, "body_too_large", "", "65536"},
 

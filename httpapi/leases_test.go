@@ -65,11 +65,11 @@ func TestServer_RenewMany_Hostile(t *testing.T) {
 		{"nested too deep", list(`{"name":{"x":1},"token":1}`), "renewals[0].name", "not an object"},
 		{"field twice", list(`{"name":"a","name":"b","token":1}`), "renewals[0].name", "is given twice"},
 		{"name twice", list(one, `{"name":"a","token":2}`), "renewals[1].name", "a is given twice"},
-		{"trailing comma", list(one, ""), "renewals[1]", "no value starts here"},
+		{"trailing comma", list(one, ""), "renewals[1]", "expected a value"},
 		{"no comma", `{"holder":"h","renewals":[` + one + one + `]}`, "renewals", "a comma or a closing bracket is missing"},
 		{"not closed", `{"holder":"h","renewals":[` + one, "renewals", "a comma or a closing bracket is missing"},
 		{"cut off in an object", `{"holder":"h","renewals":[{"name":"a"`, "body", "a comma or a closing brace is missing"},
-		{"goes on", list(one) + "]", "body", "goes on"},
+		{"goes on", list(one) + "]", "body", "extra data"},
 		{"list twice", `{"holder":"h","renewals":[` + one + `],"renewals":[` + one + `]}`, "renewals", "is given twice"},
 	} {
 		_, err := decodeRenewMany([]byte(tc.body))

@@ -934,7 +934,7 @@ components:
             spelling:
               value:
                 {"type":"about:blank","title":"Bad Request","status":400,"code":"invalid_argument",
-                 "detail":"Name is not a field; did you mean \"name\"? Names are exact","field":"Name"}
+                 "detail":"Name is not a field; did you mean \"name\"? Field names are case-sensitive","field":"Name"}
     NotRouted:
       description: Nothing happened. The path has an empty, `.` or `..` segment (`invalid_argument`), or the nodes speak TLS and this came without (`tls_required`).
       headers: *place

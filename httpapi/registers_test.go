@@ -241,7 +241,7 @@ func TestServer_HostileRegistersAndRevoke(t *testing.T) {
 		{put, `{"Value":"v"}`, "Value", "did you mean"},
 		{put, `{"name":"a","value":"v"}`, "name", "not a field"},
 		{put, `{"value":"v","holder":"h"}`, "holder", "not a field"},
-		{put, `{"value":"v"}{}`, "body", "after the end"},
+		{put, `{"value":"v"}{}`, "body", "extra data after"},
 		{put + "?consistency=stale", `{"value":"v"}`, "consistency", "none"},
 		{revoke, `{"token":1,"reason":"r"}`, "name", "missing"},
 		{revoke, `{"name":"a","reason":"r"}`, "token", "missing"},

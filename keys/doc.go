@@ -1,18 +1,15 @@
-// Package keys decides what a client may do, by the key that it sends. A node is given
-// a file of keys, the same on every node:
+// Package keys authenticates clients by API key and decides what each client may do. Every node is
+// given the same keys file:
 //
-//	# name     may           sha256 of the key
+//	# name     permission    SHA-256 of the key
 //	ops        admin         5e88…
 //	nightly    write jobs/   2c26…
 //	grafana    read          fcde…
 //
-// Three nouns:
+// Start reading at [Key] in key.go, which represents one line of the file. A [Ring] holds all keys
+// of one version of the file, and a [File] reloads the Ring when the file changes.
 //
-//   - a [Key] is a line of it: who may do what;
-//   - a [Ring] is all of them, as one reading of the file found them;
-//   - a [File] is the file, read again when it has changed.
-//
-// The key itself is the name, a dot and 128 random bits, as in nightly.K3…, and stands
-// nowhere but with its user. Random keys need no slow hash: there is nothing to guess,
-// and one that is made for passwords would cost more than the commit of a renewal.
+// The secret that a client sends consists of the key's name, a dot and 128 random bits, as in
+// nightly.K3…. Only the client stores the secret. A random secret cannot be guessed, so a fast hash
+// is enough. A password hash would cost more than committing a renewal.
 package keys

@@ -12,15 +12,15 @@ import (
 	"leasehold/reload"
 )
 
-// File is a file of keys that is read again when it has changed. A broken one changes
-// nothing.
+// File is a keys file that is reloaded when it changes. If the new contents are invalid, the
+// previous keys stay in use.
 type File struct {
 	ring   atomic.Pointer[Ring]
 	files  *reload.Files
 	cancel context.CancelFunc
 }
 
-// Open reads the file, and follows it until Close.
+// Open loads the file, and reloads it on every change until Close.
 func Open(path string, logger hclog.Logger) (*File, error) {
 	f := new(File)
 	f.ring.Store(new(Ring))
@@ -31,13 +31,13 @@ func Open(path string, logger hclog.Logger) (*File, error) {
 		}
 		gone := ring.replace(f.Ring())
 		f.ring.Store(ring)
-		for _, k := range gone { // only now, or a request could still find one that nobody will end
+		for _, k := range gone { // after the swap, so that new requests cannot find these keys
 			k.end()
 		}
 		return nil
 	}}
 	if err := files.Load(); err != nil {
-		return nil, fmt.Errorf("the keys cannot be read: %w", err)
+		return nil, fmt.Errorf("cannot read the API keys: %w", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	f.files, f.cancel = files, cancel
@@ -45,10 +45,10 @@ func Open(path string, logger hclog.Logger) (*File, error) {
 	return f, nil
 }
 
-// Ring is the keys that are in force.
+// Ring returns the current keys.
 func (f *File) Ring() *Ring { return f.ring.Load() }
 
-// Failures counts the looks that found something new which could not be used.
+// Failures returns the number of failed reload attempts.
 func (f *File) Failures() uint64 { return f.files.Failures() }
 
 // Reload starts a check of the file immediately. It does nothing for a nil File.
@@ -58,18 +58,18 @@ func (f *File) Reload() {
 	}
 }
 
-// Close ends the looks at the file. The keys stay as they are. A nil File has none.
+// Close stops reloading the file. The current keys stay valid. It does nothing for a nil File.
 func (f *File) Close() {
 	if f != nil {
 		f.cancel()
 	}
 }
 
-// heading of a new file.
-const heading = "# name     may           sha256 of the key\n"
+// heading is the first line of a new keys file.
+const heading = "# name     permission    SHA-256 of the key\n"
 
-// Add draws a key, adds its line to the file, which need not be there yet, and gives the
-// key itself, which nobody can get again. Others who add wait meanwhile.
+// Add generates a key and appends its line to the file, which is created if necessary. It returns
+// the key and its secret, which cannot be recovered later. A file lock serializes concurrent calls.
 func Add(path, name string, may ...string) (*Key, string, error) {
 	k, secret, err := newKey(name, may)
 	if err != nil {
@@ -92,7 +92,7 @@ func Add(path, name string, may ...string) (*Key, string, error) {
 		return nil, "", fmt.Errorf("%s: %w", path, err)
 	}
 	if ring.byName[name] != nil {
-		return nil, "", fmt.Errorf("%s has a key of %s already; take its line out first, or choose another name", path, name)
+		return nil, "", fmt.Errorf("%s already has a key named %s; remove its line first, or choose another name", path, name)
 	}
 	before := ""
 	switch {
@@ -107,8 +107,8 @@ func Add(path, name string, may ...string) (*Key, string, error) {
 	return k, secret, nil
 }
 
-// addLine writes a line at the end of the file, as a comment at first: if the process is killed
-// or the disk is full, what is there of it breaks nothing. Its first byte then puts it in force.
+// addLine appends a line to the file. It first writes the line as a comment, so that a partial
+// write after a crash or on a full disk is harmless. It then overwrites the # to activate the line.
 func addLine(f *os.File, end int64, before, line string) error {
 	if _, err := f.WriteAt([]byte(before+"#"+line[1:]), end); err != nil {
 		return err

@@ -139,10 +139,10 @@ func TestAdd(t *testing.T) {
 		name, want string
 		may        []string
 	}{
-		{"a", "has a key of a already", []string{"read"}},
-		{"b c", "is no name of a key", []string{"read"}},
-		{"b", "may be one of", nil},
-		{"b", "may be one of", []string{"read", "jobs/"}},
+		{"a", "already has a key named a", []string{"read"}},
+		{"b c", "invalid key name", []string{"read"}},
+		{"b", "the permission must be", nil},
+		{"b", "the permission must be", []string{"read", "jobs/"}},
 		{"b", "the prefix is empty", []string{"write", ""}}, // as of a variable that is not set
 	} {
 		if _, _, err := Add(path, c.name, c.may...); err == nil || !strings.Contains(err.Error(), c.want) {

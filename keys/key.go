@@ -12,14 +12,16 @@ import (
 	"leasehold/utf8text"
 )
 
-// Role is what a call needs, and what a key has. Each contains those before it.
+// Role is the permission level that a call requires or that a key has. Each role includes the lower
+// roles.
 type Role int
 
-// The roles. Public is that of calls which need no key, so no key has it.
+// These are the roles, in ascending order. Public marks calls that need no key; no key has that
+// role.
 const (
 	Public Role = iota
 	Read
-	Write // of names that begin with the prefix of the key
+	Write // limited to names that begin with the key's prefix
 	Admin
 )
 
@@ -27,27 +29,27 @@ var roleNames = map[Role]string{Public: "public", Read: "read", Write: "write", 
 
 func (r Role) String() string { return roleNames[r] }
 
-// Key is who sends a request, and what that one may do.
+// Key is an API key: the identity of a client and its permissions.
 type Key struct {
 	Name   string
 	Role   Role
-	Prefix string // of the names that a Write may touch; empty: all
+	Prefix string // a Write key may write only names with this prefix; empty means all names
 
 	hash [sha256.Size]byte
 
-	inForce context.Context // ends with the line
+	inForce context.Context // canceled when the key's line is removed or changed
 	end     context.CancelFunc
 }
 
-// InForce ends when the key, or what it may do, is taken back.
+// InForce returns a context that is canceled when the key is removed from the file or changed.
 func (k *Key) InForce() context.Context { return k.inForce }
 
-// MayWrite reports whether the key is good for writes to a lease or register of that name.
+// MayWrite reports whether the key may write to the lease or register with the given name.
 func (k *Key) MayWrite(name string) bool {
 	return k.Role == Admin || k.Role == Write && strings.HasPrefix(name, k.Prefix)
 }
 
-// May is what the key may do, as it stands in the file.
+// May returns the key's permission as it is written in the file.
 func (k *Key) May() string {
 	if k.Prefix != "" {
 		return k.Role.String() + " " + k.Prefix
@@ -61,7 +63,7 @@ func (k *Key) sameAs(other *Key) bool {
 	return other != nil && k.Name == other.Name && k.Role == other.Role && k.Prefix == other.Prefix && k.hash == other.hash
 }
 
-// newKey draws a key. The secret is what its user sends.
+// newKey generates a key and the secret that its client sends.
 func newKey(name string, may []string) (k *Key, secret string, err error) {
 	secret = name + "." + rand.Text()
 	k, err = parseKey(name, may, hash(secret))
@@ -73,7 +75,7 @@ func hash(secret string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// parseKey reads the words of a line.
+// parseKey builds a Key from the fields of one line.
 func parseKey(name string, may []string, hash string) (*Key, error) {
 	k := &Key{Name: name}
 	k.inForce, k.end = context.WithCancel(context.Background())
@@ -90,24 +92,24 @@ func parseKey(name string, may []string, hash string) (*Key, error) {
 	}
 	switch {
 	case k.Role == Public || len(may) > 2 || len(may) == 2 && k.Role != Write:
-		return nil, fmt.Errorf("%s may be one of: read · write · write PREFIX · admin; not %q", name, strings.Join(may, " "))
+		return nil, fmt.Errorf("%s: the permission must be read, write, write PREFIX or admin, not %q", name, strings.Join(may, " "))
 	case len(may) == 2 && may[1] == "":
-		return nil, fmt.Errorf("%s: the prefix is empty; for all names, give none", name)
+		return nil, fmt.Errorf("%s: the prefix is empty; omit it to allow all names", name)
 	case len(may) == 2:
 		k.Prefix = may[1]
 		if err := lease.CheckPrefix(k.Prefix); err != nil {
-			return nil, fmt.Errorf("%s: the prefix %q begins no name: %w", name, k.Prefix, err)
+			return nil, fmt.Errorf("%s: invalid prefix %q: %w", name, k.Prefix, err)
 		}
 	}
 	if n, err := hex.Decode(k.hash[:], []byte(hash[:min(len(hash), 2*sha256.Size)])); err != nil || n != sha256.Size || len(hash) != 2*n {
-		return nil, fmt.Errorf("%s: what stands last must be the SHA-256 of the key, %d hexadecimal digits", name, 2*sha256.Size)
+		return nil, fmt.Errorf("%s: the last field must be the SHA-256 of the key, as %d hexadecimal digits", name, 2*sha256.Size)
 	}
 	return k, nil
 }
 
 func checkKeyName(name string) error {
 	if !utf8text.IsName(name) {
-		return fmt.Errorf("%.80q is no name of a key: it is 1 to 64 of A-Z a-z 0-9 . _ -", name)
+		return fmt.Errorf("invalid key name %.80q: must be 1 to 64 characters from A-Z a-z 0-9 . _ -", name)
 	}
 	return nil
 }

@@ -14,22 +14,22 @@ import (
 	"leasehold/utf8text"
 )
 
-// Ring is the keys of one file.
+// Ring holds the keys of one version of a keys file.
 type Ring struct {
-	// ID is the beginning of the SHA-256 of the file, by which people see whether nodes
-	// have the same one.
+	// ID is a prefix of the file's SHA-256. Operators compare it to see whether nodes have the same
+	// file.
 	ID     string
 	byName map[string]*Key
 
 	nodeCredential string
 }
 
-// Parse reads a file of keys. One without a key is refused: it is a file that somebody is
-// just writing, and to take it would lock everybody out.
+// Parse parses a keys file. It rejects a file without keys, because such a file is probably still
+// being written, and using it would lock everyone out.
 func Parse(text []byte) (*Ring, error) {
 	r, err := parse(text)
 	if err == nil && len(r.byName) == 0 {
-		err = errors.New("there is no key in it")
+		err = errors.New("the file contains no keys")
 	}
 	return r, err
 }
@@ -53,7 +53,7 @@ func parse(text []byte) (*Ring, error) {
 			continue
 		}
 		if len(words) < 3 {
-			return nil, fmt.Errorf("line %d has %d words; it must be NAME, what that one may do, and the SHA-256 of the key", number, len(words))
+			return nil, fmt.Errorf("line %d has too few fields (%d); expected a name, a permission and the SHA-256 of the key", number, len(words))
 		}
 		last := len(words) - 1
 		k, err := parseKey(words[0], words[1:last], words[last])
@@ -61,7 +61,7 @@ func parse(text []byte) (*Ring, error) {
 			return nil, fmt.Errorf("line %d: %w", number, err)
 		}
 		if before := lines[k.Name]; before != 0 {
-			return nil, fmt.Errorf("line %d: %s stands in line %d already", number, k.Name, before)
+			return nil, fmt.Errorf("line %d: %s is already defined on line %d", number, k.Name, before)
 		}
 		r.byName[k.Name], lines[k.Name] = k, number
 	}
@@ -85,8 +85,8 @@ func (r *Ring) IsNodeCredential(credential string) bool {
 	return credential != "" && subtle.ConstantTimeCompare([]byte(credential), []byte(r.nodeCredential)) == 1
 }
 
-// Find gives the key whose secret a client has sent; nil if there is none. The name before
-// the last dot finds the line. How long the comparison takes tells nothing of the rest.
+// Find returns the key that matches a client's secret, or nil. The name before the last dot selects
+// the key. The hashes are compared in constant time, so timing reveals nothing about the secret.
 func (r *Ring) Find(secret string) *Key {
 	dot := strings.LastIndexByte(secret, '.')
 	if dot < 0 {
@@ -103,8 +103,8 @@ func (r *Ring) Find(secret string) *Key {
 	return k
 }
 
-// replace prepares the ring to take the place of an older one, and gives the keys that go
-// with that. Those that have not changed go on being the same.
+// replace prepares r to replace an older ring, and returns the old keys that were removed or
+// changed. Unchanged keys keep their *Key, and therefore their context.
 func (r *Ring) replace(before *Ring) (gone []*Key) {
 	for name, old := range before.byName {
 		if old.sameAs(r.byName[name]) {

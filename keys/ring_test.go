@@ -44,18 +44,18 @@ func TestParse(t *testing.T) {
 func TestParse_Broken(t *testing.T) {
 	good := "ops admin " + sum("ops.1") + "\n"
 	for _, c := range []struct{ text, want string }{
-		{"", "there is no key in it"},
-		{"# nothing\n\n", "there is no key in it"},
-		{good + "nightly", "line 2 has 1 words"},
-		{good + "nightly write " + sum("x")[:63], "line 2: nightly: what stands last must be the SHA-256"},
-		{good + "nightly write " + sum("x") + "0", "line 2: nightly: what stands last must be the SHA-256"},
-		{good + "nightly write nightly.K3AB", "line 2: nightly: what stands last must be the SHA-256"},
-		{good + "nightly owner " + sum("x"), `line 2: nightly may be one of: read · write · write PREFIX · admin; not "owner"`},
+		{"", "the file contains no keys"},
+		{"# nothing\n\n", "the file contains no keys"},
+		{good + "nightly", "line 2 has too few fields (1)"},
+		{good + "nightly write " + sum("x")[:63], "line 2: nightly: the last field must be the SHA-256"},
+		{good + "nightly write " + sum("x") + "0", "line 2: nightly: the last field must be the SHA-256"},
+		{good + "nightly write nightly.K3AB", "line 2: nightly: the last field must be the SHA-256"},
+		{good + "nightly owner " + sum("x"), `line 2: nightly: the permission must be read, write, write PREFIX or admin, not "owner"`},
 		{good + "nightly read jobs/ " + sum("x"), `not "read jobs/"`},
 		{good + "nightly write a b " + sum("x"), `not "write a b"`},
-		{good + "nightly write /jobs " + sum("x"), `the prefix "/jobs" begins no name`},
-		{good + "night/ly read " + sum("x"), `"night/ly" is no name of a key`},
-		{good + "\n" + good, "line 3: ops stands in line 1 already"},
+		{good + "nightly write /jobs " + sum("x"), `invalid prefix "/jobs"`},
+		{good + "night/ly read " + sum("x"), `invalid key name "night/ly"`},
+		{good + "\n" + good, "line 3: ops is already defined on line 1"},
 		{"\xff\xfeo\x00", "UTF-16"},
 	} {
 		if _, err := Parse([]byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {

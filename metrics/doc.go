@@ -1,14 +1,16 @@
-// Package metrics counts what a node does, and tells it in the text format of Prometheus.
+// Package metrics collects the metrics of a node and exports them in the Prometheus text format.
 //
 //	cluster ─▶ Meter ─┐                        ┌─ GET /metrics
 //	httpapi ─▶ Meter ─┼─▶ Metrics ─▶ registry ─┤
 //	Raft ─▶ raftSink ─┘       ▲                └─ deploy/alerts.yml, deploy/grafana.json
 //	                  Gauges ─┘ read at each scrape
 //
-// Three nouns: [Metrics] are all that one node counts; a Meter is how a package tells them
-// what has happened; Gauges are what is read off the node when somebody asks.
+// Start reading at [New] in metrics.go, which defines the counters and histograms. gauges.go has
+// the values that are read from the node at each scrape, and raft.go converts the metrics of
+// hashicorp/raft.
 //
-// The packages that know a fact declare the Meter that is told of it, and know nothing of
-// Prometheus. A name, a holder or an address is never a label: the number of series must
-// not grow with what clients do.
+// Packages cluster and httpapi each declare a Meter interface through which they report events, so
+// they do not depend on Prometheus. [Metrics] implements both interfaces. Lease names, holders and
+// addresses are never used as labels, because clients must not be able to increase the number of
+// time series.
 package metrics

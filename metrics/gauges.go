@@ -8,7 +8,7 @@ import (
 	"leasehold/cluster"
 )
 
-// gauges are what is read off the node when somebody asks.
+// gauges holds the values that are read from the node at each scrape.
 type gauges struct {
 	leases, connections           *prometheus.GaugeVec
 	waiters, registers, streams   prometheus.Gauge
@@ -25,20 +25,20 @@ func newGauges(r *prometheus.Registry) gauges {
 		return register(r, prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "leasehold", Name: name, Help: help}, []string{label}))
 	}
 	return gauges{
-		leases:      by("state", "leases", "Leases that are held or cooling."),
-		waiters:     one("waiters", "Requests in the queues of all leases."),
-		registers:   one("registers", "Registers that were ever written to."),
+		leases:      by("state", "leases", "Number of leases that are held, or cooling (in their lock delay)."),
+		waiters:     one("waiters", "Number of waiters in the queues of all leases."),
+		registers:   one("registers", "Number of registers that have been written."),
 		stateBytes:  one("state_bytes", "Estimated size of all leases, waiters and registers, as counted against the quota."),
 		quota:       one("state_quota_bytes", "The quota that this node enforces while it leads (--max-state-bytes), or 0 if it has none."),
-		leader:      one("leader", "1 if this node leads and serves, else 0."),
-		term:        one("term", "The term of Raft in which this node is."),
-		applied:     one("applied_index", "The entry of the log up to which this node has come."),
-		behind:      one("behind_entries", "Entries that the leader had a moment ago and this node has not applied."),
-		voters:      one("voters", "Members that count for a majority."),
-		reachable:   one("voters_reachable", "Voters that answer this node, itself among them."),
+		leader:      one("leader", "1 if this node is the leader and is serving requests, otherwise 0."),
+		term:        one("term", "The current Raft term of this node."),
+		applied:     one("applied_index", "Index of the last log entry that this node has applied."),
+		behind:      one("behind_entries", "Number of log entries that the leader recently reported and this node has not yet applied."),
+		voters:      one("voters", "Number of voting members."),
+		reachable:   one("voters_reachable", "Number of voters that respond to this node, including this node."),
 		diverged:    one("diverged_peers", "Members whose state differed from the state of this node at the latest comparison."),
 		connections: by("kind", "connections", "Open connections with clients and with other nodes."),
-		streams:     one("streams", "Clients that follow the events."),
+		streams:     one("streams", "Number of open event streams."),
 	}
 }
 
@@ -65,18 +65,17 @@ func (x *gauges) set(g cluster.Gauges, streams int) {
 	x.streams.Set(float64(streams))
 }
 
-// Certificate adds when the certificate in force ends.
+// Certificate registers a gauge for the time at which the current certificate chain expires.
 func (m *Metrics) Certificate(ends func() time.Time) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "leasehold", Name: "certificate_expires_timestamp_seconds", Help: "When the certificate of this node, or a CA certificate in its chain, expires.",
 	}, func() float64 { return float64(ends().Unix()) }))
 }
 
-// Reloads adds how often files that have changed, the keys or the certificates, could not
-// be used.
+// Reloads registers a counter for failed attempts to reload the keys or the certificates.
 func (m *Metrics) Reloads(what string, failures func() uint64) {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Namespace: "leasehold", Name: "reload_errors_total", Help: "Looks at files that have changed and cannot be used.",
+		Namespace: "leasehold", Name: "reload_errors_total", Help: "Failed attempts to reload changed files.",
 		ConstLabels: prometheus.Labels{"file": what},
 	}, func() float64 { return float64(failures()) }))
 }

@@ -12,7 +12,8 @@ import (
 	"leasehold/lease"
 )
 
-// Metrics of one node. Those of Raft and of the process are the same for all in a process.
+// Metrics holds the metrics of one node. The Raft and process metrics cover the whole process, even
+// if it runs several nodes.
 type Metrics struct {
 	registry *prometheus.Registry
 
@@ -27,31 +28,32 @@ type Metrics struct {
 
 var _ cluster.Meter = (*Metrics)(nil)
 
-// shortTimes are the buckets of what should take milliseconds, longTimes those of waits.
+// shortTimes are the histogram buckets for operations that should take milliseconds. longTimes are
+// the buckets for waiting in a lease's queue.
 var (
 	shortTimes = []float64{.001, .003, .01, .03, .1, .3, 1, 3}
 	longTimes  = []float64{.1, 1, 10, 60, 600}
 )
 
-// New makes metrics that begin at 0.
+// New returns a Metrics whose counters are all zero.
 func New() *Metrics {
 	r := prometheus.NewRegistry()
 	m := &Metrics{
 		registry: r,
-		requests: counters(r, "requests_total", "Answers to clients. The call is that of the path, the code ok or that of the error. Each call in a batch counts for itself, too, and each renewal of a renew-many for renew.", "call", "code"),
+		requests: counters(r, "requests_total", "Responses to clients, by API call and by code (ok or the error code). Each call in a batch is also counted separately, and each renewal in a renew-many is counted as a renew.", "call", "code"),
 		latency: register(r, prometheus.NewHistogramVec(histogram("request_seconds",
-			"How long answers took, without requests that waited in a queue.", shortTimes), []string{"call"})),
-		waits:   register(r, prometheus.NewHistogram(histogram("wait_seconds", "From the queue of a lease to the grant.", longTimes))),
-		queue:   register(r, prometheus.NewHistogram(histogram("queue_seconds", "How long a write waited before Raft took it.", shortTimes))),
-		commit:  register(r, prometheus.NewHistogram(histogram("commit_seconds", "How long a write took in Raft, until it was applied.", shortTimes))),
-		fsync:   register(r, prometheus.NewHistogram(histogram("fsync_seconds", "One write to disk.", shortTimes))),
-		grants:  counter(r, "grants_total", "Grants that were made while this node led."),
-		ended:   counters(r, "grants_ended_total", "Grants that ended while this node led: released, expired, reclaimed or revoked.", "how"),
-		leaders: counter(r, "leader_changes_total", "How often this node has become the leader."),
-		stalled: counter(r, "clock_stalled_seconds_total", "Time in which the leader's process stood still; leases last longer by it."),
+			"Request latency, excluding requests that waited in a lease's queue.", shortTimes), []string{"call"})),
+		waits:   register(r, prometheus.NewHistogram(histogram("wait_seconds", "Time that a waiter spent in a lease's queue before its grant.", longTimes))),
+		queue:   register(r, prometheus.NewHistogram(histogram("queue_seconds", "Time that a write waited before it was submitted to Raft.", shortTimes))),
+		commit:  register(r, prometheus.NewHistogram(histogram("commit_seconds", "Time from submitting a write to Raft until it was applied.", shortTimes))),
+		fsync:   register(r, prometheus.NewHistogram(histogram("fsync_seconds", "Duration of one write to disk, including the fsync.", shortTimes))),
+		grants:  counter(r, "grants_total", "Grants made while this node was the leader."),
+		ended:   counters(r, "grants_ended_total", "Grants that ended while this node was the leader: released, expired, reclaimed or revoked.", "how"),
+		leaders: counter(r, "leader_changes_total", "Number of times that this node has become the leader."),
+		stalled: counter(r, "clock_stalled_seconds_total", "Time during which this process was stalled while it was the leader. Leases are extended by this time."),
 		gauges:  newGauges(r),
 	}
-	// From 0 on, or Prometheus would not see the first of them.
+	// Create these series at zero. Otherwise Prometheus would miss their first increase.
 	m.requests.WithLabelValues("renew", "lease_lost")
 	m.requests.WithLabelValues("put-registers", "stale_token")
 	for _, how := range []lease.How{lease.Released, lease.Expired, lease.Reclaimed, lease.Revoked} {
@@ -108,18 +110,18 @@ func (m *Metrics) Led(r lease.Result) {
 	}
 }
 
-// Answered is for the HTTP API.
+// Answered counts one HTTP API response.
 func (m *Metrics) Answered(call, code string) { m.requests.WithLabelValues(call, code).Inc() }
 
-// Took is for the HTTP API.
+// Took records the latency of one HTTP API request.
 func (m *Metrics) Took(call string, d time.Duration) {
 	m.latency.WithLabelValues(call).Observe(d.Seconds())
 }
 
-// Waited is for the HTTP API.
+// Waited records how long an acquire waited in the queue before it was granted.
 func (m *Metrics) Waited(d time.Duration) { m.waits.Observe(d.Seconds()) }
 
-// Text is for the HTTP API: all metrics, in the text format 0.0.4.
+// Text updates the gauges and returns all metrics in version 0.0.4 of the Prometheus text format.
 func (m *Metrics) Text(g cluster.Gauges, streams int) (string, error) {
 	m.set(g, streams)
 	families, err := m.registry.Gather()

@@ -10,18 +10,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// raftSink takes Raft's own metrics. The one that go-metrics brings keeps the names as
-// Raft has them, which are not in the form of Prometheus, and quantiles of everything,
-// which cost more than the rest of an entry's metrics.
+// raftSink receives the metrics of hashicorp/raft. The Prometheus sink of go-metrics is unsuitable:
+// it keeps Raft's names, which do not follow Prometheus conventions, and it computes quantiles for
+// every sample, which costs more than all other metrics of a log entry.
 type raftSink struct {
 	registry *prometheus.Registry
 
-	mu    sync.Mutex                      // guards what follows
+	mu    sync.Mutex                      // guards known
 	known map[string]prometheus.Collector // by key and labels
 }
 
-// followRaft has Raft tell the registry from now on. Raft has one place for it, so of
-// several nodes in a process the last to ask has the metrics of all.
+// followRaft sends Raft's metrics to the registry from now on. Raft has one global sink, so if a
+// process runs several nodes, the last caller receives the metrics of all of them.
 func followRaft(r *prometheus.Registry) {
 	sink := &raftSink{registry: r, known: make(map[string]prometheus.Collector)}
 	_, _ = raftmetrics.NewGlobal(&raftmetrics.Config{TimerGranularity: time.Second, FilterDefault: true}, sink)
@@ -29,7 +29,7 @@ func followRaft(r *prometheus.Registry) {
 
 var _ raftmetrics.MetricSink = (*raftSink)(nil)
 
-// IncrCounterWithLabels implements raftmetrics.MetricSink, as the others do.
+// IncrCounterWithLabels and the methods below implement raftmetrics.MetricSink.
 func (s *raftSink) IncrCounterWithLabels(key []string, by float32, labels []raftmetrics.Label) {
 	collector(s, key, labels, func(o prometheus.Opts) prometheus.Counter {
 		o.Name += "_total"
@@ -43,11 +43,11 @@ func (s *raftSink) SetGaugeWithLabels(key []string, value float32, labels []raft
 	}).Set(float64(value))
 }
 
-// AddSampleWithLabels gets durations, in seconds, and a few numbers.
+// AddSampleWithLabels records a sample. Most samples are durations in seconds.
 func (s *raftSink) AddSampleWithLabels(key []string, value float32, labels []raftmetrics.Label) {
 	last := key[len(key)-1]
 	if last == "lastContact" {
-		value /= 1000 // the only one that Raft itself turns into milliseconds
+		value /= 1000 // the only sample that Raft reports in milliseconds
 	}
 	collector(s, key, labels, func(o prometheus.Opts) prometheus.Summary {
 		if last != "applyBatchNum" && last != "saturation" {
@@ -64,9 +64,9 @@ func (s *raftSink) SetGauge(key []string, value float32) { s.SetGaugeWithLabels(
 func (s *raftSink) AddSample(key []string, value float32) { s.AddSampleWithLabels(key, value, nil) }
 func (s *raftSink) EmitKey(key []string, value float32)   {}
 
-// collector returns the one for a key, and makes it when it is first asked for.
+// collector returns the collector for a key and its labels, and creates it on first use.
 func collector[C prometheus.Collector](s *raftSink, key []string, labels []raftmetrics.Label, create func(prometheus.Opts) C) C {
-	id := make([]byte, 0, 128) // on the stack: Raft counts and times every entry
+	id := make([]byte, 0, 128) // stays on the stack, because this runs for every log entry
 	for _, part := range key {
 		id = append(append(id, part...), '.')
 	}
@@ -79,13 +79,13 @@ func collector[C prometheus.Collector](s *raftSink, key []string, labels []raftm
 		return c.(C)
 	}
 	path := strings.Join(key, ".")
-	o := prometheus.Opts{Name: snake(path), Help: "Raft's own " + path + ".", ConstLabels: make(prometheus.Labels)}
+	o := prometheus.Opts{Name: snake(path), Help: "The hashicorp/raft metric " + path + ".", ConstLabels: make(prometheus.Labels)}
 	for _, l := range labels {
 		o.ConstLabels[snake(l.Name)] = l.Value
 	}
 	c := create(o)
 	s.known[string(id)] = c
-	_ = s.registry.Register(c) // one that does not fit to the others is not shown
+	_ = s.registry.Register(c) // a collector that conflicts with another is not exported
 	return c
 }
 

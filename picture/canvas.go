@@ -15,26 +15,25 @@ const (
 	axisHeight = 24.0
 )
 
-// Canvas is a picture that grows downwards, lane by lane.
+// Canvas is a picture that grows downward, one lane at a time.
 type Canvas struct {
 	From, To time.Duration
 	Height   float64 // so far
 	body     strings.Builder
 }
 
-// New returns an empty picture of the time between two times.
+// New returns an empty Canvas for the period between two times.
 func New(from, to time.Duration) *Canvas {
 	return &Canvas{From: from, To: max(to, from+time.Millisecond)}
 }
 
-// X is where a time is.
+// X returns the horizontal position of a time.
 func (c *Canvas) X(t time.Duration) float64 {
 	t = min(max(t, c.From), c.To)
 	return LabelWidth + (Width-LabelWidth-margin)*float64(t-c.From)/float64(c.To-c.From)
 }
 
-// Bar is a time span, at least as wide as can be seen. The title shows when it is
-// pointed at.
+// Bar draws a time span, with a minimum width so that it stays visible. The title is its tooltip.
 func (c *Canvas) Bar(class string, from, to time.Duration, y, height float64, title string) {
 	if to < c.From || from > c.To {
 		return
@@ -44,7 +43,7 @@ func (c *Canvas) Bar(class string, from, to time.Duration, y, height float64, ti
 	c.Box(class, x, y, max(c.X(to)-x, least), height, title)
 }
 
-// Box is a rectangle; x and y are its upper left corner.
+// Box draws a rectangle whose upper left corner is at x and y.
 func (c *Canvas) Box(class string, x, y, width, height float64, title string) {
 	fmt.Fprintf(&c.body, `<rect class="%s" x="%.1f" y="%.1f" width="%.1f" height="%.1f">`, class, x, y, width, height)
 	if title != "" {
@@ -53,7 +52,7 @@ func (c *Canvas) Box(class string, x, y, width, height float64, title string) {
 	c.body.WriteString("</rect>\n")
 }
 
-// Text ends at x if it is to the end, else it begins there.
+// Text draws text that begins at x, or that ends at x if toEnd is true.
 func (c *Canvas) Text(class string, x, y float64, toEnd bool, text string) {
 	anchor := "start"
 	if toEnd {
@@ -62,12 +61,12 @@ func (c *Canvas) Text(class string, x, y float64, toEnd bool, text string) {
 	fmt.Fprintf(&c.body, `<text class="%s" x="%.1f" y="%.1f" text-anchor="%s">%s</text>`+"\n", class, x, y, anchor, template.HTMLEscapeString(text))
 }
 
-// Line goes from one point to another.
+// Line draws a line between two points.
 func (c *Canvas) Line(class string, x1, y1, x2, y2 float64) {
 	fmt.Fprintf(&c.body, `<line class="%s" x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f"/>`+"\n", class, x1, y1, x2, y2)
 }
 
-// Lane begins a row with a label, and is where it begins.
+// Lane starts a labeled row and returns the vertical position of its top.
 func (c *Canvas) Lane(label string, height float64) (y float64) {
 	y = c.Height
 	c.Text("label", LabelWidth-margin, y+height/2+4, true, label)
@@ -76,10 +75,10 @@ func (c *Canvas) Lane(label string, height float64) (y float64) {
 	return y
 }
 
-// Gap leaves some room.
+// Gap adds vertical space.
 func (c *Canvas) Gap(height float64) { c.Height += height }
 
-// Axis ends the picture with times.
+// Axis draws the time axis at the bottom of the picture.
 func (c *Canvas) Axis() {
 	steps := []time.Duration{
 		time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond,
@@ -101,27 +100,27 @@ func (c *Canvas) Axis() {
 	c.Height += axisHeight
 }
 
-// Seconds says a time of the run as briefly as is exact to the millisecond.
+// Seconds formats a time in seconds, with millisecond precision and no trailing zeros.
 func Seconds(t time.Duration) string {
 	text := fmt.Sprintf("%.3f", t.Seconds())
 	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + " s"
 }
 
-// Behind puts what another canvas has drawn behind what this one has.
+// Behind places the shapes of another Canvas behind the shapes of this Canvas.
 func (c *Canvas) Behind(other *Canvas) {
 	drawn := c.body.String()
 	c.body.Reset()
 	c.body.WriteString(other.body.String() + drawn)
 }
 
-// SVG is the whole picture, to be put into a page that has the colours.
+// SVG returns the picture for embedding in an HTML page that defines the colors.
 func (c *Canvas) SVG(about string) template.HTML {
 	return template.HTML(fmt.Sprintf(`<svg viewBox="0 0 %.0f %.0f" role="img" aria-label="%s">`+"\n%s</svg>",
 		Width, c.Height, template.HTMLEscapeString(about), c.body.String()))
 }
 
-// Standalone is the whole picture as a file. Its head is the SVG that gives the classes
-// their colours; the class "paper" is the ground.
+// Standalone returns the picture as an SVG file. The head is SVG that assigns colors to the
+// classes; the class "paper" is the background.
 func (c *Canvas) Standalone(about, head string) string {
 	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]v" height="%.0[2]f" viewBox="0 0 %[1]v %.0[2]f" role="img">`+
 		"\n<title>%s</title>\n%s"+`<rect class="paper" width="100%%" height="100%%"/>`+"\n%s</svg>\n",

@@ -1,6 +1,5 @@
-// Package picture draws what happened, with time from left to right, as SVG.
+// Package picture draws timelines as SVG, with time running from left to right.
 //
-// It has one noun: a [Canvas] has lanes below each other, and things in them at their
-// times. What colours they have is decided by whoever shows it: all that is drawn has a
-// class.
+// Start reading at [Canvas], which stacks horizontal lanes and places shapes in them by time. Every
+// shape has a CSS class, so the document that displays the picture chooses the colors.
 package picture

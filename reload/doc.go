@@ -1,8 +1,7 @@
-// Package reload follows files that are replaced while the process runs: keys and
-// certificates, which people renew without wanting a restart.
+// Package reload watches files that are replaced while the process runs, so that operators can
+// change API keys and certificates without a restart. Start reading at [Files], a group of files
+// that are loaded together.
 //
-// The files are read once a second and compared. A watch on the folder would be no
-// sooner for people, and misses what comes by a mount, as in containers.
-//
-// One noun: [Files], which belong together and are loaded together.
+// The files are polled once per second, which is fast enough for a manual change. File system
+// notifications would miss changes that arrive through a mount, as they do in containers.
 package reload

@@ -7,11 +7,11 @@ import (
 	"syscall"
 )
 
-// maxSize of a file, in bytes: room for a hundred thousand keys.
+// maxSize is the maximum file size in bytes. It is enough for 100,000 API keys.
 const maxSize = 16 << 20
 
-// ReadFile reads a regular file, and refuses anything else at once: to open a FIFO may take
-// for ever, and a device may have no end.
+// ReadFile reads a regular file. It rejects other kinds of file immediately, because opening a FIFO
+// can block forever and a device may never reach EOF.
 func ReadFile(name string) ([]byte, error) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -23,11 +23,11 @@ func ReadFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no regular file", name)
+		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxSize+1))
 	if err == nil && len(text) > maxSize {
-		err = fmt.Errorf("%s has more than %d MiB", name, maxSize>>20)
+		err = fmt.Errorf("%s is larger than %d MiB", name, maxSize>>20)
 	}
 	return text, err
 }

@@ -4,5 +4,5 @@ package reload
 
 import "os"
 
-// Lock does nothing here: change one file after the other.
+// Lock does nothing on this platform, so users must not change a file concurrently.
 func Lock(*os.File) {}

@@ -8,6 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lock keeps others, also in other processes, from locking the same file or folder until f
-// is closed. Network folders that know no such lock go without.
+// Lock takes an exclusive advisory lock on a file or directory, and holds it until f is closed. On
+// a network file system that does not support locks, it does nothing.
 func Lock(f *os.File) { _ = unix.Flock(int(f.Fd()), unix.LOCK_EX) }

@@ -10,34 +10,34 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Period is how long it takes at most until a change is noticed, and taken.
+// Period is the maximum time until a change is detected and applied.
 const Period = time.Second
 
-// writeTime is how long new contents must stay as they are before they are taken. Whoever
-// writes into a file, instead of replacing it, may have written half of it.
+// writeTime is how long new contents must stay unchanged before they are applied. A file that is
+// edited in place may be only half written when it is read.
 const writeTime = 50 * time.Millisecond
 
-// Files are taken together, as a whole or not at all.
+// Files is a group of files whose contents are applied together or not at all.
 type Files struct {
-	What  string // they are, for the log: "keys", …
+	What  string // describes the files in log messages, such as "keys"
 	Names []string
-	// Take puts the contents in force, in the order of the names, or says why it cannot.
-	// Then what was in force stays, and the files are tried again at the next look: one of
-	// several may be new already, and the others not yet.
+	// Take applies the contents, which are in the order of Names. If it returns an error, the
+	// previous contents stay in use and the next poll retries, because only some of the files may
+	// have been replaced so far.
 	Take   func(contents [][]byte) error
 	Logger hclog.Logger
 
-	taken  [][]byte // the contents in force
-	reason string   // why later ones are not, as it was logged
+	taken  [][]byte // the contents in use
+	reason string   // the most recently logged reload error
 
 	requests chan struct{} // from Reload to Follow
 	failures atomic.Uint64
 }
 
-// Failures counts the looks that found something new which could not be used.
+// Failures returns the number of failed reload attempts.
 func (f *Files) Failures() uint64 { return f.failures.Load() }
 
-// Load is the first look.
+// Load reads and applies the files for the first time.
 func (f *Files) Load() error {
 	f.requests = make(chan struct{}, 1)
 	contents, err := f.read()
@@ -50,14 +50,14 @@ func (f *Files) Load() error {
 	return err
 }
 
-// Follow looks again and again until ctx ends. [Files.Load] comes before it.
+// Follow polls the files and applies changes until ctx ends. [Files.Load] must be called first.
 func (f *Files) Follow(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(Period - writeTime):
 			f.reloadIfChanged()
 		case <-f.requests:
-			f.reason = "" // whoever asked should find the outcome in the log
+			f.reason = "" // log the result of an explicit reload, even if it is unchanged
 			f.reloadIfChanged()
 		case <-ctx.Done():
 			return
@@ -79,14 +79,14 @@ func (f *Files) reloadIfChanged() {
 	if err == nil && equal(contents, f.taken) {
 		if f.reason != "" {
 			f.reason = ""
-			f.Logger.Info("the files hold the "+f.What+" in force again", "files", f.Names)
+			f.Logger.Info("the files match the "+f.What+" in use again", "files", f.Names)
 		}
 		return
 	}
 	if err == nil {
 		time.Sleep(writeTime)
 		if again, err := f.read(); err != nil || !equal(contents, again) {
-			return // the next look finds what has become of it
+			return // still changing; the next poll retries
 		}
 		err = f.Take(contents)
 	}
@@ -96,10 +96,10 @@ func (f *Files) reloadIfChanged() {
 	switch {
 	case err == nil:
 		f.taken, f.reason = contents, ""
-		f.Logger.Info("new "+f.What+" in force", "files", f.Names)
-	case err.Error() != f.reason: // once, not every second
+		f.Logger.Info("reloaded the "+f.What, "files", f.Names)
+	case err.Error() != f.reason: // log each error once, not every second
 		f.reason = err.Error()
-		f.Logger.Error("new "+f.What+" cannot be used, the old ones stay in force", "reason", err)
+		f.Logger.Error("cannot reload the "+f.What+"; the previous "+f.What+" stay in use", "reason", err)
 	}
 }
 

@@ -42,8 +42,8 @@ func TestFiles_NoRegularFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, next := range []struct{ text, says string }{
-				{"first", "the files hold the keys in force again"},
-				{"second", "new keys in force"},
+				{"first", "the files match the keys in use again"},
+				{"second", "reloaded the keys"},
 			} {
 				log.Reset()
 				if err := os.Remove(path); err != nil {
@@ -54,7 +54,7 @@ func TestFiles_NoRegularFile(t *testing.T) {
 				}
 				f.reloadIfChanged()
 				f.reloadIfChanged()
-				if inForce != "first" || strings.Count(log.String(), "cannot be used") != 1 {
+				if inForce != "first" || strings.Count(log.String(), "cannot reload the") != 1 {
 					t.Errorf("%q is in force, and the log says %q", inForce, log.String())
 				}
 				if err := os.Remove(path); err != nil {

@@ -1,13 +1,10 @@
-// Package strictjson reads the JSON objects of requests, fault schedules and the answers
-// to batches, and refuses whatever could be a mistake.
+// Package strictjson decodes the JSON objects of requests, fault schedules and batch responses, and
+// rejects any input that is likely to be a mistake.
 //
-// Three nouns:
+// Start reading at [ReadObject] in object.go. It takes the allowed and required [Fields] of an
+// object, and a callback that reads each value from a [Reader]. Every rejection is a [FieldError].
 //
-//   - [Fields] are the members that an object may and must have;
-//   - a [Reader] reads the value of one member at a time, by the method for its type;
-//   - a [FieldError] is what every refusal is.
-//
-// encoding/json takes other spellings of a name, the last of two duplicates, null for
-// any value and broken text. It cannot be told to be strict about these, and to pass
-// over the text again to find them costs more than to read it once, here.
+// encoding/json is too lenient for this purpose: it matches names case-insensitively, keeps the
+// last of two duplicate fields, and accepts null for any value as well as invalid UTF-8. It has no
+// options to reject these, and a second pass to find them would cost more than this decoder.
 package strictjson

@@ -8,18 +8,18 @@ import (
 	"leasehold/utf8text"
 )
 
-// FieldError says that a field is not acceptable, and what would be.
+// FieldError reports an invalid field.
 type FieldError struct {
 	Field  string // "body" for the whole object
-	Detail string // goes on a sentence that begins with the field
+	Detail string // completes a sentence that begins with the field name
 }
 
 func (e *FieldError) Error() string { return e.Field + " " + e.Detail }
 
-// Fields are the members that an object may have, at most 64.
+// Fields lists the fields that an object may have, at most 64.
 type Fields struct {
 	Names    []string
-	Required int // so many of the first
+	Required int // the first Required names must be present
 }
 
 func (f Fields) String() string {
@@ -30,12 +30,11 @@ func (f Fields) String() string {
 	case required == "":
 		return optional
 	}
-	return required + " and, if wanted, " + optional
+	return required + " and optionally " + optional
 }
 
-// ReadObject calls member for each member of the object in data, with r before its
-// value, which member reads by one of the methods of r. It returns the first error
-// of member, or a *[FieldError].
+// ReadObject decodes the object in data. For each field it calls member, which must read the value
+// with one of the methods of r. ReadObject returns the first error from member, or a *[FieldError].
 func ReadObject(data []byte, known Fields, member func(r *Reader, name string) error) error {
 	r := &Reader{data: data, field: "body"}
 	if r.skipSpace(); r.pos == len(data) {
@@ -48,7 +47,7 @@ func ReadObject(data []byte, known Fields, member func(r *Reader, name string) e
 		return err
 	}
 	if r.skipSpace(); r.pos != len(data) {
-		return r.Refuse("goes on after the end of the JSON object, at byte %d", r.pos)
+		return r.Refuse("has extra data after the JSON object, at byte %d", r.pos)
 	}
 	return nil
 }
@@ -105,7 +104,7 @@ func (r *Reader) pairs(known Fields, member func(string) error) (seen uint64, er
 // known ones.
 func (r *Reader) name(known Fields) (int, error) {
 	if r.peek() != '"' {
-		return 0, r.invalid("the name of a field, in double quotes, is missing")
+		return 0, r.invalid("expected a field name in double quotes")
 	}
 	text, err := r.text()
 	if err != nil {
@@ -128,9 +127,9 @@ func (r *Reader) name(known Fields) (int, error) {
 }
 
 func unknownField(name string, known Fields) error {
-	detail := fmt.Sprintf("is not a field of this object, which has %s", known)
+	detail := fmt.Sprintf("is not a field of this object; the fields are %s", known)
 	if i := slices.IndexFunc(known.Names, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 {
-		detail = fmt.Sprintf("is not a field; did you mean %q? Names are exact", known.Names[i])
+		detail = fmt.Sprintf("is not a field; did you mean %q? Field names are case-sensitive", known.Names[i])
 	}
 	return &FieldError{utf8text.Clip(name), detail}
 }

@@ -9,8 +9,8 @@ import (
 	"leasehold/utf8text"
 )
 
-// Reader reads the value of one member. It keeps no stack: any nested value that is
-// not asked for is refused at its first byte, so depth is no attack.
+// Reader reads the value of one field. It needs no stack: an unexpected nested value is rejected at
+// its first byte, so deeply nested input cannot exhaust memory.
 type Reader struct {
 	data  []byte
 	pos   int
@@ -41,8 +41,8 @@ func (r *Reader) Bool() (bool, error) {
 	return false, r.wrongType("true or false")
 }
 
-// Uint reads a whole number. A fraction or an exponent is refused even where its
-// value is whole: it comes from a program that counts in floats.
+// Uint reads an integer within bounds. It rejects a fraction or an exponent even if the value is
+// integral, because that notation suggests that the sender uses floating-point numbers.
 func (r *Reader) Uint(bounds Bounds) (uint64, error) {
 	return number(r, bounds.String, bounds.Parse)
 }
@@ -70,7 +70,7 @@ func number[N int64 | uint64](r *Reader, want func() string, parse func(string) 
 	case ok:
 		return n, nil
 	case !json.Valid([]byte(text)):
-		return 0, r.invalid("%s is no number", utf8text.Clip(text))
+		return 0, r.invalid("%s is not a number", utf8text.Clip(text))
 	}
 	return 0, r.Refuse("must be %s, not %s", want(), utf8text.Clip(text))
 }
@@ -89,7 +89,7 @@ func (r *Reader) Strings() ([]string, error) {
 	return all, err
 }
 
-// Object reads an object, and calls member with r before the value of each of its members.
+// Object reads a nested object, and calls member to read the value of each field.
 func (r *Reader) Object(known Fields, member func(name string) error) error {
 	if !r.consume('{') {
 		return r.wrongType("an object with the fields " + known.String())
@@ -97,8 +97,9 @@ func (r *Reader) Object(known Fields, member func(name string) error) error {
 	return r.members(known, member)
 }
 
-// Objects reads a list of 1 to most objects. For each of them next returns the
-// function that reads its members. The fields in errors are like "renewals[3].token".
+// Objects reads a list of objects whose length is between 1 and most. For each object it calls
+// next, which returns the function that reads the object's fields. Errors name a field like this:
+// "renewals[3].token".
 func (r *Reader) Objects(most int, known Fields, next func() func(name string) error) error {
 	list, count := r.field, 0
 	err := r.list(fmt.Sprintf("a list of 1 to %d objects", most), func(i int) error {
@@ -119,8 +120,9 @@ func (r *Reader) Objects(most int, known Fields, next func() func(name string) e
 	return err
 }
 
-// Texts reads a list of 1 to most objects without looking into them, and calls item with the
-// text of each, for a [ReadObject] of its own. So one that is wrong need not spoil the rest.
+// Texts reads a list of objects whose length is between 1 and most, without decoding the objects.
+// It passes the raw text of each object to item, which can call [ReadObject]. One invalid object
+// therefore does not invalidate the others.
 func (r *Reader) Texts(most int, item func(text []byte)) error {
 	count := 0
 	err := r.list(fmt.Sprintf("a list of 1 to %d objects", most), func(i int) error {
@@ -144,7 +146,8 @@ func (r *Reader) Texts(most int, item func(text []byte)) error {
 	return err
 }
 
-// Text reads an object without looking into it: the braces tell where it ends.
+// Text returns the raw text of an object. It only matches braces and does not validate the
+// contents.
 func (r *Reader) Text() ([]byte, error) {
 	if r.peek() != '{' {
 		return nil, r.wrongType("an object")
@@ -167,7 +170,7 @@ func (r *Reader) Text() ([]byte, error) {
 			}
 		}
 	}
-	return nil, r.invalid("an object does not end")
+	return nil, r.invalid("unterminated object")
 }
 
 // inItem adds to an error about a field which item of a list the field belongs to.
@@ -256,9 +259,9 @@ func (r *Reader) wrongType(want string) error {
 	case r.takeWord("true") || r.takeWord("false"):
 		got = "a boolean"
 	case r.takeWord("null"):
-		got = "null; leave a field out that has no value"
+		got = "null; omit a field that has no value"
 	default:
-		return r.invalid("no value starts here")
+		return r.invalid("expected a value")
 	}
 	return r.Refuse("must be %s, not %s", want, got)
 }

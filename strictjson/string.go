@@ -43,13 +43,13 @@ func (r *Reader) text() ([]byte, error) {
 			r.pos += size
 		}
 	}
-	return nil, r.invalid("a string does not end")
+	return nil, r.invalid("unterminated string")
 }
 
 // escape reads an escape sequence from its backslash on.
 func (r *Reader) escape() (rune, error) {
 	if r.pos+1 >= len(r.data) {
-		return 0, r.invalid("a string does not end")
+		return 0, r.invalid("unterminated string")
 	}
 	c := r.data[r.pos+1]
 	if c == 'u' {
@@ -57,7 +57,7 @@ func (r *Reader) escape() (rune, error) {
 	}
 	i := strings.IndexByte(`"\/bfnrt`, c)
 	if i < 0 {
-		return 0, r.invalid("there is no such escape")
+		return 0, r.invalid("invalid escape sequence")
 	}
 	r.pos += 2
 	return rune("\"\\/\b\f\n\r\t"[i]), nil
@@ -75,7 +75,7 @@ func (r *Reader) unicodeEscape() (rune, error) {
 	if utf16.IsSurrogate(char) {
 		low, _ := r.hex(r.pos + size)
 		if char = utf16.DecodeRune(char, low); char == utf8.RuneError {
-			return 0, r.Refuse(`has half of a surrogate pair at byte %d, which is no character`, r.pos)
+			return 0, r.Refuse(`has an unpaired UTF-16 surrogate at byte %d`, r.pos)
 		}
 		size *= 2
 	}

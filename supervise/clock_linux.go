@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MachineTime is a time that all processes of this machine share, and that never
-// jumps. The times of Go go with it.
+// MachineTime reads a monotonic clock that all processes on this machine share. Go's monotonic time
+// advances with the same clock.
 func MachineTime() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {

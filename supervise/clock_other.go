@@ -4,6 +4,6 @@ package supervise
 
 import "time"
 
-// MachineTime is the wall clock, for want of a monotonic one that is the same in
-// every program.
+// MachineTime reads the wall clock, because no monotonic clock that all processes share is
+// available on this platform.
 func MachineTime() time.Duration { return time.Duration(time.Now().UnixNano()) }

@@ -61,7 +61,7 @@ func (j *job) enforce(now time.Time) (next time.Time, late bool) {
 func (j *job) renewalError() error {
 	err := fmt.Errorf("%w: no renewal of %s, token %d, was confirmed, and the deadline is near", client.ErrLost, j.lease.Name(), j.lease.Token())
 	if why := j.lease.RenewalErr(); why != nil {
-		err = fmt.Errorf("%w; the last try: %w", err, why)
+		err = fmt.Errorf("%w; last attempt: %w", err, why)
 	}
 	return err
 }

@@ -1,51 +1,52 @@
-// Package supervise runs a command under a lease, and sees to it that nothing of the
-// command is alive when the lease could be granted to somebody else.
+// Package supervise runs a command under a lease, and ensures that no process of the command is
+// still alive when the lease could be granted to another holder. It implements leasehold exec and
+// leasehold elect.
 //
-// Its nouns: a job is the command with all that it starts; the monitor and the guard are
-// two helper processes that watch over it; Signals are those that this process gets, and
-// may forward to a job; a [Result] is how the command ended.
+// Start reading at [Run] in job_unix.go. deadline_unix.go decides when to terminate the command
+// before the lease is lost. A job is the command together with all processes that it starts. Two
+// helper processes, the monitor and the guard, watch over each job:
 //
 //	the caller: a shell, a script, make, cron, systemd
-//	  └─ leasehold exec ────── renews the lease; tells the guard the deadline
-//	       └─ monitor ──────── knows which signals the whole process group gets; kills what
-//	            │              is left if the guard is killed
-//	            └─ guard ───── kills all below it when the command has ended, when the
-//	                 │         last deadline that it was sent has passed, or when exec is gone
+//	  └─ leasehold exec ────── renews the lease and sends each new deadline to the guard
+//	       └─ monitor ──────── detects signals that are sent to the whole process group; kills
+//	            │              the remaining processes if the guard is killed
+//	            └─ guard ───── kills all its descendants when the command has exited, when the
+//	                 │         latest deadline has passed, or when exec has died
 //	                 └─ the command
 //
-// All but the guard are in the caller's process group, as if the caller had started the
-// command itself. So nothing has to be done for the command to read from the terminal, or
-// to share it with a pager. The guard leaves group and session as soon as it has started
-// the command: what stops or kills the whole group must not reach it.
+// Every process except the guard is in the caller's process group, as if the caller had started the
+// command directly. The command can therefore read from the terminal, or share it with a pager,
+// without special handling. The guard leaves the group and the session as soon as it has started
+// the command, so that a signal that stops or kills the whole group does not reach the guard.
 //
 // # Signals
 //
-//	from the terminal     The kernel sends them to the whole group: the caller, exec and the
-//	(Control-C, -\, -Z,   command. Each does what it does with them. Exec waits for the
-//	resize, hang-up)      command, and forwards nothing, or the command would get them twice.
-//	for exec alone        Exec forwards them to the processes of the command in its group.
-//	(kill, terminate())   A second INT or TERM kills all.
+//	from the terminal     The kernel sends these to the whole group: the caller, exec and the
+//	(Control-C, -\, -Z,   command. Each process handles them as usual. Exec waits for the command
+//	resize, hang-up)      and does not forward them, or the command would receive them twice.
+//	to exec alone         Exec forwards these to the command's processes in its group.
+//	(kill, terminate())   A second INT or TERM kills the whole job.
 //
-// The monitor tells these two apart: what it got too was for the group. A Control-Z stops
-// exec as well, and with it the renewals. If exec is continued in time, by fg for example,
-// it still has the lease; otherwise the guard kills the stopped command at the deadline.
+// The monitor distinguishes the two cases: a signal that the monitor also received was sent to the
+// group. Control-Z stops exec too, and therefore the renewals. If exec is resumed in time, for
+// example by fg, it still holds the lease. Otherwise the guard kills the stopped command at the
+// deadline.
 //
-// # The end
+// # Termination
 //
-// Each process waits for those below. When the command has ended, the guard kills what is
-// left of it, exec releases the lease, and then ends as the command did: with its exit code,
-// or by the same signal. A shell that waits for a program decides by that whether a Control-C
-// was for the script too. All other commands of leasehold also clean up and then end by
-// the signal that has ended them (EndBy).
+// Each process waits for its children. When the command has exited, the guard kills the rest of the
+// job, and exec releases the lease. Exec then terminates in the same way as the command: with the
+// same exit code, or by the same signal. A shell uses that status to decide whether Control-C
+// should also abort its script. For the same reason, all other leasehold commands clean up after a
+// signal and then terminate by that signal (see [EndBy]).
 //
-// Monitor and guard are there because exec itself may be stopped or killed while the
-// command goes on. A parent-death signal alone would reach only the command itself, and not
-// help when exec is stopped. On Linux each of them adopts the orphans below it: whatever
-// leaves the group, the session and its parent stays among its descendants. The kernel
-// kills the command when the guard dies, and the monitor does the rest. So only if both are
-// killed do processes that the command had started survive. On other systems a process
-// group is all that can be reached. There the command has one of its own, which the guard
-// leads and to which the terminal is given (group_other.go).
+// The monitor and the guard exist because exec itself may be stopped or killed while the command
+// continues. A parent-death signal alone would reach only the command's first process, and would
+// not help when exec is stopped. On Linux both helpers adopt orphaned descendants, so a process
+// remains their descendant even if it leaves its group and session and its parent exits. If the
+// guard dies, the kernel kills the command and the monitor kills the rest of the job. Processes
+// that the command started can therefore survive only if both helpers are killed.
 //
-// When the command is ended, before its lease is lost, stands in deadline_unix.go.
+// On other systems the helpers can reach only a process group. There the command runs in a separate
+// group, which the guard leads and which is given control of the terminal (see group_other.go).
 package supervise

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// EndBy ends this process by a signal that it has caught, or that has ended its command.
-// Only so does a shell that was interrupted together with its child stop too: after an
-// exit it takes the signal for dealt with, whatever the code. It returns if the process
-// cannot end so, as the first one of a container.
+// EndBy terminates this process by a signal that it has caught, or that has ended its command. A
+// shell that was interrupted together with its child stops only if the child dies by the signal.
+// After a normal exit, with any code, the shell assumes that the signal was handled. EndBy returns
+// if the signal cannot terminate the process, as is the case for PID 1 in a container.
 func EndBy(sig syscall.Signal) {
 	// Where this program stands is of no interest to whoever has stopped it.
 	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{})

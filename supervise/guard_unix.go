@@ -33,7 +33,7 @@ const wakePeriod = 100 * time.Millisecond
 // forwarded are the signals that are forwarded besides StopSignals.
 var forwarded = []syscall.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH}
 
-// Guard is what the guard process does. args are those that the monitor has started it with.
+// Guard is the main function of the guard process. args are the arguments from the monitor.
 func Guard(signals *Signals, args []string) error {
 	// What ends others in the group must not end the guard. It is not ignored, since the
 	// command would ignore it too.

@@ -48,8 +48,8 @@ type job struct {
 	killed   time.Time      // when the guard began to kill, as far as is known
 }
 
-// Run runs a command while a lease is held, and returns when the command has ended and all
-// that it has started. An error means that it was not started.
+// Run runs a command while a lease is held. It returns when the command and all processes that it
+// started have ended. An error means that the command was not started.
 func Run(l *client.Lease, signals *Signals, command []string) (Result, error) {
 	arriving, err := signals.jobStarts()
 	if err != nil {

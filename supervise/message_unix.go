@@ -106,13 +106,13 @@ func closeAll(files ...*os.File) {
 func helper(name string, pipes []*os.File, command []string) (*exec.Cmd, error) {
 	self, err := ownProgram()
 	if err != nil {
-		return nil, fmt.Errorf("find this program: %w", err)
+		return nil, fmt.Errorf("find the leasehold executable: %w", err)
 	}
 	args := []string{name, "--"}
 	for _, f := range pipes {
 		fd := f.Fd()
 		if _, err := unix.FcntlInt(fd, unix.F_SETFD, 0); err != nil {
-			return nil, fmt.Errorf("hand over a pipe: %w", err)
+			return nil, fmt.Errorf("pass a pipe to a helper process: %w", err)
 		}
 		args = append(args, strconv.Itoa(int(fd)))
 	}

@@ -17,8 +17,8 @@ type monitor struct {
 	received map[syscall.Signal]time.Time // when each came last
 }
 
-// Monitor is what the monitor process does, and returns how it is to end. args are those
-// that a job has started it with.
+// Monitor is the main function of the monitor process, and returns the status with which that
+// process should end. args are the arguments from the job.
 func Monitor(signals *Signals, args []string) (Status, error) {
 	signals.Forward()
 	arriving, err := signals.jobStarts()

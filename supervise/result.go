@@ -8,32 +8,32 @@ import (
 	"syscall"
 )
 
-// Status is how a process ended, in the terms of a shell.
+// Status describes how a process ended, using the conventions of a shell.
 type Status struct {
-	Code   int            // its exit code, or ExitSignal + n if signal n ended it
-	Signal syscall.Signal // that signal, 0 if it exited
+	Code   int            // the exit code, or ExitSignal + n if signal n ended the process
+	Signal syscall.Signal // the signal that ended the process, or 0 if it exited
 }
 
 // ExitSignal is what a shell adds to the number of the signal that has ended a process.
 const ExitSignal = 128
 
-// Result is how a command under a lease ended.
+// Result describes how a command under a lease ended.
 type Result struct {
 	Status
-	Lost error // why it was ended, nil if it ended by itself
-	Gone bool  // no process of it is left
+	Lost error // why the command was terminated, or nil if it ended by itself
+	Gone bool  // no process of the command is still running
 }
 
-// StartError is the error of a command that cannot be run.
+// StartError reports that a command could not be started.
 type StartError struct {
-	Code int // the exit code that a shell has for it: 126, or 127 if there is no such command
+	Code int // a shell's exit code for this error: 127 if the command does not exist, else 126
 	Err  error
 }
 
 func (e *StartError) Error() string { return e.Err.Error() }
 func (e *StartError) Unwrap() error { return e.Err }
 
-// CheckCommand returns a *StartError if there is no such command to run.
+// CheckCommand returns a *StartError if name is not an executable command.
 func CheckCommand(name string) error {
 	if _, err := exec.LookPath(name); err != nil {
 		return startError(name, err)
@@ -52,11 +52,11 @@ func startError(name string, err error) *StartError {
 	return &StartError{Code: code, Err: fmt.Errorf("%s: %w", name, err)}
 }
 
-// The hidden commands of leasehold that a job starts as processes: they call Monitor and Guard.
+// These hidden leasehold commands run the helper processes of a job. They call Monitor and Guard.
 const (
 	MonitorCommand = "monitor"
 	GuardCommand   = "guard"
 )
 
-// ErrNotByHand is returned by Monitor and Guard if no job has started them.
-var ErrNotByHand = errors.New("this command is for use by exec and elect, not by hand")
+// ErrNotByHand is returned by Monitor and Guard if their process was not started by a job.
+var ErrNotByHand = errors.New("this command is internal to exec and elect and cannot be run directly")

@@ -12,7 +12,7 @@ import (
 	"leasehold/supervise/quit"
 )
 
-// StopSignals ask a process to end.
+// StopSignals are the signals that ask a process to terminate.
 var StopSignals = []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 
 // repeatWindow is for how long a signal that comes again is the same request: timeout(1)
@@ -24,11 +24,11 @@ type SignalError struct{ Signal syscall.Signal }
 
 func (e *SignalError) Error() string { return "ended by signal: " + e.Signal.String() }
 
-// Signals are those that this process gets. The first that asks it to stop ends a
-// context, so that whatever runs can clean up. Soon after that, signals do what they do
-// by default, so a program that does not come to its end can still be stopped.
+// Signals handles the signals that this process receives. The first stop signal cancels a context,
+// so that running work can clean up. Shortly afterwards the default signal actions are restored, so
+// that a program that hangs during cleanup can still be terminated.
 //
-// A process that runs a job forwards them instead, each of them.
+// A process that runs a job forwards every signal to the job instead.
 type Signals struct {
 	arriving chan os.Signal
 	cancel   context.CancelCauseFunc
@@ -43,7 +43,8 @@ type Signals struct {
 	job      chan syscall.Signal // to the job that runs, nil if none does
 }
 
-// NewSignals returns a context that ends with the first stop, or with ctx, which counts as one.
+// NewSignals returns a context that is canceled by the first stop signal. The end of ctx counts as
+// a stop signal.
 func NewSignals(ctx context.Context) (context.Context, *Signals) {
 	s := &Signals{arriving: make(chan os.Signal, 16)}
 	stoppable, cancel := context.WithCancelCause(ctx)
@@ -52,7 +53,7 @@ func NewSignals(ctx context.Context) (context.Context, *Signals) {
 	return stoppable, s
 }
 
-// Catch begins to handle the signals of this process.
+// Catch starts handling the signals of this process.
 func (s *Signals) Catch() {
 	s.notify(StopSignals...)
 	if quit.Release() {
@@ -78,7 +79,7 @@ func (s *Signals) notify(all ...syscall.Signal) {
 	}
 }
 
-// Handle does what is to be done when sig has arrived.
+// Handle reacts to a signal that has arrived.
 func (s *Signals) Handle(sig syscall.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,8 +116,7 @@ func (s *Signals) restoreDefaults() {
 	}
 }
 
-// Forward makes this process one that forwards its signals to the jobs that it runs, now
-// or later.
+// Forward makes this process forward its signals to its current and future jobs.
 func (s *Signals) Forward() { s.forward(forwarded...) }
 
 func (s *Signals) forward(more ...syscall.Signal) {

@@ -35,7 +35,7 @@ func startJob(l *client.Lease, command []string) (*job, error) {
 	closeAll(questions.r, orders.r, reports.w)
 	if err != nil {
 		closeAll(questions.w, orders.w, reports.r)
-		return nil, fmt.Errorf("start the monitor: %w", err)
+		return nil, fmt.Errorf("start the monitor process: %w", err)
 	}
 	j.reports = receive(reports.r)
 	go func() {
@@ -95,5 +95,5 @@ func (j *job) helperError() error {
 		}
 	case <-time.After(guardTimeout):
 	}
-	return errors.New("the guard does not start")
+	return errors.New("the guard process failed to start")
 }

@@ -11,13 +11,13 @@ import (
 
 var forwarded []syscall.Signal
 
-var errNoGroups = errors.New("exec and elect need a system with process groups")
+var errNoGroups = errors.New("exec and elect require an operating system with process groups")
 
-// Run cannot be done here.
+// Run is not supported on this platform.
 func Run(*client.Lease, *Signals, []string) (Result, error) { return Result{}, errNoGroups }
 
-// Monitor cannot be done here.
+// Monitor is not supported on this platform.
 func Monitor(*Signals, []string) (Status, error) { return Status{}, errNoGroups }
 
-// Guard cannot be done here.
+// Guard is not supported on this platform.
 func Guard(*Signals, []string) error { return errNoGroups }

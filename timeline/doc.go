@@ -1,13 +1,15 @@
-// Package timeline tells what happened to a lease as two parties saw it: the log, which
-// is right, and each holder, which cannot always know.
+// Package timeline shows the history of a lease from two points of view: the Raft log, which is
+// authoritative, and each holder, whose knowledge may be out of date.
 //
 //	lines of `leasehold hold` ─┐
 //	                           ├─▶ New ──▶ Story ──▶ text, SVG, Mermaid, JSON
 //	events of the log ─────────┘
 //
-// Its nouns: a [Line] is one thing that a holder says of itself; a [Story] is all that
-// is known of one lease; a [Moment] is one line of it, in the same words whatever the form.
+// Start reading at [New] in story.go. A [Line] is one event that a holder reports about itself. A
+// [Story] combines the lines and the log events of one lease. A [Moment] is one entry of the story,
+// and has the same wording in every output format.
 //
-// All times are milliseconds since the story began, on the clock that the processes of
-// a machine share. The log has wall times, so it must be a log of the same machine.
+// All times are milliseconds since the start of the story, measured on the monotonic clock that the
+// processes of one machine share. Log events carry wall times, so the cluster must run on the same
+// machine as the holders.
 package timeline

@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// The events of a [Line].
+// These are the values of [Line.Event].
 const (
-	Held      = "held"      // the holder has its grant, and believes from now on that it holds the lease
-	Read      = "read"      // the counter
-	Wrote     = "wrote"     // the counter, plus one
-	Refused   = "refused"   // the register refused that
-	Unknown   = "unknown"   // nobody knows whether that was written
-	Failed    = "failed"    // no server could be asked, so nothing was read or written
-	Woke      = "woke"      // the process was stopped until now
+	Held      = "held"      // the holder received its grant and now believes that it holds the lease
+	Read      = "read"      // the holder read the counter
+	Wrote     = "wrote"     // the holder wrote the counter plus one
+	Refused   = "refused"   // the register refused the write
+	Unknown   = "unknown"   // the write may or may not have been applied
+	Failed    = "failed"    // no server was reachable, so nothing was read or written
+	Woke      = "woke"      // the process resumed after a pause
 	Uncertain = "uncertain" // a renewal is overdue
-	Renewed   = "renewed"   // it has come after all
-	Lost      = "lost"      // the holder has noticed that it holds the lease no more
-	Released  = "released"  // the holder gives the lease back
+	Renewed   = "renewed"   // the overdue renewal succeeded
+	Lost      = "lost"      // the holder noticed that it no longer holds the lease
+	Released  = "released"  // the holder releases the lease
 )
 
-// Line is one thing that a holder says of itself.
+// Line is one event that a holder reports about itself.
 type Line struct {
 	Event string `json:"event"`
-	// At is the wall time, which the log has too. ClockMillis is a time of the machine
-	// that never jumps; it can be compared between processes of one machine.
+	// At is the wall time, which log events also carry. ClockMillis is the machine's monotonic
+	// time, which can be compared between processes on one machine.
 	At          string `json:"at"`
 	ClockMillis int64  `json:"clock_ms"`
 
@@ -35,37 +35,37 @@ type Line struct {
 
 	Register string `json:"register,omitempty"`
 	Value    string `json:"value,omitempty"`
-	Fenced   *bool  `json:"fenced,omitempty"` // of a write: it came with the token
-	// SentMillis is the ClockMillis at which a write was sent. A holder that was
-	// stopped since then reports late a write that landed in time.
+	Fenced   *bool  `json:"fenced,omitempty"` // whether a write carried the fencing token
+	// SentMillis is the ClockMillis at which a write was sent. A holder that was paused after
+	// sending reports the write late, although the write itself arrived in time.
 	SentMillis int64 `json:"sent_clock_ms,omitempty"`
 
-	// Index of the entry that made the grant or wrote the value, of the state that was
-	// read, or of the end of the grant.
+	// Index is the log index of the grant, the write, the state that was read, or the end of the
+	// grant.
 	Index uint64 `json:"index,omitempty"`
-	How   string `json:"how,omitempty"` // the grant ended, if a server has said so
+	How   string `json:"how,omitempty"` // how the grant ended, if a server reported that
 	Why   string `json:"why,omitempty"`
 
-	PauseMillis  int64  `json:"pause_ms,omitempty"`  // for how long the process was stopped
-	BeliefMillis *int64 `json:"belief_ms,omitempty"` // for how long it believed that it held the lease
+	PauseMillis  int64  `json:"pause_ms,omitempty"`  // how long the process was paused
+	BeliefMillis *int64 `json:"belief_ms,omitempty"` // how long the holder believed that it held the lease
 }
 
 // stampFormat is that of the times in the API.
 const stampFormat = "2006-01-02T15:04:05.000Z07:00"
 
-// Stamp gives a line its times.
+// Stamp sets At and ClockMillis.
 func (l *Line) Stamp(wall time.Time, clock time.Duration) {
 	l.At = wall.UTC().Format(stampFormat)
 	l.ClockMillis = clock.Milliseconds()
 }
 
-// Sentence says the same to people, without the time.
+// Sentence describes the line for people, without its time.
 func (l *Line) Sentence() string {
 	text := l.Holder + " " + l.predicate()
 	if l.Event == Wrote {
 		text += fmt.Sprintf(" at index %d", l.Index)
 		if took := l.ClockMillis - l.SentMillis; l.SentMillis > 0 && took >= 500 {
-			text += fmt.Sprintf(", and was sent %d ms ago", took)
+			text += fmt.Sprintf(" (sent %d ms ago)", took)
 		}
 	}
 	return text
@@ -82,19 +82,19 @@ func (l *Line) predicate() string {
 	case Refused:
 		return l.write() + ": refused, " + firstClause(l.Why)
 	case Unknown:
-		return l.write() + ": nobody knows whether it did, " + l.Why
+		return l.write() + ": outcome unknown, " + l.Why
 	case Failed:
 		return fmt.Sprintf("cannot reach %s: %s", l.Register, l.Why)
 	case Woke:
-		return fmt.Sprintf("wakes up, it stood still for %d ms", l.PauseMillis)
+		return fmt.Sprintf("wakes up after a pause of %d ms", l.PauseMillis)
 	case Uncertain:
-		return fmt.Sprintf("is not certain of %s any more: a renewal is overdue", l.Name)
+		return fmt.Sprintf("is no longer certain that it holds %s: a renewal is overdue", l.Name)
 	case Renewed:
-		return fmt.Sprintf("is certain of %s again: it was renewed", l.Name)
+		return fmt.Sprintf("is certain again that it holds %s: the renewal succeeded", l.Name)
 	case Lost:
 		return fmt.Sprintf("notices that it has lost %s, token %d: %s", l.Name, l.Token, l.Why)
 	case Released:
-		text := fmt.Sprintf("gives %s back, token %d", l.Name, l.Token)
+		text := fmt.Sprintf("releases %s, token %d", l.Name, l.Token)
 		if l.Why != "" {
 			text += ", but " + l.Why
 		}

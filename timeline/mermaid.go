@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// WriteMermaid tells the story as a sequence diagram, which Markdown shows on GitHub and
-// in many editors. What happened while several believed in the lease has a box around
-// it.
+// WriteMermaid writes the story as a Mermaid sequence diagram, which GitHub and many editors render
+// in Markdown. A box marks each period in which several holders believed that they held the lease.
 func (s *Story) WriteMermaid(w io.Writer) error {
 	d := &diagram{ids: make(map[string]string), overlaps: s.Overlaps}
 	d.participants(s.Holders)

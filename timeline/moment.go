@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// Moment is one line of the story, for people.
+// Moment is one human-readable entry of a story.
 type Moment struct {
 	At    int64  `json:"at_ms"`
 	Who   string `json:"who"` // a holder; "" for the log
 	Event string `json:"event"`
 	Text  string `json:"text"`
-	// Key: without it the story could not be understood.
+	// Key marks a moment that is essential for understanding the story.
 	Key bool `json:"key"`
 
 	write *Write // that it is about
@@ -41,7 +41,7 @@ func (s *Story) addLogMoments() {
 		}
 	}
 	for _, l := range s.leaders {
-		said = append(said, Moment{At: l.at, Event: "leader", Text: fmt.Sprintf("%s leads, in term %d: every lease has its full TTL again", l.node, l.term)})
+		said = append(said, Moment{At: l.at, Event: "leader", Text: fmt.Sprintf("%s becomes the leader in term %d: every lease gets its full TTL again", l.node, l.term)})
 	}
 	s.Moments = append(said, s.Moments...)
 	slices.SortStableFunc(s.Moments, func(a, b Moment) int {
@@ -93,7 +93,7 @@ func joinWrites(all []Moment) []Moment {
 		if first.Token != 0 {
 			with = fmt.Sprintf("with token %d", first.Token)
 		}
-		out[n].Text = fmt.Sprintf("writes %s to %s to %s %s: accepted", first.Value, m.write.Value, first.Register, with)
+		out[n].Text = fmt.Sprintf("writes %s through %s to %s %s: accepted", first.Value, m.write.Value, first.Register, with)
 	}
 	return out
 }
@@ -106,13 +106,13 @@ func (m Moment) follows(before Moment) bool {
 
 func (m Moment) who() string { return cmp.Or(m.Who, logName) }
 
-// WriteText tells the story in lines.
+// WriteText writes the story as plain text, one line per moment.
 func (s *Story) WriteText(w io.Writer) error {
 	width := len(logName)
 	for _, h := range s.Holders {
 		width = max(width, len(h.Name))
 	}
-	if _, err := fmt.Fprintf(w, "lease %s, from %s on\n\n", s.Name, s.Began); err != nil {
+	if _, err := fmt.Fprintf(w, "lease %s, starting at %s\n\n", s.Name, s.Began); err != nil {
 		return err
 	}
 	for _, m := range s.Moments {

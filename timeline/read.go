@@ -81,7 +81,7 @@ func (s *Story) readLines(lines []Line, written map[string][]uint64) {
 			if b.End == "" {
 				g := s.grant(b.Token)
 				s.Moments = append(s.Moments, Moment{
-					At: b.To, Who: h.Name, Event: outputEnded, Text: "says no more: it was killed, or goes on", Key: g != nil && g.How != "",
+					At: b.To, Who: h.Name, Event: outputEnded, Text: "output ends: the process was killed or is still running", Key: g != nil && g.How != "",
 				})
 			}
 		}
@@ -147,7 +147,7 @@ func (r *reader) add(l Line, at int64) []Moment {
 		since := max(at-l.PauseMillis, r.last) // it looks at the clock now and then only
 		h.Pauses = append(h.Pauses, Span{since, at})
 		m.Text = "wakes up"
-		return []Moment{{At: since, Who: h.Name, Event: pauseBegan, Text: fmt.Sprintf("stands still for %d ms", at-since), Key: true}, m}
+		return []Moment{{At: since, Who: h.Name, Event: pauseBegan, Text: fmt.Sprintf("is paused for %d ms", at-since), Key: true}, m}
 	case Wrote, Refused, Unknown:
 		w := Write{At: at, Register: l.Register, Value: l.Value, Verdict: l.Event, index: l.Index, read: r.read}
 		if l.Fenced != nil && *l.Fenced {

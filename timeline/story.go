@@ -10,20 +10,21 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Story is what is known of a lease, as of the lines of its holders.
+// Story is the history of a lease during the period that its holders' lines cover.
 type Story struct {
 	Name   string `json:"name"`
 	Began  string `json:"began"`  // wall time of 0 ms
-	Length int64  `json:"ran_ms"` // up to the last thing that is known
+	Length int64  `json:"ran_ms"` // time of the last known event
 
 	Grants  []*Grant  `json:"grants"`
 	Holders []*Holder `json:"holders"`
 
 	Overlaps []Overlap `json:"overlaps"`
-	// OverlapMillis is for how long more than one believed that it held the lease.
+	// OverlapMillis is the total time during which more than one holder believed that it held the
+	// lease.
 	OverlapMillis int64 `json:"belief_overlap_ms"`
-	// LostUpdates is how many accepted writes have left nothing in the last value. A
-	// counter is short by so much.
+	// LostUpdates is the number of accepted writes that did not contribute to the final value. A
+	// counter is too low by this amount.
 	LostUpdates int `json:"lost_updates"`
 
 	Moments []Moment `json:"moments"`
@@ -39,23 +40,23 @@ type leader struct {
 	term uint64
 }
 
-// Span of time.
+// Span is a period of time.
 type Span struct {
 	From int64 `json:"from_ms"`
 	To   int64 `json:"to_ms"`
 }
 
-// Grant of the lease, by the log.
+// Grant is a grant of the lease according to the log.
 type Grant struct {
 	Span
 	Holder string `json:"holder"`
 	Token  uint64 `json:"token"`
-	How    string `json:"how"`             // it ended, "" if it has not
-	Index  uint64 `json:"index,omitempty"` // at which it did
+	How    string `json:"how"`             // how the grant ended, or "" if it has not
+	Index  uint64 `json:"index,omitempty"` // log index at which the grant ended
 	Why    string `json:"why,omitempty"`
 }
 
-// Holder is what one holder says of itself.
+// Holder collects what one holder reports about itself.
 type Holder struct {
 	Name    string    `json:"name"`
 	Beliefs []*Belief `json:"beliefs"`
@@ -63,35 +64,35 @@ type Holder struct {
 	Writes  []Write   `json:"writes"`
 }
 
-// Belief of a holder that it holds the lease.
+// Belief is a period during which a holder believes that it holds the lease.
 type Belief struct {
 	Span
 	Token uint64 `json:"token"`
 	End   string `json:"end"` // "lost" or "released"; "" if nothing is known after To
 }
 
-// Write to a register.
+// Write is a holder's write to a register.
 type Write struct {
 	At       int64  `json:"at_ms"`
 	Register string `json:"register"`
 	Value    string `json:"value"`
-	Token    uint64 `json:"token"`   // 0: it came without
+	Token    uint64 `json:"token"`   // 0 if the write carried no token
 	Verdict  string `json:"verdict"` // "accepted", "refused" or "unknown"
-	Undone   int    `json:"undone"`  // values that it has overwritten unread
+	Undone   int    `json:"undone"`  // number of values that it overwrote without reading them
 
 	index, read uint64 // of its entry, and of the state that its writer had read
 }
 
 const accepted = "accepted"
 
-// Overlap is a time in which several believed that they held the lease.
+// Overlap is a period during which several holders believed that they held the lease.
 type Overlap struct {
 	Span
 	Holders []string `json:"holders"`
 }
 
-// New puts the story of a lease together. If name is empty the lines must be about one
-// lease only.
+// New builds the story of the named lease. If name is empty, all lines must be about the same
+// lease.
 func New(name string, lines []Line, events []wire.Event) (*Story, error) {
 	name, lines, err := linesAbout(name, lines)
 	if err != nil {
@@ -121,13 +122,13 @@ func linesAbout(name string, lines []Line) (string, []Line, error) {
 	}
 	switch {
 	case len(names) == 0:
-		return "", nil, errors.New("there is no line of a holder")
+		return "", nil, errors.New("the input contains no lines from leasehold hold")
 	case name == "" && len(names) > 1:
-		return "", nil, fmt.Errorf("there are lines about %d leases, %q; say which one is wanted", len(names), names)
+		return "", nil, fmt.Errorf("the input covers %d leases, %q; specify which lease to show", len(names), names)
 	case name == "":
 		name = names[0]
 	case !slices.Contains(names, name):
-		return "", nil, fmt.Errorf("there is no line about lease %s, but about %q", name, names)
+		return "", nil, fmt.Errorf("the input has no lines about lease %s, only about %q", name, names)
 	}
 	return name, slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return l.Name != name }), nil
 }
@@ -143,7 +144,7 @@ func newClock(lines []Line) (clock, error) {
 	for i, l := range lines {
 		at, err := time.Parse(time.RFC3339, l.At)
 		if err != nil {
-			return clock{}, fmt.Errorf("a line of %s has the time %q, which is none", l.Holder, l.At)
+			return clock{}, fmt.Errorf("a line from %s has the invalid time %q", l.Holder, l.At)
 		}
 		ahead := at.UnixMilli() - l.ClockMillis
 		if i == 0 {
@@ -152,8 +153,8 @@ func newClock(lines []Line) (clock, error) {
 		least, most = min(least, ahead), max(most, ahead)
 	}
 	if most-least > maxClockSkew.Milliseconds() {
-		return clock{}, fmt.Errorf("the clocks of the lines differ by %d ms: they are from several machines, or from before and after a "+
-			"restart, or the wall clock was set in between; such times cannot be compared", most-least)
+		return clock{}, fmt.Errorf("the clocks of the lines differ by %d ms: the lines come from several machines, or from before and after a "+
+			"reboot, or the wall clock was changed in between; their times cannot be compared", most-least)
 	}
 	return clock{least}, nil
 }

@@ -66,7 +66,7 @@ func TestStory_Recorded(t *testing.T) {
 				}
 			}
 			picture := drawn(t, s)
-			for _, want := range []string{fmt.Sprintf("belief overlap %d ms", s.OverlapMillis), "stands still for 40", "still believes so", `class="overlap"`} {
+			for _, want := range []string{fmt.Sprintf("belief overlap %d ms", s.OverlapMillis), "paused for 40", "stale belief", `class="overlap"`} {
 				if !strings.Contains(picture, want) {
 					t.Errorf("the picture lacks %q", want)
 				}
@@ -152,7 +152,7 @@ func TestStory_Killed(t *testing.T) {
 	if err := s.WriteText(&told); err != nil {
 		t.Fatal(err)
 	}
-	if s.Length != 500 || !strings.Contains(told.String(), "0.001 s  a        says no more") || !strings.Contains(drawn(t, s), ">says no more<") {
+	if s.Length != 500 || !strings.Contains(told.String(), "0.001 s  a        output ends") || !strings.Contains(drawn(t, s), ">output ends<") {
 		t.Errorf("it took %d ms:\n%s", s.Length, told.String())
 	}
 }
@@ -207,11 +207,11 @@ func TestNew_Refuses(t *testing.T) {
 		name, want string
 		lines      []Line
 	}{
-		{"", "no line of a holder", nil},
-		{"", `lines about 2 leases, ["x" "y"]`, []Line{said(0, "a", Held), said(0, "b", Held, other)}},
-		{"z", "no line about lease z", []Line{said(0, "a", Held)}},
+		{"", "no lines from leasehold hold", nil},
+		{"", `covers 2 leases, ["x" "y"]`, []Line{said(0, "a", Held), said(0, "b", Held, other)}},
+		{"z", "no lines about lease z", []Line{said(0, "a", Held)}},
 		{"", "cannot be compared", []Line{said(0, "a", Held), said(9, "b", Held, func(l *Line) { l.ClockMillis += 5000 })}},
-		{"", `the time "soon"`, []Line{said(0, "a", Held, func(l *Line) { l.At = "soon" })}},
+		{"", `invalid time "soon"`, []Line{said(0, "a", Held, func(l *Line) { l.At = "soon" })}},
 	} {
 		if _, err := New(tt.name, tt.lines, nil); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v, want %q", err, tt.want)

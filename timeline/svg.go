@@ -39,7 +39,7 @@ func (s *Story) WriteSVG(w io.Writer) error {
 	room := s.Length / 40 // for a badge at the end
 	d := &drawing{Canvas: picture.New(0, millis(s.Length+room)), story: s, lanes: make(map[string]float64)}
 	d.Gap(24)
-	d.Text("title", 8, 17, false, "Who held "+s.Name+", and who believed so")
+	d.Text("title", 8, 17, false, "Who held "+s.Name+", and who believed that they held it")
 	d.grants()
 	d.Gap(22)
 	top := d.Height
@@ -98,7 +98,7 @@ func (d *drawing) holder(h *Holder) {
 	d.lanes[h.Name] = y
 	for _, b := range h.Beliefs {
 		if g := d.story.grant(b.Token); b.End == "" && g != nil && g.To > b.To {
-			d.span("silent", Span{b.To, g.To}, y, true, "", "says no more", "silent")
+			d.span("silent", Span{b.To, g.To}, y, true, "", "output ends", "silent")
 		}
 		right, wrong := b.Span, Span{b.To, b.To}
 		if g := d.story.grant(b.Token); g != nil && g.How != "" && g.To < b.To {
@@ -108,11 +108,11 @@ func (d *drawing) holder(h *Holder) {
 		d.span(d.colour(h.Name), right, y, false, "the log agrees", "believes that it holds the lease", "believes")
 		if wrong.From < wrong.To {
 			d.span(d.colour(h.Name), wrong, y, false, "")
-			d.span("wrong", wrong, y, false, "the log says otherwise", "still believes so")
+			d.span("wrong", wrong, y, false, "the log says otherwise", "stale belief")
 		}
 	}
 	for _, p := range h.Pauses {
-		d.span("still", p, y+secondRow, true, "", fmt.Sprintf("stands still for %d ms", p.To-p.From), "stands still")
+		d.span("still", p, y+secondRow, true, "", fmt.Sprintf("paused for %d ms", p.To-p.From), "paused")
 	}
 	drawn := 0.0
 	for _, w := range h.Writes {
@@ -214,9 +214,9 @@ func (d *drawing) legend() {
 		text string
 	}{
 		{Write{Verdict: accepted}, "a write that was accepted"},
-		{Write{Verdict: Refused}, "one that was refused"},
-		{Write{Verdict: accepted, Undone: 1}, "one that overwrites what its writer has not seen"},
-		{Write{Verdict: Unknown}, "one of which nobody knows whether it took effect"},
+		{Write{Verdict: Refused}, "a write that was refused"},
+		{Write{Verdict: accepted, Undone: 1}, "a write that overwrote a value its writer had not read"},
+		{Write{Verdict: Unknown}, "a write whose outcome is unknown"},
 	} {
 		for _, h := range d.story.Holders {
 			if slices.ContainsFunc(h.Writes, func(w Write) bool { return w.Verdict == kind.like.Verdict && (w.Undone > 0) == (kind.like.Undone > 0) }) {

@@ -1,6 +1,4 @@
-// Package utf8text deals with text of users: it decodes what their editors and shells
-// have written, in files and in bodies of requests, checks the names that they give, and
-// shortens text for messages.
-//
-// Two nouns: text ([Plain], [Value], [Clip]) and names ([IsName]).
+// Package utf8text handles text that comes from users, in files and in request bodies. [Plain] and
+// [Value] remove the byte-order mark that some editors and shells write, and detect UTF-16.
+// [IsName] validates the names of nodes and API keys, and [Clip] shortens text for error messages.
 package utf8text

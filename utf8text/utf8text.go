@@ -6,14 +6,15 @@ import (
 	"strings"
 )
 
-// ErrUTF16 says what to do about text in that encoding.
-var ErrUTF16 = errors.New("is encoded in UTF-16, as PowerShell's > writes it; it must be UTF-8, which Set-Content -Encoding utf8 writes")
+// ErrUTF16 reports that text is encoded in UTF-16. The caller puts the subject of the sentence,
+// such as "the file", before the message.
+var ErrUTF16 = errors.New("is encoded in UTF-16 but must be UTF-8; in PowerShell, use Set-Content -Encoding utf8 instead of >")
 
-// byteOrderMark is what some programs write before UTF-8.
+// byteOrderMark is the prefix that some programs write at the start of UTF-8 text.
 var byteOrderMark = []byte("\ufeff")
 
-// Plain returns the text without the byte-order mark that may stand before it. The only
-// error is [ErrUTF16].
+// Plain returns the text without its leading byte-order mark, if it has one. The only error is
+// [ErrUTF16].
 func Plain(text []byte) ([]byte, error) {
 	if isUTF16(text) {
 		return nil, ErrUTF16
@@ -29,8 +30,8 @@ func Value(text string) (string, error) {
 	return string(bytes.TrimSpace(plain)), err
 }
 
-// isUTF16 looks for the byte-order mark, or for an ASCII character with a zero byte: all
-// that is read here begins with such a character, and contains no zeros.
+// isUTF16 looks for a UTF-16 byte-order mark, or for an ASCII character paired with a zero byte.
+// Every valid input begins with an ASCII character and contains no zero bytes.
 func isUTF16(text []byte) bool {
 	if len(text) < 2 {
 		return false
@@ -39,18 +40,18 @@ func isUTF16(text []byte) bool {
 	return a == 0xff && b == 0xfe || a == 0xfe && b == 0xff || (a == 0) != (b == 0)
 }
 
-// IsName reports whether text can name a node or a key: 1 to 64 of A-Z a-z 0-9 . _ -,
-// which stand in a list, in a header and in a log line without quotes.
+// IsName reports whether text is a valid node ID or API key name: 1 to 64 characters from A-Z a-z
+// 0-9 . _ -. Such a name needs no quoting in a list, an HTTP header or a log line.
 func IsName(text string) bool {
 	const in = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 	return text != "" && len(text) <= 64 && strings.Trim(text, in) == ""
 }
 
-// Clip shortens text of a user for a message.
+// Clip shortens user input so that it can be quoted in a message.
 func Clip(text string) string {
 	const maxBytes = 64
 	if len(text) <= maxBytes {
 		return text
 	}
-	return strings.ToValidUTF8(text[:maxBytes], "") + "…" // the cut may go through a character
+	return strings.ToValidUTF8(text[:maxBytes], "") + "…" // the cut may split a character
 }

@@ -1,12 +1,14 @@
-// Package web is the page that a node serves to browsers: ES modules, a style sheet and
-// SVG, as they are, with nothing to build and nothing from elsewhere.
+// Package web embeds the web UI that a node serves to browsers. The UI consists of plain ES
+// modules, a style sheet and an SVG icon, with no build step and no external resources. The only Go
+// declaration is [Files]. Start reading at page.mjs, which connects the other modules:
 //
-//	feed.mjs ── what the nodes say ──▶ state.mjs ── state ──▶ view.mjs and others ──▶ the document
+//	feed.mjs ── messages from the nodes ──▶ state.mjs ── state ──▶ view.mjs and others ──▶ the DOM
 //
-// Three nouns: the feed, the state and its views. To Go they are all [Files].
+// state.mjs computes the state from the messages without using the DOM, so Node.js can test it. The
+// same is true of past.mjs and lanes.mjs, which track who held a lease and who believed that they
+// held it.
 //
-// state.mjs is a pure function of messages, without a document, so Node.js can test it. So are
-// past.mjs and lanes.mjs, which know who held a lease and who believed so.
-// The page asks every member itself and outlives the node that it came from. Names, holders
-// and values are other people's text: dom.mjs makes text nodes of them, never HTML.
+// The UI connects to every member directly, so it keeps working when the node that served it goes
+// down. Lease names, holders and values are untrusted text: dom.mjs inserts them as text nodes,
+// never as HTML.
 package web

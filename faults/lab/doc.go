@@ -1,11 +1,8 @@
-// Package lab keeps the faults that are on in one node. It knows when each ends, and
-// tells those whose work fails when something has changed.
+// Package lab tracks the faults that are active on one node in lab mode (--lab). It heals each
+// fault when its duration has passed, and notifies the affected components of every change.
 //
-//	POST /v1/faults ─▶ Injector ◀── asked by the links, the disk, the clocks, the API
-//	                     │
-//	       a timer each ─┘ the end of a fault is its own
+//	POST /v1/faults ─▶ Injector ◀── queried by the links, the disk, the clocks and the API
 //
-// Two nouns: an [Injector], of which each node of a lab has one, and the [Active] faults
-// on it. A node that is no lab has no injector: every method that asks works on a nil
-// one, on which nothing is ever on.
+// Start reading at [Injector], which holds the [Active] faults of a node. Outside lab mode the
+// node's Injector is nil. The methods that query faults accept a nil Injector and report no faults.
 package lab

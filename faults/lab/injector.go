@@ -15,37 +15,37 @@ import (
 	"leasehold/strictjson"
 )
 
-// MaxActive is how many faults can be on at once.
+// MaxActive is the maximum number of faults that can be active at the same time.
 const MaxActive = 64
 
-// Injector has the faults that are on in one node.
+// Injector holds the active faults of one node.
 type Injector struct {
 	log hclog.Logger
-	// on is replaced and never changed, so that to ask costs next to nothing.
+	// on lists the active faults. It is copied on write, so that queries need no lock.
 	on atomic.Pointer[[]*Active]
-	// held counts what faults of links have held back since the node started.
+	// held counts the messages and dials that link faults have held back since the node started.
 	held atomic.Uint64
 
-	mu       sync.Mutex // guards what follows, and every replacement of on
-	made     int        // so far
+	mu       sync.Mutex // guards the fields below, and serializes stores to on
+	made     int        // number of faults created so far
 	closed   bool
 	watchers map[*func()]struct{}
 	random   *rand.Rand
 }
 
-// Active is a fault that is on, or was.
+// Active is an injected fault, which may already have healed.
 type Active struct {
 	ID    string
 	Fault faults.Fault
 	Begun time.Time
 
-	over  chan struct{} // closed when it has healed
+	over  chan struct{} // closed when the fault has healed
 	timer *time.Timer
-	left  atomic.Int64 // of its count
+	left  atomic.Int64 // number of responses that remain to be dropped
 }
 
-// New makes an injector with nothing on it. What is random in its faults is drawn from
-// the seed. A nil logger stands for none.
+// New returns an Injector without active faults. The seed determines jitter and packet loss. The
+// logger may be nil.
 func New(logger hclog.Logger, seed uint64) *Injector {
 	if logger == nil {
 		logger = hclog.NewNullLogger()
@@ -53,7 +53,8 @@ func New(logger hclog.Logger, seed uint64) *Injector {
 	return &Injector{log: logger, watchers: make(map[*func()]struct{}), random: rand.New(rand.NewPCG(seed, seed))}
 }
 
-// Begin puts a fault on. It heals by itself. The error is a *strictjson.FieldError.
+// Begin activates a fault, which heals when its duration has passed. The error is a
+// *strictjson.FieldError.
 func (i *Injector) Begin(f faults.Fault) (*Active, error) {
 	a, err := i.Prepare(f)
 	if err == nil {
@@ -62,22 +63,22 @@ func (i *Injector) Begin(f faults.Fault) (*Active, error) {
 	return a, err
 }
 
-// Prepare makes a fault that is not on before Start. The error is a
-// *strictjson.FieldError.
+// Prepare validates a fault and assigns its ID. The fault is not active until [Injector.Start]. The
+// error is a *strictjson.FieldError.
 func (i *Injector) Prepare(f faults.Fault) (*Active, error) {
 	if err := f.Validate(); err != nil {
 		return nil, err
 	}
 	if f.Kind.OfProcess() {
-		return nil, &strictjson.FieldError{Field: "fault", Detail: fmt.Sprintf("is %s, which a node cannot do to itself", f.Kind)}
+		return nil, &strictjson.FieldError{Field: "fault", Detail: fmt.Sprintf("is %s, which a node cannot inject into itself", f.Kind)}
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	switch {
 	case i.closed:
-		return nil, &strictjson.FieldError{Field: "fault", Detail: "cannot begin, this node is stopping"}
+		return nil, &strictjson.FieldError{Field: "fault", Detail: "cannot begin because this node is stopping"}
 	case len(i.list()) >= MaxActive:
-		return nil, &strictjson.FieldError{Field: "fault", Detail: fmt.Sprintf("cannot begin, %d are on, which is the most there can be; heal some first", MaxActive)}
+		return nil, &strictjson.FieldError{Field: "fault", Detail: fmt.Sprintf("cannot begin because the maximum of %d faults is already active; heal a fault first", MaxActive)}
 	}
 	i.made++
 	a := &Active{ID: fmt.Sprintf("f%d", i.made), Fault: f, Begun: time.Now(), over: make(chan struct{})}
@@ -85,7 +86,7 @@ func (i *Injector) Prepare(f faults.Fault) (*Active, error) {
 	return a, nil
 }
 
-// Start puts a fault on that was prepared, unless the injector has been closed since.
+// Start activates a prepared fault, unless the Injector has been closed in the meantime.
 func (i *Injector) Start(a *Active) {
 	i.mu.Lock()
 	if i.closed {
@@ -96,13 +97,13 @@ func (i *Injector) Start(a *Active) {
 	a.Begun = time.Now()
 	on := append(slices.Clone(i.list()), a)
 	i.on.Store(&on)
-	a.timer = time.AfterFunc(a.Fault.Duration(), func() { i.heal("its time is over", func(x *Active) bool { return x == a }) })
+	a.timer = time.AfterFunc(a.Fault.Duration(), func() { i.heal("its duration has passed", func(x *Active) bool { return x == a }) })
 	i.mu.Unlock()
 	i.log.Warn("FAULT begins", "id", a.ID, "what", a.Fault.String())
 	i.changed()
 }
 
-// Heal ends a fault now. It is nil if none with that id is on.
+// Heal ends the fault with the given ID and returns it. It returns nil if no such fault is active.
 func (i *Injector) Heal(id string) *Active {
 	for _, a := range i.heal("by request", func(a *Active) bool { return a.ID == id }) {
 		return a
@@ -115,7 +116,7 @@ func (i *Injector) HealAll() []*Active {
 	return i.heal("by request", func(*Active) bool { return true })
 }
 
-// Close ends every fault, and lets none begin any more.
+// Close ends every fault and prevents new faults from starting.
 func (i *Injector) Close() {
 	if i == nil {
 		return
@@ -123,7 +124,7 @@ func (i *Injector) Close() {
 	i.mu.Lock()
 	i.closed = true
 	i.mu.Unlock()
-	i.heal("this node stops", func(*Active) bool { return true })
+	i.heal("this node is stopping", func(*Active) bool { return true })
 }
 
 func (i *Injector) heal(why string, which func(*Active) bool) (healed []*Active) {
@@ -150,7 +151,7 @@ func (i *Injector) heal(why string, which func(*Active) bool) (healed []*Active)
 	return healed
 }
 
-// Watch has f called, without any lock, after each fault that begins or heals.
+// Watch registers f to be called, with no lock held, whenever a fault begins or heals.
 func (i *Injector) Watch(f func()) (stop func()) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -184,13 +185,13 @@ func (i *Injector) list() []*Active {
 	return nil
 }
 
-// List is the faults that are on, in the order in which they began.
+// List returns the active faults, oldest first.
 func (i *Injector) List() []*Active { return slices.Clone(i.list()) }
 
-// Empty reports whether nothing is on.
+// Empty reports whether no fault is active.
 func (i *Injector) Empty() bool { return len(i.list()) == 0 }
 
-// On gives the faults of a kind that are on, in the order in which they began.
+// On returns the active faults of one kind, oldest first.
 func (i *Injector) On(kind faults.Kind) iter.Seq[*Active] {
 	return func(yield func(*Active) bool) {
 		for _, a := range i.list() {
@@ -201,7 +202,7 @@ func (i *Injector) On(kind faults.Kind) iter.Seq[*Active] {
 	}
 }
 
-// OnLink gives the faults of the link to a peer in one direction.
+// OnLink returns the active faults that affect the link to peer in direction d.
 func (i *Injector) OnLink(peer string, d faults.Direction) iter.Seq[*Active] {
 	return func(yield func(*Active) bool) {
 		for _, a := range i.list() {
@@ -212,24 +213,25 @@ func (i *Injector) OnLink(peer string, d faults.Direction) iter.Seq[*Active] {
 	}
 }
 
-// CountHeldBack counts a message, or the making of a connection, that a fault of a link
-// holds back.
+// CountHeldBack counts one message or connection attempt that a link fault has held back.
 func (i *Injector) CountHeldBack() { i.held.Add(1) }
 
-// HeldBack is how many there have been. It shows whether a fault has met anything.
+// HeldBack returns the number of [Injector.CountHeldBack] calls. It shows whether a link fault has
+// affected any traffic.
 func (i *Injector) HeldBack() uint64 { return i.held.Load() }
 
-// Random is a number from 0 to n-1.
+// Random returns a random number from 0 to n-1.
 func (i *Injector) Random(n int64) int64 {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	return i.random.Int64N(n)
 }
 
-// WallTime is what this node takes for the time, for people to read.
+// WallTime returns the node's wall time, including any injected shift. It is meant for timestamps
+// that people read.
 func (i *Injector) WallTime() time.Time { return time.Now().Add(i.WallShift()) }
 
-// WallShift is how far the wall clock of this node is wrong.
+// WallShift returns the total shift that is injected into the node's wall clock.
 func (i *Injector) WallShift() (shift time.Duration) {
 	for a := range i.On(faults.WallShift) {
 		shift += a.Fault.Shift()
@@ -237,9 +239,9 @@ func (i *Injector) WallShift() (shift time.Duration) {
 	return shift
 }
 
-// DropsReply reports whether the answer to a request is to be dropped, and counts it. A
-// fault without a path is for requests that write: nobody misses an answer of those
-// that ask again and again how things are.
+// DropsReply reports whether the response to a request must be dropped, and counts the drop. A
+// fault without a path affects only writes, because otherwise status polls would use up its count
+// unnoticed.
 func (i *Injector) DropsReply(path string, writes bool) bool {
 	for a := range i.On(faults.DropReply) {
 		if a.Fault.Path != path && !(a.Fault.Path == "" && writes) {
@@ -247,7 +249,7 @@ func (i *Injector) DropsReply(path string, writes bool) bool {
 		}
 		if left := a.left.Add(-1); left >= 0 {
 			if left == 0 {
-				i.heal("it has done its count", func(x *Active) bool { return x == a })
+				i.heal("it has dropped the requested number of responses", func(x *Active) bool { return x == a })
 			}
 			return true
 		}
@@ -255,13 +257,13 @@ func (i *Injector) DropsReply(path string, writes bool) bool {
 	return false
 }
 
-// Left is how many answers a [faults.DropReply] has still to drop.
+// Left returns how many more responses a [faults.DropReply] fault will drop.
 func (a *Active) Left() int64 { return max(a.left.Load(), 0) }
 
-// Over is closed when the fault has healed.
+// Over returns a channel that is closed when the fault has healed.
 func (a *Active) Over() <-chan struct{} { return a.over }
 
-// Healed reports whether it has.
+// Healed reports whether the fault has ended.
 func (a *Active) Healed() bool {
 	select {
 	case <-a.over:
@@ -271,7 +273,7 @@ func (a *Active) Healed() bool {
 	}
 }
 
-// Remaining is how long it has left, at least 0.
+// Remaining returns the time until the fault's duration has passed. It is never negative.
 func (a *Active) Remaining() time.Duration {
 	return max(a.Fault.Duration()-time.Since(a.Begun), 0)
 }

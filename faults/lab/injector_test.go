@@ -87,7 +87,7 @@ func TestInjector_Bounds(t *testing.T) {
 		if b.WallShift() != lab.MaxActive*time.Millisecond {
 			t.Errorf("%d shifts make %v", lab.MaxActive, b.WallShift())
 		}
-		if _, err := b.Begin(f); err == nil || !strings.Contains(err.Error(), "64 are on") {
+		if _, err := b.Begin(f); err == nil || !strings.Contains(err.Error(), "64 faults is already active") {
 			t.Errorf("one more: %v", err)
 		}
 		b.Close()

@@ -1,5 +1,3 @@
-// Package proctree reads from the kernel which processes descend from another one, and
-// whether they still run. It is for Linux.
-//
-// One noun: a process, known by its pid.
+// Package proctree reads the Linux /proc file system to find the descendants of a process and to
+// check whether they are still running. Start reading at [Descendants] and [Exiting].
 package proctree

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Exiting reports whether a process runs no more, in any of its threads. It may be listed for
-// long all the same, if its memory is not yet given back, or nobody reaps it.
+// Exiting reports whether all threads of a process are exiting or have exited. The
+// process may stay listed for a long time, until its memory is freed and it is reaped.
 func Exiting(pid int) bool {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	return !slices.ContainsFunc(threads, func(file string) bool {
@@ -22,8 +22,8 @@ func Exiting(pid int) bool {
 	})
 }
 
-// Dying reports whether a process has got a KILL, or is exiting for another reason. It
-// looks at its first thread alone, which in Go lives as long as the process.
+// Dying reports whether a process has a pending SIGKILL or is exiting for another reason. It checks
+// only the main thread, which in a Go program lives as long as the process.
 func Dying(pid int) bool {
 	p, exists := readStat(fmt.Sprintf("/proc/%d/stat", pid))
 	if !exists || p.exiting() {
@@ -59,8 +59,8 @@ func readStat(file string) (s stat, exists bool) {
 	return s, err == nil
 }
 
-// Descendants lists the children of a process, the children of these, and so on. One
-// that was just orphaned can be missing.
+// Descendants returns the children of a process, recursively. A process that has just been orphaned
+// may be missing.
 func Descendants(pid int) (all []int) {
 	for _, child := range Children(pid) {
 		all = append(append(all, child), Descendants(child)...)
@@ -68,7 +68,7 @@ func Descendants(pid int) (all []int) {
 	return all
 }
 
-// Children lists the children of a process, also the dead ones that it has not reaped.
+// Children returns the children of a process, including zombies.
 func Children(pid int) (pids []int) {
 	if !kernelListsChildren() {
 		return childrenByParent(pid)

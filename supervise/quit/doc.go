@@ -1,8 +1,7 @@
-// Package quit keeps a QUIT that comes while the program is still starting.
+// Package quit catches a SIGQUIT that arrives while the program is still starting, and keeps it
+// until the program calls [Release].
 //
-// Go's runtime answers a QUIT with a trace of all goroutines and exit code 2, until
-// the program asks for that signal. So this package asks early. Packages are initialized
-// before main, and this one, which imports next to nothing, before most others.
-//
-// One noun: the signal, which is kept until [Release].
+// Until a program subscribes to SIGQUIT, the Go runtime responds to that signal by printing all
+// goroutines and exiting with code 2. This package subscribes in its init function. It imports very
+// little, so it is initialized before most other packages.
 package quit

@@ -14,8 +14,8 @@ func init() {
 	}
 }
 
-// Release ends the keeping, and reports whether a QUIT has come. Who wants the next one
-// must have asked for it before.
+// Release stops catching SIGQUIT and reports whether the signal has arrived. A caller that wants to
+// handle later signals must subscribe to SIGQUIT before calling Release.
 func Release() bool {
 	signal.Stop(kept)
 	select {
