@@ -430,8 +430,8 @@ func TestServe_UnknownCommand_Stops(t *testing.T) {
 		name, want string
 		data       []byte
 	}{
-		{"unknown kind", "a command of kind 99 in encoding version 1, which this version of leasehold does not know", []byte{1, 99}},
-		{"unknown version", "a command of kind 1 in encoding version 7, which this version of leasehold does not know", []byte{7, 1, 1, 'a'}},
+		{"unknown kind", "unknown command of kind 99 in encoding version 1: this version of leasehold reads", []byte{1, 99}},
+		{"unknown version", "unknown command of kind 1 in encoding version 7: this version of leasehold reads", []byte{7, 1, 1, 'a'}},
 		{"malformed", "cannot be applied", []byte{1, 2, 200}},
 		{"empty", "cannot be applied", nil},
 	} {

@@ -137,7 +137,7 @@ func TestSnapshot_Restore_Refuses(t *testing.T) {
 	}{
 		{"half of it", "the snapshot is damaged", half(good)},
 		{"a changed byte", "the snapshot is damaged", garbage(len(good)/2, 1)(good)},
-		{"more than it", "it goes on after its end", append(good[:len(good):len(good)], 'x')},
+		{"more than it", "unexpected data after the last record", append(good[:len(good):len(good)], 'x')},
 		{"nothing", "this is not a leasehold snapshot", nil},
 		{"of a node without a cluster", "it has nothing in it", empty.Bytes()},
 		{"its time is in the future", "one of the clocks was wrong; give --above", written(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()})},

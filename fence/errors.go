@@ -19,7 +19,7 @@ var (
 	ErrFull = errors.New("too many resources")
 	// ErrBusy: writes with older tokens did not end while this one waited. It was
 	// not begun.
-	ErrBusy = errors.New("an older write is still under way")
+	ErrBusy = errors.New("an older write is still in progress")
 )
 
 // StaleError refuses a token that a newer one has overtaken.
@@ -30,7 +30,7 @@ type StaleError struct {
 }
 
 func (e *StaleError) Error() string {
-	return fmt.Sprintf("stale token: %q has seen token %d, this is %d", e.Resource, e.Highest, e.Token)
+	return fmt.Sprintf("stale token: %q has already seen token %d, which is higher than %d", e.Resource, e.Highest, e.Token)
 }
 
 // Is makes errors.Is(err, ErrStale) true.
@@ -45,9 +45,9 @@ type ClusterError struct {
 
 func (e *ClusterError) Error() string {
 	if e.ClusterID == "" {
-		return fmt.Sprintf("wrong cluster: %q takes tokens of cluster %q only, and this one does not say where it is from", e.Resource, e.Pinned)
+		return fmt.Sprintf("wrong cluster: %q accepts only tokens from cluster %q, but this token has no cluster ID", e.Resource, e.Pinned)
 	}
-	return fmt.Sprintf("wrong cluster: %q takes tokens of cluster %q only, this one is from %q", e.Resource, e.Pinned, e.ClusterID)
+	return fmt.Sprintf("wrong cluster: %q accepts only tokens from cluster %q, but this token is from %q", e.Resource, e.Pinned, e.ClusterID)
 }
 
 // Is makes errors.Is(err, ErrCluster) true.

@@ -10,9 +10,9 @@ import (
 // TestErrors_Texts ensures that the refusals say what the reader of a log needs.
 func TestErrors_Texts(t *testing.T) {
 	for want, err := range map[string]error{
-		`stale token: "a" has seen token 9, this is 8`:                                                     &fence.StaleError{Resource: "a", Token: 8, Highest: 9},
-		`wrong cluster: "a" takes tokens of cluster "c1" only, this one is from "c2"`:                      &fence.ClusterError{Resource: "a", ClusterID: "c2", Pinned: "c1"},
-		`wrong cluster: "a" takes tokens of cluster "c1" only, and this one does not say where it is from`: &fence.ClusterError{Resource: "a", Pinned: "c1"},
+		`stale token: "a" has already seen token 9, which is higher than 8`:                          &fence.StaleError{Resource: "a", Token: 8, Highest: 9},
+		`wrong cluster: "a" accepts only tokens from cluster "c1", but this token is from "c2"`:      &fence.ClusterError{Resource: "a", ClusterID: "c2", Pinned: "c1"},
+		`wrong cluster: "a" accepts only tokens from cluster "c1", but this token has no cluster ID`: &fence.ClusterError{Resource: "a", Pinned: "c1"},
 	} {
 		if err.Error() != want {
 			t.Errorf("got  %s\nwant %s", err, want)

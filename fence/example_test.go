@@ -33,7 +33,7 @@ func ExampleGuard() {
 	// Output:
 	// <nil>
 	// <nil>
-	// stale token: "reports/today" has seen token 34, this is 33
+	// stale token: "reports/today" has already seen token 34, which is higher than 33
 	// overtaken by 34
 	// by bob
 }
@@ -47,7 +47,7 @@ func ExampleGuard_Check() {
 		panic(err)
 	}
 	fmt.Println(guard.Check("reports/today", 33))
-	// Output: stale token: "reports/today" has seen token 34, this is 33
+	// Output: stale token: "reports/today" has already seen token 34, which is higher than 33
 }
 
 // A resource server that takes documents. The middleware is inside of the

@@ -92,7 +92,7 @@ func (g *Guard) Forget(resource string) bool {
 // admitLocked checks a token against the mark of its resource, and raises it.
 func (g *Guard) admitLocked(resource string, token uint64) (*mark, error) {
 	if token == 0 {
-		return nil, fmt.Errorf("%w: 0, tokens begin at 1", ErrToken)
+		return nil, fmt.Errorf("%w: 0; tokens begin at 1", ErrToken)
 	}
 	m := g.marks[resource]
 	if m == nil {
@@ -101,7 +101,7 @@ func (g *Guard) admitLocked(resource string, token uint64) (*mark, error) {
 			limit = DefaultMaxResources
 		}
 		if len(g.marks) >= limit {
-			return nil, fmt.Errorf("%w: %d are remembered", ErrFull, limit)
+			return nil, fmt.Errorf("%w: the guard has reached its limit of %d", ErrFull, limit)
 		}
 		if g.marks == nil {
 			g.marks = make(map[string]*mark)

@@ -48,9 +48,9 @@ func (c Config) Validate() error {
 	case c.Guard == nil:
 		return errors.New("fence: Guard is nil")
 	case c.Resource == nil:
-		return errors.New("fence: Resource is nil: say which resource a request writes")
+		return errors.New("fence: Resource is nil; set it to a function that names the resource of a request")
 	case c.MaxWait <= 0:
-		return fmt.Errorf("fence: MaxWait is %v, it must be positive", c.MaxWait)
+		return fmt.Errorf("fence: invalid MaxWait %v: must be positive", c.MaxWait)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (f *fenced) read(r *http.Request) (resource string, token uint64, err error
 			return "", 0, err
 		}
 	default:
-		return "", 0, fmt.Errorf("%w: the header is there %d times", ErrToken, len(values))
+		return "", 0, fmt.Errorf("%w: the header appears %d times", ErrToken, len(values))
 	}
 	if resource = f.config.Resource(r); resource == "" {
 		return "", 0, errNoResource

@@ -8,8 +8,8 @@ import (
 
 // Errors that only the middleware has.
 var (
-	errMissing    = errors.New("a token is required: send the one of your grant in the header " + TokenHeader)
-	errNoResource = errors.New("the server does not know which resource this request writes")
+	errMissing    = errors.New("a fencing token is required; send the token of your grant in the header " + TokenHeader)
+	errNoResource = errors.New("the server cannot determine which resource this request writes")
 )
 
 // problem is the body of a refusal, in the form of leasehold's own.
@@ -33,11 +33,11 @@ var table = []struct {
 	next   string
 }{
 	{ErrToken, http.StatusBadRequest, "invalid_argument", ""},
-	{ErrStale, http.StatusPreconditionFailed, "stale_token", "nothing was written, and nothing with this token ever will be: a newer holder has come"},
+	{ErrStale, http.StatusPreconditionFailed, "stale_token", "nothing was written; stop using this token, because the lease has a newer holder"},
 	{ErrCluster, http.StatusPreconditionFailed, "wrong_cluster", "nothing was written"},
 	{errMissing, http.StatusPreconditionRequired, "token_required", ""},
-	{ErrFull, http.StatusTooManyRequests, "too_many_resources", "nothing was written; write to one that is known"},
-	{ErrBusy, http.StatusServiceUnavailable, "busy", "nothing was written, ask again"},
+	{ErrFull, http.StatusTooManyRequests, "too_many_resources", "nothing was written; only resources that the server already knows can be written"},
+	{ErrBusy, http.StatusServiceUnavailable, "busy", "nothing was written; retry the request"},
 	{errNoResource, http.StatusInternalServerError, "no_resource", ""},
 }
 

@@ -26,7 +26,7 @@ func SetHeader(h http.Header, token uint64, clusterID string) {
 func ParseToken(s string) (uint64, error) {
 	token, err := strconv.ParseUint(s, 10, 64)
 	if err != nil || s[0] == '0' {
-		return 0, fmt.Errorf("%w: %q; it is a decimal number from 1 to 18446744073709551615", ErrToken, clip(s))
+		return 0, fmt.Errorf("%w: %q; must be a decimal number from 1 to 18446744073709551615", ErrToken, clip(s))
 	}
 	return token, nil
 }

@@ -50,7 +50,7 @@ type UnknownCommandError struct {
 }
 
 func (e *UnknownCommandError) Error() string {
-	return fmt.Sprintf("the log holds a command of kind %d in encoding version %d, which this version of leasehold does not know (it knows version %d); run a version that does on this node",
+	return fmt.Sprintf("unknown command of kind %d in encoding version %d: this version of leasehold reads encoding version %d; restart this node with a version that supports the command",
 		e.Kind, e.Version, commandVersion)
 }
 

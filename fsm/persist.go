@@ -23,7 +23,7 @@ type snapshot struct {
 	locked   bool // it holds the machine's snapshotLock
 }
 
-var errSuperseded = errors.New("a newer snapshot was installed meanwhile")
+var errSuperseded = errors.New("superseded by a newer snapshot from the leader")
 
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.machine.snapshotLock <- struct{}{}

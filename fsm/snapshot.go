@@ -57,7 +57,7 @@ func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 		return nil, errors.New("this is not a leasehold snapshot")
 	}
 	if version := head[len(snapshotMagic)]; version != snapshotVersion {
-		return nil, fmt.Errorf("the snapshot has version %d, this version of leasehold knows %d", version, snapshotVersion)
+		return nil, fmt.Errorf("unsupported snapshot version %d: this version of leasehold reads version %d", version, snapshotVersion)
 	}
 	var header lease.Header
 	r.record(func(f *reader) { header = decodeHeader(f) })
@@ -74,7 +74,7 @@ func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 		return nil, fmt.Errorf("the snapshot is damaged: %w", err)
 	}
 	if _, err := r.in.ReadByte(); err != io.EOF {
-		return nil, errors.New("the snapshot is damaged: it goes on after its end")
+		return nil, errors.New("the snapshot is damaged: unexpected data after the last record")
 	}
 	return table, nil
 }

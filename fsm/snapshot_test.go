@@ -319,7 +319,7 @@ func TestReadSnapshot_OtherVersion(t *testing.T) {
 		data := small(t)
 		data[len("leasehold snapshot")] = version
 		_, err := fsm.ReadSnapshot(bytes.NewReader(data))
-		if want := fmt.Sprintf("the snapshot has version %d, this version of leasehold knows 2", version); err == nil || err.Error() != want {
+		if want := fmt.Sprintf("unsupported snapshot version %d: this version of leasehold reads version 2", version); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

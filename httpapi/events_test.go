@@ -578,13 +578,13 @@ func TestEventOf(t *testing.T) {
 	for want, ev := range map[string]lease.Event{
 		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"leader","node":"n1","why":"n1 won term 3; every lease has its full TTL again"}`: {Kind: lease.KindLeader, Name: "n1"},
 
-		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"granted","name":"a","holder":"<h>","request_id":"r","token":7,"place":5,"why":"first in the queue since index 5: token 4 ended in this same entry"}`: {
+		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"granted","name":"a","holder":"<h>","request_id":"r","token":7,"place":5,"why":"the request, queued at index 5, was first in the queue when token 4 ended in this entry"}`: {
 			Kind: lease.KindGranted, Name: "a", Holder: "<h>", RequestID: "r", Token: 7, Place: 5, Other: 4,
 		},
-		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"cooling","name":"a","token":4,"lock_delay_ms":1500,"why":"the grant of token 4 asked that nobody be granted for 1.5s after it"}`: {
+		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"cooling","name":"a","token":4,"lock_delay_ms":1500,"why":"token 4 has a lock delay, so the lease cannot be granted for 1.5s"}`: {
 			Kind: lease.KindCooling, Name: "a", Token: 4, Delay: 1500 * time.Millisecond,
 		},
-		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"revoked","name":"a","holder":"h","token":4,"reason":"stuck","why":"an operator took token 4 away from h: stuck"}`: {
+		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"revoked","name":"a","holder":"h","token":4,"reason":"stuck","why":"an operator revoked token 4 of h: stuck"}`: {
 			Kind: lease.KindRevoked, Name: "a", Holder: "h", Token: 4, Reason: "stuck",
 		},
 		`{"index":7,"term":3,"at":"2023-11-14T22:13:20.000Z","kind":"refused","register":"r","token":4,"cause":"stale_token","why":"token 4 came after token 6 had been seen"}`: {

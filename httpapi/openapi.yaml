@@ -123,7 +123,7 @@ paths:
                   value:
                     {"results":[{"name":"jobs/nightly","token":4,"renewed":true,"ttl_ms":3600000,"remaining_ms":3599999},
                      {"name":"jobs/weekly","token":1,"renewed":false,"code":"lease_lost",
-                     "detail":"lease is lost: token 1 is no live grant of this lease, nor among the last 1024 that ended (no such grant); stop the work that the lease protected, and acquire it again to get a new token"}],
+                     "detail":"lease is lost: this lease has no grant with token 1, either live or among the last 1024 that ended (no such grant); stop the work that the lease protected, and acquire it again to get a new token"}],
                      "term":2,"index":11}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
@@ -1064,7 +1064,7 @@ components:
             cooling:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"cooling",
-                 "detail":"lease is cooling: the lock delay that began at index 23 still runs; retry when the lock delay has ended",
+                 "detail":"lease is cooling: the lock delay that began at index 23 has not ended yet; retry when the lock delay has ended",
                  "lease":{"name":"jobs/clean","state":"cooling","lock_delay_ms":60000,"cooling_since":23,"remaining_ms":59979,"renewals":0,
                  "waiters":0,"last":{"token":22,"holder":"carol","how":"revoked","reason":"carol hangs","index":23,
                  "at":"2026-12-01T01:21:48.537Z","why":"an operator revoked it at index 23: carol hangs"},"cluster_id":"1274c674029de746",
@@ -1072,7 +1072,7 @@ components:
             wait_timeout:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"wait_timeout",
-                 "detail":"the wait is over: bob gave up the place of index 7: its wait was over; a retry starts at the end of the queue",
+                 "detail":"the wait is over: bob left the queue that it joined at index 7: its wait was over; a retry starts at the end of the queue",
                  "lease":{"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3598707,
                  "request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,
                  "waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":8},"retry_after_ms":3598708,"request_id":"bob-1"}

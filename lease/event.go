@@ -82,34 +82,34 @@ func (e Event) Why() string {
 	case KindGranted:
 		return e.whyGranted()
 	case KindRenewed:
-		return fmt.Sprintf("token %d was live and %s holds it", e.Token, e.Holder)
+		return fmt.Sprintf("token %d is live and %s holds it", e.Token, e.Holder)
 	case KindReleased:
 		if e.Reason != "" {
-			return fmt.Sprintf("nobody was there to take token %d: %s", e.Token, e.Reason)
+			return fmt.Sprintf("token %d was released because its waiter had left: %s", e.Token, e.Reason)
 		}
-		return fmt.Sprintf("%s gave token %d back", e.Holder, e.Token)
+		return fmt.Sprintf("%s released token %d", e.Holder, e.Token)
 	case KindExpired:
-		return fmt.Sprintf("no renewal of token %d for its whole TTL since index %d", e.Token, e.Other)
+		return fmt.Sprintf("token %d was not renewed for a full TTL after index %d", e.Token, e.Other)
 	case KindReclaimed:
-		return fmt.Sprintf("%s asked anew and gave up its older token %d", e.Holder, e.Token)
+		return fmt.Sprintf("%s reclaimed the lease, replacing its older token %d", e.Holder, e.Token)
 	case KindRevoked:
-		return fmt.Sprintf("an operator took token %d away from %s: %s", e.Token, e.Holder, PlainReason(e.Reason))
+		return fmt.Sprintf("an operator revoked token %d of %s: %s", e.Token, e.Holder, PlainReason(e.Reason))
 	case KindQueued:
 		if e.Other == 0 {
-			return "the lease is cooling; it waits for its turn"
+			return "the lease is cooling; the request waits in the queue"
 		}
-		return fmt.Sprintf("token %d is live; it waits for its turn", e.Other)
+		return fmt.Sprintf("token %d is live; the request waits in the queue", e.Other)
 	case KindAbandoned:
-		return fmt.Sprintf("%s gave up the place of index %d: %s", e.Holder, e.Place, e.Reason)
+		return fmt.Sprintf("%s left the queue that it joined at index %d: %s", e.Holder, e.Place, e.Reason)
 	case KindCooling:
-		return fmt.Sprintf("the grant of token %d asked that nobody be granted for %v after it", e.Token, e.Delay)
+		return fmt.Sprintf("token %d has a lock delay, so the lease cannot be granted for %v", e.Token, e.Delay)
 	case KindReopened:
-		return fmt.Sprintf("the lock delay that began at index %d is over", e.Other)
+		return fmt.Sprintf("the lock delay that began at index %d has ended", e.Other)
 	case KindWritten:
 		if e.Token == 0 {
-			return "it came without a token, so nothing was checked"
+			return "the write had no token, so nothing was checked"
 		}
-		return fmt.Sprintf("token %d is no lower than any seen before", e.Token)
+		return fmt.Sprintf("token %d is at least as high as every token accepted before", e.Token)
 	case KindRefused:
 		return e.whyRefused()
 	}
@@ -119,11 +119,11 @@ func (e Event) Why() string {
 func (e Event) whyGranted() string {
 	switch {
 	case e.Place != 0 && e.Other != 0:
-		return fmt.Sprintf("first in the queue since index %d: token %d ended in this same entry", e.Place, e.Other)
+		return fmt.Sprintf("the request, queued at index %d, was first in the queue when token %d ended in this entry", e.Place, e.Other)
 	case e.Place != 0:
-		return fmt.Sprintf("first in the queue since index %d: the lock delay ended in this same entry", e.Place)
+		return fmt.Sprintf("the request, queued at index %d, was first in the queue when the lock delay ended in this entry", e.Place)
 	case e.Other != 0:
-		return fmt.Sprintf("its holder reclaimed it: token %d ended in this same entry", e.Other)
+		return fmt.Sprintf("the holder reclaimed the lease, which ended token %d in this entry", e.Other)
 	}
 	return fmt.Sprintf("the lease was free at index %d", e.Index)
 }
@@ -133,7 +133,7 @@ func (e Event) whyRefused() string {
 	case ErrHeld:
 		return fmt.Sprintf("token %d is live", e.Other)
 	case ErrCooling:
-		return fmt.Sprintf("the lock delay that began at index %d still runs", e.Other)
+		return fmt.Sprintf("the lock delay that began at index %d has not ended yet", e.Other)
 	case ErrNotHolder:
 		return fmt.Sprintf("token %d is live but %s does not hold it", e.Token, e.Holder)
 	case ErrLost:
@@ -145,11 +145,11 @@ func (e Event) whyRefused() string {
 	case ErrNotLive:
 		return e.whyNotLive("the lease")
 	case ErrNotCooling:
-		return fmt.Sprintf("no lock delay of token %d runs", e.Token)
+		return fmt.Sprintf("token %d has no lock delay in progress", e.Token)
 	case ErrNotQueued:
 		switch {
 		case e.Place != 0:
-			return fmt.Sprintf("the request has queued again, at index %d", e.Place)
+			return fmt.Sprintf("the request joined the queue again at index %d", e.Place)
 		case e.Other != 0:
 			return fmt.Sprintf("the request was granted at index %d", e.Other)
 		}
@@ -157,17 +157,17 @@ func (e Event) whyRefused() string {
 	case ErrRenewed:
 		return fmt.Sprintf("token %d was renewed at index %d", e.Token, e.Other)
 	case ErrOldTerm:
-		return fmt.Sprintf("token %d has its full TTL again since index %d, where another leader took over", e.Token, e.Other)
+		return fmt.Sprintf("token %d got its full TTL again when a new leader took over at index %d", e.Token, e.Other)
 	}
 	return ""
 }
 
-func (e Event) whyNotLive(of string) string {
+func (e Event) whyNotLive(subject string) string {
 	switch {
 	case e.Other != 0:
 		return fmt.Sprintf("the grant of token %d ended at index %d", e.Token, e.Other)
 	case e.Token >= e.Index:
-		return fmt.Sprintf("no grant can have token %d: the log has only come to index %d", e.Token, e.Index)
+		return fmt.Sprintf("no grant can have token %d: the log has only reached index %d", e.Token, e.Index)
 	}
-	return fmt.Sprintf("token %d is no live grant of %s, nor among the last %d that ended", e.Token, of, EndedKept)
+	return fmt.Sprintf("%s has no grant with token %d, either live or among the last %d that ended", subject, e.Token, EndedKept)
 }

@@ -123,13 +123,13 @@ func (e *Ended) Why() string {
 	switch e.How {
 	case Released:
 		if e.Reason != "" {
-			return fmt.Sprintf("nobody was there to take it, %s; it was given back at index %d", e.Reason, e.Index)
+			return fmt.Sprintf("it was released at index %d because its waiter had left: %s", e.Index, e.Reason)
 		}
 		return fmt.Sprintf("%s released it at index %d", e.Holder, e.Index)
 	case Expired:
 		return fmt.Sprintf("%s did not renew it within its TTL; it expired at index %d", e.Holder, e.Index)
 	case Reclaimed:
-		return fmt.Sprintf("%s asked anew and got a newer token at index %d", e.Holder, e.Index)
+		return fmt.Sprintf("%s reclaimed the lease and got a newer token at index %d", e.Holder, e.Index)
 	case Revoked:
 		return fmt.Sprintf("an operator revoked it at index %d: %s", e.Index, PlainReason(e.Reason))
 	}

@@ -68,7 +68,7 @@ func CheckHolder(holder string) error { return checkPrintable("holder", holder, 
 // space among them, other than the slash. The error is a *[FieldError].
 func CheckRequestID(id string) error {
 	bad := func(format string, args ...any) error {
-		return &FieldError{"request_id", fmt.Sprintf(format, args...) + fmt.Sprintf("; a request id is 1 to %d printable ASCII characters without \"/\"", MaxRequestIDLen)}
+		return &FieldError{"request_id", fmt.Sprintf(format, args...) + fmt.Sprintf("; a request ID is 1 to %d printable ASCII characters without \"/\"", MaxRequestIDLen)}
 	}
 	switch {
 	case id == "":
@@ -125,7 +125,7 @@ func checkPrintable(field, text string, longest int) error {
 
 func checkDuration(field string, d, longest time.Duration) error {
 	if d < 0 || d > longest || d%time.Millisecond != 0 {
-		return &FieldError{field, fmt.Sprintf("is %v; it must be whole milliseconds from 0 to %d", d, longest.Milliseconds())}
+		return &FieldError{field, fmt.Sprintf("is %v; it must be a whole number of milliseconds from 0 to %d", d, longest.Milliseconds())}
 	}
 	return nil
 }

@@ -140,7 +140,7 @@ func TestCheckHolder(t *testing.T) {
 	})
 }
 
-// TestCheckRequestID ensures that a request id is 1 to 128 printable ASCII
+// TestCheckRequestID ensures that a request ID is 1 to 128 printable ASCII
 // characters without a slash.
 func TestCheckRequestID(t *testing.T) {
 	checks := []check{

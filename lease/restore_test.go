@@ -64,7 +64,7 @@ func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
 		want   string // part of the error, empty if there is none
 	}{
 		{"whole", func(*parts) {}, ""},
-		{"lease missing", func(p *parts) { p.leases = slices.Delete(p.leases, 1, 2) }, "3 leases where 4 are due"},
+		{"lease missing", func(p *parts) { p.leases = slices.Delete(p.leases, 1, 2) }, "found 3 leases, expected 4"},
 		{"lease doubled", func(p *parts) { p.leases[1] = p.leases[0] }, "out of order"},
 		{"leases swapped", func(p *parts) { slices.Reverse(p.leases) }, "out of order"},
 		{"lease without a name", func(p *parts) { p.leases[0] = changed(p.leases[0], func(l *lease.Lease) { l.Name = "" }) }, "out of order, or neither"},
@@ -83,17 +83,17 @@ func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
 				l.Cooldown = changed(l.Cooldown, func(c *lease.Cooldown) { c.Delay++ })
 			})
 		}, "state hash"},
-		{"number of leases", func(p *parts) { p.header.Leases-- }, "4 leases where 3 are due"},
+		{"number of leases", func(p *parts) { p.header.Leases-- }, "found 4 leases, expected 3"},
 
-		{"waiter missing", func(p *parts) { p.waiters = p.waiters[1:] }, `lease "a" has 1 waiters and counts 2`},
-		{"last waiter missing", func(p *parts) { p.waiters = p.waiters[:2] }, "2 waiters where 3 are due"},
-		{"waiters missing", func(p *parts) { p.waiters = nil }, "0 waiters where 3 are due"},
+		{"waiter missing", func(p *parts) { p.waiters = p.waiters[1:] }, `lease "a" has 1 waiters, expected 2`},
+		{"last waiter missing", func(p *parts) { p.waiters = p.waiters[:2] }, "found 2 waiters, expected 3"},
+		{"waiters missing", func(p *parts) { p.waiters = nil }, "found 0 waiters, expected 3"},
 		{"waiter doubled", func(p *parts) { p.waiters[1] = p.waiters[0] }, "out of order"},
 		{"waiters of a lease swapped", func(p *parts) { slices.Reverse(p.waiters[:2]) }, "out of order"},
 		{"waiters of two leases swapped", func(p *parts) { slices.Reverse(p.waiters) }, "out of order"},
 		{"waiter for another lease", func(p *parts) {
 			p.waiters[2] = changed(p.waiters[2], func(w *lease.Waiter) { w.Name = "b" })
-		}, `lease "b" has 1 waiters and counts 0`},
+		}, `lease "b" has 1 waiters, expected 0`},
 		{"waiter for a free lease", func(p *parts) {
 			p.waiters[2] = changed(p.waiters[2], func(w *lease.Waiter) { w.Name = "e" })
 		}, "waits for a free lease"},
@@ -107,18 +107,18 @@ func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
 		}, "state hash"},
 		{"number of a lease's waiters", func(p *parts) {
 			p.leases[1] = changed(p.leases[1], func(l *lease.Lease) { l.Waiters++ })
-		}, "3 waiters where 4 are due"},
-		{"number of waiters", func(p *parts) { p.header.Waiters++ }, "3 waiters where 4 are due"},
+		}, "found 3 waiters, expected 4"},
+		{"number of waiters", func(p *parts) { p.header.Waiters++ }, "found 3 waiters, expected 4"},
 
-		{"register missing", func(p *parts) { p.registers = p.registers[1:] }, "1 registers where 2 are due"},
+		{"register missing", func(p *parts) { p.registers = p.registers[1:] }, "found 1 registers, expected 2"},
 		{"register doubled", func(p *parts) { p.registers[1] = p.registers[0] }, "out of order"},
 		{"registers swapped", func(p *parts) { slices.Reverse(p.registers) }, "out of order"},
 		{"register without writes", func(p *parts) {
 			p.registers[1] = changed(p.registers[1], func(reg *lease.Register) { reg.Writes = nil })
-		}, "0 writes"},
+		}, "number of writes (0)"},
 		{"register with too many writes", func(p *parts) {
 			p.registers[1] = changed(p.registers[1], func(reg *lease.Register) { reg.Writes = make([]lease.RegisterWrite, 17) })
-		}, "17 writes"},
+		}, "number of writes (17)"},
 		{"highest token changed", func(p *parts) {
 			p.registers[0] = changed(p.registers[0], func(reg *lease.Register) { reg.HighestToken-- })
 		}, "state hash"},
@@ -128,12 +128,12 @@ func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
 				slices.Reverse(reg.Writes)
 			})
 		}, "state hash"},
-		{"number of registers", func(p *parts) { p.header.Registers-- }, "2 registers where 1 are due"},
+		{"number of registers", func(p *parts) { p.header.Registers-- }, "found 2 registers, expected 1"},
 
-		{"end missing", func(p *parts) { p.ended = p.ended[1:] }, "3 ended grants where 4 are due"},
+		{"end missing", func(p *parts) { p.ended = p.ended[1:] }, "found 3 ended grants, expected 4"},
 		{"end too many", func(p *parts) {
 			p.ended = append(p.ended, changed(p.ended[3], func(e *lease.Ended) { e.Index++ }))
-		}, "5 ended grants where 4 are due"},
+		}, "found 5 ended grants, expected 4"},
 		{"end changed", func(p *parts) {
 			p.ended[0] = changed(p.ended[0], func(e *lease.Ended) { e.How = lease.Expired })
 		}, "state hash"},
@@ -142,7 +142,7 @@ func TestRestore_RefusesWhatDoesNotAddUp(t *testing.T) {
 		}, "state hash"},
 		{"ends swapped", func(p *parts) { slices.Reverse(p.ended) }, "out of order"},
 		{"end doubled", func(p *parts) { p.ended[1] = p.ended[0] }, "out of order"},
-		{"ended ever", func(p *parts) { p.header.EndedEver += lease.EndedKept }, "ended grants where 1028 are due"},
+		{"ended ever", func(p *parts) { p.header.EndedEver += lease.EndedKept }, "ended grants, expected 1028"},
 
 		{"applied index", func(p *parts) { p.header.Applied.Index++ }, "state hash"},
 		{"cluster id", func(p *parts) { p.header.ClusterID = "d" }, "state hash"},

@@ -98,7 +98,7 @@ func Restore(h Header, p Parts) (*Table, error) {
 		}
 	}
 	if got := t.Hash(); got != h.Hash {
-		return nil, fmt.Errorf("state hash %016x where %016x is due", got, h.Hash)
+		return nil, fmt.Errorf("state hash is %016x, expected %016x", got, h.Hash)
 	}
 	return t, nil
 }
@@ -121,14 +121,14 @@ func (t *Table) restoreWaiters(h Header, waiters iter.Seq[*Waiter]) error {
 	last, ofName := &Waiter{}, 0
 	check := func() error {
 		if l := t.Get(last.Name); l != nil && l.Waiters != ofName {
-			return fmt.Errorf("lease %q has %d waiters and counts %d", last.Name, ofName, l.Waiters)
+			return fmt.Errorf("lease %q has %d waiters, expected %d", last.Name, ofName, l.Waiters)
 		}
 		return nil
 	}
 	inQueues := 0
 	for w := range waiters {
 		if w.Name < last.Name || w.Name == last.Name && w.Place <= last.Place || t.Get(w.Name) == nil {
-			return fmt.Errorf("the waiter of index %d is out of order, or waits for a free lease", w.Place)
+			return fmt.Errorf("the waiter queued at index %d is out of order, or waits for a free lease", w.Place)
 		}
 		if w.Name != last.Name {
 			if err := check(); err != nil {
@@ -157,7 +157,7 @@ func (t *Table) restoreRegisters(h Header, registers iter.Seq[*Register]) error 
 	last := ""
 	for reg := range registers {
 		if reg.Name <= last || len(reg.Writes) == 0 || len(reg.Writes) > WritesKept {
-			return fmt.Errorf("register %q is out of order, or has %d writes", reg.Name, len(reg.Writes))
+			return fmt.Errorf("register %q is out of order, or has an invalid number of writes (%d)", reg.Name, len(reg.Writes))
 		}
 		last = reg.Name
 		t.putRegister(reg)
@@ -173,7 +173,7 @@ func (t *Table) restoreEnded(h Header, ended iter.Seq[*Ended]) error {
 		// The hash is a sum and does not see the order, but the order decides
 		// which end is forgotten next.
 		if e.Index <= last {
-			return fmt.Errorf("the end of token %d at index %d is out of order", e.Token, e.Index)
+			return fmt.Errorf("the grant of token %d, which ended at index %d, is out of order", e.Token, e.Index)
 		}
 		last = e.Index
 		t.hash += t.ended.add(e)
@@ -183,7 +183,7 @@ func (t *Table) restoreEnded(h Header, ended iter.Seq[*Ended]) error {
 
 func checkCount(what string, got, due int) error {
 	if got != due {
-		return fmt.Errorf("%d %s where %d are due", got, what, due)
+		return fmt.Errorf("found %d %s, expected %d", got, what, due)
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func Example_check() {
 	// Output:
 	// <nil>
 	// <nil>
-	// stale token: "reports/today" has seen token 34, this is 33
+	// stale token: "reports/today" has already seen token 34, which is higher than 33
 	// by bob <nil>
 }
 

@@ -28,7 +28,7 @@ func (d Dialect) String() string {
 // validate tells of a Dialect that is none.
 func (d Dialect) validate() error {
 	if d != PostgreSQL && d != SQLite {
-		return fmt.Errorf("sqlfence: %v is not a dialect, use PostgreSQL or SQLite", d)
+		return fmt.Errorf("sqlfence: %v is not a dialect; use PostgreSQL or SQLite", d)
 	}
 	return nil
 }

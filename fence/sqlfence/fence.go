@@ -21,7 +21,7 @@ type RangeError struct {
 }
 
 func (e *RangeError) Error() string {
-	return fmt.Sprintf("the token %d of %q does not fit into a bigint, the highest is %d", e.Token, e.Resource, uint64(MaxToken))
+	return fmt.Sprintf("token %d for resource %q does not fit into a bigint; the maximum is %d", e.Token, e.Resource, uint64(MaxToken))
 }
 
 // Check is [Fence.Check] for callers that do not say which cluster a token is from.
@@ -76,7 +76,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 		return err
 	}
 	if token == 0 {
-		return fmt.Errorf("%w: 0, tokens begin at 1", fence.ErrToken)
+		return fmt.Errorf("%w: 0; tokens begin at 1", fence.ErrToken)
 	}
 	if token > MaxToken {
 		return &RangeError{Resource: resource, Token: token}
@@ -113,7 +113,7 @@ func (f Fence) refusal(ctx context.Context, tx *sql.Tx, resource string, token u
 	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
 	switch {
 	case err != nil:
-		return retry(fmt.Errorf("sqlfence: refused, and the mark cannot be read: %w", err))
+		return retry(fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err))
 	case pinned != "" && pinned != f.ClusterID:
 		return &fence.ClusterError{Resource: resource, ClusterID: f.ClusterID, Pinned: pinned}
 	}

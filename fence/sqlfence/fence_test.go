@@ -38,17 +38,17 @@ func TestCheck_Answers(t *testing.T) {
 		says    string
 	}{
 		{"accepted", "", []exchange{accepted}, nil, ""},
-		{"stale", "", []exchange{refused, {rows: [][]driver.Value{{int64(9), ""}}}}, fence.ErrStale, "seen token 9, this is 7"},
+		{"stale", "", []exchange{refused, {rows: [][]driver.Value{{int64(9), ""}}}}, fence.ErrStale, "seen token 9, which is higher than 7"},
 		{"stale, pinned", "c1", []exchange{refused, {rows: [][]driver.Value{{int64(9), "c1"}}}}, fence.ErrStale, "seen token 9"},
-		{"another cluster", "c2", []exchange{refused, {rows: [][]driver.Value{{int64(5), "c1"}}}}, fence.ErrCluster, `this one is from "c2"`},
-		{"no cluster", "", []exchange{refused, {rows: [][]driver.Value{{int64(5), "c1"}}}}, fence.ErrCluster, "does not say"},
+		{"another cluster", "c2", []exchange{refused, {rows: [][]driver.Value{{int64(5), "c1"}}}}, fence.ErrCluster, `this token is from "c2"`},
+		{"no cluster", "", []exchange{refused, {rows: [][]driver.Value{{int64(5), "c1"}}}}, fence.ErrCluster, "has no cluster ID"},
 		{"serialization failure", "", []exchange{{err: stateError("40001")}}, sqlfence.ErrRetry, "40001"},
 		{"deadlock", "", []exchange{{err: stateError("40P01")}}, sqlfence.ErrRetry, "40P01"},
 		{"busy", "", []exchange{{err: errors.New("sqlite3: database is locked")}}, sqlfence.ErrRetry, "locked"},
 		{"table locked", "", []exchange{{err: errors.New("database table is locked: fence")}}, sqlfence.ErrRetry, "locked"},
 		{"failure while looking", "", []exchange{refused, {err: stateError("40001")}}, sqlfence.ErrRetry, "40001"},
 		{"broken", "", []exchange{{err: broken}}, broken, ""},
-		{"mark gone", "", []exchange{refused, refused}, sql.ErrNoRows, "cannot be read"},
+		{"mark gone", "", []exchange{refused, refused}, sql.ErrNoRows, "read the mark"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			db, _ := play(t, append([]exchange{ok}, test.answers...)...)
@@ -101,7 +101,7 @@ func TestCheck_Refuses(t *testing.T) {
 		says    string
 	}{
 		{sqlfence.PostgreSQL, 0, "tokens begin at 1"},
-		{sqlfence.PostgreSQL, math.MaxInt64 + 1, "the token 9223372036854775808 of \"a\" does not fit into a bigint"},
+		{sqlfence.PostgreSQL, math.MaxInt64 + 1, "token 9223372036854775808 for resource \"a\" does not fit into a bigint"},
 		{sqlfence.SQLite, math.MaxUint64, "does not fit"},
 		{0, 7, "Dialect(0) is not a dialect"},
 		{3, 7, "Dialect(3) is not a dialect"},

@@ -41,7 +41,7 @@ type Item[K any] struct {
 }
 
 // ErrItemLost: the item has been claimed by another, completed, or given back.
-var ErrItemLost = errors.New("the claim is over")
+var ErrItemLost = errors.New("the claim has ended")
 
 // ItemError says of an item what became of it.
 type ItemError struct {
@@ -54,16 +54,16 @@ type ItemError struct {
 }
 
 func (e *ItemError) Error() string {
-	s := fmt.Sprintf("the claim is over: %s %v was claimed with fence %d, ", e.Table, e.Key, e.Fence)
+	s := fmt.Sprintf("the claim has ended: %s %v was claimed with fence %d, ", e.Table, e.Key, e.Fence)
 	switch {
 	case e.Now == 0:
-		return s + "and is gone"
+		return s + "and no longer exists"
 	case e.Done:
-		return s + fmt.Sprintf("and is completed, with fence %d", e.Now)
+		return s + fmt.Sprintf("and was completed with fence %d", e.Now)
 	case e.Now == e.Fence:
-		return s + "and was given back"
+		return s + "and was released"
 	}
-	return s + fmt.Sprintf("and now has fence %d, of %q", e.Now, e.Owner)
+	return s + fmt.Sprintf("and was claimed again with fence %d by %q", e.Now, e.Owner)
 }
 
 // Is makes errors.Is(err, ErrItemLost) true.
@@ -98,7 +98,7 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 		return nil, err
 	}
 	if ttl < time.Millisecond || limit < 1 {
-		return nil, fmt.Errorf("sqlfence: cannot claim %d items for %v, the least is 1 for 1ms", limit, ttl)
+		return nil, fmt.Errorf("sqlfence: cannot claim %d items for %v: the limit must be at least 1 and the TTL at least 1ms", limit, ttl)
 	}
 	until := time.Now().Add(ttl)
 	args := []any{owner, millis(ttl), limit}
@@ -133,7 +133,7 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 // After an [*ItemError] the claim has ended, and Until is zero.
 func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.Duration) (Item[K], error) {
 	if ttl < time.Millisecond {
-		return item, fmt.Errorf("sqlfence: cannot claim for %v, the least is 1ms", ttl)
+		return item, fmt.Errorf("sqlfence: cannot extend a claim for %v: the TTL must be at least 1ms", ttl)
 	}
 	until := time.Now().Add(ttl)
 	err := t.change(ctx, q, item, "lease_until = "+t.Dialect.after(4), millis(ttl))
@@ -196,7 +196,7 @@ func (t Items[K]) validate() error {
 		return err
 	}
 	if t.Table == "" || t.Key == "" {
-		return fmt.Errorf("sqlfence: Items needs Table and Key, has %q and %q", t.Table, t.Key)
+		return fmt.Errorf("sqlfence: Items.Table and Items.Key are required, got %q and %q", t.Table, t.Key)
 	}
 	return nil
 }

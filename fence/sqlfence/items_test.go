@@ -72,14 +72,14 @@ func TestItems_Refuses(t *testing.T) {
 // TestItemError_Texts ensures that a refusal says what became of the item.
 func TestItemError_Texts(t *testing.T) {
 	for want, e := range map[string]*sqlfence.ItemError{
-		"batch x was claimed with fence 1, and is gone":                      {},
-		"batch x was claimed with fence 1, and is completed, with fence 2":   {Now: 2, Done: true},
-		"batch x was claimed with fence 1, and was given back":               {Now: 1},
-		`batch x was claimed with fence 1, and now has fence 2, of "worker"`: {Now: 2, Owner: "worker"},
+		"batch x was claimed with fence 1, and no longer exists":                           {},
+		"batch x was claimed with fence 1, and was completed with fence 2":                 {Now: 2, Done: true},
+		"batch x was claimed with fence 1, and was released":                               {Now: 1},
+		`batch x was claimed with fence 1, and was claimed again with fence 2 by "worker"`: {Now: 2, Owner: "worker"},
 	} {
 		e.Table, e.Key, e.Fence = "batch", "x", 1
-		if got := e.Error(); got != "the claim is over: "+want {
-			t.Errorf("got  %s\nwant the claim is over: %s", got, want)
+		if got := e.Error(); got != "the claim has ended: "+want {
+			t.Errorf("got  %s\nwant the claim has ended: %s", got, want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // ErrRetry: the database has stopped the transaction because of others at the
 // same time. Nothing of it has happened. Roll back, and run it again from its
 // beginning, reads included.
-var ErrRetry = errors.New("the transaction has to be run again")
+var ErrRetry = errors.New("the transaction must be retried")
 
 // retry marks an error as ErrRetry if it is one.
 func retry(err error) error {
