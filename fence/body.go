@@ -9,38 +9,40 @@ import (
 	"time"
 )
 
-// body is the body of a fenced request. Reading it fails as soon as a newer token has come:
-// the client may have been paused in the middle of sending.
+// body wraps the body of a fenced request. Reads fail as soon as a newer token arrives, because the
+// client may have been paused while it was sending the body.
 //
-// A read that waits for the client is ended by a deadline of its connection. That is right
-// until the end of the body has been read. From then on the server itself reads, to notice
-// when the client disconnects. It would take the deadline for that, and cancel the contexts
-// of this request and of all that come later on the same connection.
+// A read that is blocked on the client is interrupted by setting a read deadline on the connection.
+// This is safe only until the end of the body has been read. After that, net/http reads from the
+// connection in the background to detect a disconnect. If that read hits the deadline, net/http
+// treats it as a disconnect and cancels the context of this request and of all later requests on
+// the connection. If this may have happened, the connection must be closed.
 type body struct {
 	io.ReadCloser
 	writer http.ResponseWriter
-	client context.Context // ends when the server takes the client for gone
+	client context.Context // canceled when net/http considers the client disconnected
 
-	mu          sync.Mutex    // guards what follows
-	reading     chan struct{} // closed when the read under way is over; nil if there is none
-	ended       bool          // nothing more is read from the client
-	stale       error         // why reading fails
-	deadlineSet bool          // the deadline is set
-	mustClose   bool          // the server may have met it, so the connection must not be used again
+	mu          sync.Mutex    // guards the fields below
+	reading     chan struct{} // closed when the read in progress returns; nil if there is none
+	ended       bool          // the body has been read to its end or closed
+	stale       error         // the error that reads return after a newer token has arrived
+	deadlineSet bool          // the read deadline has been set
+	mustClose   bool          // net/http may have hit the deadline, so the connection cannot be reused
 }
 
-// grace is how long a read may take that need not wait for the client, and how long the
-// server has to say that it has met the deadline. It does both at once.
-const grace = 20 * time.Millisecond
+// gracePeriod is how long interruptRead waits for two things that normally happen immediately: for a read
+// to return if its data has already arrived, and for net/http to cancel the request's context after
+// hitting the deadline.
+const gracePeriod = 20 * time.Millisecond
 
-// failReads makes every read fail that begins from now on.
+// failReads makes all later reads from the client fail with the given error.
 func (b *body) failReads(stale error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stale = stale
 }
 
-// interruptRead ends a read that waits for the client, after overtake.
+// interruptRead interrupts a read that is blocked on the client. Call it after failReads.
 func (b *body) interruptRead() {
 	b.mu.Lock()
 	reading := b.reading
@@ -48,48 +50,52 @@ func (b *body) interruptRead() {
 	if reading != nil {
 		select {
 		case <-reading:
-		case <-time.After(grace):
+		case <-time.After(gracePeriod):
 		}
 	}
 	if !b.setDeadline() {
 		return
 	}
-	// The server reads the rest by itself when a handler answers without reading. Then it
-	// may have come to the end, and only this shows it.
+	// If a handler responds without reading the body, net/http reads the rest itself. It may then
+	// have reached the end and started its background read. The only sign of this is that the
+	// deadline cancels the client's context.
 	select {
 	case <-b.client.Done():
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.mustClose = true
-	case <-time.After(grace):
+	case <-time.After(gracePeriod):
 	}
 }
 
-// setDeadline reports whether the server might meet the deadline while we do not read.
+// setDeadline sets a read deadline in the past, unless the body has ended. It reports whether the
+// deadline was set while no read of b was in progress, in which case a read by net/http may hit it.
 func (b *body) setDeadline() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ended {
 		return false
 	}
-	b.deadlineSet = http.NewResponseController(b.writer).SetReadDeadline(time.Unix(1, 0)) == nil // writers that know none have no connection
+	// A ResponseWriter that does not support deadlines is assumed to have no connection.
+	b.deadlineSet = http.NewResponseController(b.writer).SetReadDeadline(time.Unix(1, 0)) == nil
 	return b.deadlineSet && b.reading == nil
 }
 
 func (b *body) Read(p []byte) (n int, err error) {
-	err = b.use(func() error {
+	err = b.readFromClient(func() error {
 		n, err = b.ReadCloser.Read(p)
 		return err
 	}, io.EOF)
 	return n, err
 }
 
-// Close reads what is left, as far as the server wants to have it read.
-func (b *body) Close() error { return b.use(b.ReadCloser.Close, nil) }
+// Close closes the body. It can block like Read, because net/http may first read the remaining
+// bytes.
+func (b *body) Close() error { return b.readFromClient(b.ReadCloser.Close, nil) }
 
-// use runs something that reads from the client, unless the request was overtaken. The error
-// that it has at the end of the body is end.
-func (b *body) use(read func() error, end error) error {
+// readFromClient calls read, which reads from the client, unless a newer token has arrived. The argument end
+// is the error that read returns at the end of the body.
+func (b *body) readFromClient(read func() error, end error) error {
 	b.mu.Lock()
 	if b.stale != nil && !b.ended {
 		defer b.mu.Unlock()

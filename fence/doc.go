@@ -1,61 +1,61 @@
-// Package fence refuses writers that have been replaced. It is for the resource
-// that a lease protects, and needs nothing of leasehold but the tokens.
+// Package fence lets a resource refuse writes from a client that has lost its lease. It runs in the
+// resource that the lease protects, and it needs only the fencing tokens, not a connection to
+// leasehold.
 //
-// A holder that was paused wakes up and writes, sure that it still holds its
-// lease. It cannot know better, and no lease service can stop it. The resource
-// can: each write brings the fencing token of its grant, tokens rise with each
-// grant, and the resource refuses one that is lower than the highest it has seen.
+// A holder that was paused can resume and write while it still believes that it holds the lease.
+// Neither the holder nor the lease service can prevent this, but the resource can. Each write
+// includes the fencing token of its grant, every new grant has a higher token, and the resource
+// refuses any token that is lower than the highest token it has seen.
 //
-// Four nouns:
+// Start with [Guard.Do] in guard.go. [Middleware] provides the same protection for HTTP handlers.
+// The package uses these terms:
 //
-//   - a resource is what must not be written by two holders at a time, named by
-//     a string;
-//   - a token is the number of a grant;
-//   - a mark is the highest token that a resource has seen;
-//   - a [Guard] keeps the marks of many resources in memory.
+//   - A resource is anything that two holders must not write concurrently. A string identifies it.
+//   - A token is the fencing token of a grant.
+//   - The mark (high-water mark) of a resource is the highest token that it has seen.
+//   - A token is stale if it is lower than the mark. An older write is a write with a lower token.
+//   - A [Guard] keeps the marks of many resources in memory.
 //
-// # Check-then-write is not enough
+// # Checking before writing is not enough
 //
-// To compare and then to write are two steps, and a pause fits between them:
+// If the check and the write are separate steps, a writer can be paused between them:
 //
 //	token 33                   resource                    token 34
-//	check 33 ────────────────▶ 33 ≥ 33: go on
-//	  │ (paused)               34 ≥ 33: go on ◀──────────── check 34
+//	check 33 ────────────────▶ 33 ≥ 33: accepted
+//	  │ (paused)               34 ≥ 33: accepted ◀───────── check 34
 //	  │                        value := "by 34" ◀────────── write
-//	write ───────────────────▶ value := "by 33"             ← the older one lasts
+//	write ───────────────────▶ value := "by 33"             (the newer value is lost)
 //
-// Both checks were right when they were made. What is needed is that nothing
-// newer comes between the check and the end of the write. [Guard.Do] and the
-// [Middleware] give that for writes that pass through one process:
+// Both checks were correct when they ran. The resource must also ensure that no newer write happens
+// between a check and the end of the checked write. [Guard.Do] and [Middleware] guarantee this for
+// all writes that pass through one process:
 //
 //	token 33                   resource                    token 34
-//	Do 33 ───────────────────▶ 33 ≥ 33: go on
+//	Do 33 ───────────────────▶ 33 ≥ 33: accepted
 //	  │ (paused)               34 ≥ 33: mark := 34 ◀─────── Do 34
-//	  │                        a 33 that comes now is refused;  │ waits until
-//	write ───────────────────▶ value := "by 33"                 │ no older write
-//	done ────────────────────▶ no older one is under way ─────▶ │ is under way
+//	  │                        new writes with 33 are refused   │ waits for the
+//	write ───────────────────▶ value := "by 33"                 │ older write
+//	done ────────────────────▶ no older write in progress ────▶ │ to finish
 //	                           value := "by 34" ◀────────── write
 //
-// Writes with the same token run side by side: they are of one holder, which
-// knows their order. A newer token cancels the context of the older write, so that
-// a holder that was paused in the middle does not keep its successor waiting.
+// Writes with the same token may run concurrently, because they come from one holder, which is
+// responsible for their order. A newer token cancels the contexts of older writes, so that a holder
+// that was paused during a write does not block its successor.
 //
-// # What it does not do
+// # Limitations
 //
-// A Guard forgets when its process ends; until a resource has seen its first
-// token again, it takes any. Keep the token beside the data, and give it to
-// [Guard.Check] at the start. Two processes with a Guard each do not know of each
-// other's marks. If the data is in a database, use package sqlfence, which keeps
-// the mark in the transaction that writes.
+// A Guard loses its marks when the process exits, and then accepts any token as the first token of
+// a resource. Store the token with the data, and pass it to [Guard.Check] at startup. Guards in
+// different processes do not share their marks. If the data is in a database, use package sqlfence,
+// which updates the mark in the same transaction as the data.
 //
-// A write has to be over when the function or the handler returns. One that goes on
-// in a goroutine, or behind an http.TimeoutHandler inside the middleware, is
-// beyond all guarding.
+// A write must be complete when the function or handler returns. A write that continues in another
+// goroutine, for example under an http.TimeoutHandler inside the middleware, is not protected.
 //
-// Tokens of two clusters cannot be compared: one that was created anew counts
-// from the beginning. So a token is given together with the id of its cluster, and
-// a resource can pin that id ([Config].ClusterID).
+// Tokens from different clusters are not comparable, because the tokens of a new cluster start
+// again from the beginning. A client therefore sends the cluster ID with the token, and a resource
+// can pin the cluster, which means that it accepts only one cluster ID ([Config.ClusterID]).
 //
-// Anybody who can send a token can send the highest one, and close a resource to
-// all others. Fencing is for writers that mean well.
+// Any client that can send a token can send the highest possible token and lock out all other
+// clients. Fencing protects against delayed writers, not against malicious ones.
 package fence

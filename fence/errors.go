@@ -5,28 +5,28 @@ import (
 	"fmt"
 )
 
-// Errors of the checks. [StaleError] and [ClusterError] are found by
-// [errors.AsType], ErrStale and ErrCluster tell the kind alone.
+// Errors that the checks return. Use [errors.Is] to test for them, and [errors.AsType] to get the
+// details from a [StaleError] or [ClusterError].
 var (
-	// ErrStale: the resource has seen a newer token. Nothing was written, and
-	// nothing with this token ever will be.
+	// ErrStale means that the resource has seen a higher token. Nothing was written, and every
+	// later write with this token will be refused too.
 	ErrStale = errors.New("stale token")
-	// ErrCluster: the token is of another cluster, so it cannot be compared.
+	// ErrCluster means that the token is from another cluster, so it cannot be compared.
 	ErrCluster = errors.New("wrong cluster")
-	// ErrToken: what was given is no token.
+	// ErrToken means that the given value is not a valid token.
 	ErrToken = errors.New("not a fencing token")
-	// ErrFull: the guard has as many resources as it may remember.
+	// ErrFull means that the resource is new and the guard has reached [Guard.MaxResources].
 	ErrFull = errors.New("too many resources")
-	// ErrBusy: writes with older tokens did not end while this one waited. It was
-	// not begun.
+	// ErrBusy means that the wait ended before the writes with older tokens had finished. The write
+	// was not started.
 	ErrBusy = errors.New("an older write is still in progress")
 )
 
-// StaleError refuses a token that a newer one has overtaken.
+// StaleError reports a token that is lower than the highest token the resource has seen.
 type StaleError struct {
 	Resource string
-	Token    uint64 // the one that is refused
-	Highest  uint64 // the highest that the resource has seen
+	Token    uint64 // the refused token
+	Highest  uint64 // the highest token that the resource has seen
 }
 
 func (e *StaleError) Error() string {
@@ -36,11 +36,11 @@ func (e *StaleError) Error() string {
 // Is makes errors.Is(err, ErrStale) true.
 func (e *StaleError) Is(target error) bool { return target == ErrStale }
 
-// ClusterError refuses a token of another cluster than the one that is pinned.
+// ClusterError reports a token that is not from the cluster that the resource has pinned.
 type ClusterError struct {
 	Resource  string
-	ClusterID string // of the token, "" if it came without
-	Pinned    string
+	ClusterID string // the cluster ID sent with the token; empty if none was sent
+	Pinned    string // the cluster ID that the resource accepts
 }
 
 func (e *ClusterError) Error() string {

@@ -10,14 +10,14 @@ import (
 	"leasehold/fence"
 )
 
-// A file that two holders could write: each write brings its token.
+// Two holders write to the same file. Each write includes the holder's token.
 func ExampleGuard() {
 	var guard fence.Guard
 	ctx := context.Background()
 	file := ""
 	write := func(token uint64, text string) error {
 		return guard.Do(ctx, "reports/today", token, func(context.Context) error {
-			file = text // no older write is under way, and none comes later
+			file = text // no older write is in progress, and none can start later
 			return nil
 		})
 	}
@@ -27,20 +27,21 @@ func ExampleGuard() {
 	err := write(33, "by alice, who was paused")
 	fmt.Println(err)
 	if stale, ok := errors.AsType[*fence.StaleError](err); ok {
-		fmt.Println("overtaken by", stale.Highest)
+		fmt.Println("highest token:", stale.Highest)
 	}
 	fmt.Println(file)
 	// Output:
 	// <nil>
 	// <nil>
 	// stale token: "reports/today" has already seen token 34, which is higher than 33
-	// overtaken by 34
+	// highest token: 34
 	// by bob
 }
 
-// The mark is in memory. At the start it is loaded from beside the data.
+// A guard keeps its marks in memory. After a restart, load each mark from the token that was stored
+// with the data.
 func ExampleGuard_Check() {
-	stored := uint64(34) // as it was written with the last accepted write
+	stored := uint64(34) // the token stored by the last accepted write
 
 	var guard fence.Guard
 	if err := guard.Check("reports/today", stored); err != nil {
@@ -50,8 +51,8 @@ func ExampleGuard_Check() {
 	// Output: stale token: "reports/today" has already seen token 34, which is higher than 33
 }
 
-// A resource server that takes documents. The middleware is inside of the
-// ServeMux, where PathValue is known.
+// This server stores documents. The middleware wraps the handler instead of the ServeMux, because
+// PathValue works only after the ServeMux has matched the request.
 func ExampleMiddleware() {
 	config := fence.DefaultConfig()
 	config.Resource = func(r *http.Request) string { return r.PathValue("name") }

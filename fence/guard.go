@@ -6,33 +6,31 @@ import (
 	"sync"
 )
 
-// DefaultMaxResources is how many resources a guard remembers unless it is told
-// otherwise: some 130 MB with names of 30 bytes.
+// DefaultMaxResources is the default for [Guard.MaxResources]. That many resources take about 130
+// MB if their names are 30 bytes long.
 const DefaultMaxResources = 1_000_000
 
-// Guard keeps the highest token of each resource in memory. The zero Guard is
-// ready; it must not be copied. All methods may be called at the same time.
+// Guard keeps the highest token of each resource in memory. The zero value is ready to use. A Guard
+// is safe for concurrent use and must not be copied.
 //
-// A guard never forgets a resource by itself. To forget is to take the next token
-// for the first one, however old it is, so a guard that dropped what was
-// not used for long would let in the very writer that was paused for long.
-// When it is full it refuses new resources, and those it knows go on.
+// A guard never evicts a resource. After an eviction it would accept any token, however old, so
+// evicting idle resources would admit exactly those writers that were paused for a long time. When
+// a guard is full, it refuses new resources and continues to serve the known ones.
 type Guard struct {
-	// MaxResources is how many resources are remembered, 0 for
-	// [DefaultMaxResources]. Not to be changed once the guard is in use.
+	// MaxResources is the maximum number of resources, or 0 for [DefaultMaxResources]. It must not
+	// change once the guard is in use.
 	MaxResources int
 
-	mu    sync.Mutex // guards what follows, and the marks in it
+	mu    sync.Mutex // guards the map and the marks in it
 	marks map[string]*mark
 }
 
-// Check admits a token that is no lower than the highest that the resource has
-// seen, and remembers it. Errors: [*StaleError], [ErrToken] for 0, [ErrFull].
+// Check accepts and records a token that is at least the highest token the resource has seen.
+// Otherwise it returns a [*StaleError]. It can also return [ErrToken] for token 0, and [ErrFull].
 //
-// It waits for nothing, and says nothing of what happens after it has returned. So it is right only
-// where the write is one step with it, for example under a mutex of the caller's
-// that covers both, or to load a mark that was kept with the data. Otherwise use
-// [Guard.Do].
+// Check does not wait for older writes and guarantees nothing after it returns. Use it only if the
+// check and the write are atomic, for example because the caller holds a mutex during both, or to
+// load a mark that was stored with the data. Otherwise use [Guard.Do].
 func (g *Guard) Check(resource string, token uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -40,19 +38,18 @@ func (g *Guard) Check(resource string, token uint64) error {
 	return err
 }
 
-// Do checks a token and runs write, in such a way that no write with an older
-// token is under way or comes later. It first waits for older ones to end, for as
-// long as ctx allows; while it waits, none with an older token begins any more.
-// Writes with the same token may run at the same time.
+// Do checks a token and calls write. It guarantees that no write with an older token is in progress
+// during the call or starts later. Do first waits until the older writes have finished or ctx is
+// done; no older write can start during this wait. Writes with the same token may run concurrently.
 //
-// The context that write gets is canceled when a newer token comes, with a
-// [*StaleError] as its cause: a holder that was paused in the middle must not keep its
-// successor waiting. To stop then is right, and to go on to the end is safe. (A second
-// check of the token after the write would come too late: it has happened by then.)
+// If a newer token arrives, the context passed to write is canceled with a [*StaleError] as its
+// cause, so that a holder that was paused during a write does not block its successor. The write
+// should then stop, but finishing it is also safe. (Checking the token again after the write would
+// not help, because the data would already have changed.)
 //
-// Errors: those of Check, those of write, and one that wraps [ErrBusy] and the
-// cause of ctx when the wait was cut short. With [*StaleError], [ErrToken],
-// [ErrFull] and [ErrBusy] write has not been called, unless they are its own.
+// Do returns the errors of [Guard.Check] and of write. If ctx ends the wait, the error wraps
+// [ErrBusy] and the cause of ctx. After a [*StaleError], [ErrToken], [ErrFull] or [ErrBusy], write
+// has not been called, unless write itself returned that error.
 func (g *Guard) Do(ctx context.Context, resource string, token uint64, write func(context.Context) error) error {
 	running, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -60,11 +57,11 @@ func (g *Guard) Do(ctx context.Context, resource string, token uint64, write fun
 	if err != nil {
 		return err
 	}
-	defer leave() // also when write panics: others must not wait for ever
+	defer leave() // runs even if write panics, so that newer writes do not wait forever
 	return write(running)
 }
 
-// Highest tells the highest token that a resource has seen, 0 if none.
+// Highest returns the highest token that a resource has seen, or 0 if it has seen none.
 func (g *Guard) Highest(resource string) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -74,11 +71,11 @@ func (g *Guard) Highest(resource string) uint64 {
 	return 0
 }
 
-// Forget drops what is known of a resource, and reports whether there is nothing
-// left to forget: while a write is under way it does nothing. The next token
-// will be taken for the first one, so forget only a resource
-// that will not be written again by anybody, for example one that was deleted and
-// whose name is not used again.
+// Forget removes the mark of a resource and returns true. If a write to the resource is in
+// progress, it does nothing and returns false.
+//
+// Afterwards the guard accepts any token for the resource. Forget a resource only if it will never
+// be written again, for example because it was deleted and its name will not be reused.
 func (g *Guard) Forget(resource string) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -89,7 +86,7 @@ func (g *Guard) Forget(resource string) bool {
 	return true
 }
 
-// admitLocked checks a token against the mark of its resource, and raises it.
+// admitLocked checks a token against the mark of its resource, and raises the mark to the token.
 func (g *Guard) admitLocked(resource string, token uint64) (*mark, error) {
 	if token == 0 {
 		return nil, fmt.Errorf("%w: 0; tokens begin at 1", ErrToken)
@@ -116,14 +113,14 @@ func (g *Guard) admitLocked(resource string, token uint64) (*mark, error) {
 	return m, nil
 }
 
-// enter admits a token and waits until no write with an older one is under way.
-// The caller calls leave when its own is over; cancel is called if a newer token
-// comes before.
+// enter checks a token and waits until no write with an older token is in progress. The caller must
+// call leave when its write has finished. If a newer token arrives before then, the guard calls
+// cancel.
 func (g *Guard) enter(ctx context.Context, resource string, token uint64, cancel context.CancelCauseFunc) (leave func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for {
-		// Again after each wait: a newer one may have come meanwhile.
+		// Repeat the check after each wait, because a newer token may have arrived.
 		m, err := g.admitLocked(resource, token)
 		if err != nil {
 			return nil, err
@@ -140,7 +137,9 @@ func (g *Guard) enter(ctx context.Context, resource string, token uint64, cancel
 		case <-ctx.Done():
 		}
 		g.mu.Lock()
-		if ctx.Err() != nil { // also when both have happened: nobody may be there to hear of the write
+		// Give up even if the older writes have finished too: the client may no longer be waiting
+		// for the result.
+		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%w: %q, token %d: %w", ErrBusy, resource, token, context.Cause(ctx))
 		}
 	}

@@ -5,22 +5,23 @@ import (
 	"slices"
 )
 
-// mark is what a guard knows of one resource. Its guard's mutex guards it.
+// mark is the state that a guard keeps for one resource. Guard.mu guards it.
 type mark struct {
 	highest uint64
-	running []*operation  // writes under way with the highest token
-	older   int           // writes under way with lower ones
-	drained chan struct{} // closed when older falls to 0; nil while nobody waits for it
+	running []*operation  // writes in progress with the highest token
+	older   int           // number of writes in progress with lower tokens
+	drained chan struct{} // closed when older drops to 0; nil until a write waits for that
 }
 
-// operation is one write under way.
+// operation is a write in progress.
 type operation struct {
 	cancel context.CancelCauseFunc
 }
 
 func (m *mark) busy() bool { return len(m.running)+m.older > 0 }
 
-// raise sets the mark. What is under way becomes old by it, and is told so.
+// raise sets the highest token. If the token is new, the running writes become older writes, and
+// their contexts are canceled.
 func (m *mark) raise(resource string, token uint64) {
 	if token == m.highest {
 		return
@@ -33,7 +34,7 @@ func (m *mark) raise(resource string, token uint64) {
 	m.highest = token
 }
 
-// whenDrained returns a channel that is closed when no older write is under way.
+// whenDrained returns a channel that is closed when the last older write finishes.
 func (m *mark) whenDrained() <-chan struct{} {
 	if m.drained == nil {
 		m.drained = make(chan struct{})
@@ -41,7 +42,7 @@ func (m *mark) whenDrained() <-chan struct{} {
 	return m.drained
 }
 
-// leave counts a write that has ended.
+// leave records that the write o has finished.
 func (m *mark) leave(o *operation) {
 	if i := slices.Index(m.running, o); i >= 0 {
 		m.running = slices.Delete(m.running, i, i+1)

@@ -11,38 +11,39 @@ import (
 
 // The headers of a fenced request.
 const (
-	// TokenHeader brings the token, in decimal.
+	// TokenHeader contains the fencing token as a decimal number.
 	TokenHeader = "Fencing-Token"
-	// ClusterHeader brings the id of the cluster that the token is from.
+	// ClusterHeader contains the ID of the cluster that issued the token.
 	ClusterHeader = "Fencing-Cluster"
 )
 
-// Config says how a resource server checks its requests.
+// Config configures a [Middleware].
 type Config struct {
-	// Guard keeps the marks. Two middlewares that protect the same resources must
-	// share it.
+	// Guard keeps the marks. Middlewares that protect the same resources must share one Guard.
 	Guard *Guard
-	// Resource names what a request writes. It must give the same name for all
-	// requests that must not get in each other's way. "" is an error of the
-	// server; mind that PathValue knows nothing outside of the ServeMux.
+	// Resource returns the name of the resource that a request writes. It must return the same name
+	// for all requests that can conflict. An empty name is treated as a server error. Note that
+	// Request.PathValue returns "" if the middleware wraps the ServeMux instead of a handler inside
+	// it.
 	Resource func(*http.Request) string
-	// AllowMissing lets requests without a token pass, unchecked and without waiting.
-	// One such writer is enough to undo what fenced ones have written, so it is
-	// for reads, and for the time in which clients learn to send tokens.
+	// AllowMissing passes requests without a token to the handler, without any check or wait. A
+	// single such request can overwrite fenced writes, so use this option only for reads, or while
+	// clients are being updated to send tokens.
 	AllowMissing bool
-	// ClusterID pins the cluster: requests must name it, and those of another
-	// are refused. "" compares tokens wherever they are from.
+	// ClusterID pins the cluster: a request is refused unless [ClusterHeader] contains this ID. If
+	// ClusterID is empty, tokens are compared regardless of their cluster.
 	ClusterID string
-	// MaxWait is how long a request may wait for writes with older tokens to end.
+	// MaxWait is how long a request may wait for writes with older tokens to finish.
 	MaxWait time.Duration
 }
 
-// DefaultConfig has a new guard and waits for 10 s. Resource is to be set.
+// DefaultConfig returns a Config with a new guard and a MaxWait of 10 seconds. The caller must set
+// Resource.
 func DefaultConfig() Config {
 	return Config{Guard: new(Guard), MaxWait: 10 * time.Second}
 }
 
-// Validate tells what is missing in a Config.
+// Validate returns an error if a required field is missing or invalid.
 func (c Config) Validate() error {
 	switch {
 	case c.Guard == nil:
@@ -55,25 +56,27 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Middleware returns a wrapper for handlers that write. A request reaches the handler
-// only if its token is no older than any that its resource has seen, and while the
-// handler runs no older one is under way, as with [Guard.Do]. The write must
-// be over when the handler returns. If a newer token comes meanwhile, the request's
-// context is canceled, with a [*StaleError] as its cause, and reading its body fails;
-// for that the ResponseWriter has to be one that http.ResponseController can use. An
-// answer to a client that reads nothing is ended by the server's WriteTimeout alone.
+// Middleware returns a wrapper for HTTP handlers that write to a resource. It gives the same
+// guarantee as [Guard.Do]: a request reaches the handler only if its token is at least the highest
+// token that the resource has seen, and no older write is in progress while the handler runs. The
+// write must be complete when the handler returns.
 //
-// Otherwise the answer is a problem (RFC 9457) with a code:
+// If a newer token arrives while the handler runs, the request's context is canceled with a
+// [*StaleError] as its cause, and reading the request body fails. Interrupting a blocked read
+// requires a ResponseWriter that http.ResponseController supports. A handler that is blocked in
+// sending its response, because the client does not read, is interrupted only by the server's
+// WriteTimeout.
 //
-//	400 invalid_argument     the header is not a token, or is there twice
-//	412 stale_token          the resource has seen highest_token
-//	412 wrong_cluster        the token is from another cluster than the pinned one
-//	428 token_required       there is no token
-//	429 too_many_resources   the guard is full; resources it knows are not affected
-//	503 busy                 an older write did not end in MaxWait; ask again
-//	500 no_resource          Resource gave no name
+// If the middleware refuses a request, it does not call the handler. It responds with problem
+// details (RFC 9457) that contain one of these codes:
 //
-// In all these cases the handler was not called.
+//	400 invalid_argument     the token header is invalid or appears more than once
+//	412 stale_token          the resource has seen a higher token, given in highest_token
+//	412 wrong_cluster        the token is not from the pinned cluster
+//	428 token_required       the request has no token
+//	429 too_many_resources   the guard is full; known resources are not affected
+//	503 busy                 an older write did not finish within MaxWait; retry
+//	500 no_resource          Config.Resource returned an empty name
 func Middleware(c Config) (func(http.Handler) http.Handler, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -81,7 +84,7 @@ func Middleware(c Config) (func(http.Handler) http.Handler, error) {
 	return func(next http.Handler) http.Handler { return &fenced{c, next} }, nil
 }
 
-// fenced is a handler behind the checks.
+// fenced is a handler that checks the token of a request before it calls next.
 type fenced struct {
 	config Config
 	next   http.Handler
@@ -94,7 +97,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.next.ServeHTTP(w, r)
 		return
 	}
-	resource, token, err := f.read(r)
+	resource, token, err := f.parseRequest(r)
 	if err != nil {
 		writeProblem(w, err)
 		return
@@ -103,7 +106,7 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel(nil)
 	b := &body{ReadCloser: r.Body, writer: w, client: r.Context()}
 	leave, err := f.enter(ctx, resource, token, func(cause error) {
-		b.failReads(cause) // before the handler can know
+		b.failReads(cause) // first, so that reads already fail when the handler sees the cancellation
 		cancel(cause)
 	})
 	if err != nil {
@@ -122,20 +125,21 @@ func (f *fenced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.next.ServeHTTP(w, r)
 	stop()
 	if b.connMustClose() {
-		panic(http.ErrAbortHandler) // closes the connection, so that no other request meets the deadline
+		panic(http.ErrAbortHandler) // closes the connection, so that the deadline affects no later request
 	}
 }
 
-// enter bounds the wait for older writes, not the time of the handler.
+// enter calls Guard.enter with a timeout of MaxWait. The timeout limits only the wait for older
+// writes, not the handler.
 func (f *fenced) enter(ctx context.Context, resource string, token uint64, cancel context.CancelCauseFunc) (leave func(), err error) {
 	ctx, done := context.WithTimeout(ctx, f.config.MaxWait)
 	defer done()
 	return f.config.Guard.enter(ctx, resource, token, cancel)
 }
 
-// interruptWhenStale ends the reading of a request's body when a newer token comes. The server sets
-// the deadline anew for the next request of the connection, so the caller calls stop before
-// it is done with this one.
+// interruptWhenStale interrupts a blocked read of b when a newer token arrives. The caller must
+// call stop before it finishes the request. Otherwise a late interruption could overwrite the
+// deadline that net/http sets for the next request on the connection.
 func interruptWhenStale(ctx context.Context, b *body) (stop func()) {
 	done := make(chan struct{})
 	detach := context.AfterFunc(ctx, func() {
@@ -151,8 +155,8 @@ func interruptWhenStale(ctx context.Context, b *body) (stop func()) {
 	})
 }
 
-// read takes from a request what has to be checked.
-func (f *fenced) read(r *http.Request) (resource string, token uint64, err error) {
+// parseRequest extracts the resource name and the token from a request, and checks the cluster ID.
+func (f *fenced) parseRequest(r *http.Request) (resource string, token uint64, err error) {
 	switch values := r.Header.Values(TokenHeader); len(values) {
 	case 0:
 		return "", 0, errMissing
@@ -166,12 +170,12 @@ func (f *fenced) read(r *http.Request) (resource string, token uint64, err error
 	if resource = f.config.Resource(r); resource == "" {
 		return "", 0, errNoResource
 	}
-	// Header.Get would be content with the first of two contradicting ones.
+	// Header.Get would return the first value and hide a second, conflicting value.
 	values := r.Header.Values(ClusterHeader)
 	if pinned := f.config.ClusterID; pinned != "" && (len(values) != 1 || values[0] != pinned) {
 		e := &ClusterError{Resource: resource, Pinned: pinned}
 		if len(values) > 0 {
-			e.ClusterID = clip(values[0])
+			e.ClusterID = truncate(values[0])
 		}
 		return "", 0, e
 	}

@@ -6,13 +6,14 @@ import (
 	"net/http"
 )
 
-// Errors that only the middleware has.
+// Errors that only the middleware reports.
 var (
 	errMissing    = errors.New("a fencing token is required; send the token of your grant in the header " + TokenHeader)
 	errNoResource = errors.New("the server cannot determine which resource this request writes")
 )
 
-// problem is the body of a refusal, in the form of leasehold's own.
+// problem is the body of an error response. It has the same format as the errors of leasehold's
+// API.
 type problem struct {
 	Type         string `json:"type"`
 	Title        string `json:"title"`
@@ -24,13 +25,13 @@ type problem struct {
 	HighestToken uint64 `json:"highest_token,omitempty"`
 }
 
-// table is where errors get their status and code, and the client is told what
-// to do next. The last row matches all.
-var table = []struct {
+// problemTable maps each error to its status, its code, and advice for the client. The last row is
+// also the default for unknown errors.
+var problemTable = []struct {
 	is     error
 	status int
 	code   string
-	next   string
+	advice string
 }{
 	{ErrToken, http.StatusBadRequest, "invalid_argument", ""},
 	{ErrStale, http.StatusPreconditionFailed, "stale_token", "nothing was written; stop using this token, because the lease has a newer holder"},
@@ -41,18 +42,18 @@ var table = []struct {
 	{errNoResource, http.StatusInternalServerError, "no_resource", ""},
 }
 
-// writeProblem answers with an error of read or enter.
+// writeProblem sends the response for an error from fenced.parseRequest or fenced.enter.
 func writeProblem(w http.ResponseWriter, err error) {
-	row := table[len(table)-1]
-	for _, r := range table {
+	row := problemTable[len(problemTable)-1]
+	for _, r := range problemTable {
 		if errors.Is(err, r.is) {
 			row = r
 			break
 		}
 	}
 	p := problem{Type: "about:blank", Title: http.StatusText(row.status), Status: row.status, Code: row.code, Detail: err.Error()}
-	if row.next != "" {
-		p.Detail += "; " + row.next
+	if row.advice != "" {
+		p.Detail += "; " + row.advice
 	}
 	if row.code == "invalid_argument" {
 		p.Field = TokenHeader
@@ -65,5 +66,5 @@ func writeProblem(w http.ResponseWriter, err error) {
 	}
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(row.status)
-	_ = json.NewEncoder(w).Encode(p) // a client that has gone cannot be told
+	_ = json.NewEncoder(w).Encode(p) // fails only if the client has disconnected
 }

@@ -21,18 +21,18 @@ func SetHeader(h http.Header, token uint64, clusterID string) {
 	}
 }
 
-// ParseToken reads a token as it stands in a header: decimal digits, no sign, no
-// leading zero, 1 … 2⁶⁴-1. Its error wraps [ErrToken].
+// ParseToken parses the value of a [TokenHeader]: a decimal number from 1 to 2⁶⁴-1, without a sign
+// or leading zeros. Any error wraps [ErrToken].
 func ParseToken(s string) (uint64, error) {
 	token, err := strconv.ParseUint(s, 10, 64)
 	if err != nil || s[0] == '0' {
-		return 0, fmt.Errorf("%w: %q; must be a decimal number from 1 to 18446744073709551615", ErrToken, clip(s))
+		return 0, fmt.Errorf("%w: %q; must be a decimal number from 1 to 18446744073709551615", ErrToken, truncate(s))
 	}
 	return token, nil
 }
 
-// clip keeps what somebody sent from filling a message.
-func clip(s string) string {
+// truncate shortens client input for use in an error message.
+func truncate(s string) string {
 	if len(s) > 64 {
 		return s[:64] + "…"
 	}
@@ -46,8 +46,8 @@ func withToken(ctx context.Context, token uint64) context.Context {
 	return context.WithValue(ctx, tokenKey{}, token)
 }
 
-// TokenFrom tells the token that the middleware has admitted for a request, so
-// that its handler can hand it on, for example to a database.
+// TokenFrom returns the token that the middleware accepted for a request. The handler can pass the
+// token on, for example to a database.
 func TokenFrom(ctx context.Context) (token uint64, ok bool) {
 	token, ok = ctx.Value(tokenKey{}).(uint64)
 	return token, ok

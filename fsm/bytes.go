@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// errMalformed says that bytes are no valid encoding.
+// errMalformed reports bytes that are not a valid encoding.
 var errMalformed = errors.New("malformed encoding")
 
-// writer appends fields: numbers as uvarints, strings with their length before
-// them.
+// writer appends fields to a buffer. It encodes numbers as uvarints and prefixes strings with their
+// length.
 type writer struct{ buf []byte }
 
 func (w *writer) num(fields ...uint64) {
@@ -33,7 +33,7 @@ func (w *writer) flag(b bool) {
 	}
 }
 
-// optional appends a string that may be missing.
+// optional appends a flag that says whether s is present, followed by the string if it is.
 func (w *writer) optional(s *string) {
 	w.flag(s != nil)
 	if s != nil {
@@ -41,8 +41,8 @@ func (w *writer) optional(s *string) {
 	}
 }
 
-// reader reads the fields in the same order. After the first malformed field
-// malformed is set and everything reads as zero, so callers check once, at the end.
+// reader decodes the fields that a writer has encoded. An invalid field sets malformed instead of
+// returning an error, so callers need to check only once, by calling done at the end.
 type reader struct {
 	buf       []byte
 	malformed bool
@@ -84,7 +84,7 @@ func (r *reader) optional() *string {
 	return new(r.str())
 }
 
-// done returns an error unless everything was read and was well formed.
+// done returns an error if a field was malformed or if unread bytes remain.
 func (r *reader) done() error {
 	if r.malformed || len(r.buf) > 0 {
 		return errMalformed

@@ -7,20 +7,22 @@ import (
 	"leasehold/lease"
 )
 
-// A log entry carries
+// commandVersion is the version of the encoding of commands. The data of a log entry is:
 //
-//	┌─────────┬──────┬─────────────────────────────────────┐
-//	│ version │ kind │ the fields of the command, in order │
-//	│ 1 byte  │ 1 b  │ uvarints, and strings as length+bytes│
-//	└─────────┴──────┴─────────────────────────────────────┘
+//	┌─────────┬────────┬─────────────────────────────────────────┐
+//	│ version │ kind   │ the fields of the command, in order:    │
+//	│ 1 byte  │ 1 byte │ uvarints and length-prefixed strings    │
+//	└─────────┴────────┴─────────────────────────────────────────┘
 //
-// Kinds are never renumbered and fields never reordered; a new field means a new
-// kind or a new version.
+// Existing logs must stay readable, so never renumber the kinds or reorder the fields. A new field
+// requires a new kind or a new version.
 //
-// Nothing here depends on the order of a map or on reflection: equal commands and equal
-// states give equal bytes. BenchmarkEncoding compares it with JSON and MessagePack.
+// The encodings in this package use neither map iteration nor reflection, so equal commands and
+// equal states produce equal bytes. BenchmarkEncoding compares this encoding with JSON and
+// MessagePack.
 const commandVersion = 2
 
+// kind identifies the type of a command. Its values are stored in the log.
 type kind byte
 
 const (
@@ -36,6 +38,8 @@ const (
 	kindRenewMany
 )
 
+// kindNames contains the results of [KindName]. They are not stored, but they are part of the HTTP
+// API.
 var kindNames = map[kind]string{
 	kindLead: "lead", kindAcquire: "acquire", kindRenew: "renew",
 	kindRelease: "release", kindExpire: "expire", kindReopen: "reopen",
@@ -43,8 +47,8 @@ var kindNames = map[kind]string{
 	kindRenewMany: "renew-many",
 }
 
-// UnknownCommandError: an entry holds a command that this version of leasehold
-// does not know. The node must stop.
+// UnknownCommandError reports a log entry with a command that this version of leasehold does not
+// support. The node must stop.
 type UnknownCommandError struct {
 	Version, Kind byte
 }
@@ -54,8 +58,8 @@ func (e *UnknownCommandError) Error() string {
 		e.Kind, e.Version, commandVersion)
 }
 
-// EncodeCommand turns a command into the data of a log entry. TTLs are stored
-// in whole milliseconds.
+// EncodeCommand encodes a command as the data of a log entry. Durations are stored in whole
+// milliseconds.
 func EncodeCommand(c lease.Command) []byte {
 	w := &writer{buf: make([]byte, 0, 128)}
 	head := func(k kind) { w.buf = append(w.buf, commandVersion, byte(k)) }
@@ -68,7 +72,9 @@ func EncodeCommand(c lease.Command) []byte {
 		w.str(c.Name, c.Holder, c.RequestID)
 		w.num(millis(c.TTL), millis(c.Wait), millis(c.LockDelay))
 		w.str(c.Value)
-		w.flag(c.Reclaim && c.ReclaimToken == 0) // an unresolved token must not become a reclaim of any grant
+		// ReclaimToken is not stored. If the caller has not resolved it, drop the reclaim: the
+		// entry would otherwise replace any grant of the holder, whatever its token.
+		w.flag(c.Reclaim && c.ReclaimToken == 0)
 	case lease.Renew:
 		head(kindRenew)
 		w.str(c.Name, c.Holder)
@@ -110,14 +116,14 @@ func EncodeCommand(c lease.Command) []byte {
 		w.num(c.Token)
 		w.str(c.Lease)
 	default:
-		// The set of commands is closed; a new one is added here first.
+		// Only package lease can define commands, and each new command needs a case above.
 		panic(fmt.Sprintf("no encoding for %T", c))
 	}
 	return w.buf
 }
 
-// DecodeCommand is the inverse of [EncodeCommand]. It fails with an
-// *[UnknownCommandError] or because the bytes are malformed.
+// DecodeCommand is the inverse of [EncodeCommand]. It returns an *[UnknownCommandError] for an
+// unknown version or kind, and a different error if the data is malformed.
 func DecodeCommand(data []byte) (lease.Command, error) {
 	if len(data) < 2 {
 		return nil, errMalformed
@@ -164,7 +170,7 @@ func DecodeCommand(data []byte) (lease.Command, error) {
 	return c, r.done()
 }
 
-// KindName returns the kind of an entry's command in words: "acquire", …
+// KindName returns the name of an encoded command's kind, such as "acquire", or "unknown".
 func KindName(data []byte) string {
 	if len(data) < 2 || data[0] != commandVersion || kindNames[kind(data[1])] == "" {
 		return "unknown"

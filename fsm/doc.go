@@ -1,19 +1,29 @@
-// Package fsm joins the lease table to Raft: it is the raft.FSM that decodes an
-// entry, hands it to the table, and returns the result to whoever proposed it.
+// Package fsm connects the lease table to Raft. Its [Machine] implements raft.FSM, the interface
+// through which hashicorp/raft drives a replicated state machine (FSM stands for finite-state
+// machine). The package also defines how log entries and snapshots are encoded.
+//
+// Start with [Machine.Apply] in machine.go. It decodes a committed log entry, applies the command
+// to the table, and delivers the result:
 //
 //	log entry ──DecodeCommand──▶ lease.Command ──Table.Apply──▶ lease.Result
 //	                                                              │
 //	         proposer (ApplyFuture.Response), Config.Observe ◀────┤
 //	         readers of events (Machine.Events) ◀─────────────────┘
 //
-// Four nouns: the [Machine] is the state machine of one node; a command's
-// encoding ([EncodeCommand]) is what a log entry carries; a snapshot's encoding
-// ([WriteSnapshot]) is what replaces the log's beginning; an [EventPage] is a range
-// of recent events, for those who follow them. Both encodings start with a version.
-// An entry that this version does not know stops the node: a replica that skipped it
-// would silently diverge from the others.
+// The other files can be read in any order:
 //
-// Raft calls Apply, Snapshot and Restore one at a time. No-op, configuration and
-// barrier entries never reach the machine, so its applied index may stay behind
-// Raft's commit index for ever; nothing may wait for the two to meet.
+//   - command.go encodes the command in a log entry ([EncodeCommand]).
+//   - snapshot.go and record.go encode a snapshot ([WriteSnapshot]), which replaces a prefix of the
+//     log. persist.go passes snapshots to Raft.
+//   - bytes.go encodes the numbers and strings of both formats.
+//   - events.go keeps recent events for clients that watch them ([EventPage]).
+//   - marks.go keeps recent state hashes, which nodes compare to detect divergence ([Mark]).
+//
+// Both formats contain a version number. A node stops when it has to apply an entry that it cannot
+// decode, because a replica that skipped the entry would silently diverge from the others.
+//
+// Raft calls Apply, Snapshot and Restore one at a time, on a goroutine that the comments call
+// Raft's FSM goroutine. No-op, configuration and barrier entries never reach the machine. Its
+// applied index can therefore stay below Raft's commit index indefinitely, and no code may wait for
+// the two to become equal.
 package fsm

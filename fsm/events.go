@@ -7,28 +7,27 @@ import (
 	"leasehold/lease"
 )
 
-// EventsKept is the least number of events that a machine keeps, once it has applied as
-// many since the snapshot that it started from.
+// EventsKept is the minimum number of recent events that a machine keeps. A machine has fewer only
+// if it has produced fewer since it started or last restored a snapshot.
 //
-// Names, holders, request ids and reasons are bounded, and so is an event: with
-// its encoding it takes about 1 KB, and 6 KB at worst. An entry has one or two, and 512
-// at most, if it renews many leases. The log of events thus takes 10 MB of a busy node, and
-// hardly more than 60 MB ever.
+// Names, holders, request IDs and reasons have limited lengths, so an event and its cached encoding
+// take about 1 KB, or 6 KB in the worst case. An entry usually has one or two events, and a
+// RenewMany has up to 512. The event log of a busy node therefore takes about 10 MB, and little
+// more than 60 MB in the worst case.
 const EventsKept = 10_000
 
-// EventEntry is what one entry of the Raft log did. It is never changed, and all
-// readers share it.
+// EventEntry contains the events of one Raft log entry. All readers share it and must not modify
+// it.
 type EventEntry struct {
 	Index  uint64
-	Events []lease.Event // in order, at least one, all with this index
+	Events []lease.Event // at least one event, in order; all have this Index
 
 	once    sync.Once
 	encoded []byte
 }
 
-// Encoded returns what encode makes of the entry. It is made for the first reader
-// and kept for all the others, who must give the same function and must not
-// change the result.
+// Encoded returns encode(e.Events). The first call computes the result and later calls reuse it, so
+// all callers must pass the same function and must not modify the result.
 func (e *EventEntry) Encoded(encode func([]lease.Event) []byte) []byte {
 	e.once.Do(func() { e.encoded = encode(e.Events) })
 	return e.encoded
@@ -36,39 +35,39 @@ func (e *EventEntry) Encoded(encode func([]lease.Event) []byte) []byte {
 
 // EventPage is a range of recent events.
 type EventPage struct {
-	// Entries with events, in the order of their indexes.
+	// Entries lists the log entries in the range that have events, in index order.
 	Entries []*EventEntry
-	// UpTo is the last index that the page covers. Not every entry of the log has events,
-	// so it may be past the last of Entries. It is less than the index asked for if that is
-	// in the future.
+	// UpTo is the last index that the page covers. It can be greater than the last index in
+	// Entries, because not every log entry has events. It is less than the requested index if the
+	// machine has not applied that index yet.
 	UpTo uint64
-	// Floor is the last index whose events are no longer kept. A page that was asked for
-	// from below it is empty.
+	// Floor is the highest index whose events are no longer kept. If the requested index is less
+	// than Floor, the page is empty.
 	Floor uint64
-	// Applied is the entry that the machine applied last. There is more than this
-	// page if its index is greater than UpTo.
+	// Applied is the last entry that the machine has applied. If its index is greater than UpTo,
+	// more events follow this page.
 	Applied lease.Entry
-	// News is closed when there are events after Applied.
+	// News is closed when events after Applied become available.
 	News <-chan struct{}
 }
 
-// Events returns the events after an index, those of at most limit entries, which is 1 or
-// more. It waits for nothing but the addition of one entry.
+// Events returns the events of at most limit entries whose index is greater than after. The limit
+// must be at least 1. Events does not wait for new events; it blocks only while an entry is being
+// added to the event log.
 //
-// A reader keeps its own position, as an index, so a machine holds nothing for its
-// readers:
+// Each reader tracks its own position as a log index, so the machine keeps no state per reader:
 //
 //	for {
 //		page := m.Events(last, limit)
-//		… if last < page.Floor events are missing, else use page.Entries
+//		// If last < page.Floor, events were missed. Otherwise use page.Entries.
 //		last = max(last, page.UpTo)
 //		if page.UpTo >= page.Applied.Index { <-page.News }
 //	}
 func (m *Machine) Events(after uint64, limit int) EventPage { return m.events.page(after, limit) }
 
-// AnnounceEvents closes the News of the pages whenever events were added, until done is
-// closed. Waking many readers takes time, so Raft's FSM goroutine does not do it; and what is
-// added meanwhile is announced together.
+// AnnounceEvents closes the current [EventPage.News] channel whenever events have been added, until
+// done is closed. Run it on its own goroutine: waking many readers is too slow for Raft's FSM
+// goroutine. Events that are added during one announcement share the next announcement.
 func (m *Machine) AnnounceEvents(done <-chan struct{}) {
 	for {
 		select {
@@ -80,16 +79,16 @@ func (m *Machine) AnnounceEvents(done <-chan struct{}) {
 	}
 }
 
-// eventLog holds the events of the latest entries that had any, in a ring. It
-// drops whole entries only.
+// eventLog is a ring buffer of the most recent entries that have events. It always drops the events
+// of an entry together.
 type eventLog struct {
-	added chan struct{} // buffered 1: the ring has grown since the last announcement
+	added chan struct{} // capacity 1; signals a change since the last announcement
 
-	mu      sync.RWMutex // guards what follows: Raft's FSM goroutine writes, readers read
+	mu      sync.RWMutex // guards the fields below
 	slots   [EventsKept]*EventEntry
-	first   uint64 // entries dropped so far; the oldest is in slot first % EventsKept
-	next    uint64 // entries ever added
-	events  int    // in the ring
+	first   uint64 // number of entries dropped; the oldest entry is in slot first % EventsKept
+	next    uint64 // total number of entries added
+	events  int    // number of events in the ring
 	floor   uint64
 	applied lease.Entry
 	news    chan struct{}
@@ -99,14 +98,14 @@ func newEventLog() *eventLog {
 	return &eventLog{added: make(chan struct{}, 1), news: make(chan struct{})}
 }
 
-// add appends the events of an entry. It is called on Raft's FSM goroutine, and takes the same
-// time whether there are readers or not.
+// add appends the events of an entry. It runs on Raft's FSM goroutine, and its cost does not depend
+// on the number of readers.
 func (l *eventLog) add(r lease.Result) {
 	l.mu.Lock()
 	l.applied = r.Entry
 	if len(r.Events) > 0 {
-		// Without the oldest entry there must still be enough. Each has at least one
-		// event, so after this a slot is free.
+		// Drop the oldest entry as long as at least EventsKept events would remain. Every entry has
+		// at least one event, so a slot is free after this loop.
 		for l.next > l.first {
 			oldest := l.slots[l.first%EventsKept]
 			if l.events-len(oldest.Events)+len(r.Events) < EventsKept {
@@ -127,20 +126,21 @@ func (l *eventLog) add(r lease.Result) {
 	}
 }
 
-// reset empties the log after a snapshot, which contains no events.
+// reset empties the event log after a snapshot has been restored, because snapshots contain no
+// events.
 func (l *eventLog) reset(at lease.Entry) {
 	l.mu.Lock()
 	clear(l.slots[:])
 	l.first, l.next, l.events = 0, 0, 0
 	l.floor, l.applied = at.Index, at
 	l.mu.Unlock()
-	l.signal() // readers have to learn that events are missing
+	l.signal() // wake the readers, so that they notice the missing events
 }
 
 func (l *eventLog) signal() {
 	select {
 	case l.added <- struct{}{}:
-	default: // an announcement is due anyway
+	default: // an announcement is already pending
 	}
 }
 

@@ -10,15 +10,15 @@ import (
 	"leasehold/lease"
 )
 
-// Config of a [Machine].
+// Config contains the callbacks of a [Machine].
 type Config struct {
-	// Observe, if set, is called after every entry, on Raft's FSM goroutine: it must be
-	// quick and must not call back into Raft.
+	// Observe, if set, is called with the result of every entry. It runs on Raft's FSM goroutine,
+	// so it must return quickly and must not call into Raft.
 	Observe func(lease.Result)
-	// Restored, if set, is called when a snapshot has replaced the state.
+	// Restored, if set, is called after a snapshot has replaced the state.
 	Restored func()
-	// Fail is called once, on Raft's FSM goroutine, when an entry cannot be applied. It must
-	// stop the node; no entry takes effect after it.
+	// Fail is called once, on Raft's FSM goroutine, when an entry cannot be applied. It must stop
+	// the node. No later entry takes effect.
 	Fail func(error)
 }
 
@@ -26,19 +26,23 @@ type Config struct {
 type Machine struct {
 	cfg Config
 
-	// mu guards the table: Raft's FSM goroutine writes, everybody reads.
+	// mu guards table and hashes. Raft's FSM goroutine applies entries, and any goroutine may read.
 	mu     sync.RWMutex
 	table  *lease.Table
 	hashes pastHashes
 
 	events *eventLog
 
-	// snapshotLock is held by Restore, and by a [snapshot] from Persist to Release. It is a
-	// channel because simulated time stands still while a goroutine waits for a mutex.
+	// snapshotLock is held by Restore, and by a [snapshot] from Persist to Release. It is a channel
+	// because the simulated clock of testing/synctest does not advance while a goroutine waits for
+	// a mutex.
 	snapshotLock chan struct{}
-	restores     int // written on Raft's FSM goroutine, with snapshotLock held
+	// restores counts the restored snapshots. Raft's FSM goroutine writes it with snapshotLock
+	// held.
+	restores int
 
-	failed error // of Raft's FSM goroutine alone
+	// failed is set when an entry cannot be decoded. Only Raft's FSM goroutine accesses it.
+	failed error
 }
 
 var _ raft.FSM = (*Machine)(nil)
@@ -48,12 +52,12 @@ func New(cfg Config) *Machine {
 	return &Machine{cfg: cfg, table: new(lease.Table), events: newEventLog(), snapshotLock: make(chan struct{}, 1)}
 }
 
-// Apply implements raft.FSM. The response is a lease.Result, or an error if this
-// entry, or one before it, could not be read.
+// Apply implements raft.FSM. It returns a [lease.Result], or an error if this entry or an earlier
+// entry could not be decoded.
 //
-// After such an entry the machine applies nothing more, while Raft runs until it is shut
-// down. If Raft's FSM goroutine ended here, requests that wait for a later entry would never be
-// answered.
+// After such an error the machine applies no more entries, but Raft keeps running until it is shut
+// down. Apply must still return: if it ended Raft's FSM goroutine, requests that wait for later
+// entries would never get a response.
 func (m *Machine) Apply(l *raft.Log) any {
 	if m.failed != nil {
 		return m.failed
@@ -78,8 +82,8 @@ func (m *Machine) Apply(l *raft.Log) any {
 	return r
 }
 
-// Snapshot implements raft.FSM in constant time. It fails once the machine has: Raft would
-// take the snapshot for the state at a later entry.
+// Snapshot implements raft.FSM and takes constant time. It returns an error after Apply has failed,
+// because Raft would label the snapshot with the index of an entry that was never applied.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.failed != nil {
 		return nil, m.failed
@@ -87,7 +91,7 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{machine: m, state: m.State(), restores: m.restores}, nil
 }
 
-// Restore implements raft.FSM.
+// Restore implements raft.FSM. It replaces the state with the snapshot that it reads from in.
 func (m *Machine) Restore(in io.ReadCloser) error {
 	defer in.Close()
 	if m.failed != nil {
@@ -112,8 +116,8 @@ func (m *Machine) Restore(in io.ReadCloser) error {
 	return nil
 }
 
-// View calls f with the table, which f must neither change nor keep. Entries
-// wait until f returns.
+// View calls f with the table. The function must not modify the table or keep a reference to it. No
+// entry is applied until f returns.
 func (m *Machine) View(f func(*lease.Table)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -122,7 +126,7 @@ func (m *Machine) View(f func(*lease.Table)) {
 
 // State returns an immutable view of the current state.
 func (m *Machine) State() *lease.Snapshot {
-	m.mu.Lock() // sharing the tree marks it, which is a write
+	m.mu.Lock() // not RLock: copying a B-tree marks the original as shared, which is a write
 	defer m.mu.Unlock()
 	return m.table.Snapshot()
 }

@@ -10,21 +10,24 @@ import (
 
 // snapshot implements raft.FSMSnapshot.
 //
-// Raft persists it on a goroutine of its own, and may meanwhile install a newer one from the
-// leader. Whichever ends last it records as the newest (v1.8.0), and would then believe that its
-// log ends earlier than it does. So the two exclude each other:
+// Raft persists a snapshot on a separate goroutine, and may install a newer snapshot from the
+// leader at the same time. hashicorp/raft v1.8.0 records whichever finishes last as the newest. If
+// that is the older snapshot, Raft believes that its log ends earlier than it does. The two
+// operations therefore exclude each other:
 //
-//	Persist comes first   Restore waits for Release, which Raft calls after it has recorded this one
-//	Restore comes first   Persist fails
+//   - If Persist starts first, Restore waits for Release, which Raft calls after it has recorded
+//     this snapshot.
+//   - If Restore starts first, Persist fails.
 type snapshot struct {
 	machine  *Machine
 	state    *lease.Snapshot
-	restores int  // the machine's count when the state was taken
-	locked   bool // it holds the machine's snapshotLock
+	restores int  // value of machine.restores when the snapshot was taken
+	locked   bool // whether this snapshot holds machine.snapshotLock
 }
 
 var errSuperseded = errors.New("superseded by a newer snapshot from the leader")
 
+// Persist writes the snapshot to sink, unless a newer snapshot has been restored.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	s.machine.snapshotLock <- struct{}{}
 	s.locked = true
@@ -39,7 +42,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-// Release is also called for a snapshot that was never persisted.
+// Release releases the lock that Persist acquired. Raft may also call it without calling Persist.
 func (s *snapshot) Release() {
 	if s.locked {
 		<-s.machine.snapshotLock

@@ -2,8 +2,9 @@ package fsm
 
 import "leasehold/lease"
 
-// The records of a snapshot. Each is decoded in the order in which it was encoded: Go
-// evaluates the calls in a composite literal from left to right.
+// This file encodes and decodes the records of a snapshot. The order of the fields is part of the
+// stored format and must not change. The decoders rely on Go evaluating the function calls in a
+// composite literal from left to right.
 
 func encodeHeader(w *writer, h lease.Header) {
 	encodeEntry(w, h.Applied)

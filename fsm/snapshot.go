@@ -11,24 +11,28 @@ import (
 	"leasehold/lease"
 )
 
-// A snapshot is
+// A snapshot consists of these parts:
 //
-//	"leasehold snapshot" version │ header │ leases by name │ waiters by name and
-//	place │ registers by name │ ended, oldest first
+//	"leasehold snapshot"
+//	version, 1 byte
+//	header
+//	leases, ordered by name
+//	waiters, ordered by lease name and queue position
+//	registers, ordered by name
+//	ended grants, oldest first
 //
-// where the header and every record are a uvarint length and that many bytes.
-// The order is part of the format: equal states have equal bytes. Restoring
-// recomputes the state hash and compares it with the header's, so a snapshot
-// that was cut short or changed on disk is refused.
+// The header and each record are prefixed with their length as a uvarint. The order is part of the
+// format, so equal states produce equal bytes. Restoring a snapshot recomputes the state hash and
+// compares it with the hash in the header, which detects a truncated or corrupted snapshot.
 const (
-	snapshotMagic   = "leasehold snapshot"
+	snapshotMagic   = "leasehold snapshot" // stored in every snapshot; do not change
 	snapshotVersion = 2
-	// maxRecord is far above the largest register: it bounds what a corrupt length
-	// can allocate.
+	// maxRecord limits the memory that a corrupt length can cause the reader to allocate. It is far
+	// larger than the largest valid record, which is a register.
 	maxRecord = 64 << 10
 )
 
-// WriteSnapshot writes the encoding of s.
+// WriteSnapshot encodes s and writes it to out.
 func WriteSnapshot(out io.Writer, s *lease.Snapshot) error {
 	w := &recordWriter{out: bufio.NewWriterSize(out, 64<<10)}
 	w.out.WriteString(snapshotMagic)
@@ -46,10 +50,10 @@ func WriteSnapshot(out io.Writer, s *lease.Snapshot) error {
 	for e := range s.Ended() {
 		w.record(func(w *writer) { encodeEnded(w, e) })
 	}
-	return w.out.Flush() // fails if any write before it has failed
+	return w.out.Flush() // also reports the error of any earlier write
 }
 
-// ReadSnapshot reads what [WriteSnapshot] wrote and rebuilds the table.
+// ReadSnapshot decodes the output of [WriteSnapshot] and rebuilds the table.
 func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 	r := &recordReader{in: bufio.NewReaderSize(in, 64<<10)}
 	head := make([]byte, len(snapshotMagic)+1)
@@ -79,7 +83,7 @@ func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 	return table, nil
 }
 
-// recordWriter writes each record behind its length.
+// recordWriter writes length-prefixed records.
 type recordWriter struct {
 	out    *bufio.Writer
 	fields writer // reused for each record
@@ -92,13 +96,14 @@ func (w *recordWriter) record(encode func(*writer)) {
 	w.out.Write(w.fields.buf)
 }
 
-// recordReader reads records until one is malformed.
+// recordReader reads length-prefixed records. It stops at the first error and keeps it in err.
 type recordReader struct {
 	in  *bufio.Reader
 	err error
 }
 
-// record decodes the next record; r.err is set if it is malformed.
+// record reads the next record and passes it to decode. It sets r.err if the record cannot be read
+// or is malformed.
 func (r *recordReader) record(decode func(*reader)) {
 	if r.err != nil {
 		return
@@ -119,7 +124,7 @@ func (r *recordReader) record(decode func(*reader)) {
 	r.err = fields.done()
 }
 
-// records decodes count records, up to the first malformed one.
+// records returns an iterator that decodes the next count records. It stops at the first error.
 func records[T any](r *recordReader, count int, decode func(*reader) *T) iter.Seq[*T] {
 	return func(yield func(*T) bool) {
 		for range count {

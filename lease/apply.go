@@ -1,5 +1,6 @@
 package lease
 
+// apply records the new leader. The first Lead in the log also sets the cluster ID.
 func (c Lead) apply(t *Table, e Entry) Result {
 	if t.clusterID == "" {
 		t.clusterID = c.ClusterID
@@ -8,16 +9,17 @@ func (c Lead) apply(t *Table, e Entry) Result {
 	return Result{Events: []Event{newEvent(e, KindLeader, c.Node)}}
 }
 
+// apply grants the lease, queues the request, or refuses it.
 func (c Acquire) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 
-	// The same request may have been made before: its answer was lost, or the client
-	// asks to be sure.
+	// The command may be a retry, for example after a lost response. The original request is then
+	// granted, queued or ended, and the retry reports that state.
 	if l.HeldBy(c.Holder, c.RequestID) {
 		r.Replayed = true
 		if c.Wait == 0 && !l.Grant.Taken {
-			// Taken is part of the state hash, so all versions must set it alike.
+			// Taken is part of the state hash, so all versions must set it in the same way.
 			g := *l.Grant
 			g.Taken = true
 			r.Lease = &Lease{Name: c.Name, Grant: &g, Waiters: l.Waiters}
@@ -42,7 +44,7 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	case l == nil:
 		return t.grant(e, r, w, 0, c.Wait == 0)
 	case c.reclaims(l):
-		r = t.end(e, r, Reclaimed, "") // those in the queue go on waiting
+		r = t.end(e, r, Reclaimed, "") // the waiters stay in the queue
 		return t.grant(e, r, w, l.Waiters, c.Wait == 0)
 	case c.Wait > 0:
 		return t.enqueue(e, r, w)
@@ -53,6 +55,7 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	}
 }
 
+// reclaims reports whether c may replace the live grant of l.
 func (c Acquire) reclaims(l *Lease) bool {
 	return c.Reclaim && l.State() == Held && l.Grant.Holder == c.Holder &&
 		(c.ReclaimToken == 0 || c.ReclaimToken == l.Grant.Token)
@@ -65,25 +68,26 @@ func (t *Table) ResolveReclaim(c Acquire) Acquire {
 	return c
 }
 
-// Adds reports whether an acquire that was applied now would add a lease to the table, or
-// a waiter to the queue of one. One that repeats a request adds neither.
+// Adds reports whether applying c now would add a lease to the table or a waiter to a queue. A
+// retry or a reclaim adds neither.
 func (t *Table) Adds(c Acquire) (newLease, newWaiter bool) {
 	l := t.Get(c.Name)
-	if t.knows(c) || c.reclaims(l) {
+	if t.isRetry(c) || c.reclaims(l) {
 		return false, false
 	}
 	return l == nil, l != nil && c.Wait > 0
 }
 
-// knows reports whether c repeats a request that is granted, is queued or has ended.
-func (t *Table) knows(c Acquire) bool {
+// isRetry reports whether c is a retry of a request that is granted, is queued or has ended.
+func (t *Table) isRetry(c Acquire) bool {
 	return t.Get(c.Name).HeldBy(c.Holder, c.RequestID) || t.waiters.find(c.request()) != nil ||
 		t.ended.byRequest(c.Name, c.Holder, c.RequestID) != nil
 }
 
 func (c Renew) apply(t *Table, e Entry) Result { return t.renew(e, c, nil) }
 
-// renew yields one event, whatever comes of it, and appends it to events.
+// renew applies one renewal. Whether it succeeds or is refused, it appends exactly one event to
+// events and returns that slice in the result.
 func (t *Table) renew(e Entry, c Renew, events []Event) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l, Events: events}
@@ -105,7 +109,8 @@ func (t *Table) renew(e Entry, c Renew, events []Event) Result {
 }
 
 func (c RenewMany) apply(t *Table, e Entry) Result {
-	// The events of all are the events of each, side by side in one slice.
+	// Each renewal appends its one event to its own element of r.Events, so the individual results
+	// and the combined result share a single slice.
 	r := Result{Each: make([]Result, len(c.Renewals)), Events: make([]Event, len(c.Renewals))}
 	for i, renewal := range c.Renewals {
 		r.Each[i] = t.renew(e, Renew{Name: renewal.Name, Holder: c.Holder, Token: renewal.Token}, r.Events[i:i:i+1])
@@ -114,13 +119,15 @@ func (c RenewMany) apply(t *Table, e Entry) Result {
 	return r
 }
 
+// apply ends the grant and passes the lease to the next waiter. A release never starts a lock
+// delay, because the holder has declared that its work is finished.
 func (c Release) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 	if err := l.authorize(c.Holder, c.Token); err != nil {
 		ended := t.ended.byToken(c.Token)
 		if ended != nil && ended.Name == c.Name && ended.Holder == c.Holder && ended.How == Released {
-			r.Ended, r.Already = ended, true // the first answer was lost
+			r.Ended, r.Already = ended, true // a retry of a command that succeeded
 			return r
 		}
 		return t.refuseToken(e, r, err, c.Holder, c.Token)
@@ -128,13 +135,14 @@ func (c Release) apply(t *Table, e Entry) Result {
 	return t.grantNext(e, t.end(e, r, Released, ""), l.Waiters)
 }
 
+// apply ends the grant, unless the command is outdated.
 func (c Expire) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 
-	// A late expiry is harmless: it must name the live grant and its latest renewal, and
-	// this term's leader must have set the deadline. A refusal is an event, so that the log
-	// shows what came of it.
+	// The state may have changed since the leader proposed the expiry. The command takes effect
+	// only if it names the live grant and its latest renewal, and if the deadline was set in the
+	// term of this entry. A refusal produces an event, so that the outcome is visible.
 	switch {
 	case l.Live(c.Token) == nil:
 		return t.refuseToken(e, r, ErrLost, "", c.Token)
@@ -146,13 +154,15 @@ func (c Expire) apply(t *Table, e Entry) Result {
 	return t.coolOrGrantNext(e, t.end(e, r, Expired, ""), l)
 }
 
+// apply ends the grant. Like an expiry, a revocation starts the lock delay, because the holder may
+// still be working.
 func (c Revoke) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 	if l.Live(c.Token) == nil {
 		ended := t.ended.byToken(c.Token)
 		if ended != nil && ended.Name == c.Name && ended.How == Revoked {
-			r.Ended, r.Already = ended, true // the first answer was lost
+			r.Ended, r.Already = ended, true // a retry of a command that succeeded
 			return r
 		}
 		return t.refuseToken(e, r, ErrLost, "", c.Token)
@@ -160,8 +170,8 @@ func (c Revoke) apply(t *Table, e Entry) Result {
 	return t.coolOrGrantNext(e, t.end(e, r, Revoked, SignedReason(c.Reason, c.By)), l)
 }
 
-// Unlike an Expire, a Reopen may come from an earlier term: a lock delay has to last in full,
-// but need not start again under a new leader.
+// apply ends the lock delay. Unlike an Expire, a Reopen may come from an earlier term: a lock delay
+// must elapse in full, but it does not have to restart under a new leader.
 func (c Reopen) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
@@ -174,12 +184,13 @@ func (c Reopen) apply(t *Table, e Entry) Result {
 	return t.grantNext(e, r, l.Waiters)
 }
 
+// apply removes the waiter from the queue if it is still at position c.Place.
 func (c Abandon) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 	w := t.waiters.find(request{c.Name, c.Holder, c.RequestID})
 	if l.HeldBy(c.Holder, c.RequestID) && l.Grant.Place == c.Place && !l.Grant.Taken && c.Reason != WaitOver {
-		// Only entries of earlier versions get here.
+		// Only entries written by earlier versions reach this branch. See [Abandon].
 		return t.grantNext(e, t.end(e, r, Released, string(c.Reason)), l.Waiters)
 	}
 	if w == nil || w.Place != c.Place {
@@ -196,8 +207,9 @@ func (c Abandon) apply(t *Table, e Entry) Result {
 	return r
 }
 
-// refuseAbandon refuses an Abandon of a place that the request no longer has. It was
-// granted, has ended, or was queued again as the waiter requeued, which is nil otherwise.
+// refuseAbandon refuses an Abandon whose request is no longer at position c.Place. The request may
+// have been granted, ended, abandoned, or queued again. In the last case, requeued is its new
+// waiter; otherwise requeued is nil.
 func (t *Table) refuseAbandon(e Entry, r Result, c Abandon, requeued *Waiter) Result {
 	granted := uint64(0)
 	if r.Lease.HeldBy(c.Holder, c.RequestID) {
@@ -212,7 +224,7 @@ func (t *Table) refuseAbandon(e Entry, r Result, c Abandon, requeued *Waiter) Re
 	return r
 }
 
-// enqueue puts a request at the end of the queue.
+// enqueue appends w to the queue of r.Lease.
 func (t *Table) enqueue(e Entry, r Result, w Waiter) Result {
 	t.waiters.add(&w)
 	t.hash.add(&w)
@@ -233,8 +245,8 @@ func (t *Table) dequeue(w *Waiter) {
 	t.hash.remove(w)
 }
 
-// end ends the grant of the lease in r and records how. The lease is then free in r but
-// unchanged in the table, until the caller has put its next state there.
+// end ends the grant of r.Lease and records how it ended. The returned result shows the lease as
+// free, but the table still contains the old lease: the caller must store its next state.
 func (t *Table) end(e Entry, r Result, how How, reason string) Result {
 	g := r.Lease.Grant
 	r.Ended = &Ended{
@@ -253,9 +265,9 @@ func (t *Table) end(e Entry, r Result, how How, reason string) Result {
 	return r
 }
 
-// coolOrGrantNext starts the lock delay that the grant asked for; without one it grants the
-// next waiter. It is for a grant that was ended by somebody else than its holder. Ended is the
-// lease as it was before.
+// coolOrGrantNext follows an expiry or a revocation. It starts the lock delay if the ended grant
+// requested one, and otherwise calls grantNext. The argument ended is the lease as it was before
+// its grant ended.
 func (t *Table) coolOrGrantNext(e Entry, r Result, ended *Lease) Result {
 	g := ended.Grant
 	if g.LockDelay == 0 {
@@ -273,8 +285,9 @@ func (t *Table) coolOrGrantNext(e Entry, r Result, ended *Lease) Result {
 	return r
 }
 
-// grantNext grants a free lease to the first of its waiters, in the same entry, or removes it
-// from the table. No herd, no polling: one entry ends the one grant and makes the next.
+// grantNext grants a lease that has just become free to its first waiter, or removes the lease from
+// the table if it has no waiters. Because a single entry ends one grant and makes the next, waiters
+// do not have to poll or to compete for the lease (no thundering herd).
 func (t *Table) grantNext(e Entry, r Result, waiters int) Result {
 	if waiters == 0 {
 		r.Lease = nil
@@ -286,9 +299,10 @@ func (t *Table) grantNext(e Entry, r Result, waiters int) Result {
 	return t.grant(e, r, *w, waiters-1, false)
 }
 
-// grant makes the one grant of this entry, to a waiter from the queue or to a
-// request that need not wait. An entry makes at most one, so its index can be the token.
-// Waiters is how many are left in the queue.
+// grant grants the lease to w, which is either a waiter from the queue or a request that did not
+// have to wait. The argument waiters is the number of waiters that remain in the queue.
+//
+// An entry makes at most one grant, so the index of the entry can serve as the fencing token.
 func (t *Table) grant(e Entry, r Result, w Waiter, waiters int, taken bool) Result {
 	g := &Grant{
 		Token: e.Index, Term: e.Term, Renewal: e.Index,
@@ -300,7 +314,7 @@ func (t *Table) grant(e Entry, r Result, w Waiter, waiters int, taken bool) Resu
 	if r.Ended != nil {
 		ev.Other = r.Ended.Token
 	}
-	if w.Place != e.Index { // it comes from the queue
+	if w.Place != e.Index { // the request was queued by an earlier entry
 		ev.Place = w.Place
 	}
 	r.Lease = &Lease{Name: r.Name, Grant: g, Waiters: waiters}
@@ -309,7 +323,7 @@ func (t *Table) grant(e Entry, r Result, w Waiter, waiters int, taken bool) Resu
 	return r
 }
 
-// authorize returns a refusal unless holder may act with token on the lease.
+// authorize returns a refusal unless token is the live token of the lease and belongs to holder.
 func (l *Lease) authorize(holder string, token uint64) error {
 	switch {
 	case l.Live(token) == nil:
@@ -320,8 +334,8 @@ func (l *Lease) authorize(holder string, token uint64) error {
 	return nil
 }
 
-// refuseToken refuses a command that came with an unusable token, with the end
-// of that token's grant if it is still known.
+// refuseToken refuses a command because of its token. If the table remembers how the token's grant
+// ended, the result includes that record.
 func (t *Table) refuseToken(e Entry, r Result, err error, holder string, token uint64) Result {
 	other := uint64(0)
 	if ended := t.ended.byToken(token); ended != nil && ended.Name == r.Name {
@@ -330,6 +344,8 @@ func (t *Table) refuseToken(e Entry, r Result, err error, holder string, token u
 	return r.refuse(e, err, holder, token, other)
 }
 
+// refuse returns r with the refusal err and a KindRefused event. The argument other becomes
+// [Event.Other].
 func (r Result) refuse(e Entry, err error, holder string, token, other uint64) Result {
 	ev := newEvent(e, KindRefused, r.Name)
 	ev.Holder, ev.Token, ev.Cause, ev.Other = holder, token, err, other

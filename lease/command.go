@@ -6,54 +6,52 @@ import (
 	"time"
 )
 
-// Entry is the position of a command in the log.
+// Entry identifies the log entry that contains a command.
 type Entry struct {
-	// Index is the Raft log index, Term the Raft term of the leader that
-	// appended the entry.
+	// Index is the Raft log index. Term is the term of the leader that appended the entry.
 	Index, Term uint64
-	// At is the leader's wall clock when it appended the entry, in
-	// milliseconds since 1970. It is kept for people to read and never compared.
+	// At is the leader's wall-clock time when it appended the entry, in Unix milliseconds. It is
+	// only displayed; no decision depends on it.
 	At int64
 }
 
-// Command is one of the requests that a log entry can carry: [Lead],
-// [Acquire], [Renew], [RenewMany], [Release], [Expire], [Reopen], [Abandon],
-// [Revoke] or [Write].
+// Command is the content of a log entry: [Lead], [Acquire], [Renew], [RenewMany], [Release],
+// [Expire], [Reopen], [Abandon], [Revoke] or [Write].
 type Command interface {
-	// apply carries the command out. It is unexported so that the set of
-	// commands is closed: what a log may contain is decided here.
+	// apply executes the command. The method is unexported so that only this package can define
+	// what a log may contain.
 	apply(t *Table, e Entry) Result
 }
 
-// Lead is the first command of every term, proposed by the new leader. Once it
-// is applied, so is everything before it: from then on the leader may answer.
+// Lead is the first command that a new leader proposes in its term. Once it is applied, all earlier
+// entries have been applied too, so the leader can start to serve requests.
 type Lead struct {
-	// Node and Address name the leader.
+	// Node and Address are the leader's node ID and network address.
 	Node, Address string
-	// ClusterID is adopted as the identity of the cluster if it has none yet.
+	// ClusterID becomes the ID of the cluster if the cluster does not have an ID yet.
 	ClusterID string
 }
 
-// Acquire asks for a lease.
+// Acquire requests a lease.
 type Acquire struct {
 	Name, Holder string
-	// RequestID makes the request safe to repeat: the same id of the same holder for
-	// the same lease never makes a second grant.
+	// RequestID makes the request safe to retry. The same combination of Name, Holder and RequestID
+	// does not get a second grant while the table remembers the first (see [EndedKept]).
 	RequestID string
-	// TTL is how long the grant lasts without renewal, in whole milliseconds.
+	// TTL is how long the grant lasts without a renewal, in whole milliseconds.
 	TTL time.Duration
-	// Wait, if it is not 0, puts the request into the queue of the lease when it
-	// cannot be granted at once. How long it waits is up to the leader: the table
-	// has no clock. Whole milliseconds, at most [MaxWait].
+	// Wait, if not 0, queues the request if the lease cannot be granted immediately. The table has
+	// no clock, so the leader decides when the wait ends. Wait is in whole milliseconds and at most
+	// [MaxWait].
 	Wait time.Duration
-	// LockDelay is for how long nobody is granted the lease after this grant has
-	// expired or was revoked. It is for resources that cannot compare tokens. Whole
-	// milliseconds, at most [MaxLockDelay].
+	// LockDelay is how long the lease cannot be granted after this grant expires or is revoked. It
+	// protects resources that cannot check fencing tokens. LockDelay is in whole milliseconds and
+	// at most [MaxLockDelay].
 	LockDelay time.Duration
-	// Value is published with the grant.
+	// Value is published with the grant, for example the holder's address.
 	Value string
-	// Reclaim takes the lease over from an older grant of the same holder: for
-	// a process restarted under a stable name.
+	// Reclaim replaces a live grant of the same holder with a new grant. It is meant for a process
+	// that has restarted under the same holder name.
 	Reclaim bool
 	// ReclaimToken, if it is not 0, limits Reclaim to the grant of that token. If that grant is
 	// not live, the command is an ordinary acquire. The field is not stored in the log: the
@@ -61,14 +59,14 @@ type Acquire struct {
 	ReclaimToken uint64
 }
 
-// Bounds of an [Acquire].
+// Upper limits for the durations in an [Acquire].
 const (
 	MaxWait      = 10 * time.Minute
 	MaxLockDelay = time.Minute
 )
 
-// Check returns the first field of an Acquire that is out of the bounds that hold for every
-// node. The error is a *[FieldError]. What gets into the log must keep them.
+// Check returns a *[FieldError] for the first invalid field, or nil. It checks only the fixed
+// limits, which are the same on every node. A command must pass Check before it is proposed.
 func (c Acquire) Check() error {
 	if c.ReclaimToken != 0 && !c.Reclaim {
 		return &FieldError{"reclaim", "must be true if reclaim_token is given"}
@@ -79,46 +77,47 @@ func (c Acquire) Check() error {
 
 func (c Acquire) request() request { return request{c.Name, c.Holder, c.RequestID} }
 
-// Renew keeps a grant alive for its TTL from now on.
+// Renew restarts the TTL of a grant.
 type Renew struct {
 	Name, Holder string
 	Token        uint64
-	// TTL replaces the TTL of the grant, unless it is 0.
+	// TTL, if not 0, replaces the TTL of the grant.
 	TTL time.Duration
-	// Value replaces the published value, unless it is nil.
+	// Value, if not nil, replaces the published value.
 	Value *string
-	// UnrenewedSince, unless it is nil, refuses the renewal if the grant was renewed after that
-	// index. The field is not stored in the log and the table ignores it: the leader checks it,
-	// and keeps a refused renewal out of the log.
+	// UnrenewedSince, if not nil, makes the renewal fail if the grant was renewed after that index.
+	// The field is not stored in the log, and the table ignores it: the leader checks the condition
+	// and does not propose a renewal that fails it.
 	UnrenewedSince *uint64
 }
 
-// RenewMany renews grants of one holder, each as a [Renew] by itself would, in one
-// entry: what an entry costs is shared by all of them.
+// RenewMany renews several grants of one holder in a single log entry, so that the renewals share
+// the cost of the entry. Each renewal has the same effect as a separate [Renew].
 type RenewMany struct {
 	Holder   string
-	Renewals []Renewal // of distinct names, at most [MaxRenewals]
+	Renewals []Renewal // at most [MaxRenewals], with distinct names
 }
 
-// Renewal is one part of a [RenewMany].
+// Renewal identifies one grant in a [RenewMany].
 type Renewal struct {
 	Name  string
 	Token uint64
 }
 
-// MaxRenewals bounds the renewals in one entry.
+// MaxRenewals is the maximum number of renewals in a [RenewMany].
 const MaxRenewals = 512
 
-// Release ends a grant; its holder asks for it.
+// Release ends a grant at the request of its holder.
 type Release struct {
 	Name, Holder string
 	Token        uint64
 }
 
-// Expire ends a grant that was not renewed in time. It names the renewal that
-// the leader's clock ran from, and the term in which it ran: if the grant was
-// renewed since, or another leader has taken over and given every lease its
-// full TTL again, the entry does nothing.
+// Expire ends a grant that was not renewed within its TTL. The leader proposes it.
+//
+// Renewal is the index of the renewal from which the leader measured the TTL, and Term is the term
+// in which it did so. The command has no effect if the grant has been renewed since then, or if the
+// term has changed, because a new leader restarts the TTL of every grant.
 type Expire struct {
 	Name    string
 	Token   uint64
@@ -126,61 +125,64 @@ type Expire struct {
 	Term    uint64
 }
 
-// Reopen ends the lock delay that followed the grant of that token.
+// Reopen ends the lock delay that followed the grant with the given token. The leader proposes it
+// when the delay has elapsed.
 type Reopen struct {
 	Name  string
 	Token uint64
 }
 
-// Abandon removes a waiter, whose client no longer waits, from its queue.
+// Abandon removes a waiter from its queue because the client is no longer waiting.
 //
-// Leaders propose it with the reason [WaitOver] only, and then it never ends a grant. Logs of
-// earlier versions contain the other reasons. With one of those it also releases a grant that the
-// waiter has received in the meantime, unless the grant is marked as Taken. That rule must stay,
-// so that such logs replay to the same state.
+// Leaders propose it only with the reason [WaitOver], and with that reason it never ends a grant.
+// Logs written by earlier versions also contain the other reasons. With one of those, Abandon also
+// releases a grant that the waiter has received in the meantime, unless [Grant.Taken] is set. This
+// rule must stay, so that such logs replay to the same state.
 type Abandon struct {
 	Name, Holder, RequestID string
-	// Place is the index of the entry that queued the waiter. A request that was
-	// abandoned may be queued again, and an Abandon of its first place must not
-	// take it out of the second.
+	// Place is the index of the entry that queued the waiter. An abandoned request may be queued
+	// again, and a late Abandon for its old position must not remove it from the new one.
 	Place  uint64
 	Reason Reason
 }
 
-// Reason why a waiter was abandoned, as the end of a sentence.
+// Reason explains why a waiter was removed from its queue. It is worded as the end of a sentence.
 type Reason string
 
-// The reasons of an [Abandon]. ClientGone and NotBack occur only in entries of earlier versions.
+// The reasons for an [Abandon]. ClientGone and NotBack occur only in entries written by earlier
+// versions.
+//
+// Do not reword these strings. They are stored in log entries and snapshots, they enter the state
+// hash, and Abandon.apply compares a stored reason with WaitOver.
 const (
 	WaitOver   Reason = "its wait was over"
 	ClientGone Reason = "its client closed the connection"
 	NotBack    Reason = "its client did not come back"
 )
 
-// Revoke ends a grant; an operator asks for it. It names the token, or it could end the grant
-// of a successor. The former holder learns the reason.
+// Revoke ends a grant at the request of an operator. It includes the token so that it cannot end a
+// later grant by accident. Reason is reported to the former holder.
 type Revoke struct {
 	Name   string
 	Token  uint64
 	Reason string
-	By     string // the name of the operator's key; empty if the node asks for none
+	By     string // name of the operator's API key; empty if the node does not require keys
 }
 
-// Check returns the first field of a Revoke that is out of bounds, as a *[FieldError].
+// Check returns a *[FieldError] for the first invalid field, or nil.
 func (c Revoke) Check() error { return cmp.Or(CheckName(c.Name), CheckReason(c.Reason)) }
 
-// Write writes to a register, which accepts it or not by the token that comes
-// with it.
+// Write stores a value in a [Register], unless the register refuses the token.
 type Write struct {
 	Register, Value string
-	// Token, if it is not 0, must be no less than the highest that the register
-	// has seen.
+	// Token, if not 0, must be at least the highest token that the register has accepted.
 	Token uint64
-	// Lease, if it is not empty, must be held under Token at this very entry.
+	// Lease, if not empty, names a lease whose live grant must have Token when the entry is
+	// applied.
 	Lease string
 }
 
-// Check returns the first field of a Write that is out of bounds, as a *[FieldError].
+// Check returns a *[FieldError] for the first invalid field, or nil.
 func (c Write) Check() error {
 	switch {
 	case c.Lease == "":

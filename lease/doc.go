@@ -1,39 +1,55 @@
-// Package lease is the state machine of leasehold: what a lease is, and what
-// each command in the log does to it.
+// Package lease is the replicated state machine of leasehold. It defines what a lease is and what
+// each command in the Raft log does to it.
 //
-// It is a pure function of the log. It reads no clock, draws no random number,
-// depends on no flag of the node and iterates no map, so every node that has
-// applied the same entries holds the same [Table], byte for byte. Time enters
-// only as commands: a leader that has watched a deadline pass proposes an
-// [Expire], and it is the entry that ends the grant, not the clock.
+// Start with the scripts in testdata, which show short logs together with the result of every
+// entry. Then read [Table.Apply] in table.go, the commands in command.go, and their effects in
+// apply.go.
 //
-//	                           Renew: same token, new renewal index
-//	                           ┌──┐
-//	          Acquire          │  ▼     Release, Expire, Revoke
-//	free ────────────────────▶ held ────────────────────────────▶ free
-//	                           ▲ ▲ │
-//	     somebody waits: the   │ │ │ Expire or Revoke of a grant
-//	     same entry grants to  │ │ │ with a lock delay
-//	     the first in the queue└─┼─┤
-//	                             │ ▼
-//	                             cooling ── Reopen, nobody waits ──▶ free
+// # Terms
 //
-// [Table.Apply] carries out the [Command] of an [Entry], and returns a [Result]. Six nouns:
+//   - A [Lease] is a named lock with a time limit. At most one client, the holder, has it at a
+//     time.
+//   - A [Grant] is one period during which a client holds a lease. The holder must renew the grant
+//     within its TTL (time to live), or the grant expires. A grant is live until it ends.
+//   - The fencing token of a grant is the index of the log entry that made the grant. Tokens
+//     therefore increase strictly, and each token identifies one grant.
+//   - A lock delay is an optional period after an expiry or a revocation during which the lease is
+//     not granted to anyone. During its lock delay, a lease is cooling.
+//   - A [Waiter] is an acquire request in the queue of a lease. Its queue position, called Place in
+//     the code, is the index of the entry that queued it.
+//   - A [Register] is a stored value that refuses writes with a stale token.
+//   - An [Ended] records how and at which index a grant ended. The table keeps the last [EndedKept]
+//     such records, so that a client can learn what happened to its request.
+//   - An [Event] describes one effect of a log entry and explains its cause.
+//   - The [Table] contains all of this state except the events. [Table.Apply] applies the [Command]
+//     of one log [Entry] and returns a [Result]. A [Snapshot] is an immutable view of the table.
 //
-//   - a [Lease] is a named right, present in the table only while it is held or
-//     cooling;
-//   - a [Grant] is one period of holding. Its Token is the index of the log
-//     entry that made it, so tokens rise strictly and each names one grant;
-//   - a [Waiter] is an acquire in the queue of a lease. Its place is the index of
-//     the entry that queued it, and an [Abandon] takes it out;
-//   - a [Register] is a value that refuses writers with a stale token;
-//   - an [Ended] records how a grant ended and at which index. The table keeps the
-//     last [EndedKept] of them, to answer "what happened to my request?";
-//   - an [Event] is one thing that an entry did, with the reason why.
+// # States of a lease
 //
-// A [Snapshot] is an immutable view of the table.
+//	state     command                                 next state
+//	free      Acquire                                 held
+//	held      Renew                                   held, with the same token
+//	held      Acquire with Reclaim, by the holder     held, with a new token
+//	held      Release                                 free
+//	held      Expire or Revoke, without a lock delay  free
+//	held      Expire or Revoke, with a lock delay     cooling
+//	cooling   Reopen                                  free
 //
-// The table does not decide when a grant has run out and does not check limits
-// that are flags of a node (TTL bounds, number of leases): replicas with
-// different flags would diverge. The leader checks those before it proposes.
+// If a lease has waiters, the entry that would free it grants it to the first waiter instead. The
+// table stores only leases that are held or cooling.
+//
+// # Determinism
+//
+// The table is a pure function of the log. This package reads no clock, uses no random numbers,
+// depends on no command-line flag and never iterates over a map. Nodes that have applied the same
+// entries therefore have identical tables.
+//
+// Time enters only through commands. When the leader sees a deadline pass, it proposes an [Expire],
+// and the grant ends when that entry is applied. Likewise, the leader checks configurable limits
+// (TTL bounds, the number of leases) before it proposes a command. If the table checked them,
+// replicas with different flags would diverge.
+//
+// A log written by an earlier version must replay to the same state hash. The effect of an existing
+// command must therefore never change, and neither may the strings that are stored or hashed.
+// Comments mark those strings.
 package lease

@@ -5,39 +5,39 @@ import (
 	"fmt"
 )
 
-// Refusals. A [Result] carries one of these when its entry did not do what was
-// asked; the state has then not changed, but for a register, which counts the
-// writes that it refuses.
+// These errors are the refusals that [Result.Err] can contain. A refused command does not change
+// any lease. A refused [Write] is counted and recorded by its register, but does not change the
+// value.
 var (
-	// ErrHeld: another grant of the lease is live.
+	// ErrHeld means that the lease has a live grant that belongs to another request.
 	ErrHeld = errors.New("lease is held")
-	// ErrCooling: the lock delay of the lease's last grant still runs.
+	// ErrCooling means that the lock delay of the lease's last grant has not ended yet.
 	ErrCooling = errors.New("lease is cooling")
-	// ErrNotHolder: the token is live, but it belongs to another holder.
+	// ErrNotHolder means that the token is live but belongs to another holder.
 	ErrNotHolder = errors.New("token belongs to another holder")
-	// ErrLost: the token's grant is over, or there never was one.
+	// ErrLost means that the token's grant has ended or never existed.
 	ErrLost = errors.New("lease is lost")
-	// ErrRequestEnded: the grant that this request id once made is over.
+	// ErrRequestEnded means that the request was granted earlier and that its grant has ended.
 	ErrRequestEnded = errors.New("request has ended")
 
-	// ErrStaleToken: the register has seen a higher token.
+	// ErrStaleToken means that the register has accepted a higher token.
 	ErrStaleToken = errors.New("token is stale")
-	// ErrNotLive: the token is not the live one of the lease that guards the write.
+	// ErrNotLive means that the token does not belong to the live grant of [Write.Lease].
 	ErrNotLive = errors.New("token is not live")
 
-	// These refuse what the keeper of a leader has proposed, and what the state had
-	// overtaken by the time it was applied. ErrLost refuses an Expire in the same way.
-	// No client sees them.
+	// The remaining errors refuse an [Expire], [Reopen] or [Abandon] that was already outdated when
+	// it was applied. ErrLost can refuse an Expire for the same reason. Only the leader proposes
+	// these commands, so no client request fails with these errors.
 	ErrRenewed    = errors.New("grant was renewed")
 	ErrOldTerm    = errors.New("deadline was set in another term")
 	ErrNotCooling = errors.New("lease is not cooling")
 	ErrNotQueued  = errors.New("request is not queued")
 )
 
-// FieldError: a field of a request is out of bounds. It says what the bounds are.
+// FieldError reports an invalid field in a request.
 type FieldError struct {
-	Field  string // the name of the field as clients write it
-	Detail string // what is wrong, and the bounds
+	Field  string // name of the field in the HTTP API
+	Detail string // what is wrong and which values are valid
 }
 
 func (e *FieldError) Error() string { return fmt.Sprintf("%s: %s", e.Field, e.Detail) }

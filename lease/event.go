@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Kind of an [Event].
+// Kind is the type of an [Event].
 type Kind string
 
-// The kinds of events.
+// The kinds of events. These strings are part of the HTTP API.
 const (
 	KindLeader    Kind = "leader"
 	KindGranted   Kind = "granted"
@@ -29,32 +29,39 @@ var kindOfEnd = map[How]Kind{
 	Released: KindReleased, Expired: KindExpired, Reclaimed: KindReclaimed, Revoked: KindRevoked,
 }
 
-// Event is one thing that an entry did. An entry may yield several, all with
-// its index: a hand-over ends one grant and makes another.
+// Event describes one effect of a log entry. An entry can produce several events, which all have
+// its index. For example, a release can end one grant and make the next.
+//
+// Events are not part of the replicated state: they are neither stored nor hashed.
 type Event struct {
 	Index, Term uint64
 	At          int64
 	Kind        Kind
-	Name        string // of the lease or register; of the node for KindLeader
-	Register    bool   // the name is that of a register
+	Name        string // name of the lease or register; the node ID for KindLeader
+	Register    bool   // whether Name refers to a register
 	Holder      string
-	RequestID   string // of the grant or waiter concerned
-	Token       uint64 // of the grant concerned, or that came with the request; 0 if none
+	RequestID   string // request ID of the affected grant or waiter
+	Token       uint64 // token of the affected grant, or the token in the request; 0 if none
 
-	// Place is the index of the entry that queued the waiter concerned; 0 if there
-	// is none.
+	// Place is the index of the entry that queued the affected waiter, or 0 if the event does not
+	// involve a waiter.
 	Place uint64
-	// Delay is the lock delay that begins, for KindCooling.
+	// Delay is the length of the lock delay that a KindCooling event starts.
 	Delay time.Duration
-	// Reason is a [SignedReason] for KindRevoked, and a [Reason] for KindAbandoned and
-	// for a KindReleased that was none of the holder's doing.
+	// Reason is a [SignedReason] for KindRevoked. It is a [Reason] for KindAbandoned, and for a
+	// KindReleased event that an [Abandon] caused.
 	Reason string
-	// Cause is the refusal, for KindRefused, else nil.
+	// Cause is the refusal for KindRefused, and nil for all other kinds.
 	Cause error
-	// Other is the index of the entry that explains this one: the last renewal
-	// before an expiry, the end of a grant that a refused request relied on, the
-	// live grant that stood in the way, the grant that ended in the same entry, the
-	// start of the lock delay that is over. 0 if there is none.
+	// Other is the index of the entry that explains this event, or 0 if there is none. Because
+	// tokens are indexes, it can also be a token.
+	//
+	//	KindGranted    the token of the grant that ended in the same entry
+	//	KindExpired    the last renewal
+	//	KindQueued     the live token
+	//	KindReopened   the start of the lock delay
+	//	KindRefused    depends on Cause: for example, the live token, or the entry
+	//	               that ended the grant that the request relied on
 	Other uint64
 }
 
@@ -62,19 +69,19 @@ func newEvent(e Entry, k Kind, name string) Event {
 	return Event{Index: e.Index, Term: e.Term, At: e.At, Kind: k, Name: name}
 }
 
-// withGrant fills in the grant that the event is about.
+// withGrant returns e with the fields that identify g.
 func (e Event) withGrant(g *Grant) Event {
 	e.Holder, e.RequestID, e.Token = g.Holder, g.RequestID, g.Token
 	return e
 }
 
-// withWaiter fills in the waiter that the event is about.
+// withWaiter returns e with the fields that identify w.
 func (e Event) withWaiter(w *Waiter) Event {
 	e.Holder, e.RequestID, e.Place = w.Holder, w.RequestID, w.Place
 	return e
 }
 
-// Why explains the event in one sentence, in terms of the log.
+// Why explains the event in one sentence that refers to log indexes and tokens.
 func (e Event) Why() string {
 	switch e.Kind {
 	case KindLeader:

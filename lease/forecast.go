@@ -8,23 +8,25 @@ package lease
 type Forecast struct {
 	table   *Table
 	scratch Table
-	usage   Usage // of the table, after the commands so far
-	last    Entry // predicted for the latest command
+	usage   Usage // predicted usage of the table after the commands added so far
+	last    Entry // predicted log entry of the last added command
 
-	// What has been copied. A record is copied only once, because a command may have removed it.
-	leases  map[string]uint64 // the place up to which the queue of each lease has been copied
+	// leases and waiters record what has been copied to the scratch table. A record must be copied
+	// only once, because a command may have removed it from the scratch table since then.
+	leases  map[string]uint64 // lease name to the position up to which its queue has been copied
 	waiters map[*Waiter]bool
 }
 
-// Forecast starts a forecast at the current state, for commands in the term of the latest entry.
+// Forecast starts a forecast from the current state. It assumes that the commands will be applied
+// in the same term as the last applied entry.
 func (t *Table) Forecast() *Forecast {
 	return &Forecast{table: t, usage: t.Usage(), last: t.applied, leases: map[string]uint64{}, waiters: map[*Waiter]bool{}}
 }
 
-// Usage returns what the table will contain after the commands that were added.
+// Usage returns the predicted usage of the table after the commands added so far.
 func (f *Forecast) Usage() Usage { return f.usage }
 
-// Waiters returns how long the queue of a lease will be after the commands that were added.
+// Waiters returns the predicted length of a lease's queue after the commands added so far.
 func (f *Forecast) Waiters(name string) int {
 	f.copyLease(name)
 	if l := f.scratch.Get(name); l != nil {
@@ -33,17 +35,18 @@ func (f *Forecast) Waiters(name string) int {
 	return 0
 }
 
-// Growth returns what c would add as the next command. No field is negative.
+// Growth returns how much c would increase the usage if it were the next command. No field of the
+// result is negative.
 func (f *Forecast) Growth(c Command) Usage {
 	f.copyRecords(c)
 	return f.scratch.growth(c)
 }
 
-// Add makes c the next command.
+// Add appends c to the sequence of commands.
 func (f *Forecast) Add(c Command) {
 	f.last.Index++
 	if _, many := c.(RenewMany); many {
-		return // it changes no size, and copying its leases would be expensive
+		return // RenewMany does not change the usage, and copying its leases would be expensive
 	}
 	f.copyRecords(c)
 	before := f.scratch.Usage()
@@ -55,14 +58,15 @@ func (f *Forecast) Add(c Command) {
 	f.usage.Bytes += after.Bytes - before.Bytes
 }
 
+// copyRecords copies the records that c can read into the scratch table.
 func (f *Forecast) copyRecords(c Command) {
 	switch c := c.(type) {
 	case Acquire:
 		f.copyLease(c.Name)
 		f.copyWaiter(f.table.waiters.find(c.request()))
-		if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.knows(c) {
+		if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.isRetry(c) {
 			copied := *e
-			copied.Index = f.last.Index // the ring expects ends in the order of the log
+			copied.Index = f.last.Index // the ring expects its records in log order
 			f.scratch.ended.add(&copied)
 		}
 	case Abandon:
@@ -96,8 +100,9 @@ func (f *Forecast) copyLease(name string) {
 	}
 }
 
-// copyQueueHead copies a lease and one more waiter from the front of its queue. A command grants to
-// at most one waiter, so the scratch table always has the waiter whose turn it is.
+// copyQueueHead copies a lease and the first of its waiters that has not been copied yet. A command
+// grants the lease to at most one waiter, so the scratch table always contains the waiter that is
+// next in the queue.
 func (f *Forecast) copyQueueHead(name string) {
 	f.copyLease(name)
 	f.table.waiters.byPlace.Ascend(placeKey(name, f.leases[name]+1), func(_ string, w *Waiter) bool {
@@ -109,7 +114,7 @@ func (f *Forecast) copyQueueHead(name string) {
 	})
 }
 
-// copyWaiter reports whether it has copied w, which may be nil.
+// copyWaiter copies w unless it is nil or was copied before, and reports whether it did so.
 func (f *Forecast) copyWaiter(w *Waiter) bool {
 	if w == nil || f.waiters[w] {
 		return false

@@ -5,71 +5,72 @@ import (
 	"time"
 )
 
-// Grant is one period of holding a lease. A Grant in the table is never
-// changed: a renewal puts a new one in its place, so that a snapshot or a reader
-// may keep the old one.
+// Grant is one period during which a client holds a lease.
+//
+// A Grant in the table is immutable. A renewal replaces it with an updated copy, so snapshots and
+// readers can keep using the old value.
 type Grant struct {
 	// Token is the fencing token: the index of the entry that made this grant.
 	Token uint64
-	// Term is the Raft term of that entry.
+	// Term is the Raft term of the entry that made this grant.
 	Term uint64
-	// Renewal is the index of the last entry that renewed the grant, or Token
-	// if none has.
+	// Renewal is the index of the last entry that renewed the grant. It equals Token until the
+	// first renewal.
 	Renewal uint64
-	// Renewals counts them.
+	// Renewals is the number of times that the grant has been renewed.
 	Renewals uint64
 
 	Holder    string
 	RequestID string
 	Value     string
-	// TTL is how long the grant lasts from its last renewal.
+	// TTL is how long the grant lasts after its last renewal.
 	TTL time.Duration
-	// LockDelay is how long nobody is granted the lease after this grant has expired
-	// or was revoked.
+	// LockDelay is how long the lease cannot be granted after this grant expires or is revoked.
 	LockDelay time.Duration
-	// Place is the index of the entry that queued the request, or Token if it did
-	// not wait.
+	// Place is the index of the entry that queued the request. It equals Token if the request was
+	// granted immediately.
 	Place uint64
 	// Taken protects the grant from an [Abandon] written by an earlier version, and has no other
-	// use. It is set from the start unless the request waited; otherwise by the first renewal,
-	// or by the first retry without a wait.
+	// use. It is set from the start if [Acquire.Wait] was 0. Otherwise it is set by the first
+	// renewal, or by the first retry of the acquire with a Wait of 0.
 	Taken bool
 
-	// GrantedAt and RenewedAt are wall-clock milliseconds of the entries Token
-	// and Renewal, for people to read.
+	// GrantedAt and RenewedAt are the [Entry.At] times of the entries at Token and Renewal. They
+	// are only displayed.
 	GrantedAt, RenewedAt int64
 }
 
-// Cooldown is a running lock delay.
+// Cooldown is a lock delay in progress.
 type Cooldown struct {
-	Token uint64 // of the grant that it follows
-	Since uint64 // index of the entry that ended that grant
+	Token uint64 // token of the grant that requested the delay
+	Since uint64 // index of the entry that ended the grant
 	Delay time.Duration
-	At    int64 // wall-clock milliseconds of the entry Since
+	At    int64 // [Entry.At] of the entry that ended the grant
 }
 
-// Lease is a named right. One exists in the table only while it is held or
-// cooling; a free name costs nothing. The entry that frees a lease grants it to its first
-// waiter, so a free one has no waiters.
+// Lease is a named lock with a time limit. The table stores a lease only while it is held or
+// cooling, so a free lease uses no memory. A free lease never has waiters, because the entry that
+// would free a lease grants it to the first waiter instead.
 type Lease struct {
 	Name string
-	// One of these is set, as long as the lease is in the table.
-	Grant    *Grant    // while it is held
-	Cooldown *Cooldown // while it is cooling
-	Waiters  int       // in its queue
+	// Exactly one of Grant and Cooldown is set in a lease that is in the table.
+	Grant    *Grant    // set while the lease is held
+	Cooldown *Cooldown // set while the lease is cooling
+	Waiters  int       // number of waiters in the queue
 }
 
-// State of a lease.
+// State is the state of a lease.
 type State string
 
-// The states of a lease.
+// The states of a lease. Do not change these strings: they enter the state hash and are part of the
+// HTTP API.
 const (
 	Free    State = "free"
 	Held    State = "held"
-	Cooling State = "cooling" // nobody holds it, and nobody is granted it yet
+	Cooling State = "cooling" // in a lock delay: the lease has no holder and cannot be granted yet
 )
 
-// State of the lease; nil is a free one.
+// State returns the state of the lease. A nil lease is free.
 func (l *Lease) State() State {
 	switch {
 	case l == nil:
@@ -82,7 +83,8 @@ func (l *Lease) State() State {
 	return Free
 }
 
-// Live returns the grant of the lease if token is its live one, else nil.
+// Live returns the live grant of the lease if that grant has the given token. Otherwise it returns
+// nil.
 func (l *Lease) Live(token uint64) *Grant {
 	if l.State() != Held || l.Grant.Token != token {
 		return nil
@@ -90,20 +92,21 @@ func (l *Lease) Live(token uint64) *Grant {
 	return l.Grant
 }
 
-// HeldBy reports whether the lease is held under a grant that this request made.
+// HeldBy reports whether the live grant of the lease belongs to the given request.
 func (l *Lease) HeldBy(holder, requestID string) bool {
 	return l.State() == Held && l.Grant.Holder == holder && l.Grant.RequestID == requestID
 }
 
-// How says how a grant ended.
+// How describes how a grant ended.
 type How string
 
-// The ways in which a grant can end.
+// The ways in which a grant can end. Do not change these strings: they are stored in snapshots and
+// enter the state hash.
 const (
-	Released  How = "released"  // by its holder
-	Expired   How = "expired"   // it was not renewed within its TTL
-	Reclaimed How = "reclaimed" // its holder started again and asked anew
-	Revoked   How = "revoked"   // by an operator
+	Released  How = "released"  // the holder released the grant
+	Expired   How = "expired"   // the holder did not renew the grant within its TTL
+	Reclaimed How = "reclaimed" // the holder replaced the grant; see [Acquire.Reclaim]
+	Revoked   How = "revoked"   // an operator revoked the grant
 )
 
 // Ended records the end of a grant.
@@ -113,12 +116,12 @@ type Ended struct {
 	Holder    string
 	RequestID string
 	How       How
-	Reason    string // a [SignedReason] if it was revoked, a [Reason] if an Abandon gave it back
-	Index     uint64 // of the entry that ended it
-	At        int64  // wall-clock milliseconds of that entry
+	Reason    string // a [SignedReason] after a [Revoke], a [Reason] after an [Abandon]
+	Index     uint64 // index of the entry that ended the grant
+	At        int64  // [Entry.At] of the entry that ended the grant
 }
 
-// Why explains in one sentence how the grant ended.
+// Why explains in one sentence how the grant ended. The text is neither stored nor hashed.
 func (e *Ended) Why() string {
 	switch e.How {
 	case Released:

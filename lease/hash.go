@@ -5,24 +5,30 @@ import (
 	"encoding/binary"
 )
 
-// stateHash is the sum of the hashes of all records in the table. A sum does not depend
-// on the order, so replicas that reached the same state by a snapshot and by replay agree,
-// and a record is added or removed in constant time. It finds replicas that a bug has made
-// diverge; it is no defence against forgery.
+// stateHash is the sum of the hashes of all records in the table. Nodes compare it to detect
+// replicas that have diverged because of a bug. It does not protect against deliberate forgery.
+//
+// A sum does not depend on the order of its terms, so a replica restored from a snapshot agrees
+// with a replica that replayed the log. A sum also lets the table add or remove a record in
+// constant time.
+//
+// Do not change what the functions in this file hash: the fields, their order, or the tags "table",
+// "lease", "waiter", "register" and "ended". Snapshots store the hash, and nodes of different
+// versions compare it.
 type stateHash uint64
 
-// record is a part of the state that is added and removed as a whole.
+// record is a part of the state that is hashed as a unit.
 type record interface{ hash() uint64 }
 
 func (h *stateHash) add(r record)    { *h += stateHash(r.hash()) }
 func (h *stateHash) remove(r record) { *h -= stateHash(r.hash()) }
 
-// Hash returns the hash of the state after the entry that was applied last.
-// Two nodes that have applied the same index have the same hash.
+// Hash returns the hash of the state after the last applied entry. Two nodes that have applied the
+// log up to the same index have the same hash.
 func (t *Table) Hash() uint64 { return t.Summary().Hash() }
 
-// Summary is what the hash of a state is made of. An entry leaves one behind, and the hash is
-// computed if somebody asks for it.
+// Summary contains the inputs of the state hash at one index. Taking a Summary is cheaper than
+// computing the hash, so a caller can keep one for every entry and compute the hash on demand.
 type Summary struct {
 	records            stateHash
 	clusterID          string
@@ -31,12 +37,12 @@ type Summary struct {
 	ended              uint64
 }
 
-// Summary returns that of the state after the entry that was applied last.
+// Summary returns the summary of the state after the last applied entry.
 func (t *Table) Summary() Summary {
 	return Summary{t.hash, t.clusterID, t.leader, t.leadEntry, t.applied, t.ended.count}
 }
 
-// Applied is the entry after which the state was like this.
+// Applied returns the last entry that was applied before the summary was taken.
 func (s Summary) Applied() Entry { return s.applied }
 
 // Hash returns the hash of the state.
@@ -80,12 +86,12 @@ func (e *Ended) hash() uint64 {
 		num(e.Token, e.Index, uint64(e.At)).sum()
 }
 
-// digest gathers the fields of a record, each string with its length before it, so that no two
-// different records gather the same bytes. Its methods return it as append does: so it can stay
-// on the stack.
+// digest collects the fields of a record for hashing. Each string is prefixed with its length, so
+// different records never produce the same bytes. Like append, the methods return the extended
+// slice, which allows the compiler to keep it on the stack.
 type digest []byte
 
-// newDigest has room for a record without a long value.
+// newDigest returns a digest with enough capacity for a record that has no long value.
 func newDigest() digest { return make(digest, 0, 256) }
 
 func (d digest) str(fields ...string) digest {
@@ -109,8 +115,8 @@ func (d digest) flag(b bool) digest {
 	return d.num(0)
 }
 
-// sum is the start of a SHA-256. A plain checksum would not do: the sum of two
-// FNV hashes often stays the same when two records swap their last bytes.
+// sum returns the first 8 bytes of the SHA-256 of d. A simple checksum would be too weak: the sum
+// of two FNV hashes often stays the same when two records swap their last bytes.
 func (d digest) sum() uint64 {
 	sum := sha256.Sum256(d)
 	return binary.BigEndian.Uint64(sum[:])

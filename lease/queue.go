@@ -9,34 +9,32 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Waiter is an acquire that waits for its lease. A Waiter in the table is never
-// changed.
+// Waiter is an acquire request in the queue of a lease. A Waiter in the table is immutable.
 type Waiter struct {
 	Name, Holder, RequestID string
-	// Place is the index of the entry that queued it. The waiter with the least
-	// place is granted first.
+	// Place is the queue position: the index of the entry that queued the request. The waiter with
+	// the lowest Place gets the lease first.
 	Place uint64
 
-	// What the grant will have.
+	// Value, TTL and LockDelay are copied into the grant.
 	Value          string
 	TTL, LockDelay time.Duration
 
-	QueuedAt int64 // wall-clock milliseconds of the entry Place, for people to read
+	QueuedAt int64 // [Entry.At] of the entry that queued the request; only displayed
 }
 
 func (w *Waiter) request() request { return request{w.Name, w.Holder, w.RequestID} }
 
-// waitQueue holds the queues of all leases in one tree, so that a snapshot of
-// all of them is one copy of a root. Only the tree is state; the index of the
-// requests is derived from it.
+// waitQueue stores the queues of all leases in one tree, so that a snapshot has to copy only one
+// root. Only byPlace is replicated state; the other fields are derived from it.
 type waitQueue struct {
 	byPlace   btree.Map[string, *Waiter]
 	byRequest map[request]*Waiter
-	bytes     int64 // size of all waiters; see size.go
+	bytes     int64 // estimated size of all waiters; see size.go
 }
 
-// placeKey sorts by name, then by place. A name has no byte 0, so the places of
-// one name stand together.
+// placeKey returns a key that sorts by lease name and then by queue position. A name never contains
+// a zero byte, so the keys of one lease are adjacent.
 func placeKey(name string, place uint64) string {
 	return string(binary.BigEndian.AppendUint64(append([]byte(name), 0), place))
 }
@@ -56,10 +54,10 @@ func (q *waitQueue) remove(w *Waiter) {
 	q.bytes -= w.size()
 }
 
-// find returns the waiter of that request, nil if it is in no queue.
+// find returns the waiter of request r, or nil if r is not queued.
 func (q *waitQueue) find(r request) *Waiter { return q.byRequest[r] }
 
-// first returns the waiter that is granted the lease next, nil if there is none.
+// first returns the waiter at the front of the lease's queue, or nil if the queue is empty.
 func (q *waitQueue) first(name string) *Waiter {
 	for w := range waitersOf(&q.byPlace, name) {
 		return w
@@ -67,7 +65,7 @@ func (q *waitQueue) first(name string) *Waiter {
 	return nil
 }
 
-// waitersOf iterates over the waiters of a lease in the order of their places.
+// waitersOf iterates over the waiters of a lease in queue order.
 func waitersOf(byPlace *btree.Map[string, *Waiter], name string) iter.Seq[*Waiter] {
 	prefix := name + "\x00"
 	return func(yield func(*Waiter) bool) {

@@ -2,13 +2,14 @@ package lease
 
 import "strings"
 
-// SignedReason joins the reason of a revoke and the name of the key that sent it into one text:
-// "the disk is full (by ops)". The log, snapshots and the state hash have them in this form.
+// SignedReason combines the reason for a [Revoke] and the name of the API key that sent it into one
+// string, such as "the disk is full (by ops)". Log entries, snapshots and the state hash use this
+// form.
 //
-// By is not a field of its own there, because a cluster that is being upgraded has nodes of an
-// earlier version, which would stop at an entry with an unknown field. They show the name as a
-// part of the reason. The space after "by" is one that [CheckReason] refuses, so nobody can
-// sign with the name of another.
+// The name is not stored as a separate field because, during an upgrade, nodes of an earlier
+// version would stop at an entry with an unknown field. Those nodes display the name as part of the
+// reason. The space after "by" is a no-break space, which [CheckReason] rejects, so a client cannot
+// forge the name of another key.
 func SignedReason(reason, by string) string {
 	if by == "" {
 		return reason
@@ -16,6 +17,8 @@ func SignedReason(reason, by string) string {
 	return reason + signature + by + ")"
 }
 
+// signature separates the reason from the key name. Do not change it: it is stored in log entries
+// and snapshots, and it enters the state hash.
 const signature = " (by\u00a0"
 
 // ReadReason is the inverse of [SignedReason].
@@ -27,7 +30,7 @@ func ReadReason(text string) (reason, by string) {
 	return text, ""
 }
 
-// PlainReason is a [SignedReason] with an ordinary space, for messages.
+// PlainReason formats a [SignedReason] for display, with an ordinary space after "by".
 func PlainReason(text string) string {
 	reason, by := ReadReason(text)
 	if by == "" {

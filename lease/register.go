@@ -7,49 +7,50 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// WritesKept is how many writes a register remembers.
+// WritesKept is the number of recent writes that a register remembers.
 const WritesKept = 16
 
-// Register is a protected resource that is built in: a value that refuses writers with a
-// stale token. Unlike a lease it is never removed. A Register in the table is never
-// changed: a write puts a new one in its place.
+// Register is a built-in resource that checks fencing tokens: it stores a value and refuses writes
+// with a stale token. Unlike a lease, a register is never removed.
+//
+// A Register in the table is immutable. A write replaces it with an updated copy.
 type Register struct {
 	Name, Value string
-	// HighestToken is the highest that came with an accepted write, 0 if none
-	// had one.
+	// HighestToken is the highest token of any accepted write, or 0 if no such write had a token.
 	HighestToken uint64
-	// Accepted and Refused count the writes.
+	// Accepted and Refused are the total numbers of accepted and refused writes.
 	Accepted, Refused uint64
-	// Writes are the latest of both, oldest first, at most WritesKept.
+	// Writes lists the last [WritesKept] writes, accepted or refused, oldest first.
 	Writes []RegisterWrite
 }
 
 // RegisterWrite is one attempt to write to a register.
 type RegisterWrite struct {
-	Index   uint64 // of its entry
-	At      int64  // wall-clock milliseconds of that entry
-	Token   uint64 // 0 if it had none, which makes it unfenced
-	Lease   string // empty if it named none
+	Index   uint64 // index of the write's log entry
+	At      int64  // [Entry.At] of the write's log entry
+	Token   uint64 // 0 for an unfenced write, which has no token
+	Lease   string // empty if the write did not name a lease
 	Verdict Verdict
 }
 
-// Verdict on a write.
+// Verdict is the outcome of a write to a register.
 type Verdict string
 
-// The verdicts.
+// The possible verdicts. Do not change these strings: they are stored in snapshots and enter the
+// state hash.
 const (
 	Accepted   Verdict = "accepted"
-	StaleToken Verdict = "stale_token" // a higher token has been seen
-	NotLive    Verdict = "not_live"    // its token was not the live one of the lease
+	StaleToken Verdict = "stale_token" // the register had accepted a higher token
+	NotLive    Verdict = "not_live"    // the token was not the live token of the named lease
 )
 
-// apply accepts or refuses a write. The two rules, both of which hold for a write that names
-// a lease, answer different questions:
+// apply accepts or refuses a write. There are two checks, and a write that names a lease must pass
+// both:
 //
-//   - the token is not lower than any that was accepted before: nobody who came
-//     later has written. This is all that a resource outside can check.
-//   - the token is live: at this entry its holder holds the lease. Only a
-//     resource inside the same log can know.
+//   - The token must not be lower than any token accepted before. This shows that no later holder
+//     has written yet, and it is all that an external resource can check.
+//   - The token must be live. This shows that the writer holds the lease at this log index. Only a
+//     resource that shares the log with the lease can check this.
 func (c Write) apply(t *Table, e Entry) Result {
 	r := c.outcome(t, e)
 	t.putRegister(r.Register)
@@ -92,9 +93,11 @@ func (c Write) outcome(t *Table, e Entry) Result {
 	return r
 }
 
-// RefuseFirstWrite returns the refusal that c would get if its register does not exist yet and its
-// token is not live. Applying c would create the register all the same, and old logs rely on that. So
-// the leader responds with this result, at the latest entry, instead of proposing c.
+// RefuseFirstWrite reports whether c would be refused as the first write to its register, because
+// its token is not live. If so, r is the refusal as of the last applied entry.
+//
+// The leader responds with r instead of proposing c, because applying c would create the register
+// despite the refusal. That behavior cannot change, since old logs must replay to the same state.
 func (t *Table) RefuseFirstWrite(c Write) (r Result, refused bool) {
 	if t.Register(c.Register) != nil {
 		return Result{}, false
@@ -113,14 +116,14 @@ func (t *Table) putRegister(reg *Register) {
 	t.hash.add(reg)
 }
 
-// Register returns the register of that name, nil if it was never written to.
-// The caller must not change it.
+// Register returns the named register, or nil if it does not exist. The caller must not modify the
+// result.
 func (t *Table) Register(name string) *Register {
 	reg, _ := t.registers.Get(name)
 	return reg
 }
 
-// Registers is the number of registers.
+// Registers returns the number of registers.
 func (t *Table) Registers() int { return t.registers.Len() }
 
 func allRegisters(m *btree.Map[string, *Register]) iter.Seq[*Register] {

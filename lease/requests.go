@@ -8,19 +8,20 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// requestIndex finds the leases that are held under a request id. It is derived from the
-// leases and not a part of the state. It costs about 50 bytes a lease, and saves a scan of the
-// whole table for each query by request id.
+// requestIndex finds held leases by the request ID of their grants. It is derived from the leases
+// and is not part of the replicated state. It costs about 50 bytes per lease and avoids a scan of
+// the whole table for each lookup by request ID.
 type requestIndex struct {
-	names  map[string]string // of one lease, by request id: there rarely are more
-	others btree.Set[string] // sharedKey of the others
+	names  map[string]string // request ID to the name of one lease; most IDs have only one
+	others btree.Set[string] // sharedKey of every additional lease with the same request ID
 }
 
-// sharedKey has the leases of a request id side by side. Neither part has a byte 0.
+// sharedKey returns a key under which the leases with the same request ID are adjacent. Neither a
+// request ID nor a name contains a zero byte.
 func sharedKey(requestID, name string) string { return requestID + "\x00" + name }
 
-// update replaces one version of a lease by the next. Most entries are renewals, which
-// change nothing here.
+// update adjusts the index when a lease changes. Most changes are renewals, which do not affect the
+// index.
 func (x *requestIndex) update(from, to *Lease) {
 	wasHeld, isHeld := from.State() == Held, to.State() == Held
 	if wasHeld && isHeld && from.Grant.RequestID == to.Grant.RequestID {
@@ -53,29 +54,28 @@ func (x *requestIndex) remove(requestID, name string) {
 	x.others.Delete(sharedKey(requestID, name))
 }
 
-// of returns the names of the leases that are held under that id, in their order.
-func (x *requestIndex) of(requestID string) []string {
+// lookup returns the sorted names of the leases whose live grant has the given request ID.
+func (x *requestIndex) lookup(requestID string) []string {
 	var names []string
 	if name, held := x.names[requestID]; held {
 		names = append(names, name)
 	}
 	prefix := sharedKey(requestID, "")
 	x.others.Ascend(prefix, func(key string) bool {
-		name, shares := strings.CutPrefix(key, prefix)
-		if shares {
+		name, matches := strings.CutPrefix(key, prefix)
+		if matches {
 			names = append(names, name)
 		}
-		return shares
+		return matches
 	})
 	slices.Sort(names)
 	return names
 }
 
-// HeldUnder iterates over the leases whose grant was made by a request of that id, in the
-// order of their names.
+// HeldUnder iterates, in name order, over the leases whose live grant has the given request ID.
 func (t *Table) HeldUnder(requestID string) iter.Seq[*Lease] {
 	return func(yield func(*Lease) bool) {
-		for _, name := range t.requests.of(requestID) {
+		for _, name := range t.requests.lookup(requestID) {
 			if !yield(t.Get(name)) {
 				return
 			}

@@ -6,28 +6,30 @@ import (
 	"slices"
 )
 
-// EndedKept is how many ended grants the table remembers.
+// EndedKept is the number of ended grants that the table remembers.
 const EndedKept = 1024
 
-// endedRing holds the latest ended grants, with an index for each question that
-// is asked of it. Only the slots are state; the indexes are derived from them.
+// endedRing is a ring buffer of the most recently ended grants, with lookups by token, by lease
+// name and by request. Only slots and count are replicated state; the other fields are derived from
+// them.
 type endedRing struct {
 	slots  [EndedKept]*Ended
-	count  uint64               // ended grants ever added; the next goes to slot count % EndedKept
-	hashes [EndedKept]stateHash // of those in slots
-	tokens [EndedKept]uint64    // of those in slots, to look through: only refusals ask for one
+	count  uint64               // total number of records added; the next slot is count % EndedKept
+	hashes [EndedKept]stateHash // hash of the record in each slot
+	tokens [EndedKept]uint64    // token in each slot; searched linearly, as only refusals and retries need it
 
-	// The indexes of those that were added since slot 0 was filled last, and of the round
-	// before it. So each is forgotten as a whole, which is faster than one end at a time.
+	// recent indexes the records added in the current pass around the ring, and earlier indexes
+	// those of the previous pass. Each new pass clears the older index as a whole, which is faster
+	// than deleting one key for every overwritten slot.
 	recent, earlier endedIndex
 }
 
 type endedIndex struct {
 	requests map[request]*Ended
-	names    map[string]*Ended // the latest end of each
+	names    map[string]*Ended // the most recently ended grant of each lease
 }
 
-// cleared returns the index without its ends.
+// cleared returns an empty index that reuses the maps of x.
 func (x endedIndex) cleared() endedIndex {
 	if x.names == nil {
 		return endedIndex{make(map[request]*Ended), make(map[string]*Ended)}
@@ -37,13 +39,14 @@ func (x endedIndex) cleared() endedIndex {
 	return x
 }
 
-// request is an acquire, named by what its request id is scoped to.
+// request identifies an acquire request. A request ID has to be unique only for one lease and one
+// holder.
 type request struct{ name, holder, id string }
 
 func (e *Ended) request() request { return request{e.Name, e.Holder, e.RequestID} }
 
-// add stores an ended grant in the place of the oldest. It returns by how much that changes
-// the hash of the state.
+// add stores e, overwriting the oldest record if the ring is full. It returns the amount that the
+// caller must add to the state hash.
 func (r *endedRing) add(e *Ended) (change stateHash) {
 	slot := r.count % EndedKept
 	if slot == 0 || r.recent.names == nil {
@@ -59,7 +62,7 @@ func (r *endedRing) add(e *Ended) (change stateHash) {
 
 func (r *endedRing) byToken(token uint64) *Ended {
 	if slot := slices.Index(r.tokens[:], token); slot >= 0 {
-		return r.slots[slot] // nil if the token is 0, and a slot is free
+		return r.slots[slot] // nil for token 0, which matches an empty slot
 	}
 	return nil
 }
@@ -73,9 +76,10 @@ func (r *endedRing) byRequest(name, holder, id string) *Ended {
 	return r.kept(cmp.Or(r.recent.requests[q], r.earlier.requests[q]))
 }
 
-// kept returns e if it is still in a slot, else nil.
+// kept returns e if it is still in the ring, and nil otherwise. The check is needed because the
+// earlier index also contains records that have been overwritten.
 func (r *endedRing) kept(e *Ended) *Ended {
-	oldest := r.slots[r.count%EndedKept] // nil if nothing was forgotten yet
+	oldest := r.slots[r.count%EndedKept] // nil until the ring is full
 	if e != nil && oldest != nil && e.Index < oldest.Index {
 		return nil
 	}

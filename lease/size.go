@@ -1,19 +1,20 @@
 package lease
 
 // The size of the state is an estimate of the memory that its records occupy on the leader. It is
-// derived from the records, and enters neither the state hash nor a snapshot. Ended grants are not
-// counted, because their number is fixed.
+// derived from the records and is not part of the state hash or of a snapshot. Ended grants are not
+// counted, because the table keeps at most [EndedKept] of them.
 const (
 	// leaseOverhead covers the record of a lease, its index entries and its deadline.
 	leaseOverhead = 512
-	// waiterOverhead also covers a part of the connection on which the client waits. It is at
-	// least leaseOverhead, so a grant to a waiter never grows the state.
+	// waiterOverhead covers the record of a waiter and part of the connection on which its client
+	// waits. It is at least leaseOverhead, so granting a lease to a waiter never increases the
+	// size.
 	waiterOverhead = 16 << 10
 	// registerOverhead reserves room for a full history of writes, so only a longer value makes
 	// an existing register grow.
 	registerOverhead = 5 << 10
 
-	// MaxGrowth is the most bytes that one command can add to the state.
+	// MaxGrowth is the maximum number of bytes that one command can add to the state.
 	MaxGrowth = waiterOverhead + MaxNameLen + MaxHolderLen + MaxRequestIDLen + MaxValueLen
 )
 
@@ -45,42 +46,42 @@ func lengths(fields ...string) (sum int64) {
 	return sum
 }
 
-// Usage is what a state contains, or what a command adds to it.
+// Usage measures the contents of a table, or the amount that a command adds to them.
 type Usage struct {
 	Leases, Waiters, Registers int
-	Bytes                      int64 // estimated memory of all three
+	Bytes                      int64 // estimated memory of the leases, waiters and registers
 }
 
-// Usage returns what the table contains.
+// Usage returns the current usage of the table.
 func (t *Table) Usage() Usage {
 	return Usage{t.Len(), t.Waiters(), t.Registers(), t.bytes + t.waiters.bytes}
 }
 
-// growth returns what c would add to the table if it were applied now. What c would remove is not
-// reported, so no field is negative.
-func (t *Table) growth(c Command) (more Usage) {
+// growth returns how much c would increase the usage if it were applied now. Decreases are not
+// reported, so no field of the result is negative.
+func (t *Table) growth(c Command) (added Usage) {
 	switch c := c.(type) {
 	case Acquire:
 		l, fields := t.Get(c.Name), lengths(c.Name, c.Holder, c.RequestID, c.Value)
 		switch newLease, newWaiter := t.Adds(c); {
 		case newLease:
-			more = Usage{Leases: 1, Bytes: leaseOverhead + fields}
+			added = Usage{Leases: 1, Bytes: leaseOverhead + fields}
 		case newWaiter:
-			more = Usage{Waiters: 1, Bytes: waiterOverhead + fields}
-		case c.reclaims(l) && !t.knows(c):
-			more.Bytes = leaseOverhead + fields - l.size()
+			added = Usage{Waiters: 1, Bytes: waiterOverhead + fields}
+		case c.reclaims(l) && !t.isRetry(c):
+			added.Bytes = leaseOverhead + fields - l.size()
 		}
 	case Renew:
 		if l := t.Get(c.Name); c.Value != nil && l.authorize(c.Holder, c.Token) == nil {
-			more.Bytes = lengths(*c.Value) - lengths(l.Grant.Value)
+			added.Bytes = lengths(*c.Value) - lengths(l.Grant.Value)
 		}
 	case Write:
 		old := t.Register(c.Register)
 		if old == nil {
-			more.Registers = 1
+			added.Registers = 1
 		}
-		more.Bytes = c.outcome(t, Entry{}).Register.size() - old.size()
+		added.Bytes = c.outcome(t, Entry{}).Register.size() - old.size()
 	}
-	more.Bytes = max(more.Bytes, 0)
-	return more
+	added.Bytes = max(added.Bytes, 0)
+	return added
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Snapshot is the state of a table at one index. It shares its records with the
-// table, which never changes a record in place, and is safe to read while the
-// table moves on.
+// Snapshot is the state of a table at one log index. It shares its records with the table, which
+// never modifies a record in place. A Snapshot is therefore safe to read while the table applies
+// further entries.
 type Snapshot struct {
 	Header
 	leases    *leaseTree
@@ -18,21 +18,21 @@ type Snapshot struct {
 	ended     [EndedKept]*Ended
 }
 
-// Header is the part of the state that is not a list.
+// Header contains the parts of the state that are not lists of records.
 type Header struct {
 	Applied   Entry
 	ClusterID string
 	Leader    Lead
 	LeadEntry Entry
-	EndedEver uint64 // grants that ever ended
+	EndedEver uint64 // total number of grants that have ended
 	Leases    int    // number of leases that are not free
 	Waiters   int    // number of waiters in all queues
 	Registers int
-	Hash      uint64 // of the whole state
+	Hash      uint64 // hash of the whole state
 }
 
-// Snapshot returns an immutable view of the state. It takes constant time, however many leases there
-// are: the trees are shared and copied where they are written to later.
+// Snapshot returns an immutable view of the state. It takes constant time regardless of the number
+// of leases, because the trees are shared and their nodes are copied only when they are modified.
 func (t *Table) Snapshot() *Snapshot {
 	return &Snapshot{
 		Header: Header{
@@ -48,29 +48,29 @@ func (t *Table) Snapshot() *Snapshot {
 	}
 }
 
-// All iterates over the leases in the order of their names.
+// All iterates over the leases in name order.
 func (s *Snapshot) All() iter.Seq[*Lease] { return ascend(s.leases, "") }
 
-// Get returns the lease of that name, nil if it was free.
+// Get returns the named lease, or nil if the lease was free.
 func (s *Snapshot) Get(name string) *Lease {
 	l, _ := s.leases.Get(name)
 	return l.Lease
 }
 
-// AllWaiters iterates over the waiters in the order of the names of their leases,
-// and of their places.
+// AllWaiters iterates over all waiters, ordered by lease name and then by queue position.
 func (s *Snapshot) AllWaiters() iter.Seq[*Waiter] { return allWaiters(s.waiters) }
 
-// AllRegisters iterates over the registers in the order of their names.
+// AllRegisters iterates over the registers in name order.
 func (s *Snapshot) AllRegisters() iter.Seq[*Register] { return allRegisters(s.registers) }
 
-// Ended iterates over the ended grants that are still known, oldest first.
+// Ended iterates over the ended grants that the table remembered, oldest first.
 func (s *Snapshot) Ended() iter.Seq[*Ended] {
 	ring := endedRing{slots: s.ended, count: s.EndedEver}
 	return ring.all()
 }
 
-// Parts are the lists of a snapshot, in its order.
+// Parts contains the lists of records in a snapshot. [Restore] reads the lists in the order of
+// these fields, so they can all come from one stream.
 type Parts struct {
 	Leases    iter.Seq[*Lease]
 	Waiters   iter.Seq[*Waiter]
@@ -78,23 +78,23 @@ type Parts struct {
 	Ended     iter.Seq[*Ended]
 }
 
-// Parts returns the lists of the snapshot.
+// Parts returns the lists of records in the snapshot.
 func (s *Snapshot) Parts() Parts {
 	return Parts{s.All(), s.AllWaiters(), s.AllRegisters(), s.Ended()}
 }
 
-// Restore builds the table that a snapshot was taken of. It fails if the parts
-// do not add up to the hash in the header, or are not in order.
+// Restore rebuilds a table from the header and the records of a snapshot. It fails if the records
+// are out of order or do not match the counts and the hash in the header.
 func Restore(h Header, p Parts) (*Table, error) {
 	t := &Table{clusterID: h.ClusterID, leader: h.Leader, leadEntry: h.LeadEntry, applied: h.Applied}
-	for _, part := range []error{
+	for _, err := range []error{
 		t.restoreLeases(h, p.Leases),
 		t.restoreWaiters(h, p.Waiters),
 		t.restoreRegisters(h, p.Registers),
 		t.restoreEnded(h, p.Ended),
 	} {
-		if part != nil {
-			return nil, part
+		if err != nil {
+			return nil, err
 		}
 	}
 	if got := t.Hash(); got != h.Hash {
@@ -115,17 +115,17 @@ func (t *Table) restoreLeases(h Header, leases iter.Seq[*Lease]) error {
 	return checkCount("leases", t.Len(), h.Leases)
 }
 
-// restoreWaiters also compares the waiters of each lease with the number that the
-// lease has.
+// restoreWaiters adds the waiters to the table, and verifies that the length of each queue equals
+// [Lease.Waiters].
 func (t *Table) restoreWaiters(h Header, waiters iter.Seq[*Waiter]) error {
-	last, ofName := &Waiter{}, 0
+	last, queueLen := &Waiter{}, 0
 	check := func() error {
-		if l := t.Get(last.Name); l != nil && l.Waiters != ofName {
-			return fmt.Errorf("lease %q has %d waiters, expected %d", last.Name, ofName, l.Waiters)
+		if l := t.Get(last.Name); l != nil && l.Waiters != queueLen {
+			return fmt.Errorf("lease %q has %d waiters, expected %d", last.Name, queueLen, l.Waiters)
 		}
 		return nil
 	}
-	inQueues := 0
+	total := 0
 	for w := range waiters {
 		if w.Name < last.Name || w.Name == last.Name && w.Place <= last.Place || t.Get(w.Name) == nil {
 			return fmt.Errorf("the waiter queued at index %d is out of order, or waits for a free lease", w.Place)
@@ -134,10 +134,10 @@ func (t *Table) restoreWaiters(h Header, waiters iter.Seq[*Waiter]) error {
 			if err := check(); err != nil {
 				return err
 			}
-			ofName = 0
+			queueLen = 0
 		}
 		last = w
-		ofName++
+		queueLen++
 		t.waiters.add(w)
 		t.hash.add(w)
 	}
@@ -145,9 +145,9 @@ func (t *Table) restoreWaiters(h Header, waiters iter.Seq[*Waiter]) error {
 		return err
 	}
 	for l := range t.Ascend("") {
-		inQueues += l.Waiters
+		total += l.Waiters
 	}
-	if err := checkCount("waiters", t.Waiters(), inQueues); err != nil {
+	if err := checkCount("waiters", t.Waiters(), total); err != nil {
 		return err
 	}
 	return checkCount("waiters", t.Waiters(), h.Waiters)
@@ -170,8 +170,8 @@ func (t *Table) restoreEnded(h Header, ended iter.Seq[*Ended]) error {
 	t.ended.count = h.EndedEver - kept
 	last := uint64(0)
 	for e := range ended {
-		// The hash is a sum and does not see the order, but the order decides
-		// which end is forgotten next.
+		// The state hash is a sum and cannot detect a wrong order. The order matters, because it
+		// determines which record the ring overwrites next.
 		if e.Index <= last {
 			return fmt.Errorf("the grant of token %d, which ended at index %d, is out of order", e.Token, e.Index)
 		}
@@ -181,9 +181,9 @@ func (t *Table) restoreEnded(h Header, ended iter.Seq[*Ended]) error {
 	return checkCount("ended grants", int(t.ended.count), int(h.EndedEver))
 }
 
-func checkCount(what string, got, due int) error {
-	if got != due {
-		return fmt.Errorf("found %d %s, expected %d", got, what, due)
+func checkCount(what string, got, want int) error {
+	if got != want {
+		return fmt.Errorf("found %d %s, expected %d", got, what, want)
 	}
 	return nil
 }

@@ -9,58 +9,59 @@ import (
 // Result is the outcome of applying an entry.
 type Result struct {
 	Entry Entry
-	// Err is nil if the entry did what was asked, else one of the refusals.
+	// Err is nil if the command succeeded. Otherwise it is one of the refusals in errors.go.
 	Err error
-	// Name of the lease that the command was about; empty for [Lead], [RenewMany] and
+	// Name is the lease that the command refers to. It is empty for [Lead], [RenewMany] and
 	// [Write].
 	Name string
-	// Lease is the state of that lease after the entry, nil if it is free.
+	// Lease is the state of the lease after the entry, or nil if the lease is free.
 	Lease *Lease
-	// Waiter is the place that an Acquire has in the queue, if it was not granted,
-	// or the one that an Abandon gave up. Else nil.
+	// Waiter is the waiter of an [Acquire] that is queued, or the waiter that an [Abandon] removed.
+	// Otherwise it is nil.
 	Waiter *Waiter
-	// Replayed reports whether the Acquire repeated an older request, whose grant is in
-	// Lease or whose place is in Waiter.
+	// Replayed reports whether an [Acquire] was a retry of an earlier request. Lease then contains
+	// the grant of that request, or Waiter contains its queue position.
 	Replayed bool
-	// Already reports whether the Release or Revoke repeated an older one.
+	// Already reports whether a [Release] or [Revoke] was a retry of one that had succeeded.
 	Already bool
-	// Ended is the grant that this entry ended or, in a refusal and a repeated
-	// release, the ended grant that explains it. Nil if there is none.
+	// Ended is the grant that this entry ended. For a refusal or a retry, it is the ended grant
+	// that explains the result. It is nil if there is no such grant.
 	Ended *Ended
 	// Register is the state of the register after a [Write].
 	Register *Register
-	// Each is the result of every renewal of a [RenewMany], in order. Their events
-	// are in Events as well.
+	// Each contains the result of every renewal of a [RenewMany], in order. The events of these
+	// results also appear in Events.
 	Each []Result
-	// Events are what happened, in order.
+	// Events lists the effects of the entry, in order.
 	Events []Event
 }
 
-// Table is the replicated state. It is not safe for concurrent use: its owner
-// applies entries one at a time and keeps readers out meanwhile. A [Snapshot]
-// may be read at any time.
+// Table is the replicated state. The zero value is an empty table.
 //
-// The records are in copy-on-write B-trees. They keep the order of the names, which lists and
-// reproducible snapshots need, and a snapshot of the table copies only the roots.
+// A Table is not safe for concurrent use: its owner must apply entries one at a time and block
+// readers while doing so. A [Snapshot] may be read at any time.
+//
+// The records are stored in copy-on-write B-trees. The trees keep the names sorted, which listings
+// and reproducible snapshots require, and taking a snapshot copies only their roots.
 type Table struct {
 	leases    leaseTree
-	held      int // of them
+	held      int // number of leases that are held
 	waiters   waitQueue
 	registers btree.Map[string, *Register]
 	ended     endedRing
 	requests  requestIndex
-	bytes     int64 // size of the leases and registers; see size.go
+	bytes     int64 // estimated size of the leases and registers; see size.go
 
 	clusterID string
-	leader    Lead  // the latest
-	leadEntry Entry // its entry
-	applied   Entry // the latest entry
+	leader    Lead  // the latest Lead command
+	leadEntry Entry // the entry that contained the latest Lead command
+	applied   Entry // the last applied entry
 
 	hash stateHash
 }
 
-// Apply carries out one entry of the log. Entries come in the order of their
-// indexes; a command never fails except by a refusal in the Result.
+// Apply applies command c of log entry e. The caller must apply entries in index order. A command
+// can fail only by being refused, which [Result.Err] reports.
 func (t *Table) Apply(e Entry, c Command) Result {
 	r := c.apply(t, e)
 	r.Entry = e
@@ -68,57 +69,55 @@ func (t *Table) Apply(e Entry, c Command) Result {
 	return r
 }
 
-// Applied is the entry that was applied last.
+// Applied returns the last applied entry.
 func (t *Table) Applied() Entry { return t.applied }
 
-// ClusterID is the identity of the cluster, empty before the first [Lead].
+// ClusterID returns the cluster ID, which is empty before the first [Lead] is applied.
 func (t *Table) ClusterID() string { return t.clusterID }
 
-// Leader is the latest [Lead] and the entry it stood in.
+// Leader returns the latest [Lead] command and the entry that contained it.
 func (t *Table) Leader() (Lead, Entry) { return t.leader, t.leadEntry }
 
-// Len is the number of leases that are not free.
+// Len returns the number of leases that are held or cooling.
 func (t *Table) Len() int { return t.leases.Len() }
 
-// Held is the number of leases that are held; the others of Len are cooling.
+// Held returns the number of leases that are held.
 func (t *Table) Held() int { return t.held }
 
-// Waiters is the number of waiters in all queues.
+// Waiters returns the total number of waiters in all queues.
 func (t *Table) Waiters() int { return t.waiters.byPlace.Len() }
 
-// Waiting returns the waiter of that request, nil if it is in no queue.
+// Waiting returns the waiter of the given request, or nil if the request is not queued.
 func (t *Table) Waiting(name, holder, requestID string) *Waiter {
 	return t.waiters.find(request{name, holder, requestID})
 }
 
-// WaitersOf iterates over the waiters of a lease, first in the queue first.
+// WaitersOf iterates over the waiters of a lease in queue order.
 func (t *Table) WaitersOf(name string) iter.Seq[*Waiter] {
 	return waitersOf(&t.waiters.byPlace, name)
 }
 
-// AllWaiters iterates over the waiters in the order of the names of their leases,
-// and of their places.
+// AllWaiters iterates over all waiters, ordered by lease name and then by queue position.
 func (t *Table) AllWaiters() iter.Seq[*Waiter] { return allWaiters(&t.waiters.byPlace) }
 
-// Get returns the lease of that name, nil if it is free. The caller must not
-// change it.
+// Get returns the named lease, or nil if the lease is free. The caller must not modify the result.
 func (t *Table) Get(name string) *Lease {
 	l, _ := t.leases.Get(name)
 	return l.Lease
 }
 
-// LastEnded returns how the latest ended grant of that name ended, nil if the
-// table no longer knows.
+// LastEnded returns the most recently ended grant of the named lease, or nil if the table does not
+// remember any.
 func (t *Table) LastEnded(name string) *Ended { return t.ended.byName(name) }
 
-// Ascend iterates over the leases in the order of their names, from the first
-// one not less than from.
+// Ascend iterates over the leases in name order, starting at the first name that is greater than or
+// equal to from.
 func (t *Table) Ascend(from string) iter.Seq[*Lease] {
 	return ascend(&t.leases, from)
 }
 
-// leaseTree holds leases by name, each with its hash, which is needed again when
-// the lease is changed.
+// leaseTree maps names to leases. It caches the hash of each lease, because that hash must be
+// subtracted from the state hash when the lease changes.
 type leaseTree = btree.Map[string, hashedLease]
 
 type hashedLease struct {
@@ -132,10 +131,11 @@ func ascend(leases *leaseTree, from string) iter.Seq[*Lease] {
 	}
 }
 
-// Ended iterates over the ended grants that are still known, oldest first.
+// Ended iterates over the ended grants that the table remembers, oldest first.
 func (t *Table) Ended() iter.Seq[*Ended] { return t.ended.all() }
 
-// put stores a lease, or removes it if it is free.
+// put stores l, or removes it from the table if it is free. It also updates the state hash, the
+// counters and the request index.
 func (t *Table) put(l *Lease) {
 	var old, updated hashedLease
 	if l.State() == Free {

@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Dialect says which SQL a database understands. Its zero value is none, so that
-// it cannot be forgotten.
+// Dialect selects the SQL syntax of a database. The zero value is invalid, so that a caller who
+// forgets to set it gets an error.
 type Dialect int
 
-// The databases that are known.
+// The supported databases.
 const (
 	PostgreSQL Dialect = iota + 1
 	SQLite
@@ -25,7 +25,7 @@ func (d Dialect) String() string {
 	return fmt.Sprintf("Dialect(%d)", int(d))
 }
 
-// validate tells of a Dialect that is none.
+// validate returns an error unless d is a supported dialect.
 func (d Dialect) validate() error {
 	if d != PostgreSQL && d != SQLite {
 		return fmt.Errorf("sqlfence: %v is not a dialect; use PostgreSQL or SQLite", d)
@@ -57,25 +57,30 @@ END IF;
 END $$`
 }
 
-// defaultMarks is the name of the table of marks unless [Fence.Table] is set.
+// defaultMarks is the name of the table of marks unless [Fence.Table] is set. Do not change it:
+// existing databases keep their marks in this table.
 const defaultMarks = "fence"
 
-// createMarks returns the statement that creates a table of marks. The name is inserted as it is.
+// createMarks returns the statement that creates a table of marks. It does not quote the table
+// name.
+//
+// Do not change the text of the statement, including its SQL comments. SQLite stores the text
+// verbatim in the schema of the user's database, where migration tools may compare it.
 func (d Dialect) createMarks(table string) string {
-	integer, instant := "bigint", "timestamptz"
+	integer, timestamp := "bigint", "timestamptz"
 	if d == SQLite {
-		integer, instant = "integer", "text"
+		integer, timestamp = "integer", "text"
 	}
 	return fmt.Sprintf(`CREATE TABLE IF NOT EXISTS %s (
   resource   text PRIMARY KEY NOT NULL,
   token      %s NOT NULL CHECK (token >= 0), -- the highest that was accepted
   cluster_id text NOT NULL DEFAULT '',           -- that the token is from, '' if nobody said
   updated_at %s NOT NULL                -- for people to read, never compared
-)`, table, integer, instant)
+)`, table, integer, timestamp)
 }
 
-// arg is the place of an argument. SQLite takes $1 for a name, and counts names in
-// the order in which they appear; ?1 is a number.
+// arg returns the placeholder for the nth argument. SQLite needs ?1, because it treats $1 as a
+// named parameter and numbers named parameters in order of appearance.
 func (d Dialect) arg(n int) string {
 	if d == SQLite {
 		return fmt.Sprintf("?%d", n)
@@ -83,17 +88,18 @@ func (d Dialect) arg(n int) string {
 	return fmt.Sprintf("$%d", n)
 }
 
-// now is the time for people to read.
-func (d Dialect) now() string {
+// displayTime returns a SQL expression for the current time. The value is only displayed, never compared.
+func (d Dialect) displayTime() string {
 	if d == SQLite {
 		return "strftime('%Y-%m-%dT%H:%M:%fZ', 'now')"
 	}
 	return "clock_timestamp()"
 }
 
-// quote makes an identifier of a name, which may have a schema before a dot. With most
-// drivers SQLite takes a "name" that no column has for a string, and a condition on it is
-// then true for every row; `name` is always a name.
+// quote quotes an identifier, which may have the form "schema.name".
+//
+// SQLite needs backticks. With most drivers, it treats a double-quoted name that matches no column
+// as a string literal, and a condition on a misspelled column could then be true for every row.
 func (d Dialect) quote(name string) string {
 	mark := `"`
 	if d == SQLite {

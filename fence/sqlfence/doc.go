@@ -1,6 +1,17 @@
-// Package sqlfence refuses stale writers in a database, inside of the transaction
-// that writes. It works on database/sql with PostgreSQL (9.5 or newer) and SQLite
-// (3.35 or newer), and brings no driver.
+// Package sqlfence checks fencing tokens in a SQL database, inside the transaction that writes the
+// data. It uses database/sql and supports PostgreSQL 9.5 or newer and SQLite 3.35 or newer. The
+// caller provides the driver.
+//
+// Read the documentation of package fence first, and then [Fence.Check] in fence.go. The main types
+// are:
+//
+//   - [Fence] checks a token against the mark of a resource, which is the highest token that the
+//     resource has seen. The marks are rows of a table that [Fence.CreateTable] defines.
+//   - [Items] lets workers claim the rows of a table as work items. Each claimed [Item] has its own
+//     fencing counter, so this kind of work needs no lease.
+//   - [Dialect] selects the database.
+//
+// # How the check works
 //
 //	transaction with token 33           row of the resource        transaction with token 34
 //	BEGIN                               token 33                   BEGIN
@@ -14,50 +25,42 @@
 //	  StaleError{33, 34} ◀───────────────── 33 < 34
 //	ROLLBACK
 //
-// The check is an update of the row of its resource, so the row stays locked until
-// the transaction ends, and what the transaction writes is seen together with the
-// mark or not at all. Between check and commit nobody else gets in. That is the
-// difference to a SELECT of the token followed by a write.
-//
-// Three nouns:
-//
-//   - a [Fence] checks tokens of leases against the table of marks
-//     ([Fence.CreateTable] creates it);
-//   - an [Item] is a row of a table of work that somebody has claimed ([Items]),
-//     with a fence of its own, for work that needs no lease at all;
-//   - a [Dialect] says which database it is.
+// The check updates the row of the resource, so the row stays locked until the transaction ends. No
+// other transaction can pass the check between this check and the commit, and the data and the mark
+// are committed atomically. A SELECT of the token followed by a write would not give this
+// guarantee.
 //
 // # Isolation levels
 //
-// What a check does when another transaction has the same resource:
+// If another transaction has checked the same resource and is still open, the result depends on the
+// database:
 //
-//	PostgreSQL, READ COMMITTED    waits for the other to end, then compares with what
-//	                              it has committed. Nothing fails.
-//	PostgreSQL, REPEATABLE READ   waits. If the other has committed: [ErrRetry], whatever
-//	and SERIALIZABLE              the tokens are, since this transaction may have read what
-//	                              is out of date by then.
-//	SQLite                        has one writer at a time. The check makes the transaction
-//	                              the writer, after waiting for busy_timeout; then: [ErrRetry].
+//   - PostgreSQL at READ COMMITTED waits for the other transaction to end, and then compares the
+//     token with the committed mark. No retry is needed.
+//   - PostgreSQL at REPEATABLE READ or SERIALIZABLE also waits. If the other transaction commits,
+//     the check returns [ErrRetry] regardless of the tokens, because this transaction may have read
+//     data that is now outdated.
+//   - SQLite allows one writer at a time, and the check makes the transaction a writer. It waits
+//     for up to busy_timeout and then returns [ErrRetry].
 //
-// With SQLite begin such transactions as writers (BEGIN IMMEDIATE; most drivers
-// call it _txlock=immediate) and set a busy_timeout. One that begins as a reader
-// and then checks is refused with [ErrRetry] at once, if anybody has written since
-// it read. Let the check be the first statement.
+// With SQLite, set a busy_timeout and start these transactions as writers (BEGIN IMMEDIATE, which
+// most drivers enable with _txlock=immediate). If a transaction starts as a reader and another
+// transaction writes after its first read, its check fails immediately with [ErrRetry]. Make the
+// check the first statement of the transaction.
 //
-// # A holder that is paused within its transaction
+// # A holder that is paused inside a transaction
 //
-// It keeps the row locked, and its successor waits. Nothing wrong is written, but
-// nothing at all either. So bound how long a transaction may idle: PostgreSQL ends it after
-// idle_in_transaction_session_timeout, a setting of the role or the connection
-// (5s is plenty for a transaction that only writes). SQLite has no such
-// thing: a process that is stopped while it is the writer stops all others until it
-// goes on or ends.
+// A paused holder keeps the row locked, so its successor has to wait. The data stays correct, but
+// no writer makes progress. Therefore, limit how long a transaction may be idle. In PostgreSQL, set
+// idle_in_transaction_session_timeout for the role or the connection; 5s is enough for a
+// transaction that only writes. SQLite has no such setting: a process that is paused while it is
+// the writer blocks all other writers until it resumes or exits.
 //
 // # Errors
 //
-// [InTx] runs a transaction again after ErrRetry. The same errors can come from
-// the caller's own statements and from COMMIT; [Retryable] knows them there too.
+// [InTx] retries a transaction after [ErrRetry]. The caller's own statements and COMMIT can fail
+// because of the same conflicts, and [Retryable] recognizes those errors too.
 //
-// SQLite can roll back a whole transaction when one statement fails, and then runs the
-// following statements unfenced. Return at the first error, or use [Dialect.Strict].
+// SQLite can roll back a whole transaction when one statement fails, and then runs the following
+// statements without fencing. Return at the first error, or use [Dialect.Strict].
 package sqlfence

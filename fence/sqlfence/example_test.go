@@ -11,14 +11,14 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// The token of the lease and the id of its cluster come with the grant. The check
-// is the first statement of the transaction that writes.
+// The grant provides the token and the cluster ID. The check is the first statement of the
+// transaction that writes.
 func ExampleFence_Check() {
 	var (
 		ctx       = context.Background()
 		db        *sql.DB // opened with the driver of your choice
-		token     uint64  // of the grant
-		clusterID string  // of the grant
+		token     uint64  // from the grant
+		clusterID string  // from the grant
 	)
 	marks := sqlfence.Fence{Dialect: sqlfence.PostgreSQL, ClusterID: clusterID}
 	err := sqlfence.InTx(ctx, db, nil, func(tx *sql.Tx) error {
@@ -29,11 +29,11 @@ func ExampleFence_Check() {
 		return err
 	})
 	if stale, ok := errors.AsType[*fence.StaleError](err); ok {
-		log.Print("stop: another has taken over with token ", stale.Highest)
+		log.Print("stop: a newer holder has written with token ", stale.Highest)
 	}
 }
 
-// A worker takes rows of a table, one after the other. No lease server is needed.
+// A worker claims a row of a table, processes it, and stores the result. No lease server is needed.
 func ExampleItems() {
 	var (
 		ctx = context.Background()
@@ -45,7 +45,7 @@ func ExampleItems() {
 		return
 	}
 	batch := claimed[0]
-	result := "…" // of work that stops at batch.Until
+	result := "…" // the result of the work, which must stop at batch.Until
 	err = sqlfence.InTx(ctx, db, nil, func(tx *sql.Tx) error {
 		if _, err := tx.ExecContext(ctx, "INSERT INTO result VALUES ($1, $2)", batch.Key, result); err != nil {
 			return err
@@ -53,6 +53,6 @@ func ExampleItems() {
 		return batches.Complete(ctx, tx, batch)
 	})
 	if errors.Is(err, sqlfence.ErrItemLost) {
-		log.Print("another has claimed it; nothing was written: ", err)
+		log.Print("the claim was lost, so nothing was written: ", err)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"leasehold/fence"
 )
 
-// MaxToken is the highest token that fits into a bigint. A cluster would have to
-// write a million entries a second for 290,000 years to get there.
+// MaxToken is the highest token that fits into a bigint. A cluster would have to commit a million
+// entries per second for 290,000 years to reach it.
 const MaxToken = math.MaxInt64
 
-// RangeError: the token does not fit into the database.
+// RangeError reports a token that is greater than [MaxToken].
 type RangeError struct {
 	Resource string
 	Token    uint64
@@ -24,7 +24,7 @@ func (e *RangeError) Error() string {
 	return fmt.Sprintf("token %d for resource %q does not fit into a bigint; the maximum is %d", e.Token, e.Resource, uint64(MaxToken))
 }
 
-// Check is [Fence.Check] for callers that do not say which cluster a token is from.
+// Check calls [Fence.Check] with the default table and without a cluster ID.
 func Check(ctx context.Context, tx *sql.Tx, d Dialect, resource string, token uint64) error {
 	return Fence{Dialect: d}.Check(ctx, tx, resource, token)
 }
@@ -32,9 +32,9 @@ func Check(ctx context.Context, tx *sql.Tx, d Dialect, resource string, token ui
 // Fence checks tokens against the table of marks.
 type Fence struct {
 	Dialect Dialect
-	// ClusterID is the cluster that the tokens are from. The first one that is
-	// named for a resource is pinned: from then on others are refused, and tokens
-	// that come without one too. "" compares only where nothing is pinned yet.
+	// ClusterID is the ID of the cluster that issued the tokens. The first cluster ID that a
+	// resource accepts is pinned: from then on, the resource refuses tokens with a different or
+	// empty cluster ID. An empty ClusterID therefore works only for resources that are not pinned.
 	ClusterID string
 	// Table is the table of marks, as "table" or "schema.table". Empty means "fence". All writers
 	// of a resource must use the same table, so on PostgreSQL include the schema: without it, the
@@ -59,18 +59,17 @@ func (f Fence) table() string {
 	return f.Dialect.quote(f.Table)
 }
 
-// Check admits a token that is no lower than the highest that the resource has
-// seen, remembers it, and keeps the resource locked until tx ends. Let it be the
-// first statement: what tx read before may be out of date. A transaction that checks
-// several resources does so in one order, the same everywhere, or it may meet
-// another halfway and have to be run again.
+// Check accepts and records a token that is at least the highest token the resource has seen, and
+// locks the resource until tx ends. It takes a transaction instead of a database because the check
+// protects nothing after its transaction has ended.
 //
-// It takes a transaction and not a database, because the check is worth nothing
-// once its transaction has ended.
+// Make Check the first statement of tx, because data that was read earlier may be outdated.
+// Transactions that check several resources should all check them in the same order. Otherwise they
+// can deadlock and have to be retried.
 //
-// Errors: [*fence.StaleError], [*fence.ClusterError], [fence.ErrToken] for 0,
-// [*RangeError], [ErrRetry] (roll back and run the whole transaction again, see
-// [InTx]), and those of the database. After any of them tx has to be rolled back.
+// Check can return a [*fence.StaleError], a [*fence.ClusterError], [fence.ErrToken] for token 0, a
+// [*RangeError], [ErrRetry] or a database error. After any error, the caller must roll back tx.
+// After ErrRetry, it should retry the whole transaction; see [InTx].
 func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
 	if err := f.Dialect.validate(); err != nil {
 		return err
@@ -82,30 +81,31 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 		return &RangeError{Resource: resource, Token: token}
 	}
 	var accepted int64
-	err := tx.QueryRowContext(ctx, f.raise(), resource, int64(token), f.ClusterID).Scan(&accepted)
+	err := tx.QueryRowContext(ctx, f.checkStatement(), resource, int64(token), f.ClusterID).Scan(&accepted)
 	if errors.Is(err, sql.ErrNoRows) {
 		return f.refusal(ctx, tx, resource, token)
 	}
-	return retry(err)
+	return wrapRetryable(err)
 }
 
-// raise is the statement that checks and remembers a token, and gives a row if it
-// was accepted. It updates the row even if the token is the one that is already
-// there: only an update makes a transaction of a higher isolation level, which
-// began earlier, fail when it comes to the same row. On a conflict PostgreSQL
-// locks the row before it looks at the condition, in its latest version.
-func (f Fence) raise() string {
+// checkStatement returns the statement that checks and records a token. The statement returns a row only if
+// it accepts the token.
+//
+// It updates the row even if the token equals the mark. At the higher isolation levels, only an
+// update makes a transaction that started earlier fail when it reaches the same row. On a conflict,
+// PostgreSQL locks the row first and then evaluates the condition on the latest version of the row.
+func (f Fence) checkStatement() string {
 	d := f.Dialect
 	return fmt.Sprintf(`INSERT INTO %s AS mark (resource, token, cluster_id, updated_at)
 VALUES (%s, %s, %s, %s)
 ON CONFLICT (resource) DO UPDATE
 SET token = excluded.token, cluster_id = excluded.cluster_id, updated_at = excluded.updated_at
 WHERE mark.token <= excluded.token AND mark.cluster_id IN ('', excluded.cluster_id)
-RETURNING token`, f.table(), d.arg(1), d.arg(2), d.arg(3), d.now())
+RETURNING token`, f.table(), d.arg(1), d.arg(2), d.arg(3), d.displayTime())
 }
 
-// refusal tells why a token was not accepted. The row is locked by the statement
-// that refused it, so it is still the same.
+// refusal reads the mark and returns an error that explains why the token was refused. The mark
+// cannot have changed, because the statement that refused the token has locked the row.
 func (f Fence) refusal(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
 	var highest int64
 	var pinned string
@@ -113,7 +113,7 @@ func (f Fence) refusal(ctx context.Context, tx *sql.Tx, resource string, token u
 	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
 	switch {
 	case err != nil:
-		return retry(fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err))
+		return wrapRetryable(fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err))
 	case pinned != "" && pinned != f.ClusterID:
 		return &fence.ClusterError{Resource: resource, ClusterID: f.ClusterID, Pinned: pinned}
 	}

@@ -9,30 +9,31 @@ import (
 	"time"
 )
 
-// Items is a table whose rows are pieces of work, each of which is to be done
-// once. A row is claimed for a time, with a fence that rises with each claim, and
-// completed only with the fence of the latest claim. So the row is its own lease:
-// work of this kind needs no lease server.
+// Items is a table in which each row is a work item that must be completed exactly once. A worker
+// claims a row for a limited time. Each claim increments the row's fence, a counter that works like
+// a fencing token, and only the claim with the latest fence can complete the row. Each row thus
+// acts as its own lease, and no lease server is needed.
 //
 // K is the Go type of the key, for example int64 or string.
 type Items[K any] struct {
 	Dialect Dialect
-	Table   string // with the columns of [Dialect.ItemColumns]; "schema.table" is possible
-	Key     string // the column that names a row, unique
+	Table   string // "table" or "schema.table"; needs the columns of [Dialect.ItemColumns]
+	Key     string // name of a unique column that identifies a row
 	// RandomFences makes the fences of each row start at a random number instead of 1. Set it in
 	// every worker if a new row can get the key of a deleted row, as it does with SQLite's integer
 	// PRIMARY KEY. Without it, claims of the two rows differ only by their owners.
 	RandomFences bool
 }
 
-// Item is a row that was claimed.
+// Item is a claim on one row of an [Items] table.
 type Item[K any] struct {
 	Key K
 	// Fence is the number of the claim: 1 for the first claim of this row, unless
 	// [Items.RandomFences] is set. It is not a lease token and cannot be compared with one.
 	Fence int64
-	// Until is when to stop. It is counted from before the claim was sent, on this
-	// machine's monotonic clock, and so comes before the database gives the row to another.
+	// Until is the time at which the worker must stop. It is measured on the local monotonic clock
+	// from before the claim was sent, so it passes before the database lets another worker claim
+	// the row.
 	Until time.Time
 
 	// owner distinguishes this claim from a claim with the same fence on a later row with the
@@ -40,17 +41,18 @@ type Item[K any] struct {
 	owner sql.NullString
 }
 
-// ErrItemLost: the item has been claimed by another, completed, or given back.
+// ErrItemLost means that a claim has ended: the row was claimed again, completed, released or
+// deleted.
 var ErrItemLost = errors.New("the claim has ended")
 
-// ItemError says of an item what became of it.
+// ItemError reports that a claim has ended, and describes the current state of the row.
 type ItemError struct {
 	Table string
 	Key   any
-	Fence int64 // of the claim that is over
-	Now   int64 // the latest one, 0 if the row is gone
-	Owner string
-	Done  bool
+	Fence int64  // fence of the claim that has ended
+	Now   int64  // current fence of the row, or 0 if the row no longer exists
+	Owner string // owner of the row's latest claim
+	Done  bool   // whether the row has been completed
 }
 
 func (e *ItemError) Error() string {
@@ -69,7 +71,7 @@ func (e *ItemError) Error() string {
 // Is makes errors.Is(err, ErrItemLost) true.
 func (e *ItemError) Is(target error) bool { return target == ErrItemLost }
 
-// Querier is what a statement can be run on: *sql.DB, *sql.Conn, *sql.Tx.
+// Querier runs SQL statements. *sql.DB, *sql.Conn and *sql.Tx implement it.
 type Querier interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
@@ -82,17 +84,19 @@ var (
 	_ Querier = (*sql.Tx)(nil)
 )
 
-// A random fence is above any fence that was counted from 1, and far enough below 2^53 to stay
-// exact in JSON.
+// A random fence is higher than any fence that was counted up from 1, and far enough below 2^53 to
+// be represented exactly as a JSON number.
 const (
 	minRandomFence   int64 = 1 << 32
 	randomFenceRange int64 = 1 << 52
 )
 
-// Claim takes up to limit rows that are neither completed nor claimed by somebody
-// whose time has not run out, for ttl by the clock of the database. None is no
-// error. Give it the database and not a transaction: others see the claim when
-// it is committed. Errors: [ErrRetry], and those of the database.
+// Claim claims up to limit rows that are not completed and have no unexpired claim. The new claims
+// last for ttl, measured on the database's clock. If no row is available, Claim returns no items
+// and no error.
+//
+// Pass a database instead of a transaction, because other workers see a claim only after it is
+// committed. Claim can return [ErrRetry] or a database error.
 func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.Duration, limit int) ([]Item[K], error) {
 	if err := t.validate(); err != nil {
 		return nil, err
@@ -105,38 +109,38 @@ func (t Items[K]) Claim(ctx context.Context, q Querier, owner string, ttl time.D
 	if t.RandomFences {
 		args = append(args, minRandomFence+rand.Int64N(randomFenceRange))
 	}
-	rows, err := q.QueryContext(ctx, t.claim(), args...)
+	rows, err := q.QueryContext(ctx, t.claimStatement(), args...)
 	if err != nil {
-		return nil, retry(err)
+		return nil, wrapRetryable(err)
 	}
 	defer rows.Close()
 	var items []Item[K]
 	for rows.Next() {
 		item := Item[K]{Until: until, owner: sql.NullString{String: owner, Valid: true}}
 		if err := rows.Scan(&item.Key, &item.Fence); err != nil {
-			return nil, retry(err)
+			return nil, wrapRetryable(err)
 		}
 		items = append(items, item)
 	}
 	if err := rows.Err(); err != nil {
-		return nil, retry(err)
+		return nil, wrapRetryable(err)
 	}
 	return items, nil
 }
 
-// Extend keeps a claim for ttl from now, and gives the item with its new Until. It
-// may come late, as long as nobody else has claimed the row. Errors:
-// [*ItemError], [ErrRetry], and those of the database.
+// Extend makes a claim last for ttl from now, and returns the item with its new Until. It succeeds
+// even after Until has passed, as long as no other worker has claimed the row. It can return an
+// [*ItemError], [ErrRetry] or a database error.
 //
-// The item is returned with an error too, so that the caller can retry or complete it. Its Until
-// is then the earlier of the old and the new time, since the statement may have taken effect.
-// After an [*ItemError] the claim has ended, and Until is zero.
+// Extend returns the item even with an error, so that the caller can retry or complete it. Until is
+// then the earlier of the old and the new time, because the statement may have taken effect. After
+// an [*ItemError] the claim has ended, and Until is zero.
 func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.Duration) (Item[K], error) {
 	if ttl < time.Millisecond {
 		return item, fmt.Errorf("sqlfence: cannot extend a claim for %v: the TTL must be at least 1ms", ttl)
 	}
 	until := time.Now().Add(ttl)
-	err := t.change(ctx, q, item, "lease_until = "+t.Dialect.after(4), millis(ttl))
+	err := t.change(ctx, q, item, "lease_until = "+t.Dialect.timeAfter(4), millis(ttl))
 	switch {
 	case errors.Is(err, ErrItemLost):
 		item.Until = time.Time{}
@@ -146,34 +150,38 @@ func (t Items[K]) Extend(ctx context.Context, q Querier, item Item[K], ttl time.
 	return item, err
 }
 
-// millis rounds up: the database must not give a row to another before [Item.Until].
-// The ttl is positive. Subtracting first avoids an overflow for the longest durations.
+// millis converts a positive ttl to milliseconds. It rounds up, because the claim must not expire
+// in the database before [Item.Until]. Subtracting first avoids an overflow for the longest
+// durations.
 func millis(ttl time.Duration) int64 { return (ttl - 1).Milliseconds() + 1 }
 
-// Complete marks an item as done if its claim is still the latest one, even if its
-// time is over. Give it the transaction that writes the result: then there is
-// one result, of the one that completed. Errors: [*ItemError] (roll back; if it has
-// Done and Now is the item's own Fence, an earlier call has completed it),
-// [ErrRetry], and those of the database.
+// Complete marks an item as done if its claim is still the latest claim of the row, even if Until
+// has passed. Pass the transaction that writes the result, so that only the worker that completes
+// the item stores a result.
+//
+// Complete can return an [*ItemError], [ErrRetry] or a database error. After an ItemError, roll
+// back the transaction. If its Done is true and its Now equals item.Fence, an earlier call with the
+// same claim has already completed the item.
 func (t Items[K]) Complete(ctx context.Context, q Querier, item Item[K]) error {
-	return t.change(ctx, q, item, "done_at = "+t.Dialect.instant())
+	return t.change(ctx, q, item, "done_at = "+t.Dialect.statementTime())
 }
 
-// Release gives an item back, to be claimed by anybody at once. Errors:
-// [*ItemError], [ErrRetry], and those of the database.
+// Release ends a claim, so that any worker can claim the row immediately. It can return an
+// [*ItemError], [ErrRetry] or a database error.
 func (t Items[K]) Release(ctx context.Context, q Querier, item Item[K]) error {
 	return t.change(ctx, q, item, "lease_until = NULL")
 }
 
-// change sets something in a row whose claim is the latest. One statement compares
-// and sets; PostgreSQL compares again after waiting for another's lock.
+// change applies the SQL assignment set to the row if item is its latest claim. A single statement
+// compares and updates the row. If PostgreSQL has to wait for a row lock, it repeats the comparison
+// afterwards.
 func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set string, args ...any) error {
 	if err := t.validate(); err != nil {
 		return err
 	}
-	result, err := q.ExecContext(ctx, t.set(set), append([]any{item.Key, item.Fence, item.owner}, args...)...)
+	result, err := q.ExecContext(ctx, t.updateStatement(set), append([]any{item.Key, item.Fence, item.owner}, args...)...)
 	if err != nil {
-		return retry(err)
+		return wrapRetryable(err)
 	}
 	changed, err := result.RowsAffected()
 	if err != nil || changed == 1 {
@@ -182,10 +190,11 @@ func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set strin
 	e := &ItemError{Table: t.Table, Key: item.Key, Fence: item.Fence}
 	err = q.QueryRowContext(ctx, t.selectState(), item.Key).Scan(&e.Now, &e.Owner, &e.Done)
 	if err != nil && !errors.Is(err, sql.ErrNoRows) {
-		return retry(err)
+		return wrapRetryable(err)
 	}
 	if e.Now == item.Fence && item.owner.Valid && e.Owner != item.owner.String {
-		// This is a later row with the same key. Its state would read as the result of this claim.
+		// The claimed row was deleted, and this is a new row with the same key. Do not report its
+		// state, which the caller would mistake for the outcome of its own claim.
 		e.Now, e.Owner, e.Done = 0, "", false
 	}
 	return e

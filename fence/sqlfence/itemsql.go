@@ -5,69 +5,71 @@ import (
 	"strings"
 )
 
-// ItemColumns returns the statements that make the rows of a table into items: four
-// columns and an index, one statement each.
+// ItemColumns returns the statements that prepare a table for use with [Items]. Four statements
+// each add a column, and the last creates an index.
 func (d Dialect) ItemColumns(table, key string) []string {
-	integer, instant, index, on := "bigint", "timestamptz", "", table
+	integer, timestamp, index, on := "bigint", "timestamptz", "", table
 	if d == SQLite {
-		integer, instant = "integer", "integer" // milliseconds since 1970
-		// It wants a name for the index, and the schema before that one alone.
+		integer, timestamp = "integer", "integer" // milliseconds since 1970
+		// SQLite requires an index name, and expects the schema on the index instead of the table.
 		index, on = d.quote(table+"_open"), table[strings.LastIndex(table, ".")+1:]
 	}
 	alter := "ALTER TABLE " + d.quote(table) + " ADD COLUMN "
 	return []string{
 		alter + "owner text NOT NULL DEFAULT ''",
-		alter + "lease_until " + instant, // null: not claimed
+		alter + "lease_until " + timestamp, // null: not claimed
 		alter + "fence " + integer + " NOT NULL DEFAULT 0",
-		alter + "done_at " + instant, // null: not completed
-		// So that a claim need not read what was completed long ago.
+		alter + "done_at " + timestamp, // null: not completed
+		// The partial index lets Claim skip completed rows without reading them.
 		fmt.Sprintf("CREATE INDEX %s ON %s (%s) WHERE done_at IS NULL", index, d.quote(on), d.quote(key)),
 	}
 }
 
-// instant is the present time in columns that are compared. Of the clocks of
-// PostgreSQL it is the one that stands still within a statement and moves between
-// those of a transaction: now() is the time at which the transaction began.
-func (d Dialect) instant() string {
+// statementTime returns a SQL expression for the current time, for columns that are compared.
+// PostgreSQL's statement_timestamp() is constant within a statement and advances between the
+// statements of a transaction, whereas now() stays at the start of the transaction.
+func (d Dialect) statementTime() string {
 	if d == SQLite {
 		return "CAST((julianday('now') - 2440587.5) * 86400000 AS integer)"
 	}
 	return "statement_timestamp()"
 }
 
-// after is the time as many milliseconds from now as an argument says.
-func (d Dialect) after(arg int) string {
+// timeAfter returns a SQL expression for the current time plus the milliseconds in the given argument.
+func (d Dialect) timeAfter(arg int) string {
 	if d == SQLite {
-		return d.instant() + " + " + d.arg(arg)
+		return d.statementTime() + " + " + d.arg(arg)
 	}
-	return fmt.Sprintf("%s + CAST(%s AS bigint) * interval '1 millisecond'", d.instant(), d.arg(arg))
+	return fmt.Sprintf("%s + CAST(%s AS bigint) * interval '1 millisecond'", d.statementTime(), d.arg(arg))
 }
 
-// over is the latest end of a claim that is over. SQLite cuts off parts of a millisecond, also when
-// the end is set, so there a claim is over 2 ms later.
-func (d Dialect) over() string {
+// expiryCutoff returns a SQL expression for a time such that a claim has expired if lease_until is
+// at or before it. SQLite truncates times to whole milliseconds, also when it sets lease_until, so
+// its cutoff is 2 ms in the past.
+func (d Dialect) expiryCutoff() string {
 	if d == SQLite {
-		return d.instant() + " - 2"
+		return d.statementTime() + " - 2"
 	}
-	return d.instant()
+	return d.statementTime()
 }
 
-// claim: the arguments are owner, milliseconds, limit and, with RandomFences, the first fence.
+// claimStatement returns the statement for Claim. Its arguments are the owner, the TTL in milliseconds, the
+// limit and, with RandomFences, the first fence.
 //
-// PostgreSQL passes over rows that another claim or completion has locked, so
-// claims do not wait for each other. The rows are chosen in a WITH, which runs once;
-// a subquery of the condition may run again for each row, and claim more than
-// the limit. SQLite has one writer at a time, so there is nothing to pass over.
-func (t Items[K]) claim() string {
+// PostgreSQL skips rows that another claim or completion has locked, so claims do not wait for each
+// other. A WITH query selects the rows because it runs only once. A subquery in the WHERE clause
+// could run again for each row and claim more rows than the limit. SQLite has only one writer at a
+// time, so it has no locked rows to skip.
+func (t Items[K]) claimStatement() string {
 	d, key, table := t.Dialect, t.Dialect.quote(t.Key), t.Dialect.quote(t.Table)
 	due := fmt.Sprintf(`SELECT %[1]s FROM %[2]s
   WHERE done_at IS NULL AND (lease_until IS NULL OR lease_until <= %[3]s)
-  ORDER BY %[1]s LIMIT %[4]s`, key, table, d.over(), d.arg(3))
+  ORDER BY %[1]s LIMIT %[4]s`, key, table, d.expiryCutoff(), d.arg(3))
 	next := "item.fence + 1"
 	if t.RandomFences {
 		next = fmt.Sprintf("CASE WHEN item.fence < %d THEN CAST(%s AS bigint) ELSE %s END", minRandomFence, d.arg(4), next)
 	}
-	set := fmt.Sprintf("owner = %s, lease_until = %s, fence = %s", d.arg(1), d.after(2), next)
+	set := fmt.Sprintf("owner = %s, lease_until = %s, fence = %s", d.arg(1), d.timeAfter(2), next)
 	if d == SQLite {
 		return fmt.Sprintf(`UPDATE %[2]s AS item SET %[4]s
 WHERE %[1]s IN (%[3]s)
@@ -79,16 +81,17 @@ FROM due WHERE item.%[1]s = due.%[1]s
 RETURNING item.%[1]s, item.fence`, key, table, due, set)
 }
 
-// set: the first arguments are key, fence and owner; a null owner matches any. A row that was
-// given back is not claimed by anybody.
-func (t Items[K]) set(change string) string {
+// updateStatement returns a statement that applies the assignment change to a claimed row. Its first arguments
+// are the key, the fence and the owner; a null owner matches any owner. The statement does not
+// match a row that was completed or released.
+func (t Items[K]) updateStatement(change string) string {
 	d := t.Dialect
 	return fmt.Sprintf(`UPDATE %s SET %s
 WHERE %s = %s AND fence = %s AND owner = COALESCE(%s, owner) AND done_at IS NULL AND lease_until IS NOT NULL`,
 		d.quote(t.Table), change, d.quote(t.Key), d.arg(1), d.arg(2), d.arg(3))
 }
 
-// selectState: the argument is the key.
+// selectState returns a query for the current state of a row. Its argument is the key.
 func (t Items[K]) selectState() string {
 	return fmt.Sprintf("SELECT fence, owner, done_at IS NOT NULL FROM %s WHERE %s = %s",
 		t.Dialect.quote(t.Table), t.Dialect.quote(t.Key), t.Dialect.arg(1))

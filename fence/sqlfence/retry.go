@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-// ErrRetry: the database has stopped the transaction because of others at the
-// same time. Nothing of it has happened. Roll back, and run it again from its
-// beginning, reads included.
+// ErrRetry means that the database aborted the transaction because of a conflict with a concurrent
+// transaction. The transaction had no effect. Roll it back and retry it from the beginning,
+// including its reads.
 var ErrRetry = errors.New("the transaction must be retried")
 
-// retry marks an error as ErrRetry if it is one.
-func retry(err error) error {
+// wrapRetryable wraps err in ErrRetry if it is retryable, and otherwise returns it unchanged.
+func wrapRetryable(err error) error {
 	if err == nil || errors.Is(err, ErrRetry) || !Retryable(err) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrRetry, err)
 }
 
-// Retryable reports whether an error of a statement or of a commit means that the
-// transaction did not happen and may succeed when it is run again. A connection
-// that broke during a commit is not of that kind: nobody knows what happened.
+// Retryable reports whether an error from a statement or a commit means that the transaction had no
+// effect and may succeed if it is retried. A connection failure during a commit is not retryable,
+// because the outcome is unknown.
 //
-// Drivers are known by what they share. Those for PostgreSQL (pgx, pq) tell the
-// SQLSTATE: 40001, serialization_failure, and 40P01, deadlock_detected. Those for
-// SQLite have different types and the texts of the library: SQLITE_BUSY and
-// SQLITE_LOCKED.
+// Retryable does not depend on a particular driver. The PostgreSQL drivers (pgx, pq) report a
+// SQLSTATE, and the retryable states are 40001 (serialization_failure) and 40P01
+// (deadlock_detected). The SQLite drivers have different error types, but they all include SQLite's
+// own messages for SQLITE_BUSY and SQLITE_LOCKED.
 func Retryable(err error) bool {
 	if err == nil {
 		return false
@@ -48,23 +48,24 @@ func Retryable(err error) bool {
 	return strings.Contains(text, "database is locked") || strings.Contains(text, "database table is locked")
 }
 
-// The pause between two runs of a transaction grows from the first to the second.
-// It is drawn from 0 up to that, so that those that collided part ways.
+// The backoff between attempts doubles from firstPause up to longestPause. The actual pause is a
+// random duration below the backoff, so that conflicting transactions do not retry at the same
+// time.
 const (
 	firstPause   = time.Millisecond
 	longestPause = 64 * time.Millisecond
 )
 
-// InTx runs do in a transaction and commits, or rolls back if do fails. While the
-// outcome is [Retryable] it runs do again, in a new transaction, until ctx ends.
-// So do may run several times, and must do nothing outside of its transaction.
-// On SQLite, do must return at the first error of a statement or use [Dialect.Strict].
+// InTx calls do in a transaction. It commits if do succeeds and rolls back otherwise. After a
+// [Retryable] error it retries in a new transaction, until ctx is done. Because do may run several
+// times, it must have no effects outside its transaction. On SQLite, do must return at the first
+// error of a statement or use [Dialect.Strict].
 //
-// Errors: those of do and of the database. One of a commit whose connection broke
-// leaves open whether the transaction has happened.
+// InTx returns the error from do or from the database. If the connection fails during the commit,
+// the transaction may or may not have been committed.
 func InTx(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.Tx) error) error {
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		err := once(ctx, db, options, do)
+		err := attemptTx(ctx, db, options, do)
 		if !Retryable(err) {
 			return err
 		}
@@ -78,7 +79,7 @@ func InTx(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.
 	}
 }
 
-func once(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.Tx) error) error {
+func attemptTx(ctx context.Context, db *sql.DB, options *sql.TxOptions, do func(*sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, options)
 	if err != nil {
 		return err

@@ -52,8 +52,8 @@ func (s *strictTx) QueryRowContext(ctx context.Context, query string, args ...an
 }
 
 // verifyLocked ends s.tx unless SQLite confirms that a transaction is open. SQL has no query for
-// that, but BEGIN fails with a fixed message inside a transaction. Outside of one it takes no lock,
-// and the rollback undoes it.
+// this, but BEGIN fails with a fixed message inside a transaction. Outside a transaction, BEGIN
+// succeeds without taking a lock, and the rollback undoes it.
 func (s *strictTx) verifyLocked(ctx context.Context) {
 	_, err := s.tx.ExecContext(context.WithoutCancel(ctx), "BEGIN")
 	if err == nil || !strings.Contains(err.Error(), "cannot start a transaction within a transaction") {
