@@ -4,9 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"leasehold/faults"
-	"leasehold/faults/lab"
 )
 
 // The lease clock runs on monotonic time, but only while this process
@@ -24,12 +21,11 @@ import (
 const (
 	clockTick    = 25 * time.Millisecond
 	clockMaxStep = 100 * time.Millisecond
-	forever      = 24 * time.Hour // how long to sleep while the clock stands still
 )
 
 // leaseClock measures the time of one leadership.
 type leaseClock struct {
-	lab     *lab.Injector       // whose faults it has, nil but in a lab
+	rate    clockRate
 	stalled func(time.Duration) // is told what is dropped; may be nil
 
 	mu      sync.Mutex
@@ -37,8 +33,8 @@ type leaseClock struct {
 	elapsed time.Duration // lease time at that reading
 }
 
-func newLeaseClock(injector *lab.Injector, stalled func(time.Duration)) *leaseClock {
-	return &leaseClock{lab: injector, stalled: stalled, read: time.Now()}
+func newLeaseClock(rate clockRate, stalled func(time.Duration)) *leaseClock {
+	return &leaseClock{rate: rate, stalled: stalled, read: time.Now()}
 }
 
 // Now returns the lease time since the clock was made.
@@ -54,21 +50,8 @@ func (c *leaseClock) Now() time.Duration {
 		step = clockMaxStep
 	}
 	c.read = now
-	c.elapsed += step * time.Duration(rate(c.lab)) / 100
+	c.elapsed += c.rate.toLease(step)
 	return c.elapsed
-}
-
-// monotonic returns how much monotonic time passes in so much lease time. They differ in
-// a lab only.
-func (c *leaseClock) monotonic(d time.Duration) time.Duration {
-	percent := time.Duration(rate(c.lab))
-	if percent == 100 {
-		return d
-	}
-	if percent == 0 {
-		return forever
-	}
-	return (min(d, forever)*100 + percent - 1) / percent
 }
 
 // run keeps the clock going until ctx ends.
@@ -85,15 +68,14 @@ func (c *leaseClock) run(ctx context.Context) {
 	}
 }
 
-// rate is how fast the lease clock of a lab runs, in percent of true time, 0 if it
-// stands still. Of several rates the latest counts.
-func rate(injector *lab.Injector) (percent int64) {
-	for range injector.On(faults.ClockStall) {
-		return 0
-	}
-	percent = 100
-	for a := range injector.On(faults.ClockRate) {
-		percent = a.Fault.Percent
-	}
-	return percent
+// clockRate converts durations between monotonic time and lease time.
+type clockRate interface {
+	toLease(monotonic time.Duration) time.Duration
+	toMonotonic(leaseTime time.Duration) time.Duration
 }
+
+// trueRate is the rate of a correct clock: lease time passes as fast as monotonic time.
+type trueRate struct{}
+
+func (trueRate) toLease(d time.Duration) time.Duration     { return d }
+func (trueRate) toMonotonic(d time.Duration) time.Duration { return d }

@@ -13,7 +13,7 @@ func TestLeaseClock_Exact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var dropped time.Duration
-		clock := newLeaseClock(nil, func(d time.Duration) { dropped += d })
+		clock := newLeaseClock(trueRate{}, func(d time.Duration) { dropped += d })
 		for _, step := range []time.Duration{0, 1, time.Millisecond, clockTick, clockMaxStep - 1, clockMaxStep, 3, 0} {
 			time.Sleep(step)
 			if got, want := clock.Now(), time.Since(start); got != want {
@@ -32,7 +32,7 @@ func TestLeaseClock_Run_Exact(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		start := time.Now()
-		clock := newLeaseClock(nil, nil)
+		clock := newLeaseClock(trueRate{}, nil)
 		go clock.run(ctx)
 		for range 5 {
 			time.Sleep(17*time.Minute + 13*time.Microsecond)
@@ -49,7 +49,7 @@ func TestLeaseClock_Run_Exact(t *testing.T) {
 func TestLeaseClock_Pause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dropped time.Duration
-		clock := newLeaseClock(nil, func(d time.Duration) { dropped += d })
+		clock := newLeaseClock(trueRate{}, func(d time.Duration) { dropped += d })
 		time.Sleep(10 * time.Millisecond)
 		clock.Now()
 		for _, pause := range []time.Duration{clockMaxStep + 1, time.Second, time.Hour} {

@@ -53,7 +53,7 @@ type Keeper struct {
 // it is nil. The clock calls stalled, unless that is nil, with the time that it does not count.
 func New(injector *lab.Injector, propose func(c lease.Command, done func(applied bool)), stalled func(time.Duration)) *Keeper {
 	return &Keeper{
-		clock: newLeaseClock(injector, stalled), propose: propose,
+		clock: newLeaseClock(rateFor(injector), stalled), propose: propose,
 		wakeup: make(chan struct{}, 1),
 		leases: make(map[string]*deadline),
 		waits:  make(map[requestKey]*wait),
@@ -195,17 +195,4 @@ func (k *Keeper) remainingLocked(l *lease.Lease, now time.Duration) time.Duratio
 		return 0 // it has ended
 	}
 	return min(max(d.at-now, 0), full)
-}
-
-// PlannedExpiries returns the expiries that are not due yet. It is for a lab, which proposes them
-// after the leadership has ended.
-func (k *Keeper) PlannedExpiries() (all []lease.Command) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, d := range k.leases {
-		if !d.cooling {
-			all = append(all, d.command(k.term))
-		}
-	}
-	return all
 }

@@ -68,7 +68,7 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 	for k.deadlines.Len() > 0 && k.inFlight < maxInFlight {
 		d := k.deadlines[0]
 		if d.key > now {
-			return nil, min(k.clock.monotonic(d.key-now), maxSleep)
+			return nil, min(k.clock.rate.toMonotonic(d.key-now), maxSleep)
 		}
 		if due := max(d.at, d.retryFrom); due > now { // it was renewed meanwhile
 			d.key = due
