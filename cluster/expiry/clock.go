@@ -6,55 +6,58 @@ import (
 	"time"
 )
 
-// The lease clock runs on monotonic time, but only while this process
-// demonstrably runs. A ticker reads it every clockTick; the time between two
-// readings counts up to clockMaxStep, and what is beyond is dropped, because
-// then the process was paused, starved or its machine was stopped. So a leader
-// that wakes up from a pause finds that its leases have hardly aged, and its
-// clients, whose renewals are waiting in the socket, get to renew first.
+// The lease clock follows monotonic time, but it counts only the time during which this process is
+// running. A ticker reads the clock every clockTick. A gap of more than clockMaxStep between two
+// readings means that the process was paused or starved of CPU, or that its machine was suspended.
+// The clock counts such a gap as clockMaxStep and drops the rest:
 //
 //	monotonic  ──┬──┬──┬─────── paused ───────┬──┬──
 //	lease clock ─┴──┴──┴─ at most clockMaxStep ─┴──┴──
 //
-// Each reading is both the check for a stall and the time that deadlines are
-// compared with. Two readings would leave a gap for a pause to hide in.
+// A leader that resumes after a pause therefore finds that its leases have hardly aged. The
+// renewals that are waiting in its sockets are processed before the leases expire. Dropping time is
+// safe, because it can only make an expiry later.
+//
+// A single reading of monotonic time both detects a pause and yields the time that is compared with
+// deadlines. With two separate readings, a pause between them would go undetected.
 const (
 	clockTick    = 25 * time.Millisecond
 	clockMaxStep = 100 * time.Millisecond
 )
 
-// leaseClock measures the time of one leadership.
+// leaseClock measures lease time for one leadership. It is safe for concurrent use.
 type leaseClock struct {
 	rate    clockRate
-	stalled func(time.Duration) // is told what is dropped; may be nil
+	stalled func(time.Duration) // called with the time dropped from a pause; may be nil
 
-	mu      sync.Mutex
-	read    time.Time     // monotonic
-	elapsed time.Duration // lease time at that reading
+	mu       sync.Mutex    // guards the fields below
+	lastRead time.Time     // monotonic time of the latest reading
+	elapsed  time.Duration // lease time at the latest reading
 }
 
 func newLeaseClock(rate clockRate, stalled func(time.Duration)) *leaseClock {
-	return &leaseClock{rate: rate, stalled: stalled, read: time.Now()}
+	return &leaseClock{rate: rate, stalled: stalled, lastRead: time.Now()}
 }
 
-// Now returns the lease time since the clock was made.
+// Now advances the clock and returns the lease time, which starts at 0 when the clock is created.
 func (c *leaseClock) Now() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	step := now.Sub(c.read)
+	step := now.Sub(c.lastRead)
 	if step > clockMaxStep {
 		if c.stalled != nil {
 			c.stalled(step - clockMaxStep)
 		}
 		step = clockMaxStep
 	}
-	c.read = now
+	c.lastRead = now
 	c.elapsed += c.rate.toLease(step)
 	return c.elapsed
 }
 
-// run keeps the clock going until ctx ends.
+// run reads the clock every clockTick until ctx ends, so that an idle period is not mistaken for a
+// pause.
 func (c *leaseClock) run(ctx context.Context) {
 	tick := time.NewTicker(clockTick)
 	defer tick.Stop()

@@ -9,18 +9,22 @@ import (
 	"leasehold/lease"
 )
 
-// Conn is one connection of a client that waits for a lease:
+// Conn represents one connection on which a client waits for a lease. Its methods are used in this
+// order:
 //
 //	Connect ──▶ the Acquire is proposed ──▶ AcquireDone ──▶ Done ──▶ Close
 type Conn struct {
 	keeper *Keeper
 	wait   *wait
-	until  time.Duration // it waits until that lease time
+	until  time.Duration // lease time at which this connection's wait time ends
 }
 
-// Connect adds a connection that is about to propose c and to wait. The caller calls
-// AcquireDone when the outcome of the entry is known, and Close when the connection has
-// ended. The error is the cause of ctx.
+// Connect registers a connection before the caller proposes c and waits for the grant. The caller
+// must call [Conn.AcquireDone] when the proposal has finished, and [Conn.Close] when the connection
+// has ended.
+//
+// If an Abandon of the same request is in flight, Connect first waits for its outcome. Connect
+// fails only if ctx ends during that wait, and then returns the cause of ctx.
 func (k *Keeper) Connect(ctx context.Context, c lease.Acquire) (*Conn, error) {
 	request := requestKey{c.Name, c.Holder, c.RequestID}
 	for {
@@ -43,15 +47,15 @@ func (k *Keeper) Connect(ctx context.Context, c lease.Acquire) (*Conn, error) {
 		conn := &Conn{keeper: k, wait: w, until: addTime(now, c.Wait)}
 		w.conns = append(w.conns, conn)
 		w.acquires++
-		w.waitForConns()
+		w.updateDeadline()
 		k.scheduleLocked(w)
 		k.mu.Unlock()
 		return conn, nil
 	}
 }
 
-// waitForConns makes the request wait until the latest time of its connections.
-func (w *wait) waitForConns() {
+// updateDeadline sets the deadline of the request to the latest end of its connections' wait times.
+func (w *wait) updateDeadline() {
 	last := slices.MaxFunc(w.conns, func(a, b *Conn) int { return cmp.Compare(a.until, b.until) })
 	w.deadline.at = last.until
 }
@@ -64,11 +68,11 @@ func (c *Conn) AcquireDone() {
 	c.keeper.scheduleLocked(c.wait)
 }
 
-// Done is closed when the request was granted or abandoned.
+// Done returns a channel that is closed when the request has been granted or abandoned.
 func (c *Conn) Done() <-chan struct{} { return c.wait.done }
 
-// Result returns that of the entry which granted or abandoned the request, once Done is
-// closed.
+// Result returns the result of the entry that granted or abandoned the request. Call it only after
+// the channel of [Conn.Done] is closed.
 func (c *Conn) Result() lease.Result { return c.wait.result }
 
 // IsOnly reports whether no other connection waits for the same request.
@@ -78,7 +82,7 @@ func (c *Conn) IsOnly() bool {
 	return len(c.wait.conns) == 1
 }
 
-// End is how a connection has ended.
+// End describes how a connection ended.
 type End string
 
 const (
@@ -86,8 +90,9 @@ const (
 	MayReturn End = "may return" // the client has received a response, and may retry
 )
 
-// Close takes the connection off its request. If the request is still queued and has no other
-// connection, how decides when it is abandoned. Call Close once.
+// Close removes the connection from its request. If the request is still queued and has no other
+// connection, it is abandoned: immediately for [HungUp], or after [WaitGrace] for [MayReturn]. Call
+// Close exactly once.
 func (c *Conn) Close(how End) {
 	k, w := c.keeper, c.wait
 	now := k.clock.Now()
@@ -97,7 +102,7 @@ func (c *Conn) Close(how End) {
 	w.conns = slices.Delete(w.conns, i, i+1)
 	switch {
 	case len(w.conns) > 0:
-		w.waitForConns()
+		w.updateDeadline()
 	case how == HungUp:
 		w.deadline.at = now
 	default:

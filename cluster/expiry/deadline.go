@@ -8,30 +8,35 @@ import (
 	"leasehold/lease"
 )
 
-// deadline is when the keeper has something to propose: the end of a grant or of a
-// lock delay, or that a request is abandoned.
+// deadline is the time at which the keeper proposes to end a grant, to end a lock delay, or to
+// remove a waiter from its queue. The keeper's mutex guards all fields.
 type deadline struct {
-	at time.Duration // lease time
-	// key orders the heap. A renewal moves only at, which is cheaper. So key may be too early,
-	// never too late; popDueLocked then puts the deadline back.
+	at time.Duration // lease time at which the deadline is due
+	// key is the time by which the heap is ordered. A renewal updates only the field at, which is
+	// cheaper than reordering the heap. So key may be earlier than the real deadline, but never
+	// later. When an outdated key is reached, popDueLocked corrects it.
 	key       time.Duration
-	heapIndex int      // notWatched if it is not in the heap
-	attempt   *attempt // under way, nil if none
-	retryFrom time.Duration
+	heapIndex int           // position in the heap, or notWatched
+	attempt   *attempt      // the proposal in flight, or nil
+	notBefore time.Duration // lease time before which Run does not propose the command
 
-	wait *wait // whose it is, nil for that of a lease
-	// What follows is of a lease.
-	name     string
-	cooling  bool   // a lock delay runs, else it is the TTL of a grant
-	token    uint64 // of the grant
-	version  uint64 // index of the entry that set it; older ones do not change it
-	renewals int    // in flight
-	heldBack bool   // due, but a renewal is in flight
+	wait *wait // the request that this deadline belongs to; nil if it belongs to a lease
+
+	// The remaining fields are used only if the deadline belongs to a lease.
+	name       string // name of the lease
+	cooling    bool   // true for the end of a lock delay, false for the end of a TTL
+	token      uint64 // fencing token of the grant; see tokenOf
+	startIndex uint64 // index of the log entry that started the timer
+	renewals   int    // number of renewals in flight
+	heldBack   bool   // the deadline is due, but waits for a renewal in flight
 }
 
+// notWatched is the heapIndex of a deadline that is not in the heap.
 const notWatched = -1
 
-// command returns what to propose when the deadline has passed.
+// command returns the command to propose when the deadline has passed. An Expire names the grant,
+// its latest renewal and the leader's term, so that the table can refuse the Expire if any of the
+// three has changed by the time it is applied.
 func (d *deadline) command(term uint64) lease.Command {
 	switch {
 	case d.wait != nil:
@@ -39,21 +44,21 @@ func (d *deadline) command(term uint64) lease.Command {
 	case d.cooling:
 		return lease.Reopen{Name: d.name, Token: d.token}
 	}
-	return lease.Expire{Name: d.name, Token: d.token, Renewal: d.version, Term: term}
+	return lease.Expire{Name: d.name, Token: d.token, Renewal: d.startIndex, Term: term}
 }
 
-// addTime returns the time d after now, or the last one there is.
+// addTime returns now + d, or the maximum duration if the sum would overflow.
 func addTime(now, d time.Duration) time.Duration { return now + min(d, math.MaxInt64-now) }
 
-// watchLocked adds d to the deadlines that are watched, and makes sure that it comes up no
-// later than d.at.
+// watchLocked adds d to the heap, or moves d forward in the heap if it is now due earlier. It wakes
+// Run if d is the earliest deadline.
 func (k *Keeper) watchLocked(d *deadline) {
-	at := max(d.at, d.retryFrom)
+	at := max(d.at, d.notBefore)
 	switch {
 	case d.heapIndex == notWatched:
 		d.key = at
 		heap.Push(&k.deadlines, d)
-	case at < d.key: // a shorter TTL
+	case at < d.key: // for example, a renewal has shortened the TTL
 		d.key = at
 		heap.Fix(&k.deadlines, d.heapIndex)
 	}
@@ -62,13 +67,14 @@ func (k *Keeper) watchLocked(d *deadline) {
 	}
 }
 
+// unwatchLocked removes d from the heap, if it is there.
 func (k *Keeper) unwatchLocked(d *deadline) {
 	if d.heapIndex != notWatched {
 		heap.Remove(&k.deadlines, d.heapIndex)
 	}
 }
 
-// deadlineHeap implements heap.Interface by key.
+// deadlineHeap is a min-heap of deadlines, ordered by key. It implements [heap.Interface].
 type deadlineHeap []*deadline
 
 func (h deadlineHeap) Len() int           { return len(h) }

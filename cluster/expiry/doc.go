@@ -1,15 +1,45 @@
-// Package expiry ends what has lasted long enough: grants that are not renewed, lock
-// delays, and requests that nobody waits for any more. etcd calls this part the lessor.
+// Package expiry runs the timers of the leader. It decides when a grant that was not renewed
+// expires, when a lock delay ends, and when a waiter whose client has left is removed from its
+// queue. (etcd calls this component the lessor.)
+//
+// The state machine has no clock, because every node must compute the same state from the log. So a
+// timer never changes a lease directly. When a deadline passes, the leader proposes a command, and
+// the lease table decides whether that command is still valid when it is applied:
 //
 //	entry applied ──▶ Keeper.Observe ──sets──▶ deadline ◀──compares── lease clock
 //	                                              │ has passed
 //	                                              ▼
 //	     entry applied ◀── Raft ◀── propose(Expire, Reopen or Abandon)
 //
-// Five nouns: the [Keeper] of a leadership watches deadlines; a deadline is when something
-// is to be proposed; the lease clock measures the time of one leadership; a wait is a request
-// for a lease that may have to queue; a [Conn] is one connection on which its client waits.
+// An expiry may be late, but it must never be early: the holder relies on its lease for the whole
+// TTL, so an early expiry could result in two holders. Whenever this package is in doubt, it waits
+// longer.
 //
-// Nothing ends by the clock. The keeper only proposes, and the state machine decides
-// whether what was proposed still applies.
+// # Terms
+//
+//   - A leadership is the period in which this node is the leader of one Raft term.
+//   - The [Keeper] owns all deadlines of one leadership. Each leadership has a new keeper.
+//   - Lease time is the time on the keeper's lease clock, which does not count pauses of the
+//     process.
+//   - A deadline is the lease time at which the keeper proposes a command. It is due once that time
+//     has been reached.
+//   - A lock delay is an optional period after an expiry or revocation during which the lease is
+//     not granted again. The lease is "cooling" during that period.
+//   - A wait is the keeper's record of an acquire request that may have to queue, and a [Conn] is
+//     one connection on which the client of that request waits for the response.
+//
+// # Where to start
+//
+// Follow one expiry:
+//
+//  1. [Keeper.Observe] (keeper.go) sees the log entry that grants or renews a lease, and sets the
+//     deadline to one TTL from now.
+//  2. [Keeper.Run] (propose.go) finds that the lease clock (clock.go) has reached the deadline, and
+//     proposes a [lease.Expire] (deadline.go).
+//  3. Raft commits the entry. The table ends the grant, unless it was renewed in the meantime.
+//  4. [Keeper.Observe] sees that result too. It removes the deadline, or sets a new deadline for
+//     the lock delay or for the next holder.
+//
+// Then read takeover.go for the start of a leadership, wait.go and conn.go for waiting requests,
+// and hold.go for leadership transfers.
 package expiry

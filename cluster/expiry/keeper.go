@@ -9,48 +9,60 @@ import (
 	"leasehold/lease"
 )
 
-// The keeper watches deadlines and proposes what they call for (propose.go):
+// The keeper proposes one of three commands when a deadline passes (propose.go):
 //
-//	a grant that is not renewed      Expire    its TTL after the last renewal
-//	a lock delay                     Reopen    the delay after the grant's end
-//	a waiter that nobody waits for   Abandon   see wait.go
+//	subject                   command   deadline
+//	a grant                   Expire    one TTL after the grant or its latest renewal
+//	a lock delay              Reopen    the length of the delay after the grant ended
+//	a waiter in a queue       Abandon   when its client no longer waits (wait.go)
 //
-// All of them count from when the entry that started them was applied here.
+// A TTL or lock delay counts from the moment at which this node applies the log entry that starts
+// it. A client counts its TTL from the moment at which it sent the request, which is earlier. So
+// the client considers its lease lost before the leader expires it.
 //
-// # Races, and who wins
+// # Races and their outcomes
 //
-//   - A renewal is in flight when the deadline passes. The expiry waits for its outcome (held
-//     back). A renewal that arrives after the deadline, but before the Expire is proposed, is
-//     still in time; one that arrives later is refused.
-//   - An Expire is in the log behind a renewal, or comes from an earlier term. The table refuses
-//     it.
-//   - An acquire arrives after the deadline. ProposeIfDue proposes the Expire (or Reopen) before
-//     it, so the acquire finds the lease free.
-//   - Leadership is lost. The keeper ends with it, and the next leader gives every lease its full
-//     TTL, and every lock delay its full time.
+//   - A renewal is in flight when the deadline passes. The keeper holds the expiry back until the
+//     outcome of the renewal is known. So a renewal that arrives after the deadline still succeeds
+//     if the Expire has not been proposed yet. A renewal that follows the Expire in the log is
+//     refused.
+//   - An Expire follows a renewal in the log, or was created in an earlier term. The table refuses
+//     the Expire, which names the renewal and the term for which the deadline was set.
+//   - An acquire arrives after the deadline, but before Run has noticed the deadline. ProposeIfDue
+//     proposes the Expire (or Reopen) first, so the old grant does not block the acquire.
+//   - The node loses its leadership. The keeper stops, and the next leader restarts every TTL and
+//     every lock delay at its full length (takeover.go).
 
-// Keeper watches deadlines for one leadership.
+// Keeper tracks the deadlines of one leadership and proposes a command for each deadline that
+// passes. It is safe for concurrent use.
+//
+// The leader runs [Keeper.RunClock] for the whole leadership. It calls [Keeper.Begin] when the
+// first entry of its term is applied, and then runs [Keeper.Arm] and [Keeper.Run] concurrently.
 type Keeper struct {
 	clock *leaseClock
-	// propose proposes a command and calls done when Raft is done with it. Applied is false if it
-	// did not get into the log, or nobody knows.
+	// propose submits a command to Raft; see New.
 	propose func(c lease.Command, done func(applied bool))
-	wakeup  chan struct{} // buffered 1: look at the deadlines again
+	wakeup  chan struct{} // tells Run to check the deadlines again; has a buffer of 1
 
-	mu        sync.Mutex // guards what follows
-	term      uint64     // 0 until it has begun
-	observed  uint64     // index of the last entry that the deadlines reflect
-	leases    map[string]*deadline
-	waits     map[requestKey]*wait
-	deadlines deadlineHeap // those that are watched
-	inFlight  int          // proposals without an outcome
+	mu        sync.Mutex           // guards the fields below, and every deadline and wait
+	term      uint64               // Raft term of the leadership; 0 until Begin is called
+	observed  uint64               // index of the last entry that the deadlines reflect
+	leases    map[string]*deadline // deadline of each grant or lock delay, by lease name
+	waits     map[requestKey]*wait // acquire requests that are queued or may have to queue
+	deadlines deadlineHeap         // the deadlines that Run watches, earliest first
+	inFlight  int                  // number of proposals whose outcome is not known yet
 	hold      expiryHold
 	takeover
 }
 
-// New returns a keeper that has not begun yet. It calls propose without holding a lock, and
-// propose calls done, as in [Keeper]. In a lab the injector makes the lease clock wrong; otherwise
-// it is nil. The clock calls stalled, unless that is nil, with the time that it does not count.
+// New returns a keeper, which ignores log entries until [Keeper.Begin] is called.
+//
+// The keeper calls propose, without holding a lock, to submit a command to Raft. The propose
+// function must call done exactly once. It passes true if the command was applied, even if the
+// table refused the command, and false if the proposal failed or its outcome is unknown.
+//
+// The injector supplies clock faults in lab mode, and is nil otherwise. If stalled is not nil, the
+// lease clock calls it after each pause of the process with the time that was not counted.
 func New(injector *lab.Injector, propose func(c lease.Command, done func(applied bool)), stalled func(time.Duration)) *Keeper {
 	return &Keeper{
 		clock: newLeaseClock(rateFor(injector), stalled), propose: propose,
@@ -60,11 +72,12 @@ func New(injector *lab.Injector, propose func(c lease.Command, done func(applied
 	}
 }
 
-// RunClock keeps the lease clock going until ctx ends.
+// RunClock keeps the lease clock running until ctx ends.
 func (k *Keeper) RunClock(ctx context.Context) { k.clock.run(ctx) }
 
-// Observe sets deadlines by what an entry did. It is called for every entry of the term, in
-// order, on Raft's FSM goroutine.
+// Observe updates the deadlines from the result of an applied log entry. It must be called for
+// every entry of the term, in log order. It runs on the goroutine on which Raft applies entries to
+// the state machine, so it must be fast.
 func (k *Keeper) Observe(r lease.Result) {
 	now := k.clock.Now()
 	k.mu.Lock()
@@ -74,18 +87,19 @@ func (k *Keeper) Observe(r lease.Result) {
 	}
 	k.observed = r.Entry.Index
 	k.observeLocked(r, now)
-	for _, one := range r.Each {
-		k.observeLocked(one, now)
+	for _, item := range r.Each { // an entry can concern several leases
+		k.observeLocked(item, now)
 	}
 }
 
+// observeLocked updates the deadline and the waits of the lease that a result concerns.
 func (k *Keeper) observeLocked(r lease.Result, now time.Duration) {
 	if r.Name == "" {
 		return
 	}
 	if r.Lease != nil {
 		k.armLocked(r.Lease, now)
-	} else {
+	} else { // the lease is free
 		if d := k.leases[r.Name]; d != nil {
 			k.removeLocked(d)
 		}
@@ -96,32 +110,34 @@ func (k *Keeper) observeLocked(r lease.Result, now time.Duration) {
 	k.observeWaitsLocked(r, now)
 }
 
-// armLocked sets the deadline of a lease from now, unless it has been set by the same
-// entry or a later one.
+// armLocked starts the timer of a grant or lock delay at the lease time now. It does nothing if the
+// timer was already started for the same log entry or a later entry.
 func (k *Keeper) armLocked(l *lease.Lease, now time.Duration) {
-	version, lasts := timerOf(l)
+	startIndex, duration := timerOf(l)
 	d := k.leases[l.Name]
 	if d == nil {
 		d = &deadline{name: l.Name, heapIndex: notWatched}
 		k.leases[l.Name] = d
-	} else if d.version >= version {
+	} else if d.startIndex >= startIndex {
 		return
 	}
-	d.version, d.cooling, d.token = version, l.Grant == nil, tokenOf(l)
-	d.at = addTime(now, lasts)
-	d.attempt, d.heldBack = nil, false // an attempt that is under way was at the old one
+	d.startIndex, d.cooling, d.token = startIndex, l.Grant == nil, tokenOf(l)
+	d.at = addTime(now, duration)
+	d.attempt, d.heldBack = nil, false // an attempt in flight belongs to the old deadline
 	k.watchLocked(d)
 }
 
-// timerOf returns how long a grant or a lock delay lasts, and which entry started it.
-func timerOf(l *lease.Lease) (version uint64, lasts time.Duration) {
+// timerOf returns the index of the log entry that started the lease's current TTL or lock delay,
+// and the full duration of that TTL or delay.
+func timerOf(l *lease.Lease) (startIndex uint64, duration time.Duration) {
 	if l.Grant != nil {
 		return l.Grant.Renewal, l.Grant.TTL
 	}
 	return l.Cooldown.Since, l.Cooldown.Delay
 }
 
-// tokenOf returns the token of a grant, or of the grant that a lock delay follows.
+// tokenOf returns the fencing token of the current grant or, during a lock delay, of the grant that
+// ended before the delay.
 func tokenOf(l *lease.Lease) uint64 {
 	if l.Grant != nil {
 		return l.Grant.Token
@@ -129,13 +145,15 @@ func tokenOf(l *lease.Lease) uint64 {
 	return l.Cooldown.Token
 }
 
+// removeLocked deletes the deadline of a lease.
 func (k *Keeper) removeLocked(d *deadline) {
 	delete(k.leases, d.name)
 	k.unwatchLocked(d)
 }
 
-// Renewing delays the expiry of grants while their renewals are in flight. The caller calls done
-// when the outcome is known, whatever it is.
+// Renewing holds back the expiry of the given grants while their renewals are in flight. The caller
+// calls Renewing before it proposes the renewals, and calls done when the proposal has finished,
+// whether or not it succeeded.
 func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -160,9 +178,9 @@ func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	}
 }
 
-// Remaining returns how long a grant or a lock delay has left, from 0 to its full time. Later
-// entries may have been applied since l was taken from the table, and Remaining takes them into
-// account: it returns 0 for a grant that has ended.
+// Remaining returns the time that is left of a grant or lock delay, between 0 and its full
+// duration. Later entries may have been applied since l was read from the table, and Remaining
+// takes them into account: it returns 0 for a grant that has ended.
 func (k *Keeper) Remaining(l *lease.Lease) time.Duration {
 	now := k.clock.Now()
 	k.mu.Lock()
@@ -170,7 +188,8 @@ func (k *Keeper) Remaining(l *lease.Lease) time.Duration {
 	return k.remainingLocked(l, now)
 }
 
-// RemainingEach is Remaining for the lease of each result, all at one time.
+// RemainingEach returns [Keeper.Remaining] for the lease of each result, using a single reading of
+// the clock.
 func (k *Keeper) RemainingEach(results []lease.Result) []time.Duration {
 	each := make([]time.Duration, len(results))
 	now := k.clock.Now()
@@ -186,13 +205,13 @@ func (k *Keeper) remainingLocked(l *lease.Lease, now time.Duration) time.Duratio
 	if l.State() == lease.Free {
 		return 0
 	}
-	version, full := timerOf(l)
-	if version > k.observed {
-		return full // Observe is about to start it
+	startIndex, full := timerOf(l)
+	if startIndex > k.observed {
+		return full // the entry is applied, but Observe has not started its timer yet
 	}
 	d := k.deadlineLocked(l.Name)
 	if d == nil || d.cooling != (l.Grant == nil) || d.token != tokenOf(l) {
-		return 0 // it has ended
+		return 0 // the grant or lock delay has ended
 	}
 	return min(max(d.at-now, 0), full)
 }

@@ -8,26 +8,30 @@ import (
 	"leasehold/lease"
 )
 
-// What the keeper does with a deadline:
+// A deadline goes through these states:
 //
-//	              ┌── renewed ───┐
-//	  an entry    ▼              │
-//	─ applied ─▶ watched ──due──▶ proposed ──applied──▶ over
-//	              │  ▲           │  ▲
-//	       due and│  │outcome    └──┘ proposal failed: again after
-//	     a renewal▼  │known            ProposalRetry
-//	    in flight: held back
+//	entry applied ──▶ watched ───── due ─────▶ proposed ── applied ──▶ removed
+//	                   │   ▲ ▲                    │
+//	        due, but a │   │ └── proposal failed ─┘
+//	        renewal is │   │     (retry after ProposalRetry)
+//	        in flight  │   │
+//	                   ▼   │ the renewal has finished
+//	                 held back
+//
+// Only a watched deadline is in the heap. When a renewal is applied, the deadline gets a new time
+// and returns to the state watched, whichever state it was in.
 const (
-	// maxInFlight bounds the keeper's proposals without an outcome. It is large
-	// enough to fill Raft's batches and small enough that an acquire queued behind
-	// them waits for a batch or two only.
+	// maxInFlight limits the number of proposals that Run has in flight. The limit is large enough
+	// to fill Raft's batches, and small enough that an acquire queued behind these proposals waits
+	// for only one or two batches.
 	maxInFlight = 512
-	maxSleep    = 50 * time.Millisecond
-	// ProposalRetry is how long to wait before a proposal that failed is repeated.
+	// maxSleep is the longest time that Run sleeps between two checks of the deadlines.
+	maxSleep = 50 * time.Millisecond
+	// ProposalRetry is the delay before a failed proposal is retried.
 	ProposalRetry = 50 * time.Millisecond
 )
 
-// Run proposes what falls due, until ctx ends.
+// Run proposes the command of each deadline that becomes due, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -43,9 +47,11 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-// proposeDue proposes everything that is due, up to maxInFlight, and returns how long to sleep.
-// It checks ctx each time, or it might never return: if Raft takes no more proposals and many
-// are due, the first are due again before the last has been tried.
+// proposeDue proposes the commands of all due deadlines, up to maxInFlight, and returns how long
+// Run should sleep.
+//
+// The loop must check ctx, or it might never end: if Raft rejects all proposals and many deadlines
+// are due, the first deadlines are ready for a retry before the last one has been attempted.
 func (k *Keeper) proposeDue(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
 		now := k.clock.Now()
@@ -62,26 +68,26 @@ func (k *Keeper) proposeDue(ctx context.Context) time.Duration {
 	return maxSleep
 }
 
-// popDueLocked returns the next deadline that has passed, which is then no longer watched. If
-// there is none, it returns how long to sleep.
+// popDueLocked removes the next due deadline from the heap and returns it. If no deadline can be
+// proposed now, it returns nil and the time to sleep.
 func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 	for k.deadlines.Len() > 0 && k.inFlight < maxInFlight {
 		d := k.deadlines[0]
 		if d.key > now {
 			return nil, min(k.clock.rate.toMonotonic(d.key-now), maxSleep)
 		}
-		if due := max(d.at, d.retryFrom); due > now { // it was renewed meanwhile
+		if due := max(d.at, d.notBefore); due > now { // the key is outdated, usually after a renewal
 			d.key = due
 			heap.Fix(&k.deadlines, 0)
 			continue
 		}
-		if k.hold.covers(d, now) {
-			d.retryFrom = now + ProposalRetry
+		if k.hold.covers(d, now) { // because of a leadership transfer; see hold.go
+			d.notBefore = now + ProposalRetry
 			continue
 		}
 		heap.Pop(&k.deadlines)
 		if d.renewals > 0 {
-			d.heldBack = true
+			d.heldBack = true // Renewing watches it again when the last renewal has finished
 			continue
 		}
 		return d, 0
@@ -89,9 +95,10 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 	return nil, maxSleep
 }
 
-// ProposeIfDue proposes the end of a grant or lock delay whose deadline has passed, so that it is
-// in the log before what the caller proposes next. If another goroutine is proposing it, it waits
-// for that.
+// ProposeIfDue proposes the end of the named lease's grant or lock delay if its deadline has
+// passed, so that this command precedes the caller's next proposal in the log. If another goroutine
+// is already proposing the command, ProposeIfDue waits until the command has been submitted. Like
+// [Keeper.Run], it proposes no expiry that is being held back.
 func (k *Keeper) ProposeIfDue(name string) {
 	now := k.clock.Now()
 	k.mu.Lock()
@@ -112,12 +119,12 @@ func (k *Keeper) ProposeIfDue(name string) {
 	k.send(a)
 }
 
-// attempt is one try at having the command of a deadline applied.
+// attempt is one proposal of a deadline's command. Each retry is a new attempt.
 type attempt struct {
 	command  lease.Command
 	deadline *deadline
-	sent     chan struct{} // closed when it is in the queue to Raft, or will never be
-	done     chan struct{} // closed when its outcome is known
+	sent     chan struct{} // closed when the command has been queued for Raft, or rejected
+	done     chan struct{} // closed when the proposal has finished
 }
 
 func (k *Keeper) newAttemptLocked(d *deadline) *attempt {
@@ -126,7 +133,8 @@ func (k *Keeper) newAttemptLocked(d *deadline) *attempt {
 	return d.attempt
 }
 
-// send proposes without the lock, since Raft may make the proposer wait.
+// send proposes the command of an attempt. The caller must not hold the keeper's mutex, because
+// proposing may block.
 func (k *Keeper) send(a *attempt) {
 	defer close(a.sent)
 	k.propose(a.command, func(applied bool) {
@@ -135,10 +143,10 @@ func (k *Keeper) send(a *attempt) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.inFlight--
-		if d := a.deadline; d.attempt == a { // else a renewal has moved the deadline
+		if d := a.deadline; d.attempt == a { // otherwise a later entry has reset the deadline
 			d.attempt = nil
 			if !applied {
-				d.retryFrom = now + ProposalRetry
+				d.notBefore = now + ProposalRetry
 			}
 			k.attemptDoneLocked(a, applied)
 		}
@@ -146,21 +154,22 @@ func (k *Keeper) send(a *attempt) {
 	})
 }
 
-// attemptDoneLocked repeats an attempt that failed. If its entry was applied, Observe has
-// seen what it did.
+// attemptDoneLocked handles the outcome of an attempt, and schedules a retry if the attempt failed.
+// If the entry was applied, Observe has already processed its result.
 func (k *Keeper) attemptDoneLocked(a *attempt, applied bool) {
 	d := a.deadline
 	switch {
 	case d.wait != nil:
 		k.abandonDoneLocked(d.wait, applied)
-	case k.leases[d.name] != d: // the lease has ended
-	case applied: // the table refused it, and Observe has set no newer deadline
+	case k.leases[d.name] != d: // Observe has already removed the deadline
+	case applied: // the table refused the command, and Observe has set no newer deadline
 		k.removeLocked(d)
 	default:
 		k.watchLocked(d)
 	}
 }
 
+// wake makes Run check the deadlines again. It never blocks.
 func (k *Keeper) wake() {
 	select {
 	case k.wakeup <- struct{}{}:

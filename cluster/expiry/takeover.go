@@ -10,52 +10,62 @@ import (
 
 // # Taking over from earlier leaders
 //
-// A node that has just been elected may still have to apply entries of earlier leaders. The
-// keeper ignores them. It begins with the state at the first entry of its own term (Begin), gives
-// every lease there its full time (Arm), and observes what follows.
+// Deadlines are not replicated, and the clocks of different nodes cannot be compared. A new leader
+// therefore does not know how much of a TTL or lock delay has passed. It restarts every timer at
+// its full duration, which can make an expiry late but never early.
 //
-// With very many leases it takes a while to set all deadlines. Requests are served meanwhile: the
-// deadline of a lease that a request is about is set at once.
+// A newly elected leader may still have to apply entries of earlier terms, and the keeper ignores
+// those entries. Begin receives the state as of the first entry of the new term. Arm sets a
+// deadline for every lease in that state (the inherited leases), and Observe handles all later
+// entries.
+//
+// With many leases Arm takes a while, and the leader serves requests in the meantime. If a request
+// concerns an inherited lease that Arm has not reached yet, deadlineLocked sets the deadline of
+// that lease on demand.
 
-// takeover is what a keeper has begun with.
+// takeover holds the state that a keeper inherits from earlier leaders. The keeper's mutex guards
+// it.
 type takeover struct {
-	begun time.Duration // lease time
-	// inherited is the state at the beginning, until all of it is armed, and ended names
-	// those of its leases that have ended since.
+	beganAt time.Duration // lease time at which Begin was called
+	// inherited is the state that was passed to Begin. It is nil once Arm has finished.
 	inherited *lease.Snapshot
-	ended     map[string]struct{}
+	// ended holds the names of the leases that have become free since Begin, so that Arm does not
+	// set deadlines for them. It is nil once Arm has finished.
+	ended map[string]struct{}
 }
 
-// Begin takes over with the state at the first entry of the term. The next entry to
-// be observed is the one after it.
+// Begin starts the keeper with the state as of the first entry of the leader's term. From then on,
+// [Keeper.Observe] must be called for every later entry. Each inherited waiter keeps its queue
+// position for [WaitGrace], so that its client can reconnect.
 func (k *Keeper) Begin(term uint64, state *lease.Snapshot) {
 	now := k.clock.Now()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.term != 0 {
-		return // the first entry is there twice
+		return // the leader retried its first entry, and both copies were applied
 	}
-	k.term, k.begun, k.inherited, k.ended = term, now, state, make(map[string]struct{})
+	k.term, k.beganAt, k.inherited, k.ended = term, now, state, make(map[string]struct{})
 	k.observed = state.Applied.Index
 	for w := range state.AllWaiters() {
-		k.awaitReturnLocked(w, now)
+		k.awaitReconnectLocked(w, now)
 	}
 }
 
-// Arm sets the deadlines of the leases that there were at the beginning.
+// Arm sets the deadlines of all leases in the state that was passed to [Keeper.Begin]. It returns
+// early if ctx ends.
 func (k *Keeper) Arm(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.inherited == nil {
 		return
 	}
-	all := make(map[string]*deadline, k.inherited.Leases) // all at once, since growing it takes time
+	all := make(map[string]*deadline, k.inherited.Leases) // preallocated, because growing is slow
 	maps.Copy(all, k.leases)
 	k.leases = all
 	const chunk = 256
 	n := 0
 	for l := range k.inherited.All() {
-		if n++; n%chunk == 0 { // yield the lock, also to Raft's FSM goroutine
+		if n++; n%chunk == 0 { // let requests and Observe take the mutex
 			k.mu.Unlock()
 			k.mu.Lock()
 			if ctx.Err() != nil {
@@ -67,15 +77,16 @@ func (k *Keeper) Arm(ctx context.Context) {
 	k.inherited, k.ended = nil, nil
 }
 
-// inheritLocked gives a lease from before this term its full time since the
-// beginning, unless Observe knows better.
+// inheritLocked gives an inherited lease its full TTL or lock delay, counted from the call of
+// Begin. It does nothing if Observe has already seen the lease end or has restarted its timer.
 func (k *Keeper) inheritLocked(l *lease.Lease) {
 	if _, ended := k.ended[l.Name]; !ended {
-		k.armLocked(l, k.begun)
+		k.armLocked(l, k.beganAt)
 	}
 }
 
-// deadlineLocked returns the deadline of a lease, nil if it has none.
+// deadlineLocked returns the deadline of the named lease, or nil if the lease has none. It first
+// sets the deadline of an inherited lease that Arm has not reached yet.
 func (k *Keeper) deadlineLocked(name string) *deadline {
 	if k.inherited != nil && k.leases[name] == nil {
 		if l := k.inherited.Get(name); l != nil {

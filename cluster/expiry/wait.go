@@ -6,66 +6,72 @@ import (
 	"leasehold/lease"
 )
 
-// A waiting request is two things: a waiter in the replicated queue, and one or more connections
-// from its client to the leader. A wait joins the two during one leadership. Its state follows
-// the entries that are applied:
+// A waiting acquire request has two parts: a waiter in the lease's queue, which is replicated, and
+// one or more connections from the client, which only the leader knows. A wait links the two parts
+// during one leadership. Its state changes as log entries are applied:
 //
-//	─▶ proposed ──▶ queued ──── nobody waits any more: Abandon ────▶ over
+//	─▶ proposed ──▶ queued ──── the client has left: Abandon ────▶ finished
 //	      │           │                                               ▲
 //	      └───────────┴───────────────── granted ─────────────────────┘
 //
-// Nobody waits any more if the wait time has passed, if the client has closed the last connection,
-// or if the request is from before this leadership and no connection has come for it within
-// WaitGrace.
+// The keeper proposes an Abandon, which removes the waiter from the queue, in three cases:
 //
-// A wait gives up a position in the queue, never a grant. The leader cannot know whether a client
-// has learned of its grant, because proxies, reads and events report grants too. A grant whose
-// client is gone therefore lasts until its TTL has passed, like the grant of a crashed holder.
+//   - The wait time of the request has passed.
+//   - The client has closed its last connection.
+//   - The request has had no connection for WaitGrace. This happens if the request was queued under
+//     an earlier leader, or if the client received a response and did not retry.
 //
-// Races, and who wins:
+// An Abandon gives up a queue position, never a grant. The leader cannot know whether a client has
+// learned of its grant, because proxies, reads and events report grants too. A grant whose client
+// is gone therefore lasts until its TTL has passed, like the grant of a crashed holder.
 //
-//   - The request is granted while the Abandon is in flight. The table refuses the Abandon, and
-//     any remaining connection receives the grant.
-//   - The client returns while an Abandon is in flight. Connect waits for the outcome, and the
-//     request starts afresh. If it joined immediately, it would lose the position that it has
-//     just asked for. For the same reason a request is not abandoned while one of its Acquire
-//     entries is in flight.
-//   - The client returns after the grant. The keeper has forgotten the request, and the table
-//     replays the grant.
-//   - A request has two connections, of which one may be half-open. Both receive the outcome, and
-//     the request waits until the later of their deadlines.
-//   - Leadership is lost. The position stays in the queue, and the client retries at the next
-//     leader with the same request ID.
+// Races and their outcomes:
+//
+//   - The request is granted while the Abandon is in flight. The table refuses the Abandon, and any
+//     remaining connection receives the grant.
+//   - The client reconnects while an Abandon is in flight. Connect waits for the outcome of the
+//     Abandon, and the request then queues again. If Connect did not wait, the Abandon could remove
+//     the queue position that the client has just asked for. For the same reason, a request is not
+//     abandoned while one of its Acquire entries is in flight.
+//   - The client reconnects after the grant. The keeper has forgotten the request, but the table
+//     recognizes the request ID and returns the same grant again.
+//   - A request has two connections, one of which may be half-open. Both connections receive the
+//     outcome, and the request stays queued until both wait times have passed.
+//   - The node loses its leadership. The waiter stays in the queue, and the client retries at the
+//     next leader with the same request ID.
 
-// WaitGrace is how long a place is kept for a client that may come back.
+// WaitGrace is how long a request without a connection keeps its queue position, so that its client
+// can reconnect.
 const WaitGrace = 5 * time.Second
 
+// requestKey identifies an acquire request across retries, by lease name, holder and request ID.
 type requestKey struct{ name, holder, id string }
 
-// wait is one request that waits, or is about to. The lock of the keeper guards it.
+// wait is the keeper's record of an acquire request that is queued or may have to queue. The
+// keeper's mutex guards it.
 type wait struct {
 	request  requestKey
 	state    state
-	place    uint64 // once it is queued; what an Abandon names
-	conns    []*Conn
-	acquires int // entries in flight
+	place    uint64  // lease.Waiter.Place, set once the request is queued; an Abandon names it
+	conns    []*Conn // open connections of the client
+	acquires int     // number of Acquire entries in flight
 
-	// deadline is when to propose an Abandon, unless the request is over.
+	// deadline is the time at which to propose an Abandon, unless the request has finished by then.
 	deadline deadline
 
-	// done is closed when the request was granted or abandoned. From then on result is that
-	// of the entry which did so, and can be read without the lock.
+	// done is closed when the request has been granted or abandoned. From then on, result holds the
+	// result of the entry that finished the request, and can be read without the mutex.
 	done   chan struct{}
 	result lease.Result
 }
 
-// state is how far a request has come, by the entries that this leader has seen.
+// state is the progress of a request, according to the entries that this leader has applied.
 type state string
 
 const (
-	proposed state = "proposed" // its Acquire has not been applied yet
-	queued   state = "queued"   // it has a place in the queue
-	over     state = "over"     // it was granted or abandoned
+	proposed state = "proposed" // the Acquire has not been applied yet
+	queued   state = "queued"   // the request has a queue position
+	finished state = "finished" // the request was granted or abandoned
 )
 
 func (k *Keeper) newWaitLocked(r requestKey) *wait {
@@ -75,69 +81,73 @@ func (k *Keeper) newWaitLocked(r requestKey) *wait {
 	return w
 }
 
-// abandonCommand always gives the reason WaitOver, even if the client has disconnected. With any
-// other reason the table of every version would end a grant that was made in the meantime.
+// abandonCommand returns the Abandon for this request. The reason is always WaitOver, even if the
+// client has disconnected: with any other reason, the table (in every version of leasehold) would
+// end a grant that was made while the Abandon was in flight.
 func (w *wait) abandonCommand() lease.Command {
 	r := w.request
 	return lease.Abandon{Name: r.name, Holder: r.holder, RequestID: r.id, Place: w.place, Reason: lease.WaitOver}
 }
 
-// awaitReturnLocked abandons a waiter without a connection unless its client comes back within
-// WaitGrace.
-func (k *Keeper) awaitReturnLocked(waiter *lease.Waiter, now time.Duration) {
+// awaitReconnectLocked tracks a waiter that has no connection. The waiter is abandoned unless its
+// client reconnects within WaitGrace.
+func (k *Keeper) awaitReconnectLocked(waiter *lease.Waiter, now time.Duration) {
 	w := k.newWaitLocked(requestKey{waiter.Name, waiter.Holder, waiter.RequestID})
 	w.state, w.place = queued, waiter.Place
 	w.deadline.at = now + WaitGrace
 	k.scheduleLocked(w)
 }
 
-// observeWaitsLocked updates the requests that an entry was about.
+// observeWaitsLocked updates the waits of the requests that an entry has queued, granted or
+// abandoned.
 func (k *Keeper) observeWaitsLocked(r lease.Result, now time.Duration) {
 	for _, ev := range r.Events {
 		switch ev.Kind {
 		case lease.KindQueued, lease.KindGranted, lease.KindAbandoned:
-		default: // most entries are renewals, and this is Raft's FSM goroutine
+		default: // skip the map lookup: most events are renewals, and Observe must be fast
 			continue
 		}
 		w := k.waits[requestKey{ev.Name, ev.Holder, ev.RequestID}]
 		switch {
 		case w == nil && ev.Kind == lease.KindQueued:
-			k.awaitReturnLocked(r.Waiter, now)
+			k.awaitReconnectLocked(r.Waiter, now)
 			continue
 		case w == nil:
 			continue
 		case ev.Kind == lease.KindQueued:
 			w.state, w.place = queued, ev.Place
 		default: // granted or abandoned
-			w.state, w.result = over, r
+			w.state, w.result = finished, r
 			close(w.done)
 		}
 		k.scheduleLocked(w)
 	}
 }
 
-// scheduleLocked begins or ends to watch the deadline of a request, by the state of the request.
-// It forgets a request that is over.
+// scheduleLocked starts or stops watching the deadline of a request, depending on the request's
+// state. It forgets a request that has finished, or that was never queued and has no connection or
+// proposal left.
 func (k *Keeper) scheduleLocked(w *wait) {
 	inFlight := w.acquires > 0 || w.deadline.attempt != nil
 	switch {
-	case w.state == over, w.state == proposed && len(w.conns) == 0 && !inFlight:
+	case w.state == finished, w.state == proposed && len(w.conns) == 0 && !inFlight:
 		k.unwatchLocked(&w.deadline)
 		if k.waits[w.request] == w {
 			delete(k.waits, w.request)
 		}
 	case inFlight, w.state == proposed:
-		k.unwatchLocked(&w.deadline) // the outcome of an entry comes first
+		k.unwatchLocked(&w.deadline) // abandon only a queued request with no entry in flight
 	default:
 		k.watchLocked(&w.deadline)
 	}
 }
 
-// abandonDoneLocked is called when the outcome of an Abandon is known. Once it is applied there is
-// nothing left to abandon, even if the table refused it.
+// abandonDoneLocked handles the outcome of an Abandon. Once the Abandon has been applied, the
+// request has finished: even if the table refused the Abandon, no queue position is left to give
+// up.
 func (k *Keeper) abandonDoneLocked(w *wait, applied bool) {
 	if applied {
-		w.state = over
+		w.state = finished
 	}
 	k.scheduleLocked(w)
 }
