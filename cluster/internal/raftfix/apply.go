@@ -13,10 +13,11 @@ import (
 // leadership after the check, and another leader may have changed the state in between. In the
 // paper a leader appends a command in the same step in which it receives it.
 //
-// So a command carries its term in the entry's Extensions as far as the log store, which runs on
-// Raft's main goroutine and sees the term that the entry was given. If the two differ, the store
-// refuses the write. The library then fails the futures and steps down, and has stored and sent
-// nothing. The mark is removed before the entry is stored, so no disk or other node sees it.
+// So a command carries its intended term in the entry's Extensions until it reaches the log store,
+// which runs on Raft's main goroutine and sees the term that the entry was given. If the two terms
+// differ, the store refuses the write. The library then fails the futures and steps down, and has
+// stored and sent nothing. The store clears Extensions before it writes the entry, so the intended
+// term reaches neither the disk nor another node.
 
 var errOtherTerm = errors.New("a command was proposed in an earlier term")
 
@@ -26,8 +27,8 @@ func (s *Shim) ApplyInTerm(term uint64, command []byte) raft.ApplyFuture {
 	return s.raft.Load().ApplyLog(raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}, 0)
 }
 
-// checkProposedTerms refuses entries that ApplyInTerm proposed for another term, and removes the
-// marks of the others.
+// checkProposedTerms refuses entries that ApplyInTerm proposed for another term. It clears the
+// Extensions of the entries that it accepts.
 func (s *Shim) checkProposedTerms(entries []*raft.Log) error {
 	if s.role().state != raft.Leader {
 		return nil // the entries come from another node

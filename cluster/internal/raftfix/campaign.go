@@ -14,8 +14,9 @@ import (
 // candidate are granted even by followers that still know a leader. In the paper an election may
 // start at any time (section 5.2), so this is always safe.
 //
-// TimeoutNow carries no term. If it waited for Raft's main goroutine while that votes for another
-// candidate, it would depose the new leader. So it is delivered only if that goroutine is idle.
+// TimeoutNow carries no term. If the request waited for Raft's main goroutine while that goroutine
+// votes for another candidate, the request would depose the new leader. So it is delivered only if
+// the main goroutine is idle.
 func (s *Shim) Campaign(term uint64) bool {
 	rpc := raft.RPC{
 		Command:  &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}},

@@ -1,22 +1,25 @@
 // Package raftfix holds all workarounds for hashicorp/raft v1.8.0, which leasehold uses without
-// forking it. A [Shim] stands between the library and its network and log:
+// forking it. A [Shim] sits between the library and its network and log:
 //
 //	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk
 //	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ◀─▶ apply.go, futures.go ◀─▶ callers
 //
 // The comment of each workaround says what the library does, what the Raft paper requires, and why
-// the workaround is safe. Three principles apply to all of them.
+// the workaround is safe. "The paper" is the extended version of the Raft paper, "the thesis" is
+// Diego Ongaro's dissertation, and "Raft" or "the library" is hashicorp/raft. Start with shim.go,
+// and then read limitCommit in send.go, which is a typical workaround. Three principles apply to
+// all workarounds.
 //
-// The shim never speaks for Raft. Refusing, limiting or delaying a message is always safe, because
-// Raft tolerates a network that loses and delays messages. Only five workarounds do more, and they
-// deserve the closest reading: skipApplied, acceptCandidate, staleLeader, the response in
-// installSnapshot, and [Shim.Campaign].
+// The shim never sends a message of its own to another node. Refusing, limiting or delaying a
+// message is always safe, because Raft tolerates a network that loses and delays messages. Only
+// five workarounds do more, and they deserve the closest reading: skipApplied, acceptCandidate,
+// staleLeader, the response in installSnapshot, and [Shim.Campaign].
 //
 // A check that depends on Raft's state runs on Raft's main goroutine, when Raft calls a store or
-// reads a snapshot. A message waits for that goroutine, so what was true when the message arrived
-// may be false when Raft acts on it. Other goroutines rely only on facts that stay true, such as
-// "this entry has been applied". The checks in staleLeader and Campaign are exceptions, because an
-// outdated result there affects only when an election happens.
+// reads a snapshot. A message waits for that goroutine, so a condition that was true when the
+// message arrived may be false when Raft acts on it. Other goroutines rely only on facts that stay
+// true, such as "this entry has been applied". The checks in staleLeader and Campaign are
+// exceptions, because an outdated result there affects only when an election happens.
 //
 // A connection belongs to a member, not to an address (routes.go).
 package raftfix

@@ -8,29 +8,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A vote counts once it is on disk, so an election takes up to seven flushes in a row:
+// A vote counts once it is on disk, so an election takes up to seven fsyncs in a row:
 //
 //	candidate  term · vote · candidate
 //	voter                              term · vote · candidate
 //	leader                                                     first entry
 //
 // The paper requires an election timeout well above the time of such an exchange (section 5.6). When
-// flushes are slow, two behaviors of the library keep a cluster without a leader:
+// fsyncs are slow, two behaviors of the library keep a cluster without a leader:
 //
 //   - A candidate gives up after a fixed timeout and begins a new term while the votes are still in
-//     flight. So votes are timed, and the timeout grows to fit them until a leader is stable. It is
-//     not always that long, because a candidate also waits for it after a split vote.
-//   - A candidate grants pre-votes for its own term, which makes two candidates with one vote each.
-//     So it refuses them.
+//     flight. So the shim measures how long votes take, and extends the timeout to fit them until a
+//     leader is stable. The timeout is not extended permanently, because a candidate also waits
+//     that long after a split vote.
+//   - A candidate grants pre-votes for its own term, which results in two candidates with one vote
+//     each. So the shim refuses such pre-votes.
 //
 // Neither timeouts nor pre-votes affect safety.
 
 // stableAfter is how long a leader must be known before the election timeout is restored.
 const stableAfter = time.Second
 
-// election is what the shim knows about the latest election.
+// election holds the shim's record of the latest election.
 type election struct {
-	mu         sync.Mutex // guards what follows, and changes of Raft's election timeout
+	mu         sync.Mutex // guards the fields below, and changes of Raft's election timeout
 	termBegan  time.Time  // when this node heard of the latest term
 	candidacy  uint64     // the term in which this node is, or last was, a candidate
 	extended   bool       // the election timeout is longer than configured
@@ -55,7 +56,7 @@ func (s *Shim) RequestPreVote(id raft.ServerID, address raft.ServerAddress, requ
 		return err
 	}
 	s.election.mu.Lock()
-	if s.election.candidacy < request.Term { // or the pre-vote has succeeded meanwhile
+	if s.election.candidacy < request.Term { // otherwise the pre-vote has already succeeded
 		s.election.candidacy = 0
 	}
 	s.election.mu.Unlock()
@@ -85,8 +86,8 @@ func (s *Shim) RequestVote(id raft.ServerID, address raft.ServerAddress, request
 	}
 }
 
-// requestVoteOnce times the vote from the beginning of the term, without the time in which the
-// voter could not be reached.
+// requestVoteOnce sends one vote request. It measures the duration of the vote from the beginning
+// of the term, excluding the time during which the voter was unreachable.
 func (s *Shim) requestVoteOnce(id raft.ServerID, address raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
 	if err := cmp.Or(s.checkSender(raft.Candidate, request.Term), s.checkFloor(request.LastLogTerm, request.LastLogIndex)); err != nil {
 		return err

@@ -7,17 +7,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A member that has moved may lack entries that its original directory has acknowledged, including
-// changes of the voters. The library compares a candidate's log with this node's own, so this node
-// could complete a majority of earlier voters. In the paper a server never forgets what it has
-// acknowledged, and refuses every candidate that lacks it (section 5.4.1).
+// A member moves when it gets a new address. It may then run on a copy of its data directory, and
+// so may lack entries that it acknowledged from the original directory, including changes of the
+// voters. The library compares a candidate's log only with this node's own log, so this node could
+// complete a majority of an outdated configuration. In the paper a server never forgets what it has
+// acknowledged, and refuses every candidate that lacks those entries (section 5.4.1).
 //
-// So this node neither votes nor campaigns for a log that ends before its move. That only refuses
-// messages, and delays no rightful leader, because the move is committed.
+// So this node neither votes nor campaigns for a log that ends before its move. The log position of
+// the move is called the floor. The check only refuses messages, and it delays no legitimate
+// leader, because the move is committed.
 //
-// A log that ends in a later term can pass this check without the move (figure 8 of the paper). But
-// its voters differ from those of the move by at most one, so each of its majorities includes
-// another voter that has committed the move, and that voter refuses.
+// A log that ends in a later term can pass this check without containing the move (figure 8 of the
+// paper). But the voters in that log differ from the voters at the time of the move by at most one.
+// So every majority of them includes another voter that has committed the move, and that voter
+// refuses.
 
 var errBelowFloor = errors.New("the candidate's log ends before the move of this node")
 
@@ -29,7 +32,7 @@ func (s *Shim) checkFloor(lastTerm, lastIndex uint64) error {
 	return nil
 }
 
-var errOnlyVoter = errors.New("this data directory is an outdated copy: it lacks entries from when its original was the only voter; replace the node")
+var errOnlyVoter = errors.New("this data directory is an outdated copy: it lacks entries from the time when this node was the only voter; replace the node")
 
 // checkNotOnlyVoter refuses an encoded configuration from before the move in which this node is the
 // only voter. The node would elect itself without a message, so checkFloor could not stop it.

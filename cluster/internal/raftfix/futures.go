@@ -13,16 +13,17 @@ import (
 // their own, which callers can abandon, and Raft is shut down only after these goroutines have ended.
 // They end soon: without a network a leader steps down, and a follower rejects what is queued.
 //
-// If Raft's main goroutine has ended because the disk failed, a queued future is lost. Its goroutine
-// then stays until the process exits, as the process does after such a failure.
+// If Raft's main goroutine has exited because the disk failed, a queued future is never resolved.
+// The goroutine that waits for it remains until the process exits, which happens soon after such a
+// failure.
 
-// drainTimeout is how long Shutdown waits for futures. It is longer than a write to a disk that does
-// not count as hung.
+// drainTimeout is how long Shutdown waits for futures. It exceeds the time after which a write to
+// the disk counts as hung.
 const drainTimeout = 15 * time.Second
 
 // futures counts the goroutines that wait for futures.
 type futures struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	waiting int
 	drained chan struct{} // nil until Shutdown; closed when waiting has reached 0
 }
@@ -69,7 +70,7 @@ func (s *Shim) Await(ctx context.Context, start func() raft.Future) error {
 	}
 }
 
-// drainFutures admits no more futures, and waits for those that exist.
+// drainFutures refuses new futures, and waits for the existing futures to be resolved.
 func (s *Shim) drainFutures() {
 	fs := &s.futures
 	fs.mu.Lock()

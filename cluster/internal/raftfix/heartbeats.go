@@ -10,7 +10,7 @@ import "github.com/hashicorp/raft"
 // goroutine, although the paper's servers handle one request at a time:
 //
 //   - An old leader adopts a newer term while its main goroutine is about to append a client's
-//     entry. The entry gets the newer term, so one index and term stand for two different entries.
+//     entry. The entry gets the newer term, so two different entries have the same index and term.
 //   - A candidate returns to the term of its old leader, although its main goroutine has saved the
 //     next term and has voted in it.
 //

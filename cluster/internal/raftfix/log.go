@@ -18,7 +18,7 @@ type logStore struct {
 var _ raft.MonotonicLogStore = logStore{}
 
 var (
-	errApplied   = errors.New("a snapshot has overtaken these entries")
+	errApplied   = errors.New("a snapshot already covers these entries")
 	errCommitted = errors.New("the request contradicts an applied entry")
 	errCandidate = errors.New("this node is a candidate")
 )
@@ -26,7 +26,7 @@ var (
 // IsMonotonic implements raft.MonotonicLogStore. It makes the library empty the log when it installs
 // a snapshot, as the paper requires (figure 13). Otherwise old entries stay before a gap, including
 // uncommitted ones. As a leader, this node would send them to a follower that is further behind,
-// which would apply them. [DropReplaced] finishes the job after a crash.
+// which would apply them. [DropReplaced] completes this step after a crash.
 func (logStore) IsMonotonic() bool { return true }
 
 // StoreLog implements raft.LogStore.
@@ -34,10 +34,10 @@ func (l logStore) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.L
 
 // StoreLogs implements raft.LogStore. It refuses entries that a snapshot covers.
 //
-// When a snapshot has emptied the log, the library takes the entries of a delayed request for new
-// ones. It stores them and returns to the configuration that they contain, so it may count the wrong
-// majority. In the paper a follower appends only entries that it does not have. The library answers
-// the refusal by rejecting the request, and has changed nothing by then.
+// When a snapshot has emptied the log, the library treats the entries of a delayed request as new.
+// It stores them and returns to the configuration that they contain, so it may count the wrong
+// majority. In the paper a follower appends only entries that it does not have. When the store
+// refuses the entries, the library rejects the request and has changed nothing.
 func (l logStore) StoreLogs(entries []*raft.Log) error {
 	if r := l.shim.raft.Load(); r != nil && entries[0].Index <= r.AppliedIndex() {
 		return errApplied
@@ -72,7 +72,7 @@ func (l logStore) DeleteRange(first, last uint64) error {
 			return err
 		}
 		if end, err := l.LastIndex(); err != nil || end < first {
-			return err // there are only the placeholders of GetLog
+			return err // the range holds only placeholders; see GetLog
 		}
 	} else if begin, err := l.FirstIndex(); err != nil || begin > 0 && first > begin {
 		return cmp.Or(err, errCommitted)
@@ -105,7 +105,7 @@ func (s *Shim) checkNotCandidate() error {
 // the library treats it as a conflict, appends the leader's entries, and corrects its last index.
 //
 // A placeholder is never applied, because a follower commits only what has matched (limitCommit),
-// and never sent, because a leader gets none. Its type is one on which the library would panic.
+// and never sent, because GetLog returns none on a leader. Its type would make the library panic.
 func (l logStore) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
 	if err == nil {

@@ -81,10 +81,11 @@ func (s *Shim) deliver(rpc raft.RPC) {
 // deliverAfterElection delays entries from the leader of a term while this node is a candidate in
 // that term, for an election timeout at most.
 //
-// After a TimeoutNow the library remains a candidate although another node has won, and a candidate
-// refuses entries (checkNotCandidate). The leader would take each refusal for a conflict, and resend
-// entries and snapshots in a loop. In the paper the candidate becomes a follower (section 5.2). Any
-// other candidate does so with the next heartbeat, and a delay is always safe.
+// After a TimeoutNow the library remains a candidate even if another node has won, and a candidate
+// refuses entries (checkNotCandidate). The leader would treat each refusal as a log conflict, and
+// resend entries and snapshots in a loop. In the paper the candidate becomes a follower (section
+// 5.2). A candidate that did not get a TimeoutNow becomes a follower at the next heartbeat, and a
+// delay is always safe.
 func (s *Shim) deliverAfterElection(rpc raft.RPC, term uint64) {
 	ctx, cancel := context.WithTimeout(s.closing, s.cfg.ElectionTimeout)
 	defer cancel()
@@ -96,8 +97,8 @@ var errLaterTerm = errors.New("the request carries an entry of a later term than
 
 // hasLaterTerm reports whether a request was built after its sender's term had ended. Only older
 // releases send such a request (see checkSender). The library would store the entries without
-// adopting their term, and after a crash this node would take its own data for damaged. No leader
-// of the paper sends such a request, so it is refused.
+// adopting their term, and after a crash this node would report its own data as damaged. In the
+// paper no leader sends such a request, so the shim refuses it.
 func hasLaterTerm(request *raft.AppendEntriesRequest) bool {
 	n := len(request.Entries)
 	return n > 0 && request.Entries[n-1].Term > request.Term
@@ -110,10 +111,11 @@ func hasLaterTerm(request *raft.AppendEntriesRequest) bool {
 // is gone. The leader then goes further back, sends a snapshot that the follower does not need, and
 // starts over. In the paper a snapshot stands for the entries that it covers (section 7).
 //
-// So the request loses the entries that this node has applied, and with them the comparison of logs.
-// That comparison cannot fail: applied entries are committed, so every leader whose term Raft accepts
-// has them too (Leader Completeness). They stay applied while the request waits. If a snapshot
-// overtakes the remaining entries meanwhile, logStore.StoreLogs refuses them.
+// So skipApplied removes the entries that this node has applied from the request, and disables the
+// request's log consistency check. That check cannot fail: applied entries are committed, so every
+// leader whose term Raft accepts has them too (Leader Completeness). The entries stay applied while
+// the request waits. If a snapshot covers the remaining entries by then, logStore.StoreLogs refuses
+// them.
 func (s *Shim) skipApplied(request *raft.AppendEntriesRequest) {
 	previous, applied := request.PrevLogEntry, s.raft.Load().AppliedIndex()
 	if previous > applied || previous > 0 && !errors.Is(s.log.GetLog(previous, new(raft.Log)), raft.ErrLogNotFound) {
@@ -146,9 +148,10 @@ func (s *Shim) acceptCandidate(from *raft.RPCHeader) {
 // leader then fails, the candidate refuses every vote forever, even if it cannot win itself. In the
 // paper a candidate has no leader.
 //
-// So requests get past this one check: a vote is marked as part of a transfer, and a pre-vote, which
-// is not saved, gets the address of that leader. The check only protects a leader from disruption
-// (section 6), so skipping it is safe, even if this node is a follower when Raft takes the request.
+// So the shim makes requests skip this one check: it marks a vote request as part of a transfer,
+// and gives a pre-vote request, which is not saved, the address of that leader. The check only
+// protects a leader from disruption (section 6), so skipping it is safe, even if this node is a
+// follower when Raft processes the request.
 func (s *Shim) staleLeader() raft.ServerAddress {
 	r := s.raft.Load()
 	if address, _ := r.LeaderWithID(); r.State() == raft.Candidate {

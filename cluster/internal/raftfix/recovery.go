@@ -33,9 +33,9 @@ func DropReplaced(log raft.LogStore, snapshots raft.SnapshotStore) error {
 	return log.DeleteRange(first, replaced)
 }
 
-// LastReplaced returns the index of the last entry that a snapshot has replaced, whose last
-// entry has that index and term. If it has replaced none, the result is less than the first
-// index of the log.
+// LastReplaced returns the index of the last log entry that a snapshot has replaced. The arguments
+// index and term identify the last entry that the snapshot covers. If the snapshot has replaced no
+// entry, the result is less than the first index of the log.
 func LastReplaced(log raft.LogStore, index, term uint64) (uint64, error) {
 	first, err := log.FirstIndex()
 	last, lastErr := log.LastIndex()

@@ -28,9 +28,9 @@ import (
 //	the dial fails        the call fails
 //
 // An abort comes up to watchInterval late. That costs time but never safety, because the connection
-// still leads to the right member, and carries no entries once that has moved (hasMovedFrom).
+// still leads to the right member, and carries no entries once the member has moved (hasMovedFrom).
 
-// Route returns what the library's NetworkTransport is given in place of a member's address.
+// Route returns the value that the library's NetworkTransport gets instead of a member's address.
 func Route(member raft.ServerID, address raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(member) + " " + address // an ID contains no space
 }
@@ -59,10 +59,10 @@ func (s *Shim) noteProposedMembers(entries []*raft.Log) {
 // hasMovedFrom reports whether this node, as the leader of a term, has given a member another address.
 //
 // The library starts to replicate a configuration before it updates the addresses, so it may send a
-// move to the old address. A directory that was left behind there would help to commit the move,
-// and a majority could then form of its copy and of voters that lack what it has acknowledged. In
-// the paper a configuration applies as soon as it is appended (section 6). Refusing the request is
-// safe: the library retries at the new address.
+// move to the old address. A node that still runs there on the original data directory would help
+// to commit the move. The copy at the new address could then form a majority with voters that lack
+// the entries which the original has acknowledged. In the paper a configuration applies as soon as
+// it is appended (section 6). Refusing the request is safe: the library retries at the new address.
 func (s *Shim) hasMovedFrom(member raft.ServerID, address raft.ServerAddress, term uint64) bool {
 	p := s.proposed.Load()
 	return p != nil && p.term == term &&
@@ -105,9 +105,9 @@ func (l streamLayer) Dial(route raft.ServerAddress, timeout time.Duration) (net.
 	return c, nil
 }
 
-// abortObsolete ends the dials and connections that lead to where no member is any longer, and the
-// dials of a term that has ended. The library would wait for their timeout, and meanwhile send
-// nothing to the member's new address.
+// abortObsolete aborts the dials and connections whose member has moved or was removed, and the
+// dials of a term that has ended. The library would wait for their timeout, and would send nothing
+// to the member's new address during that time.
 func (s *Shim) abortObsolete() {
 	var servers []raft.Server
 	s.routes.abortIf(func(c *connection) bool {
@@ -118,7 +118,7 @@ func (s *Shim) abortObsolete() {
 	})
 }
 
-// connection is a dial to a member, and then its result.
+// connection is a dial to a member that is in progress, or the connection that resulted from it.
 type connection struct {
 	net.Conn   // nil while dialing; set under the lock of routes
 	routes     *routes
@@ -139,7 +139,7 @@ func (c *connection) Close() error {
 
 // routes tracks the connections that this node is dialing or has dialed.
 type routes struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	all     []*connection
 	reached map[raft.ServerID]time.Time // when the latest dial to each member succeeded
 }

@@ -18,8 +18,9 @@ func (s *Shim) AppendEntries(id raft.ServerID, address raft.ServerAddress, reque
 	}
 	send := func() error { return s.NetworkTransport.AppendEntries(id, Route(id, address), request, response) }
 	if lastMatched(request) == 0 {
-		// A heartbeat confirms no entry. It may fail, since the library limits the pause between
-		// heartbeats, and its failure is what logs that a member is down.
+		// A heartbeat confirms no entry. It is not retried here, because the library limits the
+		// pause between heartbeats, and a failed heartbeat makes the library log that a member is
+		// down.
 		if err := s.checkSender(raft.Leader, request.Term); err != nil {
 			return err
 		}
@@ -53,21 +54,22 @@ func lastMatched(request *raft.AppendEntriesRequest) uint64 {
 //
 // The library commits up to min(leader's commit index, follower's last index). The paper says "index
 // of last new entry" (figure 2): beyond it the follower may have entries of a deposed leader, which
-// it would apply. A lower commit index is safe, because the leader had that one earlier. Both sender
+// it would apply. A lower commit index is safe, because the leader had that index earlier. Both sender
 // and receiver apply the limit, since the other node may run an older release.
 func limitCommit(request *raft.AppendEntriesRequest) {
 	request.LeaderCommitIndex = min(request.LeaderCommitIndex, lastMatched(request))
 }
 
-// checkSender returns an error unless this node may send a request that Raft built in a role.
+// checkSender returns an error unless this node may still send a request that Raft built in the
+// given state and term.
 //
 // The library's replication goroutines outlive their term. They then read the log, snapshot and
 // commit index that a later leader has given this node, and send them under the old term. In the
-// paper only a leader sends. The check comes after the request was built: if this node still leads,
-// then everything in the request is from its own term.
+// paper only a leader sends these requests. The check comes after the request was built: if this
+// node still leads, then everything in the request is from its own term.
 //
-// The library also sends heartbeats while its main goroutine hangs in a write, so that nobody
-// replaces a leader that cannot commit. Such a node sends nothing.
+// The library also sends heartbeats while its main goroutine hangs in a write, which prevents the
+// followers from replacing a leader that cannot commit. So a node whose disk hangs sends nothing.
 func (s *Shim) checkSender(state raft.RaftState, term uint64) error {
 	if s.role() != (role{state, term}) {
 		return errTermEnded
@@ -76,7 +78,7 @@ func (s *Shim) checkSender(state raft.RaftState, term uint64) error {
 }
 
 // replicate calls send until the member is reached, moves or is removed, or the term ends. It
-// returns when the last attempt began.
+// returns the time at which the last attempt began.
 //
 // The library doubles its pause after each failed request, up to 10 s, and nothing ends that pause.
 // A member that returned after a minute would get no entries for that long. In the paper a leader
@@ -98,9 +100,9 @@ func (s *Shim) replicate(term uint64, send func() error) (sentAt time.Time, err 
 // current term, and a time no later than when the latest confirmed request was sent. Both are zero
 // if the follower has confirmed nothing, or if this node does not lead.
 //
-// The library keeps its match indexes to itself. Heartbeats do not count here, because they bypass
+// The library does not expose its match indexes. Heartbeats do not count here, because they bypass
 // the follower's main goroutine and disk. An idle leader still sends every follower a request that
-// does count, once in one to two CommitTimeouts.
+// does count, at intervals of one to two CommitTimeouts.
 func (s *Shim) Confirmed(id raft.ServerID) (index uint64, sentAt time.Time) {
 	c := s.confirmed.get(id)
 	if s.role() != (role{raft.Leader, c.term}) {

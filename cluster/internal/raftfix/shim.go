@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Config is what a [Shim] needs from its node. All fields are required.
+// Config holds the dependencies and settings of a [Shim]. All fields are required.
 type Config struct {
 	// Listener yields the Raft connections of other nodes. Its Addr is the advertised address.
 	Listener net.Listener
@@ -20,11 +20,13 @@ type Config struct {
 	Dial func(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error)
 	// Hung returns an error while a write to the disk hangs.
 	Hung func() error
-	// Withdrawn returns an error while the node must neither lead nor campaign. Its requests fail
-	// meanwhile, which is the only way to make the library step down without a successor.
+	// Withdrawn returns an error while the node must neither lead nor campaign. The node's Raft
+	// requests fail during that time, which is the only way to make the library step down without a
+	// successor.
 	Withdrawn func() error
-	// Floor returns the term and index of a committed log that includes this node's latest move. The
-	// term is 0 if there is none. The result does not change while Raft runs.
+	// Floor returns the term and index of a committed log that includes this node's latest change
+	// of address (see floor.go). The term is 0 if the node has not moved. The result does not
+	// change while Raft runs.
 	Floor func() (term, index uint64)
 	// AwaitApplied returns when the state machine has applied the entry at index, or ctx has ended.
 	AwaitApplied func(ctx context.Context, index uint64) error
@@ -49,9 +51,9 @@ type Shim struct {
 	*raft.NetworkTransport
 	cfg  Config
 	raft atomic.Pointer[raft.Raft] // nil until Start has created it
-	id   raft.ServerID             // of this node; set before raft
-	log  raft.LogStore             // without the workarounds; set before raft
-	rpcs chan raft.RPC             // to Raft's main goroutine
+	id   raft.ServerID             // ID of this node; set before the field raft
+	log  raft.LogStore             // the log without the workarounds; set before the field raft
+	rpcs chan raft.RPC             // incoming requests for Raft's main goroutine
 
 	closing context.Context // ends when Close begins
 	close   context.CancelFunc
@@ -66,7 +68,7 @@ type Shim struct {
 
 	snapshotBytes atomic.Uint64 // see SnapshotBytesSent
 	backlog       atomic.Int64  // see limitBacklog
-	batchSize     uint64        // most entries that Raft passes to the state machine together; set before raft
+	batchSize     uint64        // maximum number of entries that Raft applies in one batch; set before the field raft
 }
 
 var (
@@ -126,7 +128,7 @@ func (s *Shim) Shutdown() error {
 	return err
 }
 
-// watch follows the changes of which the library gives no notice.
+// watch polls for the changes that the library does not report.
 func (s *Shim) watch() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
@@ -141,14 +143,15 @@ func (s *Shim) watch() {
 	}
 }
 
-// role is what a node is in one term.
+// role is the Raft state (follower, candidate or leader) of a node in one term.
 type role struct {
 	state raft.RaftState
 	term  uint64
 }
 
-// role returns the present role of this node, or the zero role before Raft runs. It reads the term
-// last, so a result of "leader in term T" for a term that had begun before the call is exact.
+// role returns the current role of this node, or the zero role before Raft runs. It reads the state
+// first and the term last. So if term T had begun before the call, the result "leader in term T" is
+// reliable.
 func (s *Shim) role() role {
 	r := s.raft.Load()
 	if r == nil {

@@ -16,8 +16,9 @@ var errHasSnapshot = errors.New("this node already has all entries that the snap
 //
 // The library reads the snapshot from the network on its main goroutine, without a deadline. If the
 // leader is lost meanwhile, this node neither votes nor campaigns. The paper sends snapshots in
-// chunks, between which a follower does both. So Raft sees the request only when all of it has
-// arrived, which is a mere delay. The copy in memory is smaller than the state restored from it.
+// chunks, between which a follower does both. So Raft sees the request only when the whole snapshot
+// has arrived, which only delays the request. The copy in memory is smaller than the state that is
+// restored from it.
 //
 // If checkSnapshot finds the snapshot unnecessary, the library reports an error, and the leader would
 // send the same snapshot forever. So the response becomes a success. That tells the leader only that
@@ -60,7 +61,7 @@ func (s *Shim) installSnapshot(rpc raft.RPC, request *raft.InstallSnapshotReques
 //
 //	leader ──▶ snapshot 100 ────────────── waits in a paused node or a congested link ──┐
 //	       ──▶ snapshot 100, again ──▶ installed                                        │
-//	       ──▶ entries 101 to 105 ───▶ confirmed: the leader counts on them             │
+//	       ──▶ entries 101 to 105 ───▶ confirmed: the leader relies on them             │
 //	                                   snapshot 100 arrives ◀───────────────────────────┘
 //
 // The paper retains the entries that follow a snapshot (section 7). Refusing the snapshot keeps them.
@@ -79,7 +80,7 @@ func (s *Shim) checkSnapshot(index, term uint64) error {
 	return s.checkNotCandidate()
 }
 
-// checkedReader fails its first Read if check does. Raft reads a snapshot on its main goroutine,
+// checkedReader fails its first Read if check fails. Raft reads a snapshot on its main goroutine,
 // after it has checked the term and before it changes log or state. The snapshot store is the wrong
 // place for the check, because it cannot tell the leader's snapshots from this node's own.
 type checkedReader struct {

@@ -22,7 +22,7 @@ func StableStore(below raft.StableStore, termBegins func(term uint64), voted fun
 	return &stableStore{StableStore: below, termBegins: termBegins, voted: voted}
 }
 
-// Abstain saves a term together with a vote for nobody, unless a later term is saved already. The
+// Abstain saves a term together with a vote for no candidate, unless a later term is saved already. The
 // node then refuses the leaders of earlier terms, and votes only in later ones. Call it before Raft
 // starts; the library has no such operation. A higher term and a withheld vote are always safe.
 func Abstain(stable raft.StableStore, term uint64) error {
@@ -53,9 +53,9 @@ type stableStore struct {
 	termBegins func(term uint64)
 	voted      func(took time.Duration)
 
-	// Only Raft's main goroutine uses what follows.
+	// Only Raft's main goroutine uses the fields below.
 	voteTerm uint64        // term of the vote that is being cast
-	termTook time.Duration // time to save the latest term; 0 if that was before the start
+	termTook time.Duration // time to save the latest term; 0 if it was saved before this process started
 }
 
 // SetUint64 implements raft.StableStore.
@@ -64,7 +64,7 @@ func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	case termKey:
 		return s.setTerm(value)
 	case voteTermKey:
-		s.voteTerm = value // Set saves it
+		s.voteTerm = value // saved later, by Set
 		return nil
 	}
 	return s.StableStore.SetUint64(key, value)
@@ -100,7 +100,7 @@ func (s *stableStore) Set(key, value []byte) error {
 		return s.StableStore.Set(key, value)
 	}
 	began := time.Now()
-	// Writing the same candidate again would waste a flush.
+	// Writing the same candidate again would waste an fsync.
 	if saved, err := s.StableStore.Get(key); err != nil || !bytes.Equal(saved, value) {
 		if err := s.StableStore.Set(key, value); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (s *stableStore) Set(key, value []byte) error {
 // The library saves the candidate's address, and repeats the vote, without comparing logs, for any
 // candidate at that address. In the paper a vote belongs to a server, and another member may have
 // taken over the address. So a vote is never repeated. That costs a vote only if its response is
-// lost, because a candidate asks again only after a failure.
+// lost, because a candidate retries only after a failure.
 func (s *stableStore) Get(key []byte) ([]byte, error) {
 	value, err := s.StableStore.Get(key)
 	if string(key) == voteKey && value != nil {

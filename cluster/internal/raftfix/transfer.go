@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// confirmationPoll is how often a transfer looks at what the followers have confirmed.
+// confirmationPoll is the interval at which poll checks its condition.
 const confirmationPoll = 2 * time.Millisecond
 
 // ErrNotCaughtUp is the error of a transfer that was not started, because the successor did not
@@ -20,11 +20,11 @@ var ErrNotCaughtUp = errors.New("the successor has not confirmed the last entry"
 
 var errTimeoutNowLate = errors.New("no response to TimeoutNow within an election timeout")
 
-// AwaitConfirmation returns the first eligible candidate that confirms, after the call, all entries
-// that were committed before it. It returns false if ctx ends first.
+// AwaitConfirmation returns the first eligible candidate that sends a new confirmation of all
+// entries that were committed before the call. It returns false if ctx ends first.
 //
-// The library chooses a successor by its match index, however old that is, so it may choose a
-// crashed node. The thesis (section 3.10) leaves the choice open, and any choice is safe.
+// The library chooses a successor by its match index, however outdated that index is, so it may
+// choose a crashed node. The thesis (section 3.10) leaves the choice open, and any choice is safe.
 func (s *Shim) AwaitConfirmation(ctx context.Context, candidates []raft.Server, eligible func(raft.Server) bool) (raft.Server, bool) {
 	committed := s.raft.Load().CommitIndex()
 	before := make(map[raft.ServerID]confirmation, len(candidates))
@@ -54,7 +54,7 @@ func (s *Shim) AwaitConfirmation(ctx context.Context, candidates []raft.Server, 
 // goroutine is busy, a second transfer blocks in the send; if the term then ends, the transfer
 // stays in progress until the process exits. In the thesis (section 3.10) a transfer is aborted
 // after an election timeout. The library does not use the channel for a successor that has the last
-// entry, and to start a transfer later or never is safe.
+// entry, and it is safe to delay or skip a transfer.
 func (s *Shim) Transfer(ctx context.Context, to raft.Server, failed <-chan struct{}) error {
 	r := s.raft.Load()
 	caughtUp := func() bool {
