@@ -10,8 +10,9 @@ import (
 	"leasehold/lease"
 )
 
-// finish heals the cluster, brings all nodes that run to the same entry, checks
-// the invariants, and stops them.
+// finish removes all faults, waits until all running nodes have applied the same entries, checks
+// the invariants, and stops the nodes. It skips the checks if no majority is running or the test
+// has already failed.
 func (c *Cluster) finish() {
 	c.Heal()
 	c.DelayAll(0)
@@ -40,7 +41,7 @@ func (c *Cluster) sameIndex() bool {
 	return true
 }
 
-// checkHashes: nodes that have applied the same entry have the same state.
+// checkHashes checks that nodes with the same applied index have the same state hash.
 func (c *Cluster) checkHashes() {
 	c.t.Helper()
 	var first cluster.Status
@@ -54,8 +55,8 @@ func (c *Cluster) checkHashes() {
 	}
 }
 
-// checkLogs: nodes hold the same entries as far as both hold them, each entry
-// makes at most one grant, and that grant's token is the entry's index.
+// checkLogs checks that any two nodes have the same entry at every index that both still store. It
+// also replays each log that has not been compacted.
 func (c *Cluster) checkLogs() {
 	c.t.Helper()
 	end := uint64(math.MaxUint64)
@@ -88,15 +89,15 @@ func (c *Cluster) checkLogs() {
 	}
 }
 
-// replay applies a whole log to an empty table and compares the outcome with
-// what the node has.
+// replay applies a whole log to an empty table and compares the result with the node's state. It
+// also checks that each entry makes at most one grant, whose fencing token is the entry's index.
 func (c *Cluster) replay(id string, log raft.LogStore, end uint64) {
 	c.t.Helper()
 	table, last := new(lease.Table), uint64(0)
 	for i := uint64(1); i <= end; i++ {
 		var l raft.Log
 		if err := log.GetLog(i, &l); err != nil {
-			return // compacted meanwhile
+			return // the log was compacted during the replay
 		}
 		if l.Type != raft.LogCommand {
 			continue
@@ -119,6 +120,6 @@ func (c *Cluster) replay(id string, log raft.LogStore, end uint64) {
 		}
 	}
 	if s := c.nodes[id].Status(); s.AppliedIndex == table.Applied().Index && s.StateHash != table.Hash() {
-		c.t.Errorf("%s has state %016x, its log replayed gives %016x", id, s.StateHash, table.Hash())
+		c.t.Errorf("%s has state %016x, but replaying its log gives %016x", id, s.StateHash, table.Hash())
 	}
 }

@@ -19,18 +19,18 @@ import (
 	"leasehold/transport/memory"
 )
 
-// Options of a [Cluster].
+// Options configures a [Cluster].
 type Options struct {
 	// Configure, if set, changes the configuration of every node.
 	Configure func(*cluster.Config)
-	// Serve, if set, makes the HTTP handler of a node.
+	// Serve, if set, returns the HTTP handler of a node.
 	Serve func(*cluster.Node) http.Handler
-	// ServeOn, if set, serves HTTP on the listener of a node instead, until it is closed. It
-	// is for servers that look at their connections.
+	// ServeOn, if set, is used instead of Serve. It serves HTTP on the listener of a node until the
+	// returned Closer is closed. Use it for a server that needs access to its connections.
 	ServeOn func(*cluster.Node, net.Listener) io.Closer
-	// Lab gives every node an injector for faults; see [Cluster.Lab].
+	// Lab enables lab mode: every node gets a fault injector. See [Cluster.Lab].
 	Lab bool
-	// Seed of what is random in the faults of a lab.
+	// Seed seeds the random choices of the fault injectors.
 	Seed uint64
 }
 
@@ -44,13 +44,13 @@ type Cluster struct {
 	peers []cluster.Peer
 	disks map[string]*Disk
 
-	mu    sync.Mutex               // guards what follows
-	nodes map[string]*cluster.Node // those that run
-	labs  map[string]*lab.Injector // of those that ran last
+	mu    sync.Mutex               // guards the fields below
+	nodes map[string]*cluster.Node // the running nodes, by node ID
+	labs  map[string]*lab.Injector // the injector from the latest start of each node
 	https map[string]io.Closer
 }
 
-// New starts size nodes. Call it inside a bubble.
+// New starts a cluster of size nodes. Call it inside a synctest bubble.
 func New(t testing.TB, size int, opts Options) *Cluster {
 	t.Helper()
 	c := Prepare(t, size, opts)
@@ -60,7 +60,7 @@ func New(t testing.TB, size int, opts Options) *Cluster {
 	return c
 }
 
-// Prepare makes the disks of size nodes and starts none.
+// Prepare creates a cluster of size nodes with empty disks, but starts no node.
 func Prepare(t testing.TB, size int, opts Options) *Cluster {
 	c := &Cluster{
 		Net: memory.New(), t: t, opts: opts,
@@ -79,10 +79,10 @@ func Prepare(t testing.TB, size int, opts Options) *Cluster {
 	return c
 }
 
-// AddressOf is where a node listens.
+// AddressOf returns the address on which a node listens.
 func AddressOf(id string) string { return id + ":8000" }
 
-// Start starts a node on its disk and fails the test if it cannot.
+// Start starts a node on its disk, and fails the test if the node does not start.
 func (c *Cluster) Start(id string) *cluster.Node {
 	c.t.Helper()
 	n, err := c.TryStart(id)
@@ -92,7 +92,7 @@ func (c *Cluster) Start(id string) *cluster.Node {
 	return n
 }
 
-// TryStart starts a node on its disk.
+// TryStart is like [Cluster.Start], but returns an error instead of failing the test.
 func (c *Cluster) TryStart(id string) (*cluster.Node, error) {
 	cfg := cluster.DefaultConfig()
 	cfg.ID, cfg.Address, cfg.Founders = id, AddressOf(id), c.peers
@@ -129,36 +129,36 @@ func (c *Cluster) TryStart(id string) (*cluster.Node, error) {
 	return n, nil
 }
 
-// Stop ends a node as SIGTERM does.
+// Stop shuts a node down gracefully, as SIGTERM does.
 func (c *Cluster) Stop(id string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if err := c.Node(id).StepDown(ctx); err != nil {
-		c.t.Logf("%s steps down: %v", id, err)
+		c.t.Logf("%s failed to step down: %v", id, err)
 	}
 	c.close(id)
 }
 
-// Crash ends a node as kill -9 does to all the others: nothing that it has not
-// sent yet is ever sent. What it wrote stays on its disk. How the rest of it ends in
-// memory is nobody's concern: a process that is killed says nothing.
+// Crash stops a node in a way that looks like kill -9 to the other nodes: messages that the node
+// has not sent yet are never sent. Its completed writes stay on its disk. Errors from closing the
+// node are ignored, because a killed process reports none.
 func (c *Cluster) Crash(id string) {
 	c.Net.Crash(AddressOf(id))
 	_ = c.end(id)
 	c.disks[id].Release()
 }
 
-// Close ends a node without any warning to the others.
+// Close closes a node without transferring its leadership first.
 func (c *Cluster) Close(id string) {
 	c.t.Helper()
 	c.close(id)
 }
 
-// Wipe replaces the disk of a node that does not run by a fresh one.
+// Wipe replaces the disk of a stopped node with an empty disk.
 func (c *Cluster) Wipe(id string) { c.disks[id] = NewDisk() }
 
-// Add makes another node, which asks the first ones to join when it is started.
+// Add creates another node. When that node is started, it asks the initial members to let it join.
 func (c *Cluster) Add(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +169,7 @@ func (c *Cluster) Add(id string) {
 // Disk returns the disk of a node.
 func (c *Cluster) Disk(id string) *Disk { return c.disks[id] }
 
-// SetDisk puts another disk into a node that does not run.
+// SetDisk replaces the disk of a stopped node.
 func (c *Cluster) SetDisk(id string, d *Disk) { c.disks[id] = d }
 
 func (c *Cluster) close(id string) {
@@ -191,21 +191,21 @@ func (c *Cluster) end(id string) error {
 	return n.Close()
 }
 
-// Node returns a node that runs, nil otherwise.
+// Node returns the node with the given ID, or nil if that node is not running.
 func (c *Cluster) Node(id string) *cluster.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.nodes[id]
 }
 
-// Lab returns the injector of a node, which is new with each start.
+// Lab returns the fault injector of a node. Each start of the node creates a new injector.
 func (c *Cluster) Lab(id string) *lab.Injector {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.labs[id]
 }
 
-// Running returns the ids of the nodes that run, in order.
+// Running returns the IDs of the running nodes, in order.
 func (c *Cluster) Running() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -218,9 +218,8 @@ func (c *Cluster) Running() []string {
 	return ids
 }
 
-// Leader waits until exactly one of the running nodes, and of those given, if
-// any are, serves as leader, and returns it. It fails the test after 30 virtual
-// seconds.
+// Leader waits until exactly one running node serves as leader, and returns that node. If IDs are
+// given, it considers only those nodes. It fails the test after 30 virtual seconds.
 func (c *Cluster) Leader(among ...string) *cluster.Node {
 	c.t.Helper()
 	var leader *cluster.Node
@@ -232,7 +231,7 @@ func (c *Cluster) Leader(among ...string) *cluster.Node {
 			}
 			n := c.Node(id)
 			if n == nil {
-				continue // crashed meanwhile
+				continue // the node has just crashed
 			}
 			if n.Status().Role == cluster.Leader && n.Ready() == nil {
 				if leader != nil {
@@ -255,22 +254,22 @@ func (c *Cluster) Follower() *cluster.Node {
 			return n
 		}
 	}
-	c.t.Fatal("no follower runs")
+	c.t.Fatal("no follower is running")
 	return nil
 }
 
 // Isolate cuts a node off from all the others.
 func (c *Cluster) Isolate(id string) { c.Net.Isolate(AddressOf(id)) }
 
-// Cut stalls what one node sends to the other.
+// Cut blocks the traffic from one node to another, in that direction only.
 func (c *Cluster) Cut(from, to string) { c.Net.Cut(AddressOf(from), AddressOf(to)) }
 
-// Delay makes what one node sends to the other from now on take that long.
+// Delay sets the latency of all future traffic from one node to another.
 func (c *Cluster) Delay(from, to string, d time.Duration) {
 	c.Net.Delay(AddressOf(from), AddressOf(to), d)
 }
 
-// DelayAll delays every link between two nodes.
+// DelayAll sets the latency of every link between two nodes.
 func (c *Cluster) DelayAll(d time.Duration) {
 	for _, from := range c.ids {
 		for _, to := range c.ids {
@@ -281,7 +280,7 @@ func (c *Cluster) DelayAll(d time.Duration) {
 	}
 }
 
-// Heal mends every link, and ends all faults of a lab.
+// Heal restores every link and, in lab mode, ends all injected faults.
 func (c *Cluster) Heal() {
 	c.Net.HealAll()
 	if !c.opts.Lab {
@@ -292,7 +291,8 @@ func (c *Cluster) Heal() {
 	}
 }
 
-// Until waits in virtual time until ok. It fails the test after 30 s.
+// Until waits until ok returns true. After 30 virtual seconds it fails the test, and prints what as
+// the description of the condition.
 func (c *Cluster) Until(what string, ok func() bool) {
 	c.t.Helper()
 	deadline := time.Now().Add(30 * time.Second)
@@ -301,13 +301,14 @@ func (c *Cluster) Until(what string, ok func() bool) {
 			for _, id := range c.Running() {
 				c.t.Logf("%s: %+v", id, c.Node(id).Status())
 			}
-			c.t.Fatalf("after 30 s still not: %s", what)
+			c.t.Fatalf("condition not met after 30 s: %s", what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 }
 
-// logger writes to standard error if LEASEHOLD_TEST_LOG is set to a level.
+// logger returns a logger that writes to standard error if LEASEHOLD_TEST_LOG is set to a log
+// level, and discards its output otherwise.
 func logger(id string) hclog.Logger {
 	level := os.Getenv("LEASEHOLD_TEST_LOG")
 	if level == "" {

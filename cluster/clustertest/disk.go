@@ -11,35 +11,34 @@ import (
 
 // Disk is a cluster.Disk in memory. It outlives the node that has it open.
 type Disk struct {
-	// Before, if set, is called before each write, and may sleep as a slow disk
-	// does. An error makes the write fail. While a node has the disk open, set it
-	// with SetBefore.
+	// Before, if set, is called before each write. It may sleep to simulate a slow disk, or return
+	// an error to make the write fail. While a node has the disk open, use SetBefore to change it.
 	Before func(Write) error
 
-	store     *raft.InmemStore // term and vote; and the log, unless that is in segments
+	store     *raft.InmemStore // term and vote; also the log, unless segments is set
 	snapshots *snapshots
 	segments  *segmentFiles // nil if the log is in store
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	identity cluster.Identity
 	open     bool
 }
 
 var _ cluster.Disk = (*Disk)(nil)
 
-// Write is a step of a node that reaches the disk.
+// Write identifies the kind of a write to the disk.
 type Write string
 
-// The steps, of which a first start takes the first six in this order.
+// The kinds of writes. The first start of a node performs the first six in this order.
 const (
-	WriteIncarnation Write = "incarnation" // a fresh disk becomes a node's
+	WriteIncarnation Write = "incarnation" // an empty disk gets its identity
 	WriteFounders    Write = "founders"
-	WriteTerm        Write = "term" // Raft's; WriteVote is the other one
+	WriteTerm        Write = "term" // Raft's current term; the term of a vote is a WriteVote
 	WriteLog         Write = "log"
 	WriteFormed      Write = "formed"
 	WriteClusterID   Write = "cluster id"
 	WriteVote        Write = "vote"
-	WriteJoined      Write = "joined" // in place of the founders, if the cluster was there before
+	WriteJoined      Write = "joined" // replaces WriteFounders if the node joins an existing cluster
 )
 
 // NewDisk returns an empty disk.
@@ -78,7 +77,7 @@ func (d *Disk) save(id cluster.Identity) error {
 	return nil
 }
 
-// stepOf says what is new in an identity.
+// stepOf classifies the write of an identity by the field that has changed.
 func stepOf(old, id cluster.Identity) Write {
 	switch {
 	case id.JoinedAt != old.JoinedAt:
@@ -94,7 +93,7 @@ func stepOf(old, id cluster.Identity) Write {
 	}
 }
 
-// Identity is what the disk says of itself.
+// Identity returns the identity that is stored on the disk.
 func (d *Disk) Identity() cluster.Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,7 +110,7 @@ func (d *Disk) before(w Write) error {
 	return before(w)
 }
 
-// SetBefore replaces Before, also while a node has the disk open.
+// SetBefore replaces Before. It is safe to call while a node has the disk open.
 func (d *Disk) SetBefore(before func(Write) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -131,7 +130,7 @@ func (d *Disk) close() error {
 	return nil
 }
 
-// Release takes the disk away from a process that ended without giving it back.
+// Release unlocks the disk after the node that had it open has exited without closing it.
 func (d *Disk) Release() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -141,7 +140,7 @@ func (d *Disk) Release() {
 	}
 }
 
-// watchedLog and watchedStore call Before.
+// watchedLog and watchedStore call Disk.Before before they store data.
 type watchedLog struct {
 	raft.LogStore
 	disk *Disk
@@ -161,11 +160,11 @@ func (s watchedLog) StoreLogs(logs []*raft.Log) error {
 	return s.LogStore.StoreLogs(logs)
 }
 
-// DeleteRange deletes what there is of the range. The store in memory loses count of
-// its entries when it is asked to delete others, as Raft does after a snapshot from
-// the leader has replaced the log.
+// DeleteRange deletes only the part of the range that exists. raft.InmemStore gets a wrong first
+// and last index when it is asked to delete entries that it does not have, which Raft does after a
+// snapshot from the leader has replaced the log.
 func (s watchedLog) DeleteRange(first, last uint64) error {
-	low, _ := s.FirstIndex() // it never fails
+	low, _ := s.FirstIndex() // never fails
 	high, _ := s.LastIndex()
 	first, last = max(first, low), min(last, high)
 	if low == 0 || first > last {

@@ -1,11 +1,11 @@
-// Package clustertest runs whole clusters inside a testing/synctest bubble: real
-// nodes, real Raft on its real network transport, over an in-memory network with
-// faults, in virtual time. A failover that takes a second takes milliseconds, and
-// a goroutine that is left behind fails the test.
+// Package clustertest runs whole clusters inside a testing/synctest bubble. The nodes, Raft and
+// Raft's network transport are real, but the network and the disks are in memory and can inject
+// faults, and time is virtual. A failover that takes a second in virtual time takes milliseconds to
+// test, and a leaked goroutine fails the test.
 //
-// Two nouns: a [Cluster] starts, stops, crashes and isolates its nodes; a [Disk] keeps what a
-// node has written, from one start to the next.
+// Start with [New] in cluster.go. A [Cluster] starts, stops, crashes and isolates its nodes. A
+// [Disk] keeps the data of one node across restarts.
 //
-// When the test ends the cluster is healed, every node is brought to the same
-// entry, and what must hold in any history is checked (see check.go).
+// When the test ends, the cluster removes all network faults, waits until all running nodes have
+// applied the same entries, and checks the invariants that must hold after any test (check.go).
 package clustertest

@@ -13,28 +13,29 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// Files are the files of one folder, in memory. They know what was flushed, and so what a power
-// cut leaves.
+// Files is an in-memory directory. It tracks which writes have been fsynced, so it can simulate a
+// power failure.
 type Files struct {
-	mu    sync.Mutex // guards what follows, and the files
-	all   map[string]*file
-	space int // bytes that can still be created; negative: any number
-	stuck bool
+	mu        sync.Mutex // guards the fields below, and every file
+	all       map[string]*file
+	space     int  // free space in bytes; negative means unlimited
+	syncFails bool // true if every fsync fails
 }
 
 var _ types.VFS = (*Files)(nil)
 
-// NewFiles returns an empty folder on an endless disk.
+// NewFiles returns an empty directory with unlimited space.
 func NewFiles() *Files { return &Files{all: make(map[string]*file), space: -1} }
 
-// SetSpace sets how many bytes can still be created. It is endless if space is negative.
+// SetSpace sets the number of bytes that are available for new files. A negative value means
+// unlimited space.
 func (f *Files) SetSpace(space int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.space = space
 }
 
-// String returns all names and contents.
+// String returns the names and contents of all files.
 func (f *Files) String() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -45,30 +46,33 @@ func (f *Files) String() string {
 	return b.String()
 }
 
-// file is durable but for the sectors that were written since the last flush.
+// file is a file in memory. Its data is durable, except for the sectors that were written since the
+// last fsync.
 type file struct {
 	in      *Files
 	data    []byte
-	written map[int][]byte // what was in those sectors before, by their number
+	written map[int][]byte // previous content of each such sector, by sector number
 }
 
 const sector = 512
 
-// StopFlushing makes each flush fail from now on, so that what is written is lost or not.
+// StopFlushing makes every fsync fail from now on, so that later writes may or may not survive a
+// power failure.
 func (f *Files) StopFlushing() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.stuck = true
+	f.syncFails = true
 }
 
-// FlushAgain makes flushes succeed from now on.
+// FlushAgain undoes [Files.StopFlushing].
 func (f *Files) FlushAgain() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.stuck = false
+	f.syncFails = false
 }
 
-// AfterPowerCut returns what the next process finds: of what was not flushed, any sectors.
+// AfterPowerCut returns the files as the next process finds them after a power failure. Each sector
+// that was written but not fsynced randomly has its old or its new content.
 func (f *Files) AfterPowerCut(r *rand.Rand) *Files {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +90,7 @@ func (f *Files) AfterPowerCut(r *rand.Rand) *Files {
 	return left
 }
 
-// Change passes the content of a file through change.
+// Change replaces the content of a file with the result of calling change on it.
 func (f *Files) Change(name string, change func([]byte) []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -173,7 +177,7 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 func (f *file) Sync() error {
 	f.in.mu.Lock()
 	defer f.in.mu.Unlock()
-	if f.in.stuck {
+	if f.in.syncFails {
 		return fmt.Errorf("input/output error")
 	}
 	f.written = nil

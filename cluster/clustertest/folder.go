@@ -11,18 +11,19 @@ import (
 	"leasehold/cluster"
 )
 
-// OpensAsFolder writes what a disk holds into a data folder and opens that as a program
-// does. So what a crash has left in memory is judged by what judges real files.
+// OpensAsFolder copies the disk into a temporary data directory, opens that directory as a server
+// would, and returns any error. This applies the checks for real files to the state that a
+// simulated crash has left in memory.
 func (d *Disk) OpensAsFolder() error {
 	if d.Identity().ID == "" {
 		return nil // a fresh disk
 	}
-	path, err := os.MkdirTemp(quickFolder(), "leasehold-disk-")
+	path, err := os.MkdirTemp(memoryDir(), "leasehold-disk-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(path)
-	folder := &cluster.Folder{Path: path, Logger: hclog.NewNullLogger(), Database: true} // its log may have a gap
+	folder := &cluster.Folder{Path: path, Logger: hclog.NewNullLogger(), Database: true} // only raft.db can store a log with a gap
 	for _, use := range []func(*cluster.Stores) error{d.writeTo, func(*cluster.Stores) error { return nil }} {
 		s, err := folder.Open()
 		if err != nil {
@@ -35,8 +36,8 @@ func (d *Disk) OpensAsFolder() error {
 	return nil
 }
 
-// quickFolder is where files cost no disk, if there is such a place.
-func quickFolder() string {
+// memoryDir returns a directory that is kept in memory, or "" if the system has none.
+func memoryDir() string {
 	const memory = "/dev/shm"
 	if info, err := os.Stat(memory); err == nil && info.IsDir() {
 		return memory
@@ -44,7 +45,7 @@ func quickFolder() string {
 	return ""
 }
 
-// writeTo writes all that the disk holds.
+// writeTo copies all data of the disk to the given stores.
 func (d *Disk) writeTo(to *cluster.Stores) error {
 	log := raft.LogStore(d.store)
 	if d.segments != nil {
@@ -56,7 +57,7 @@ func (d *Disk) writeTo(to *cluster.Stores) error {
 		log = closed
 	}
 	var all []*raft.Log
-	first, _ := log.FirstIndex() // it never fails
+	first, _ := log.FirstIndex() // never fails
 	last, _ := log.LastIndex()
 	for i := first; i <= last && i > 0; i++ {
 		l := new(raft.Log)
@@ -70,7 +71,7 @@ func (d *Disk) writeTo(to *cluster.Stores) error {
 	return to.Save(d.Identity())
 }
 
-// writeStable writes Raft's term and vote.
+// writeStable copies Raft's term and vote.
 func (d *Disk) writeStable(to raft.StableStore) error {
 	for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
 		if n, err := d.store.GetUint64([]byte(key)); err == nil {
@@ -82,7 +83,7 @@ func (d *Disk) writeStable(to raft.StableStore) error {
 	const candidate = "LastVoteCand"
 	value, err := d.store.Get([]byte(candidate))
 	if err != nil || len(value) == 0 {
-		return nil // it has never voted
+		return nil // the node has never voted
 	}
 	return to.Set([]byte(candidate), value)
 }
@@ -95,7 +96,7 @@ func (s *snapshots) writeTo(to raft.SnapshotStore) error {
 		return nil
 	}
 	m := latest.meta
-	_, addresses := raft.NewInmemTransport("") // only to write the addresses down
+	_, addresses := raft.NewInmemTransport("") // used only to encode addresses
 	sink, err := to.Create(m.Version, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, addresses)
 	if err != nil {
 		return err

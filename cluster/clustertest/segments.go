@@ -8,34 +8,34 @@ import (
 	"leasehold/cluster/disk/segments"
 )
 
-// segmentFiles keep the log of a [Disk] as a data folder does.
+// segmentFiles stores the log of a [Disk] in segments, as a data directory does.
 type segmentFiles struct {
 	files *Files
-	rand  *rand.Rand // which sectors a power cut spares
+	rand  *rand.Rand // chooses the sectors that survive a power failure
 	log   *segments.Log
 }
 
-// NewDiskInSegments returns an empty disk that keeps its log in segments, as new data folders
-// do. It can lose power within a write.
+// NewDiskInSegments returns an empty disk that stores its log in segments, as a new data directory
+// does. Such a disk can simulate a power failure in the middle of a write.
 func NewDiskInSegments(seed uint64) *Disk {
 	d := NewDisk()
 	d.segments = &segmentFiles{files: NewFiles(), rand: rand.New(rand.NewPCG(seed, 0xd15c))}
 	return d
 }
 
-// CutOff returns a func that has the power fail during a write of the log, nil if this disk has
-// all of a write or nothing.
+// CutOff returns a function that runs write, a write to the log, as if the power failed before the
+// fsync. It returns nil if the disk does not use segments, because writes are atomic then.
 func (d *Disk) CutOff(write func() error) func() {
 	if d.segments == nil {
 		return nil
 	}
 	return func() {
 		d.segments.files.StopFlushing()
-		_ = write() // nobody will know
+		_ = write() // after a power failure no caller sees the result
 	}
 }
 
-// smallSegment is full after some hundred entries.
+// smallSegment is a segment size that holds a few hundred entries.
 const smallSegment = 32 << 10
 
 func (s *segmentFiles) config(stable raft.StableStore) segments.Config {
@@ -53,7 +53,7 @@ func (s *segmentFiles) read(stable raft.StableStore) (*segments.Log, error) {
 
 func (s *segmentFiles) close() {
 	if s.log != nil {
-		_ = s.log.Close() // it has no buffers
+		_ = s.log.Close() // the log buffers nothing, so closing it saves no entries
 		s.log = nil
 		s.files = s.files.AfterPowerCut(s.rand)
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshots is a raft.SnapshotStore in memory. Like a folder, and unlike Raft's own, it keeps a
-// snapshot until a later one is complete.
+// snapshots is a raft.SnapshotStore in memory. Like a data directory, and unlike
+// raft.InmemSnapshotStore, it keeps a snapshot until a later snapshot is complete.
 type snapshots struct {
-	mu     sync.Mutex // guards what follows
-	begun  int
+	mu     sync.Mutex // guards the fields below
+	begun  int        // number of snapshots created so far
 	latest *snapshotSink
 }
 
@@ -41,13 +41,13 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.latest == nil || s.latest.meta.ID != id {
-		return nil, nil, fmt.Errorf("there is no snapshot %s", id)
+		return nil, nil, fmt.Errorf("snapshot %s does not exist", id)
 	}
 	meta := s.latest.meta
 	return &meta, io.NopCloser(bytes.NewReader(s.latest.data)), nil
 }
 
-// snapshotSink is a snapshot, which no longer changes once it is closed.
+// snapshotSink is one snapshot. It does not change after it has been closed.
 type snapshotSink struct {
 	store *snapshots
 	meta  raft.SnapshotMeta
