@@ -162,7 +162,7 @@ func TestInspect_DamagedLog(t *testing.T) {
 			path := u.copy(t)
 			d.do(t, path)
 			text, _ := inspect(t, path)
-			text.expect(t, exitError, "", "leasehold: data folder "+path+": "+d.want)
+			text.expect(t, exitError, "", "leasehold: data directory "+path+": "+d.want)
 			if strings.Count(text.stderr, "\n") != 1 {
 				t.Errorf("it says more than one line:\n%s", text.stderr)
 			}
@@ -184,10 +184,10 @@ func TestInspect_Refuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct{ path, want string }{
-		{empty, empty + " is not the data folder of a node: it has no node.json"},
-		{absent, absent + " is not the data folder of a node: it has no node.json"},
-		{file, "data folder " + file + ": node.json cannot be read: not a directory"},
-		{damaged, "data folder " + damaged + ": node.json is damaged"},
+		{empty, empty + " is not the data directory of a node: node.json is missing"},
+		{absent, absent + " is not the data directory of a node: node.json is missing"},
+		{file, "data directory " + file + ": read node.json: not a directory"},
+		{damaged, "data directory " + damaged + ": node.json is damaged"},
 	} {
 		text, _ := inspect(t, tt.path)
 		text.expect(t, exitError, "", "leasehold: "+tt.want)

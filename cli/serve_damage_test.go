@@ -182,7 +182,7 @@ var damagedLogs = []damage{
 	{"cut to 100 bytes", edit("raft.db", cut(100)), "raft.db is damaged"},
 	{"cut to nothing", edit("raft.db", cut(0)), "raft.db is damaged"},
 	{"all zeros", edit("raft.db", func(b []byte) []byte { return make([]byte, len(b)) }), "raft.db is damaged"},
-	{"another database in its place", otherDatabase, `raft.db is damaged: it has no part named "logs"`},
+	{"another database in its place", otherDatabase, `raft.db is damaged: bucket "logs" is missing`},
 	{"removed", remove("raft.db"), "raft.db is missing"},
 	{"a folder in its place", func(t *testing.T, path string) {
 		remove("raft.db")(t, path)
@@ -269,7 +269,7 @@ func TestServe_FreshLog_Refuses(t *testing.T) {
 		want string
 	}{
 		{"no snapshot", useOnce(t, 1, inDatabase...), "its log is empty"},
-		{"snapshots", useWithSnapshots(t), "raft.db knows of term 0 at most, but a vote, an entry or a snapshot here is of term"},
+		{"snapshots", useWithSnapshots(t), "raft.db has term 0, but the log or a snapshot has term"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			path := tt.u.copy(t)
@@ -332,8 +332,8 @@ func TestServe_DamagedSnapshot_Refuses(t *testing.T) {
 			if err := os.RemoveAll(all[len(all)-1]); err != nil {
 				t.Fatal(err)
 			}
-		}, "the entries between are lost"},
-		{"all removed", remove("snapshots"), "the entries between are lost"},
+		}, "the entries in between are lost"},
+		{"all removed", remove("snapshots"), "the entries in between are lost"},
 	} {
 		d.check(t, u, withSnapshots...)
 	}

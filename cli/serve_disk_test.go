@@ -80,10 +80,10 @@ func TestServe_ReadOnlyDisk_Refuses(t *testing.T) {
 	}
 	before := contents(t, path)
 	remount(t, disk, syscall.MS_RDONLY, "")
-	begin(t, path, u.address).refused(t, exitError, "data folder "+path+": raft.db cannot be opened: read-only file system")
-	begin(t, empty, u.address).refused(t, exitError, "data folder "+empty+": raft.db cannot be created: read-only file system")
+	begin(t, path, u.address).refused(t, exitError, "data directory "+path+": open raft.db: read-only file system")
+	begin(t, empty, u.address).refused(t, exitError, "data directory "+empty+": create raft.db: read-only file system")
 	absent := filepath.Join(disk, "absent")
-	begin(t, absent, u.address).refused(t, exitError, "data folder "+absent+": it cannot be created: read-only file system")
+	begin(t, absent, u.address).refused(t, exitError, "data directory "+absent+": create the directory: read-only file system")
 	remount(t, disk, 0, "")
 	before.unchanged(t, path)
 	u.serves(t, path)
@@ -105,10 +105,10 @@ func TestServe_FullDisk_Refuses(t *testing.T) {
 	free := fill(t, disk)
 	s := begin(t, path, u.address)
 	s.refused(t, exitError, "no space left on device")
-	if !strings.Contains(s.stderr.String(), "data folder "+path+": ") {
+	if !strings.Contains(s.stderr.String(), "data directory "+path+": ") {
 		t.Errorf("it does not name the folder %s", path)
 	}
-	begin(t, empty, u.address).refused(t, exitError, "data folder "+empty+": raft.db cannot be created: no space left on device")
+	begin(t, empty, u.address).refused(t, exitError, "data directory "+empty+": create raft.db: no space left on device")
 	if left := contents(t, empty); len(left) != 0 {
 		t.Errorf("it leaves %d files behind", len(left))
 	}

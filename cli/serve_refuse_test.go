@@ -27,9 +27,9 @@ func TestServe_Identity_Refuses(t *testing.T) {
 	for _, d := range []damage{
 		{"cut", edit("node.json", half), "node.json is damaged"},
 		{"empty", edit("node.json", cut(0)), "node.json is damaged (0 bytes)"},
-		{"removed", remove("node.json"), "it holds log but no node.json"},
+		{"removed", remove("node.json"), "contains log but no node.json"},
 		{"no id", other("id", ""), "node.json is damaged"},
-		{"another version", other("version", 3), "node.json has version 3, this version of leasehold knows 1 and 2"},
+		{"another version", other("version", 3), "node.json has format version 3, but this version of leasehold supports only 1 and 2"},
 	} {
 		d.check(t, u)
 	}
@@ -41,13 +41,13 @@ func TestServe_ForeignFolder(t *testing.T) {
 	t.Parallel()
 	address := dead(t)
 	for _, tt := range []struct{ make, want string }{
-		{"thesis.tex", `it holds "thesis.tex" and was never a node's; use an empty folder`},
-		{"pictures/", `it holds "pictures" and was never a node's; use an empty folder`},
-		{"snapshots/1-2-3/", "it holds snapshots but no node.json"},
+		{"thesis.tex", `contains "thesis.tex", which is not leasehold data; use an empty directory`},
+		{"pictures/", `contains "pictures", which is not leasehold data; use an empty directory`},
+		{"snapshots/1-2-3/", "contains snapshots but no node.json"},
 		{"raft.db", "raft.db is damaged"},
 		{"lost+found/", ""},
 		{".DS_Store", ""},
-		{"raft.db-is-not-ours", `it holds "raft.db-is-not-ours"`},
+		{"raft.db-is-not-ours", `contains "raft.db-is-not-ours"`},
 	} {
 		t.Run(tt.make, func(t *testing.T) {
 			path := t.TempDir()
@@ -113,7 +113,7 @@ func TestServe_FolderInUse_Refuses(t *testing.T) {
 	s := start(t, path, address)
 	g := s.acquire(t, "jobs/a")
 	before := contents(t, path)
-	begin(t, path, address).refused(t, exitError, "data folder "+path+": it is in use by another process")
+	begin(t, path, address).refused(t, exitError, "data directory "+path+": in use by another process")
 	before.unchanged(t, path)
 	s.holds(t, g)
 	s.stop(t)
@@ -181,8 +181,8 @@ func TestServe_FolderTakenAway_Stops(t *testing.T) {
 				t.Fatal(err)
 			}
 			// The node names the first file that it misses, and RemoveAll deletes one file at a time.
-			s.refused(t, exitError, "data folder "+path+": ")
-			s.refused(t, exitError, " was deleted, moved or replaced while this node ran")
+			s.refused(t, exitError, "data directory "+path+": ")
+			s.refused(t, exitError, " was deleted, moved or replaced while this node was running")
 		})
 	}
 }
@@ -212,7 +212,7 @@ func TestServe_PathIsNoFolder_Refuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{file, filepath.Join(file, "below")} {
-		begin(t, path, dead(t)).refused(t, exitError, "data folder "+path+": it cannot be created: not a directory")
+		begin(t, path, dead(t)).refused(t, exitError, "data directory "+path+": create the directory: not a directory")
 	}
 	if data, err := os.ReadFile(file); err != nil || string(data) != "mine" {
 		t.Errorf("the file holds %q, %v", data, err)

@@ -85,9 +85,9 @@ func TestSnapshot_OfAFolder(t *testing.T) {
 		t.Errorf("%+v, want %d leases", b, len(u.grants))
 	}
 	s := open(t, u.path)
-	run(t, "", "snapshot", "save", "--data", u.path, file+"2").expect(t, exitError, "", "it is in use by another process")
+	run(t, "", "snapshot", "save", "--data", u.path, file+"2").expect(t, exitError, "", "in use by another process")
 	s.Close()
-	run(t, "", "snapshot", "save", "--data", t.TempDir(), file+"2").expect(t, exitError, "", "it is not that of a node")
+	run(t, "", "snapshot", "save", "--data", t.TempDir(), file+"2").expect(t, exitError, "", "does not belong to a node")
 	if _, err := os.Stat(file + "2"); err == nil {
 		t.Error("it made the file")
 	}
@@ -155,13 +155,13 @@ func TestSnapshot_Restore_Refuses(t *testing.T) {
 	attempt(good, "--above", "1").expect(t, exitUsage, "", "is not beyond every token")
 
 	before := contents(t, u.path)
-	attempt(good, "--data", u.path).expect(t, exitError, "", "it is that of node n1; use an empty folder")
+	attempt(good, "--data", u.path).expect(t, exitError, "", "already belongs to node n1; use an empty directory")
 	before.unchanged(t, u.path)
 	other := t.TempDir()
 	if err := os.WriteFile(filepath.Join(other, "mine"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	attempt(good, "--data", other).expect(t, exitError, "", `it holds "mine"`)
+	attempt(good, "--data", other).expect(t, exitError, "", `contains "mine"`)
 	if left := contents(t, other); len(left) != 1 {
 		t.Errorf("it has written %v", left)
 	}

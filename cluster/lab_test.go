@@ -175,7 +175,7 @@ func TestLab_DiskFull(t *testing.T) {
 			t.Error("a grant was made on a full disk")
 		}
 		<-leader.Failed()
-		if err := leader.Err(); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "the log cannot be written: no space left on device") {
+		if err := leader.Err(); !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "write the log: no space left on device") {
 			t.Errorf("it stopped with %v", err)
 		}
 		c.Close(leader.ID())

@@ -12,13 +12,15 @@ import (
 	"leasehold/cluster/internal/raftfix"
 )
 
-// Replay reads the state that a stopped node would start with: it calls readSnapshot with the
-// newest snapshot, if there is one, and then apply with each later entry. It changes nothing.
+// Replay reads the state with which a stopped node would start. It calls readSnapshot with the
+// newest snapshot, if there is one, and then calls apply with each later log entry. It changes
+// nothing.
 //
-// The last entries may not be committed, which one node alone cannot know.
+// The last entries may be uncommitted. The data of a single node does not show which entries are
+// committed.
 func (f *Folder) Replay(readSnapshot func(io.Reader) error, apply func(*raft.Log) error) error {
 	if err := f.replay(readSnapshot, apply); err != nil {
-		return fmt.Errorf("data folder %s: %w", f.Path, err)
+		return fmt.Errorf("data directory %s: %w", f.Path, err)
 	}
 	return nil
 }
@@ -26,14 +28,14 @@ func (f *Folder) Replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log) error) error {
 	identity, err := readIdentity(f.path(identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("it is not that of a node: it has no %s", identityFile)
+		return fmt.Errorf("does not belong to a node: %s is missing", identityFile)
 	}
 	if err != nil {
 		return err
 	}
 	state, err := f.readState(identity.Version)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is missing", logFile)
+		return fmt.Errorf("%s is missing", databaseFile)
 	}
 	if err != nil {
 		return err
@@ -53,7 +55,7 @@ func (f *Folder) replay(readSnapshot func(io.Reader) error, apply func(*raft.Log
 	return replayLog(state, newest.Index, newest.Term, apply)
 }
 
-// replayLog calls apply with the entries that follow a snapshot.
+// replayLog calls apply with each entry that follows the snapshot with the given index and term.
 func replayLog(log raft.LogStore, index, term uint64, apply func(*raft.Log) error) error {
 	last, err := log.LastIndex()
 	if err != nil {

@@ -72,7 +72,7 @@ func TestFolder_Create_CutOff(t *testing.T) {
 	if err := f.Create(id, begin, write); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Create(id, begin, write); err == nil || !strings.Contains(err.Error(), "it is that of node n1") {
+	if err := f.Create(id, begin, write); err == nil || !strings.Contains(err.Error(), "already belongs to node n1") {
 		t.Errorf("a second time: %v", err)
 	}
 	s, err := f.Open()

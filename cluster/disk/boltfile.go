@@ -10,9 +10,10 @@ import (
 	"os"
 )
 
-// checkLogFile walks through the whole database, which must have those buckets.
-// bbolt has a check of its own, but on some damaged pages that ends the process.
-func checkLogFile(path string, buckets ...string) error {
+// checkDatabase verifies the structure of a whole bbolt database, which must contain the given
+// buckets. bbolt has its own check, but some kinds of damaged pages make that check crash the
+// process.
+func checkDatabase(path string, buckets ...string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -28,27 +29,27 @@ func checkLogFile(path string, buckets ...string) error {
 	}
 	for _, name := range buckets {
 		if !b.buckets[name] {
-			return fmt.Errorf("it has no part named %q", name)
+			return fmt.Errorf("bucket %q is missing", name)
 		}
 	}
 	return nil
 }
 
-// A database of bbolt is a file of pages. Numbers are in the byte order of all
-// machines that matter, little-endian:
+// A bbolt database is a file of pages. Numbers are in the machine's byte order, which this code
+// assumes to be little-endian. The layout gives the size of each field in bytes:
 //
 //	page     id 8 · flags 2 · count 2 · overflow 4 · items … · their keys and values
-//	meta     (pages 0 and 1, by turns) magic 4 · version 4 · page size 4 · flags 4 ·
+//	meta     (pages 0 and 1 alternate) magic 4 · version 4 · page size 4 · flags 4 ·
 //	         root page 8 · sequence 8 · free list 8 · pages 8 · transaction 8 · FNV-1a 8
 //	branch   each item: position 4 · key size 4 · page 8
 //	leaf     each item: flags 4 · position 4 · key size 4 · value size 4
 //	bucket   (value of a leaf item with flag 1) root page 8 · sequence 8 · if the root
-//	         page is 0, a page of its own
+//	         page is 0, an inline page
 //
-// A position counts from the start of its item. Only the meta pages have a
-// checksum; the entries of the log have ours, see checksumLog.
+// A position is relative to the start of its item. Only the meta pages have a checksum. The log
+// entries get their checksums from checksumLog.
 const (
-	boltMinPages   = 4 // of a new, empty database
+	boltMinPages   = 4 // number of pages in a new, empty database
 	boltHeaderSize = 16
 	boltItemSize   = 16
 	boltMetaSize   = 64
@@ -58,8 +59,8 @@ const (
 	boltBucketItem = 1
 )
 
-// boltPageSize returns the page size of a database, which is that of the machine on which
-// it was made. It is 0 if the first page does not tell: checkLogFile finds out why.
+// boltPageSize returns the page size of a database, which is the page size of the machine that
+// created it. It returns 0 if the first page is invalid; checkDatabase reports the cause.
 func boltPageSize(path string) int64 {
 	file, err := os.Open(path)
 	if err != nil {
@@ -73,22 +74,24 @@ func boltPageSize(path string) int64 {
 	return int64(uint32At(meta[8:]))
 }
 
+// boltFile holds the state of a check of one database file.
 type boltFile struct {
 	file     io.ReaderAt
 	size     uint64
 	pageSize uint64
-	pages    uint64          // the pages from this one on are not in use
-	seen     map[uint64]bool // pages that something refers to
-	buckets  map[string]bool // their names
+	pages    uint64          // number of pages in use; all higher page IDs are invalid
+	seen     map[uint64]bool // IDs of the pages visited so far
+	buckets  map[string]bool // names of the buckets found so far
 }
 
 func (b *boltFile) check() error {
 	root, last := uint64(0), uint64(0)
 	for id := range uint64(2) {
-		// bbolt is content with one intact meta page, since a crash while it writes
-		// the other one loses only what was never acknowledged. But a meta page is
-		// smaller than a sector of a disk, which is written whole or not at all. So a
-		// damaged one is no sign of a crash, and the one left may lack a commit.
+		// bbolt accepts a file with only one intact meta page, because a crash while it writes the
+		// other meta page loses only an unacknowledged transaction. But the meta data is smaller
+		// than a disk sector, and a sector is written atomically. So a crash cannot damage a meta
+		// page, and the intact page may lack an acknowledged transaction. This check therefore
+		// requires both pages to be intact.
 		m := make([]byte, boltMetaSize)
 		if _, err := b.file.ReadAt(m, int64(id*b.pageSize+boltHeaderSize)); err != nil {
 			return fmt.Errorf("page %d: %w", id, cause(err))
@@ -96,7 +99,7 @@ func (b *boltFile) check() error {
 		sum := fnv.New64a()
 		sum.Write(m[:boltMetaSize-8])
 		if uint32At(m) != boltMagic || uint64At(m[56:]) != sum.Sum64() {
-			return fmt.Errorf("page %d is not what it should be", id)
+			return fmt.Errorf("invalid meta page %d", id)
 		}
 		b.pageSize = uint64(uint32At(m[8:]))
 		if transaction := uint64At(m[48:]); transaction >= last {
@@ -104,13 +107,13 @@ func (b *boltFile) check() error {
 		}
 	}
 	if b.pages*b.pageSize > b.size {
-		return fmt.Errorf("it is cut short, to %d bytes of %d", b.size, b.pages*b.pageSize)
+		return fmt.Errorf("truncated to %d of %d bytes", b.size, b.pages*b.pageSize)
 	}
 	return b.checkTree(root, nil, nil)
 }
 
-// checkTree checks the pages from a root down. Keys must be at least low, and
-// less than high unless that is nil.
+// checkTree checks the page with the given ID and all pages below it. Every key must be at least
+// low and, unless high is nil, less than high.
 func (b *boltFile) checkTree(id uint64, low, high []byte) error {
 	page, err := b.read(id)
 	if err == nil {
@@ -122,7 +125,7 @@ func (b *boltFile) checkTree(id uint64, low, high []byte) error {
 	return err
 }
 
-// pageError names the page where the damage is.
+// pageError identifies the damaged page.
 type pageError struct {
 	id  uint64
 	err error
@@ -133,18 +136,18 @@ func (e *pageError) Error() string { return fmt.Sprintf("page %d: %v", e.id, e.e
 func (b *boltFile) read(id uint64) ([]byte, error) {
 	header := make([]byte, boltHeaderSize)
 	if id < 2 || id >= b.pages {
-		return nil, errors.New("referred to, but not in use")
+		return nil, errors.New("referenced but not in use")
 	}
 	if _, err := b.file.ReadAt(header, int64(id*b.pageSize)); err != nil {
 		return nil, cause(err)
 	}
 	count := uint64(uint32At(header[12:])) + 1
 	if uint64At(header) != id || count > b.pages-id {
-		return nil, errors.New("not what it should be")
+		return nil, errors.New("invalid page header")
 	}
 	for i := id; i < id+count; i++ {
 		if b.seen[i] {
-			return nil, errors.New("referred to twice")
+			return nil, errors.New("referenced twice")
 		}
 		b.seen[i] = true
 	}
@@ -158,11 +161,11 @@ func (b *boltFile) read(id uint64) ([]byte, error) {
 // boltItem is an item of a page.
 type boltItem struct {
 	key, value []byte
-	page       uint64 // of a branch
+	page       uint64 // the child page, if this is an item of a branch page
 	isBucket   bool
 }
 
-// checkItems checks the items of a page and all that is below them.
+// checkItems checks the items of a page and all pages below them.
 func (b *boltFile) checkItems(page, low, high []byte) error {
 	items, err := boltItems(page)
 	if err != nil {
@@ -199,7 +202,7 @@ func (b *boltFile) checkBucket(it boltItem) error {
 	b.buckets[string(it.key)] = true
 	switch {
 	case len(it.value) < boltHeaderSize:
-		return errors.New("a bucket is cut short")
+		return errors.New("truncated bucket")
 	case uint64At(it.value) != 0:
 		return b.checkTree(uint64At(it.value), nil, nil)
 	default:
@@ -207,14 +210,14 @@ func (b *boltFile) checkBucket(it boltItem) error {
 	}
 }
 
-// boltItems finds the items of a page, all of which must lie within it.
+// boltItems decodes the items of a page, and verifies that each item lies within the page.
 func boltItems(page []byte) ([]boltItem, error) {
 	if len(page) < boltHeaderSize {
-		return nil, errors.New("cut short")
+		return nil, errors.New("truncated page")
 	}
 	kind, count := binary.LittleEndian.Uint16(page[8:]), int(binary.LittleEndian.Uint16(page[10:]))
 	if kind != boltBranch && kind != boltLeaf || boltHeaderSize+count*boltItemSize > len(page) {
-		return nil, errors.New("not what it should be")
+		return nil, errors.New("invalid page header")
 	}
 	items := make([]boltItem, count)
 	for i := range items {
@@ -225,13 +228,13 @@ func boltItems(page []byte) ([]boltItem, error) {
 			it.isBucket = uint32At(head) == boltBucketItem
 			position, keySize, valueSize = uint32At(head[4:]), uint32At(head[8:]), uint32At(head[12:])
 		} else if it.page = uint64At(head[8:]); it.page == 0 {
-			return nil, fmt.Errorf("item %d refers to nothing", i)
+			return nil, fmt.Errorf("item %d has no child page", i)
 		}
 		key := uint64(at) + uint64(position)
 		value := key + uint64(keySize)
 		end := value + uint64(valueSize)
 		if end > uint64(len(page)) {
-			return nil, fmt.Errorf("item %d goes beyond its end", i)
+			return nil, fmt.Errorf("item %d extends beyond the end of the page", i)
 		}
 		it.key, it.value = page[key:value], page[value:end]
 	}

@@ -6,15 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Bounds of the entries that are kept in memory for followers.
+// The limits of the log cache, from which a leader reads the entries for its followers.
 const (
 	cachedEntries = 4096
 	cachedBytes   = 8 << 20
 )
 
-// logCache keeps the latest entries of a log in memory. It replaces raft.LogCache, which bounds only
-// their number and keeps the caller's pointers. On a leader those point into Raft's futures, so each
-// cached entry would also retain its result, including any value that has since been replaced.
+// logCache keeps the latest entries of a log in memory. It replaces raft.LogCache, which limits
+// only the number of entries and keeps the caller's pointers. On a leader those pointers point into
+// Raft's futures, so each cached entry would also retain its result, including any value that has
+// since been replaced.
 //
 // Raft's main goroutine appends and truncates, its snapshot goroutine compacts, and any goroutine
 // reads. An entry is cached only after it was stored, and the cache is emptied before a deletion.
@@ -22,10 +23,10 @@ const (
 type logCache struct {
 	raft.LogStore
 
-	mu          sync.RWMutex // guards what follows
+	mu          sync.RWMutex // guards the fields below
 	slots       [cachedEntries]raft.Log
 	first, next uint64 // the entries from first to next-1 are cached, each in slot index % cachedEntries
-	bytes       int    // of their data
+	bytes       int    // total size of the data of the cached entries
 }
 
 func (c *logCache) GetLog(index uint64, entry *raft.Log) error {

@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// check reads all that is in the folder and changes nothing.
+// check verifies the whole data directory without changing it, and returns the stored identity.
 func (f *Folder) check() (Identity, error) {
 	identity, err := readIdentity(f.path(identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return identity, f.mustBeEmpty()
+		return identity, f.checkEmpty()
 	}
 	if err != nil {
 		return identity, err
@@ -22,9 +22,9 @@ func (f *Folder) check() (Identity, error) {
 	state, err := f.readState(identity.Version)
 	if errors.Is(err, fs.ErrNotExist) {
 		if identity.Formed {
-			return identity, fmt.Errorf("%s is missing; this node has taken part in a cluster, so starting without it could undo what the cluster has promised", logFile)
+			return identity, fmt.Errorf("%s is missing; this node has taken part in a cluster, and starting without its Raft state could lose committed entries", databaseFile)
 		}
-		return identity, nil // a first start that was interrupted
+		return identity, nil // the first start was interrupted
 	}
 	if err != nil {
 		return identity, err
@@ -33,8 +33,8 @@ func (f *Folder) check() (Identity, error) {
 	return identity, f.checkState(state)
 }
 
-// checkState makes sure that the snapshots are intact and that no entry between them and the
-// log is missing.
+// checkState verifies that the snapshots are intact, that the newest snapshot covers every gap in
+// the log, and that the saved term is plausible.
 func (f *Folder) checkState(state *raftState) error {
 	newest, err := f.checkSnapshots()
 	if err != nil {
@@ -42,30 +42,31 @@ func (f *Folder) checkState(state *raftState) error {
 	}
 	indexes, err := state.indexes()
 	if err != nil {
-		return fmt.Errorf("%s cannot be read: %w", state.file(), cause(err))
+		return fmt.Errorf("read %s: %w", state.file(), cause(err))
 	}
 	before := uint64(0)
 	for _, i := range indexes {
 		if i > before+1 && i-1 > newest.Index {
-			return fmt.Errorf("the log has no entries from %d to %d, and the newest snapshot ends at %d: the entries between are lost", before+1, i-1, newest.Index)
+			return fmt.Errorf("the log has no entries from %d to %d, and the newest snapshot ends at %d: the entries in between are lost", before+1, i-1, newest.Index)
 		}
 		before = i
 	}
 	return checkTerms(state, before, newest.Term)
 }
 
-// maxElections is more than there can have been since the last entry. The other nodes would
-// take over such a term, and nobody could lead in a later one.
+// maxElections exceeds the number of elections that can have taken place since the last entry, so a
+// term that is further ahead must be damaged. The other nodes would adopt such a term, and there
+// might be no higher term left for the next leader.
 const maxElections = 1 << 32
 
-// checkTerms makes sure that Raft's term is no older than the last entry and the newest
-// snapshot: Raft saves a term before anything that belongs to it. A vote may be newer; see
-// adoptVote.
+// checkTerms verifies that the saved term is at least the term of the last entry and of the newest
+// snapshot, because Raft saves a term before anything that belongs to that term. The vote may have
+// a newer term than the saved term; see adoptVote.
 func checkTerms(state *raftState, last, snapshotTerm uint64) error {
-	term, err := state.number(termKey)
-	voteTerm, voteErr := state.number(voteTermKey)
+	term, err := state.readUint64(termKey)
+	voteTerm, voteErr := state.readUint64(voteTermKey)
 	if err := errors.Join(err, voteErr); err != nil {
-		return fmt.Errorf("%s is damaged: %w", logFile, err)
+		return fmt.Errorf("%s is damaged: %w", databaseFile, err)
 	}
 	var entry raft.Log
 	if last > 0 {
@@ -74,43 +75,43 @@ func checkTerms(state *raftState, last, snapshotTerm uint64) error {
 		}
 	}
 	if most := max(entry.Term, snapshotTerm) + maxElections; term > most || voteTerm > most {
-		return fmt.Errorf("%s is damaged: it knows of term %d, and the last entry is of term %d", logFile, max(term, voteTerm), entry.Term)
+		return fmt.Errorf("%s is damaged: its term %d is implausibly far ahead of the last entry's term %d", databaseFile, max(term, voteTerm), entry.Term)
 	}
 	if term, least := max(term, voteTerm), max(entry.Term, snapshotTerm); term < least {
-		return fmt.Errorf("%s knows of term %d at most, but a vote, an entry or a snapshot here is of term %d: it is damaged or not the one that belongs here, and this node's vote is lost", logFile, term, least)
+		return fmt.Errorf("%s has term %d, but the log or a snapshot has term %d: the file is damaged or belongs to another data directory, and this node's vote is lost", databaseFile, term, least)
 	}
 	return nil
 }
 
-// IsFresh reports whether no node has used the folder yet. It need not exist.
-func (f *Folder) IsFresh() bool { return f.mustBeFresh() == nil }
+// IsFresh reports whether the data directory is unused: it is empty or does not exist.
+func (f *Folder) IsFresh() bool { return f.checkFresh() == nil }
 
-func (f *Folder) mustBeFresh() error {
+func (f *Folder) checkFresh() error {
 	identity, err := readIdentity(f.path(identityFile))
 	if err == nil {
-		return fmt.Errorf("it is that of node %s; use an empty folder", identity.ID)
+		return fmt.Errorf("already belongs to node %s; use an empty directory", identity.ID)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := f.mustBeEmpty(); !errors.Is(err, fs.ErrNotExist) {
+	if err := f.checkEmpty(); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-// mustBeEmpty refuses a folder without an identity that has something in it. A first start
-// that was interrupted may have left an empty log and no snapshots.
-func (f *Folder) mustBeEmpty() error {
+// checkEmpty returns an error if a directory without an identity contains data. It accepts an empty
+// log and an empty snapshot directory, which an interrupted first start may have left.
+func (f *Folder) checkEmpty() error {
 	entries, err := os.ReadDir(f.Path)
 	if err != nil {
-		return fmt.Errorf("it cannot be read: %w", cause(err))
+		return fmt.Errorf("read the directory: %w", cause(err))
 	}
 	for _, e := range entries {
 		name := e.Name()
 		switch {
 		case name == "lost+found" || strings.HasPrefix(name, "."):
-		case name == logFile || name == segmentsDir || name == snapshotsDir:
+		case name == databaseFile || name == segmentsDir || name == snapshotsDir:
 			empty, err := f.isEmpty(name)
 			if err != nil {
 				return err
@@ -118,28 +119,28 @@ func (f *Folder) mustBeEmpty() error {
 			if empty {
 				continue
 			}
-			return fmt.Errorf("it holds %s but no %s; it is damaged, or a part of another node's folder", name, identityFile)
+			return fmt.Errorf("contains %s but no %s; the directory is damaged or is a partial copy of another node's data", name, identityFile)
 		default:
-			return fmt.Errorf("it holds %q and was never a node's; use an empty folder", name)
+			return fmt.Errorf("contains %q, which is not leasehold data; use an empty directory", name)
 		}
 	}
 	return nil
 }
 
 func (f *Folder) isEmpty(name string) (bool, error) {
-	if name == logFile {
-		return f.hasNoLog(inDatabase)
+	if name == databaseFile {
+		return f.hasNoLog(versionDatabase)
 	}
 	if name == segmentsDir {
-		if _, err := os.Stat(f.path(logFile)); err == nil {
-			return f.hasNoLog(inSegments)
+		if _, err := os.Stat(f.path(databaseFile)); err == nil {
+			return f.hasNoLog(versionSegments)
 		}
 	}
 	entries, err := os.ReadDir(f.path(name))
 	if err != nil {
-		return false, fmt.Errorf("%s cannot be read: %w", name, cause(err))
+		return false, fmt.Errorf("read %s: %w", name, cause(err))
 	}
-	// Raft makes that file to see whether it can, and its process may end before it deletes it.
+	// Raft creates the file permTest to test its write permission, and a crash may leave it behind.
 	return len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "permTest", nil
 }
 
@@ -150,6 +151,6 @@ func (f *Folder) hasNoLog(version int) (bool, error) {
 	}
 	defer state.Close()
 	last, err := state.LastIndex()
-	term, termErr := state.number(termKey)
+	term, termErr := state.readUint64(termKey)
 	return last == 0 && term == 0, errors.Join(err, termErr)
 }

@@ -9,9 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// checksumLog keeps a checksum with each entry of the log. A database has none of its own, and
-// segments do not compare theirs when an entry is read. An entry with a wrong byte in it may
-// still be a command: this node would apply another one than the rest of the cluster.
+// checksumLog stores a checksum with each log entry and verifies it on every read. bbolt has no
+// checksums for its data, and raft-wal does not verify its own when it reads an entry. An entry
+// with a corrupted byte may still decode as a command, and this node would then apply a different
+// command than the rest of the cluster.
 type checksumLog struct {
 	raft.LogStore
 }
@@ -19,13 +20,14 @@ type checksumLog struct {
 var _ raft.LogStore = checksumLog{}
 
 var (
-	errChecksum   = errors.New("its checksum is wrong")
-	errUnreadable = errors.New("it cannot be read as an entry")
+	errChecksum   = errors.New("checksum mismatch")
+	errUnreadable = errors.New("cannot be read or decoded")
 )
 
 func (s checksumLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs stores copies: the entries are Raft's, and go to followers as well.
+// StoreLogs adds the checksums to copies of the entries, because Raft owns the originals and also
+// sends them to followers.
 func (s checksumLog) StoreLogs(logs []*raft.Log) error {
 	copies := make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -49,12 +51,12 @@ func (s checksumLog) GetLog(index uint64, l *raft.Log) error {
 	return nil
 }
 
-// check reads the entries with those indexes.
+// check reads and verifies the entries with the given indexes.
 func (s checksumLog) check(indexes []uint64) error {
 	for _, i := range indexes {
 		if err := s.GetLog(i, new(raft.Log)); err != nil {
 			if !errors.Is(err, errChecksum) {
-				err = errUnreadable // the decoder's own words are a stack trace's
+				err = errUnreadable // the decoder's error would mean nothing to an operator
 			}
 			return fmt.Errorf("entry %d: %w", i, err)
 		}

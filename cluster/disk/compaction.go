@@ -6,16 +6,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// compactionStep is how many entries are deleted in one write, which takes some
+// compactionStep is the number of entries that one write deletes. Such a write takes a few
 // milliseconds.
 const compactionStep = 4096
 
-// deleteInSteps has remove delete the entries from first to last. It does so in several
-// writes if they are the beginning of the log. On a busy node a snapshot replaces hundreds
-// of thousands of entries, and if they were deleted in one write, no entry could be stored
-// meanwhile, and every request would wait. A log that has lost a part of its beginning is
-// still valid, should the process end in between. Anything else, an end that was never
-// committed or the whole log, is deleted at once or not at all.
+// deleteInSteps calls remove to delete the entries from first to last.
+//
+// If the range is a prefix of the log, it is deleted in several writes. On a busy node a snapshot
+// replaces hundreds of thousands of entries. A single write that deleted them all would block
+// appends, and therefore every request. A crash between two steps is harmless, because a log
+// without a part of that prefix is still valid.
+//
+// Any other range (an uncommitted suffix, or the whole log) is deleted atomically.
 func deleteInSteps(log raft.LogStore, first, last uint64, remove func(first, last uint64) error) error {
 	logFirst, err := log.FirstIndex()
 	logLast, lastErr := log.LastIndex()

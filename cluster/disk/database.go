@@ -15,13 +15,13 @@ import (
 
 const lockTimeout = 500 * time.Millisecond
 
-// createLogFile makes an empty raft.db if there is none. It does so in one step, since the next
-// start would take a part of one for damage.
-func (f *Folder) createLogFile() error {
-	if _, err := os.Stat(f.path(logFile)); !errors.Is(err, fs.ErrNotExist) {
-		return nil // it exists, or opening it will say what is wrong
+// createDatabase creates an empty raft.db if none exists. The file appears atomically, because the
+// next start would report a partly written file as damaged.
+func (f *Folder) createDatabase() error {
+	if _, err := os.Stat(f.path(databaseFile)); !errors.Is(err, fs.ErrNotExist) {
+		return nil // the file exists, or opening it will report the problem
 	}
-	tmp, err := os.CreateTemp(f.Path, "."+logFile+"-*")
+	tmp, err := os.CreateTemp(f.Path, "."+databaseFile+"-*")
 	if err != nil {
 		return err
 	}
@@ -36,58 +36,58 @@ func (f *Folder) createLogFile() error {
 	if err := log.Close(); err != nil {
 		return err
 	}
-	// A link fails if the name exists, and renaming would not: of two processes that start
-	// on the same folder each would then lock a raft.db of its own.
-	err = os.Link(tmp.Name(), f.path(logFile))
+	// Unlike a rename, a link fails if the name already exists. With a rename, two processes that
+	// start on the same directory could each lock a different raft.db.
+	err = os.Link(tmp.Name(), f.path(databaseFile))
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncFolder(f.Path)
+	return syncDir(f.Path)
 }
 
-// openLogFile opens raft.db to be written, and locks the folder with it.
-func (f *Folder) openLogFile() (*raftboltdb.BoltStore, error) {
-	if err := f.createLogFile(); err != nil {
-		return nil, fmt.Errorf("%s cannot be created: %w", logFile, cause(err))
+// openDatabase opens raft.db for writing. The lock on this file protects the whole data directory.
+func (f *Folder) openDatabase() (*raftboltdb.BoltStore, error) {
+	if err := f.createDatabase(); err != nil {
+		return nil, fmt.Errorf("create %s: %w", databaseFile, cause(err))
 	}
 	bolt, err := raftboltdb.New(raftboltdb.Options{
-		Path: f.path(logFile),
+		Path: f.path(databaseFile),
 		BoltOptions: &bbolt.Options{
 			Timeout: lockTimeout,
-			// The list of free pages is rebuilt at start instead of being written
-			// with every commit, which halves what a small commit writes.
+			// bbolt rebuilds its list of free pages at startup instead of writing the list in every
+			// transaction. This halves the amount that a small transaction writes.
 			NoFreelistSync: true,
 			FreelistType:   bbolt.FreelistMapType,
 		},
 		MsgpackUseNewTimeFormat: true,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be opened: %w", logFile, lockError(err))
+		return nil, fmt.Errorf("open %s: %w", databaseFile, lockError(err))
 	}
 	// The previous process may have been killed before it flushed its last transaction, and Raft
 	// acknowledges the entries and the vote that it finds without storing them again.
 	if err := bolt.Sync(); err != nil {
 		bolt.Close()
-		return nil, fmt.Errorf("flush %s: %w", logFile, cause(err))
+		return nil, fmt.Errorf("fsync %s: %w", databaseFile, cause(err))
 	}
 	return bolt, nil
 }
 
-// readLogFile checks raft.db and opens it read-only. To open a damaged one for writing might
-// destroy what could still be saved.
-func readLogFile(path string) (*raftboltdb.BoltStore, error) {
-	// The size has to be checked first: bbolt takes an empty file for a new one, and reads
-	// the first pages without checking that they are there.
+// readDatabase checks raft.db and opens it read-only. Opening a damaged file for writing might
+// destroy data that could still be recovered.
+func readDatabase(path string) (*raftboltdb.BoltStore, error) {
+	// Check the size first: bbolt treats an empty file as a new database, and it reads the first
+	// pages without checking that they exist.
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fs.ErrNotExist
 	case err != nil:
-		return nil, fmt.Errorf("%s cannot be read: %w", logFile, cause(err))
+		return nil, fmt.Errorf("read %s: %w", databaseFile, cause(err))
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%s is not a file", logFile)
+		return nil, fmt.Errorf("%s is not a file", databaseFile)
 	case info.Size() < boltHeaderSize+boltMetaSize || info.Size() < boltMinPages*boltPageSize(path):
-		return nil, fmt.Errorf("%s is damaged: it is cut short, to %d bytes", logFile, info.Size())
+		return nil, fmt.Errorf("%s is damaged: truncated to %d bytes", databaseFile, info.Size())
 	}
 	bolt, err := raftboltdb.New(raftboltdb.Options{
 		Path:        path,
@@ -97,18 +97,18 @@ func readLogFile(path string) (*raftboltdb.BoltStore, error) {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, errInUse
 	case err != nil:
-		return nil, fmt.Errorf("%s is damaged or cannot be read: %w", logFile, cause(err))
+		return nil, fmt.Errorf("%s is damaged or cannot be read: %w", databaseFile, cause(err))
 	}
-	// Now that it is locked, nobody else writes to it.
-	if err := checkLogFile(path, "logs", "conf"); err != nil {
+	// The file is locked now, so no other process can write to it during the check.
+	if err := checkDatabase(path, "logs", "conf"); err != nil {
 		bolt.Close()
-		return nil, fmt.Errorf("%s is damaged: %w", logFile, cause(err))
+		return nil, fmt.Errorf("%s is damaged: %w", databaseFile, cause(err))
 	}
 	return bolt, nil
 }
 
-// indexesIn returns the indexes of the entries in a log file, in order.
-func indexesIn(path string) ([]uint64, error) {
+// entryIndexes returns the indexes of the log entries in the database at path, in order.
+func entryIndexes(path string) ([]uint64, error) {
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
 	if err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func indexesIn(path string) ([]uint64, error) {
 	err = db.View(func(tx *bbolt.Tx) error {
 		return tx.Bucket([]byte("logs")).ForEach(func(key, _ []byte) error {
 			if len(key) != 8 {
-				return fmt.Errorf("an entry has the key %x", key)
+				return fmt.Errorf("invalid log entry key %x", key)
 			}
 			indexes = append(indexes, binary.BigEndian.Uint64(key))
 			return nil
@@ -127,17 +127,18 @@ func indexesIn(path string) ([]uint64, error) {
 	return indexes, err
 }
 
-// syncFolder makes new names in a folder durable.
-func syncFolder(path string) error {
-	folder, err := os.Open(path)
+// syncDir fsyncs a directory, which makes the names of new files in it durable.
+func syncDir(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// errInUse: another process, or another node in this one, has the folder open.
-var errInUse = errors.New("it is in use by another process")
+// errInUse means that another process, or another node in this process, has the data directory
+// open.
+var errInUse = errors.New("in use by another process")
 
 func lockError(err error) error {
 	if errors.Is(err, bolterrors.ErrTimeout) {

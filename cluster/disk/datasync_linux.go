@@ -11,14 +11,15 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentFiles returns the file system of the log, in which appends are flushed by fdatasync.
+// segmentFiles returns the file system for the log segments. Appends are made durable by fdatasync.
 //
-// Fdatasync makes the data durable, and all metadata that is needed to read the data, such as the
-// size of the file. Fsync also saves the modification time, which the log does not use. An append
-// usually changes no other metadata, because a segment is filled when it is created. So on a file
-// system with a journal, fsync would wait for a journal commit only to save that time.
+// The system call fdatasync flushes the data, and the metadata that is needed to read the data,
+// such as the file size. In addition, fsync saves the modification time, which the log does not
+// use. An append usually changes no other metadata, because a segment is written to its full size
+// when it is created. So on a journaling file system, fsync would wait for a journal commit only to
+// save the modification time.
 //
-// A new segment and its directory are still flushed by fsync, since Create is raft-wal's.
+// A new segment and its directory are still flushed by fsync, because raft-wal implements Create.
 func segmentFiles() types.VFS { return dataSyncFiles{walfs.New()} }
 
 type dataSyncFiles struct{ types.VFS }

@@ -7,5 +7,6 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentFiles returns the file system of the log, in which appends are flushed by os.File.Sync.
+// segmentFiles returns the file system for the log segments. Appends are made durable by
+// os.File.Sync.
 func segmentFiles() types.VFS { return walfs.New() }

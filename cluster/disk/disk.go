@@ -6,32 +6,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Disk is where a node keeps what must survive it.
+// Disk is the durable storage of one node.
 type Disk interface {
-	// Open locks the disk and checks everything on it. It fails, and changes nothing, if
-	// the disk is in use, is damaged, or holds something else.
+	// Open locks the disk and checks all data on it. If the disk is in use, is damaged, or holds
+	// data that does not belong to a node, Open fails without changing anything.
 	Open() (*Stores, error)
 }
 
 // Stores are the parts of an open [Disk].
 type Stores struct {
-	// Name of the disk, for messages. May be empty.
+	// Name describes the disk in error messages. It may be empty.
 	Name      string
 	Log       raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
-	// Identity says whose disk this is; its ID is empty on a fresh disk.
+	// Identity is the identity that was stored when the disk was opened. Its ID is empty if the
+	// disk has never been used.
 	Identity Identity
-	// Save makes an identity durable.
+	// Save stores an identity durably.
 	Save func(Identity) error
-	// Missing, unless nil, returns an error if the files of the disk were deleted or
-	// replaced while it is open. See [Guarded.WatchFiles].
+	// Missing returns an error if the files of the disk have been deleted or replaced since it was
+	// opened; see [Guarded.WatchFiles]. It may be nil.
 	Missing func() error
-	// Close unlocks the disk.
+	// Close closes the stores and unlocks the disk.
 	Close func() error
 }
 
-// Wrap puts the name of the disk before an error.
+// Wrap prefixes err with the name of the disk.
 func (s *Stores) Wrap(err error) error {
 	if s.Name == "" {
 		return err
@@ -39,41 +40,47 @@ func (s *Stores) Wrap(err error) error {
 	return fmt.Errorf("%s: %w", s.Name, err)
 }
 
-// Identity says whose disk it is and which cluster the node belongs to.
+// Identity records which node owns a disk, and that node's membership in its cluster. A data
+// directory stores it in node.json.
 type Identity struct {
-	Version int    `json:"version"`
-	ID      string `json:"id"`
-	Address string `json:"address"`
-	// AddressSince is the index of a configuration that has this node at Address; 0 if unknown.
+	Version int    `json:"version"` // format version of the data directory
+	ID      string `json:"id"`      // node ID
+	Address string `json:"address"` // address at which other nodes reach this node
+	// AddressSince is the index of a configuration that lists this node at Address, or 0 if
+	// unknown.
 	AddressSince uint64 `json:"address_since,omitempty"`
-	// MoveTerm is set if the other voters have moved this node to Address. The node takes part only
-	// in the election of a log that reaches at least this term and AddressSince.
+	// MoveTerm is nonzero if the other voters have moved this node to Address. The node then votes
+	// and campaigns only for a log that reaches at least this term and the index AddressSince.
 	MoveTerm uint64 `json:"move_term,omitempty"`
-	// RequestedAddresses are the addresses to which this node has asked to move, without having
-	// learned that it has.
+	// RequestedAddresses are the addresses to which this node has asked to be moved, and for which
+	// it has not learned that the move succeeded.
 	RequestedAddresses []string `json:"requested_addresses,omitempty"`
-	// Incarnation is a random number, made when the disk is first used.
+	// Incarnation is a random value that is generated when the disk is first used. It distinguishes
+	// this disk from an earlier or later disk with the same node ID.
 	Incarnation string `json:"incarnation"`
-	// Founders are the incarnations of the initial members, by id. They are saved before
-	// this node first takes part in the cluster.
+	// Founders holds the incarnations of the initial members, by node ID. It is saved before this
+	// node first takes part in the cluster.
 	Founders map[string]string `json:"founders,omitempty"`
-	// FoundersAt are their addresses, saved with Founders.
+	// FoundersAt holds the addresses of the initial members. It is saved together with Founders.
 	FoundersAt map[string]string `json:"founders_at,omitempty"`
-	// Formed: the node has taken part in the cluster, so it must have Raft state.
+	// Formed is true once the node has taken part in the cluster. From then on, the disk must
+	// contain Raft state.
 	Formed bool `json:"formed"`
-	// ClusterID is empty until the first leader has given the cluster one.
+	// ClusterID is empty until the first leader has assigned an ID to the cluster.
 	ClusterID string `json:"cluster_id,omitempty"`
-	// JoinedAt is the index of the first configuration with this node in it; 0 for a founder.
+	// JoinedAt is the index of the first configuration that includes this node, or 0 for an initial
+	// member.
 	JoinedAt uint64 `json:"joined_at,omitempty"`
-	// RemovedAt is the index of a later configuration without it; 0 if it was not removed.
+	// RemovedAt is the index of a later configuration that no longer includes this node, or 0 if
+	// the node has not been removed.
 	RemovedAt uint64 `json:"removed_at,omitempty"`
 	// SupersededBy is the address at which another copy of this disk has continued as the member.
 	SupersededBy string `json:"superseded_by,omitempty"`
-	// Claimants are the addresses of nodes of another cluster that expected a member in this node's
-	// place. Only a lone initial member records them.
+	// Claimants are the addresses of nodes that belong to another cluster and expected this node to
+	// be one of their members. Only the sole initial member of a cluster records them.
 	Claimants []string `json:"claimants,omitempty"`
-	// Upgraded says of each other initial member that has responded, by ID, whether its version
-	// lets nodes join.
+	// Upgraded records whether the version of each other initial member allows nodes to join, by
+	// node ID. It includes only members that have responded.
 	Upgraded map[string]bool `json:"upgraded,omitempty"`
 	// DivergedAt is an index at which the node's state differed from that of a majority, or 0.
 	DivergedAt uint64 `json:"diverged_at,omitempty"`

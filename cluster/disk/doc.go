@@ -1,25 +1,31 @@
-// Package disk keeps what must survive the process of a node: who it is, and the log,
-// term, vote and snapshots of Raft.
+// Package disk stores the state that must survive a restart of a node: the node's identity, and
+// Raft's log, term, vote and snapshots.
 //
 //	Raft ──▶ Guarded ──▶ Stores ◀── Folder.Open
 //	            │           │
-//	            │           ├── Log        log/ (package segments), a checksum with each entry
-//	            │           ├── Stable     raft.db, the term and the vote; of older folders also the log
-//	            │           ├── Snapshots  snapshots/, the latest two
+//	            │           ├── Log        log/ (package segments), with a checksum per entry
+//	            │           ├── Stable     raft.db: term and vote (in format version 1 also the log)
+//	            │           ├── Snapshots  snapshots/: the two latest snapshots
 //	            │           └── Identity   node.json
 //	            │
 //	            └── stops the node when a write fails or hangs
 //
-// Four nouns: a [Disk] can be opened by one process at a time; a [Folder] is the one that
-// a program uses; [Stores] are the parts of an open disk; [Guarded] wraps them for Raft.
+// A [Disk] is the storage of one node, and only one process can open it at a time. [Folder]
+// implements Disk with a data directory; tests use an implementation in memory. Opening a Disk
+// yields its [Stores], and [Guarded] wraps the stores for use by Raft.
+//
+// Start with [Folder.Open] in folder.go. Then follow an appended log entry from guard.go through
+// checksum_log.go into package segments.
 //
 // # Damage
 //
-// Everything on a disk is checked before any of it is used or changed (check.go): a node
-// that starts with a part of its state could undo what the cluster has promised.
+// Open checks the whole data directory before it uses or changes any of it (check.go), and refuses
+// a damaged directory. Raft is safe only if nodes remember their votes and the entries that they
+// have acknowledged. A node that started with part of its state missing could cause the loss of
+// committed entries.
 //
 // # Interrupted writes
 //
-// A crash may leave a snapshot beside the log that it was to replace, or a vote without its
-// term. [Recover] completes such a write before Raft reads any of it.
+// After a crash, a snapshot may exist beside the log that it should have replaced, or a vote may be
+// newer than the saved term. [Recover] completes such an update before Raft reads the stores.
 package disk

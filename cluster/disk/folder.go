@@ -13,15 +13,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A data folder holds
+// A data directory contains:
 //
-//	node.json    whose folder it is (Identity)
-//	raft.db      Raft's term and vote (bbolt); and its log, if version 1 was written
-//	log/         Raft's log, since version 2 (package segments)
-//	snapshots/   the latest two snapshots
+//	node.json    the Identity of the node that owns the directory
+//	raft.db      Raft's term and vote (a bbolt database); in format version 1 also the log
+//	log/         Raft's log in format version 2 (package segments)
+//	snapshots/   the two latest snapshots
 const (
 	identityFile  = "node.json"
-	logFile       = "raft.db"
+	databaseFile  = "raft.db"
 	segmentsDir   = "log"
 	snapshotsDir  = "snapshots"
 	snapshotsKept = 2
@@ -29,24 +29,26 @@ const (
 	segmentSize = 1 << 20
 )
 
-// The versions of a folder, as node.json has them. An existing one keeps its own.
+// The format versions of a data directory, as recorded in node.json. An existing directory keeps
+// its version.
 const (
-	inDatabase = 1 // the log is in raft.db
-	inSegments = 2
+	versionDatabase = 1 // the log is in raft.db
+	versionSegments = 2 // the log is in segment files
 )
 
-// The names under which Raft keeps its term and vote in raft.db.
+// The keys under which Raft stores its term and vote in raft.db.
 const (
 	termKey     = "CurrentTerm"
 	voteTermKey = "LastVoteTerm"
 	voteKey     = "LastVoteCand"
 )
 
-// Folder is a [Disk] in a folder of the file system.
+// Folder is a [Disk] that is stored in a directory of the file system, the data directory.
 type Folder struct {
 	Path   string
 	Logger hclog.Logger
-	// Database: a new folder gets its log in raft.db, where released versions find it.
+	// Database makes a new data directory store its log in raft.db, the format that older releases
+	// can read. It has no effect on an existing directory.
 	Database bool
 }
 
@@ -56,29 +58,30 @@ var _ Disk = (*Folder)(nil)
 func (f *Folder) Open() (*Stores, error) {
 	s, err := f.open()
 	if err != nil {
-		return nil, fmt.Errorf("data folder %s: %w", f.Path, err)
+		return nil, fmt.Errorf("data directory %s: %w", f.Path, err)
 	}
 	return s, nil
 }
 
 func (f *Folder) open() (*Stores, error) {
 	if err := os.MkdirAll(f.Path, 0o755); err != nil {
-		return nil, fmt.Errorf("it cannot be created: %w", cause(err))
+		return nil, fmt.Errorf("create the directory: %w", cause(err))
 	}
 	identity, err := f.check()
 	if err != nil {
 		return nil, err
 	}
-	bolt, err := f.openLogFile()
+	bolt, err := f.openDatabase()
 	if err != nil {
 		return nil, err
 	}
-	// Who had the folder open until now may have given it its identity.
+	// Another process may have saved an identity between the check and the moment at which this
+	// process got the lock.
 	if latest, err := readIdentity(f.path(identityFile)); err == nil {
 		identity = latest
 	}
-	if f.Database && identity.Version == inSegments {
-		f.Logger.Warn("the log stays in segments: --log-store is for new data folders only", "folder", f.Path)
+	if f.Database && identity.Version == versionSegments {
+		f.Logger.Warn("the log stays in segments: --log-store applies only to new data directories", "folder", f.Path)
 	}
 	state, err := f.openState(f.version(identity), bolt)
 	if err != nil {
@@ -92,39 +95,40 @@ func (f *Folder) open() (*Stores, error) {
 	return s, nil
 }
 
-// version returns that of a folder with this identity.
+// version returns the format version of a data directory with the given identity.
 func (f *Folder) version(id Identity) int {
 	switch {
 	case id.Version != 0:
 		return id.Version
 	case f.Database:
-		return inDatabase
+		return versionDatabase
 	}
-	return inSegments
+	return versionSegments
 }
 
 func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	if err := f.removeUnfinishedSnapshots(); err != nil {
-		return nil, fmt.Errorf("an unfinished snapshot cannot be removed: %w", cause(err))
+		return nil, fmt.Errorf("remove unfinished snapshots: %w", cause(err))
 	}
 	if err := f.makePrivate(snapshotsDir); err != nil {
 		return nil, err
 	}
-	// A process that was killed just after it renamed a snapshot has not made the name durable, and
-	// this process may delete the entries that the snapshot covers.
-	if err := syncFolder(f.path(snapshotsDir)); err != nil {
-		return nil, fmt.Errorf("flush %s: %w", snapshotsDir, cause(err))
+	// If the previous process was killed just after it renamed a snapshot, the new name is not
+	// durable yet. It must be durable before this process deletes the entries that the snapshot
+	// covers.
+	if err := syncDir(f.path(snapshotsDir)); err != nil {
+		return nil, fmt.Errorf("fsync %s: %w", snapshotsDir, cause(err))
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(f.Path, snapshotsKept, f.Logger.Named("snapshots"))
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be used: %w", snapshotsDir, cause(err))
+		return nil, fmt.Errorf("open %s: %w", snapshotsDir, cause(err))
 	}
-	opened, err := os.Stat(f.path(logFile))
+	opened, err := os.Stat(f.path(databaseFile))
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be looked at: %w", logFile, cause(err))
+		return nil, fmt.Errorf("stat %s: %w", databaseFile, cause(err))
 	}
 	return &Stores{
-		Name: "data folder " + f.Path,
+		Name: "data directory " + f.Path,
 		Log:  state, Stable: state.bolt, Snapshots: snapshotFiles{snapshots, f.path(snapshotsDir)},
 		Identity: identity,
 		Save: func(id Identity) error {
@@ -136,30 +140,32 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	}, nil
 }
 
-// makePrivate makes a folder in this one, if it is not there. The files in it can be read by
-// everybody, and have what clients need a key for.
+// makePrivate creates a subdirectory that only its owner can access, unless it already exists. The
+// libraries create world-readable files in it, and those files contain data for which clients need
+// an API key.
 func (f *Folder) makePrivate(name string) error {
 	if err := os.Mkdir(f.path(name), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s cannot be created: %w", name, cause(err))
+		return fmt.Errorf("create %s: %w", name, cause(err))
 	}
-	return syncFolder(f.Path)
+	return syncDir(f.Path)
 }
 
-// missing fails if the log is no longer the file that was opened. It ignores other errors: a
-// disk that fails is noticed when it is written to.
+// missing returns an error if raft.db is no longer the file that was opened. It ignores other
+// errors, because a failing disk is detected by the next write.
 func (f *Folder) missing(opened fs.FileInfo) error {
-	now, err := os.Stat(f.path(logFile))
+	now, err := os.Stat(f.path(databaseFile))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(opened, now) {
-		return fmt.Errorf(errMissing, logFile)
+		return fmt.Errorf(missingFormat, databaseFile)
 	}
 	return nil
 }
 
-const errMissing = "%s was deleted, moved or replaced while this node ran; it stops, because what it writes would be lost"
+const missingFormat = "%s was deleted, moved or replaced while this node was running; the node stops because further writes would be lost"
 
 func (f *Folder) path(name string) string { return filepath.Join(f.Path, name) }
 
-// readIdentity returns an empty identity and fs.ErrNotExist if there is none.
+// readIdentity reads node.json. If the file does not exist, it returns an empty identity and
+// fs.ErrNotExist.
 func readIdentity(path string) (Identity, error) {
 	var id Identity
 	data, err := os.ReadFile(path)
@@ -167,25 +173,25 @@ func readIdentity(path string) (Identity, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			return id, fs.ErrNotExist
 		}
-		return id, fmt.Errorf("%s cannot be read: %w", identityFile, cause(err))
+		return id, fmt.Errorf("read %s: %w", identityFile, cause(err))
 	}
 	if err := json.Unmarshal(data, &id); err != nil || id.ID == "" || id.Incarnation == "" {
 		return id, fmt.Errorf("%s is damaged (%d bytes)", identityFile, len(data))
 	}
-	if id.Version != inDatabase && id.Version != inSegments {
-		return id, fmt.Errorf("%s has version %d, this version of leasehold knows %d and %d", identityFile, id.Version, inDatabase, inSegments)
+	if id.Version != versionDatabase && id.Version != versionSegments {
+		return id, fmt.Errorf("%s has format version %d, but this version of leasehold supports only %d and %d", identityFile, id.Version, versionDatabase, versionSegments)
 	}
 	return id, nil
 }
 
-// saveIdentity replaces the file in one step: a crash leaves the old or the new.
+// saveIdentity replaces node.json atomically: a crash leaves either the old or the new identity.
 func (f *Folder) saveIdentity(id Identity) error {
 	data, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
 		return err
 	}
 	if err := f.replace(identityFile, append(data, '\n')); err != nil {
-		return fmt.Errorf("%s cannot be saved: %w", identityFile, cause(err))
+		return fmt.Errorf("save %s: %w", identityFile, cause(err))
 	}
 	return nil
 }
@@ -197,8 +203,9 @@ func (f *Folder) replace(name string, data []byte) error {
 	})
 }
 
-// ReplaceFile replaces a file by one that fill writes. It is renamed once it is on the disk, so
-// a crash or an error leaves the file that was there before.
+// ReplaceFile atomically replaces the file at path with the content that fill writes. It writes and
+// fsyncs a temporary file and then renames it, so a crash or an error never leaves a partial file
+// at path.
 func ReplaceFile(path string, fill func(*os.File) error) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
@@ -211,10 +218,11 @@ func ReplaceFile(path string, fill func(*os.File) error) error {
 	if err := os.Rename(tmp.Name(), path); err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(path))
+	return syncDir(filepath.Dir(path))
 }
 
-// cause strips the path from an error of package os, since our messages name the file.
+// cause removes the path from an error of package os, because the messages of this package already
+// name the file.
 func cause(err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {

@@ -186,8 +186,8 @@ func TestFolder_Missing(t *testing.T) {
 	for name, remove := range map[string]func(f *Folder) error{
 		"deleted":        func(f *Folder) error { return os.RemoveAll(f.Path) },
 		"moved":          func(f *Folder) error { return os.Rename(f.Path, f.Path+"-2") },
-		"log deleted":    func(f *Folder) error { return os.Remove(f.path(logFile)) },
-		"log replaced":   func(f *Folder) error { return f.replace(logFile, []byte("another")) },
+		"log deleted":    func(f *Folder) error { return os.Remove(f.path(databaseFile)) },
+		"log replaced":   func(f *Folder) error { return f.replace(databaseFile, []byte("another")) },
 		"folder emptied": func(f *Folder) error { return errors.Join(os.RemoveAll(f.Path), os.Mkdir(f.Path, 0o755)) },
 	} {
 		t.Run(name, func(t *testing.T) { isMissed(t, remove, "raft.db was deleted, moved or replaced") })
@@ -244,16 +244,16 @@ func TestFolder_PagesOfAnotherMachine(t *testing.T) {
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 64 << 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			f := folderWith(t, 0)
-			if err := os.Remove(f.path(logFile)); err != nil {
+			if err := os.Remove(f.path(databaseFile)); err != nil {
 				t.Fatal(err)
 			}
-			log, err := raftboltdb.New(raftboltdb.Options{Path: f.path(logFile), BoltOptions: &bbolt.Options{PageSize: size}})
+			log, err := raftboltdb.New(raftboltdb.Options{Path: f.path(databaseFile), BoltOptions: &bbolt.Options{PageSize: size}})
 			if err != nil {
 				t.Fatal(err)
 			}
 			entry := &raft.Log{Index: 1, Term: 1, Type: raft.LogNoop}
 			err = errors.Join(checksumLog{log}.StoreLog(entry), log.SetUint64([]byte(termKey), 1), log.Close())
-			if err := errors.Join(err, cutSpareRoom(f.path(logFile))); err != nil {
+			if err := errors.Join(err, cutSpareRoom(f.path(databaseFile))); err != nil {
 				t.Fatal(err)
 			}
 			for range 2 {

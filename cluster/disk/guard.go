@@ -10,48 +10,47 @@ import (
 	"leasehold/cluster/internal/raftfix"
 )
 
-// Guarded are the stores of a disk as Raft gets to see them: a write that fails stops the
-// node, one that hangs is noticed, and each is done in an order in which a crash does no
-// harm.
+// Guarded wraps the stores of a disk for use by Raft. It stops the node when a write fails, detects
+// writes that hang, and orders writes so that a crash between two writes is harmless.
 type Guarded struct {
 	*Stores
-	writes writes
+	writes writeTracker
 	node   Node
 }
 
-// Node is what a disk tells its node. TermBegins and Voted are called on Raft's main goroutine,
-// the others on that of the write.
+// Node holds the callbacks through which a [Guarded] disk notifies its node. TermBegins and Voted
+// run on Raft's main goroutine. The other callbacks run on the goroutine that performs the write.
 type Node struct {
-	// Fail stops the node: it cannot go on without its disk.
+	// Fail stops the node, which cannot continue without its disk.
 	Fail func(error)
-	// TermBegins is called before a new term is saved, Voted after a vote has been, with how long
-	// it took to save a term and the vote.
+	// TermBegins is called before a new term is saved. Voted is called after a vote has been saved,
+	// with the time that it took to save the term and the vote.
 	TermBegins func(term uint64)
 	Voted      func(took time.Duration)
-	// Written is called after each write with how long it took. It may be nil.
+	// Written is called after each write with the duration of the write. It may be nil.
 	Written func(time.Duration)
 }
 
 // Guard wraps the stores of an open disk.
 func Guard(s *Stores, node Node) (*Guarded, error) {
 	with := *s
-	g := &Guarded{Stores: &with, node: node, writes: writes{written: node.Written}}
+	g := &Guarded{Stores: &with, node: node, writes: writeTracker{written: node.Written}}
 	cache := &logCache{LogStore: &logStore{s.Log, g}}
 	with.Log, with.Stable = cache, raftfix.StableStore(&stableStore{s.Stable, g}, node.TermBegins, node.Voted)
 	with.Save = func(id Identity) error { return g.writes.do(func() error { return s.Save(id) }) }
 	return g, nil
 }
 
-// stableStore wraps the store of Raft's term and vote. A node that forgets its vote can elect two
-// leaders, so Raft panics when it cannot save a term. This store stops the node instead, with a clear
-// reason.
+// stableStore wraps the store of Raft's term and vote. A node that forgets its vote can help to
+// elect two leaders in one term, so hashicorp/raft panics when it cannot save a term. This store
+// stops the node instead, with a clear error.
 type stableStore struct {
 	raft.StableStore
 	disk *Guarded
 }
 
 func (s *stableStore) GetUint64(key []byte) (uint64, error) {
-	n, err := number(s.StableStore, string(key))
+	n, err := readUint64(s.StableStore, string(key))
 	return n, s.stopOn(err)
 }
 
@@ -63,18 +62,19 @@ func (s *stableStore) Set(key, value []byte) error {
 	return s.stopOn(s.disk.writes.do(func() error { return s.StableStore.Set(key, value) }))
 }
 
-// stopOn stops the node and ends the calling goroutine, which is Raft's, if err is not nil.
+// stopOn does nothing if err is nil. Otherwise it stops the node and terminates the calling
+// goroutine, which belongs to Raft.
 func (s *stableStore) stopOn(err error) error {
 	if err != nil {
-		s.disk.node.Fail(fmt.Errorf("the term and vote of Raft cannot be saved: %w", err))
+		s.disk.node.Fail(fmt.Errorf("save Raft's term and vote: %w", err))
 		runtime.Goexit()
 	}
 	return nil
 }
 
-// logStore wraps the log. A node that could not change its log stops: what the disk
-// holds after a failed write is not known for sure, and a leader that stayed would be
-// elected, fail and step down again and again.
+// logStore wraps the log and stops the node when a write fails. The content of the disk is
+// uncertain after a failed write. Also, a node that kept running could be elected, fail to write
+// and step down, again and again.
 type logStore struct {
 	raft.LogStore
 	disk *Guarded
@@ -90,8 +90,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// DeleteRange ends Raft's goroutine after an error. Raft would only log the error, and then
-// rely on entries being gone that are still there.
+// DeleteRange terminates the calling Raft goroutine after an error. Raft would only log the error,
+// and then assume that the entries are gone although they still exist.
 func (s *logStore) DeleteRange(first, last uint64) error {
 	err := deleteInSteps(s.LogStore, first, last, func(first, last uint64) error {
 		return s.disk.writes.do(func() error { return s.LogStore.DeleteRange(first, last) })
@@ -104,5 +104,5 @@ func (s *logStore) DeleteRange(first, last uint64) error {
 }
 
 func (s *logStore) fail(err error) {
-	s.disk.node.Fail(fmt.Errorf("the log cannot be written: %w", err))
+	s.disk.node.Fail(fmt.Errorf("write the log: %w", err))
 }

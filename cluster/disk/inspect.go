@@ -13,42 +13,42 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Contents is what a data folder holds. Reading it changes nothing.
+// Contents describes a data directory, as returned by [Folder.Read].
 type Contents struct {
 	Identity Identity
-	// InUse: a process has the folder open. Its log can then be read only from
-	// the process itself, and Term, Vote and VoteTerm are empty.
+	// InUse is true if a process has the directory open. Only that process can then read the log,
+	// and Term, Vote and VoteTerm are empty.
 	InUse    bool
 	Term     uint64 // the latest term that the node has seen
-	Vote     string // for whom it voted last, with VoteTerm
-	VoteTerm uint64
+	Vote     string // the candidate for which the node last voted
+	VoteTerm uint64 // the term of that vote
 }
 
-// Read reads a folder, and its log by readLog, which is not called if there is no log or
-// another process has it open.
+// Read reads the data directory without changing it, and passes the log to readLog. It does not
+// call readLog if there is no log or if another process has the directory open.
 func (f *Folder) Read(readLog func(raft.LogStore) error) (Contents, error) {
 	identity, err := readIdentity(f.path(identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return Contents{}, fmt.Errorf("%s is not the data folder of a node: it has no %s", f.Path, identityFile)
+		return Contents{}, fmt.Errorf("%s is not the data directory of a node: %s is missing", f.Path, identityFile)
 	}
 	if err != nil {
-		return Contents{}, fmt.Errorf("data folder %s: %w", f.Path, err)
+		return Contents{}, fmt.Errorf("data directory %s: %w", f.Path, err)
 	}
 	c := Contents{Identity: identity}
-	if err := f.readLogFile(&c, readLog); err != nil {
-		return c, fmt.Errorf("data folder %s: %w", f.Path, err)
+	if err := f.readContents(&c, readLog); err != nil {
+		return c, fmt.Errorf("data directory %s: %w", f.Path, err)
 	}
 	return c, nil
 }
 
-func (f *Folder) readLogFile(c *Contents, readLog func(raft.LogStore) error) error {
+func (f *Folder) readContents(c *Contents, readLog func(raft.LogStore) error) error {
 	state, err := f.readState(c.Identity.Version)
 	if errors.Is(err, errInUse) {
 		c.InUse = true
 		return nil
 	}
 	if errors.Is(err, fs.ErrNotExist) && c.Identity.Formed {
-		return fmt.Errorf("%s is missing", logFile)
+		return fmt.Errorf("%s is missing", databaseFile)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -57,10 +57,10 @@ func (f *Folder) readLogFile(c *Contents, readLog func(raft.LogStore) error) err
 		return err
 	}
 	defer state.Close()
-	term, err := state.number(termKey)
-	voteTerm, voteErr := state.number(voteTermKey)
+	term, err := state.readUint64(termKey)
+	voteTerm, voteErr := state.readUint64(voteTermKey)
 	if err := errors.Join(err, voteErr); err != nil {
-		return fmt.Errorf("%s is damaged: %w", logFile, err)
+		return fmt.Errorf("%s is damaged: %w", databaseFile, err)
 	}
 	c.Term, c.VoteTerm = term, voteTerm
 	if vote, err := state.bolt.Get([]byte(voteKey)); err == nil {
@@ -69,17 +69,17 @@ func (f *Folder) readLogFile(c *Contents, readLog func(raft.LogStore) error) err
 	return readLog(state)
 }
 
-// SnapshotFile is a snapshot in a data folder.
+// SnapshotFile describes a snapshot in a data directory.
 type SnapshotFile struct {
-	Path        string // below the data folder
+	Path        string // relative to the data directory
 	Index, Term uint64
-	Size        int64 // bytes
-	Err         error // why it cannot be read
+	Size        int64 // size of the state in bytes
+	Err         error // why the snapshot cannot be read, or nil
 }
 
-// ReadSnapshots reads the snapshots, the newest first, and the state in each by readState.
-// It reads the files itself: Raft's own store would try whether it can write into the
-// folder.
+// ReadSnapshots reads the snapshots, newest first, and passes the state in each snapshot to
+// readState. It opens the files directly, because Raft's snapshot store would write a test file
+// into the directory.
 func (f *Folder) ReadSnapshots(readState func(SnapshotFile, io.Reader) error) ([]SnapshotFile, error) {
 	names, err := f.snapshotNames("")
 	var files []SnapshotFile
@@ -93,8 +93,8 @@ func (f *Folder) ReadSnapshots(readState func(SnapshotFile, io.Reader) error) ([
 	return files, err
 }
 
-// isReplaced reports whether there are newer snapshots now, so that the node deletes this one, or
-// has done so.
+// isReplaced reports whether newer snapshots have replaced the named snapshot, in which case the
+// running node is deleting it or has deleted it.
 func (f *Folder) isReplaced(name string) bool {
 	names, err := f.snapshotNames("")
 	return err == nil && !slices.Contains(names[:min(snapshotsKept, len(names))], name)

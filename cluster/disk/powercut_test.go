@@ -97,7 +97,7 @@ func torn(r *rand.Rand, before, after []byte) []byte {
 
 func contentOf(t *testing.T, f *Folder) []byte {
 	t.Helper()
-	data, err := os.ReadFile(f.path(logFile))
+	data, err := os.ReadFile(f.path(databaseFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func contentOf(t *testing.T, f *Folder) []byte {
 func restarted(t *testing.T, file []byte) string {
 	t.Helper()
 	f := folderWith(t, 500, [2]uint64{1, 1}) // the snapshot covers what was deleted
-	if err := os.WriteFile(f.path(logFile), file, 0o600); err != nil {
+	if err := os.WriteFile(f.path(databaseFile), file, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s, err := (&Folder{Path: f.Path, Logger: hclog.NewNullLogger()}).Open()

@@ -9,32 +9,31 @@ import (
 	"leasehold/cluster/internal/raftfix"
 )
 
-// Recover finishes what a process was about to write when it ended. Call it before Raft
-// reads any of it.
+// Recover completes the updates that a crash has interrupted. Call it before Raft reads the stores.
 func Recover(s *Stores) error {
 	if err := raftfix.DropReplaced(s.Log, s.Snapshots); err != nil {
-		return s.Wrap(fmt.Errorf("what a snapshot has replaced cannot be removed from the log: %w", err))
+		return s.Wrap(fmt.Errorf("delete the log entries that a snapshot has replaced: %w", err))
 	}
 	if err := adoptVote(s.Stable); err != nil {
-		return s.Wrap(fmt.Errorf("the term of the latest vote cannot be saved: %w", err))
+		return s.Wrap(fmt.Errorf("save the term of the latest vote: %w", err))
 	}
 	return nil
 }
 
-// adoptVote raises the term to that of the latest vote. Released versions may have left it
-// lower, because they let a late heartbeat of an old leader set it back.
+// adoptVote raises the saved term to the term of the latest vote. Older releases may have left the
+// saved term lower, because they allowed a late heartbeat from an old leader to decrease it.
 func adoptVote(s raft.StableStore) error {
-	term, err := number(s, termKey)
-	voteTerm, voteErr := number(s, voteTermKey)
+	term, err := readUint64(s, termKey)
+	voteTerm, voteErr := readUint64(s, voteTermKey)
 	if err := errors.Join(err, voteErr); err != nil || voteTerm <= term {
 		return err
 	}
 	return s.SetUint64([]byte(termKey), voteTerm)
 }
 
-// number returns the number that a stable store has under a key, 0 if there is none. Raft,
-// too, recognises that case by the text of the error.
-func number(s raft.StableStore, key string) (uint64, error) {
+// readUint64 returns the number that a stable store holds under key, or 0 if the key is absent.
+// Like hashicorp/raft, it recognizes an absent key by the text of the error.
+func readUint64(s raft.StableStore, key string) (uint64, error) {
 	n, err := s.GetUint64([]byte(key))
 	if err != nil && err.Error() == "not found" {
 		return 0, nil

@@ -8,33 +8,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Create makes the folder of a node that starts with a snapshot, which write writes. The folder
-// must be fresh.
+// Create initializes the data directory of a node that starts from a snapshot. The function write
+// supplies the content of the snapshot. The directory must be unused; see [Folder.IsFresh].
 //
-// The identity is saved last. A node does not start on a folder that has other files but no
-// identity, so a crash leaves a complete folder or one that cannot be used.
+// The identity is saved last. A node refuses to start on a directory that has data but no identity,
+// so a crash leaves either a complete directory or one that cannot be used.
 func (f *Folder) Create(id Identity, snapshot raft.SnapshotMeta, write func(io.Writer) error) error {
-	if err := f.mustBeFresh(); err != nil {
-		return fmt.Errorf("data folder %s: %w", f.Path, err)
+	if err := f.checkFresh(); err != nil {
+		return fmt.Errorf("data directory %s: %w", f.Path, err)
 	}
 	s, err := f.Open()
 	if err != nil {
 		return err
 	}
-	if s.Identity.ID != "" { // since it was looked at
+	if s.Identity.ID != "" { // another process has used the directory since the check
 		return errors.Join(s.Wrap(errInUse), s.Close())
 	}
-	err = fill(s, snapshot, write)
+	err = writeInitialState(s, snapshot, write)
 	if err == nil {
 		err = s.Save(id)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
-		return fmt.Errorf("data folder %s is not complete, remove it: %w", f.Path, err)
+		return fmt.Errorf("data directory %s is incomplete and must be removed: %w", f.Path, err)
 	}
 	return nil
 }
 
-func fill(s *Stores, snapshot raft.SnapshotMeta, write func(io.Writer) error) error {
+func writeInitialState(s *Stores, snapshot raft.SnapshotMeta, write func(io.Writer) error) error {
 	if err := s.Stable.SetUint64([]byte(termKey), snapshot.Term); err != nil {
 		return err
 	}

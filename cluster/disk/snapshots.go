@@ -17,9 +17,9 @@ import (
 
 var snapshotName = regexp.MustCompile(`^[0-9]+-[0-9]+-[0-9]+$`)
 
-// checkSnapshots reads every snapshot and returns the metadata of the newest. Raft by itself
-// would skip a damaged one and start with an older state, even if the log no longer has the
-// entries between.
+// checkSnapshots verifies every snapshot and returns the metadata of the newest. Without this
+// check, Raft would skip a damaged snapshot and start from an older one, even if the log no longer
+// has the entries between the two.
 func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 	names, err := f.snapshotNames("")
 	if err != nil || len(names) == 0 {
@@ -28,7 +28,7 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 	// This store does not log: the caller reports the error.
 	store, err := raft.NewFileSnapshotStoreWithLogger(f.Path, snapshotsKept, hclog.NewNullLogger())
 	if err != nil {
-		return newest, fmt.Errorf("%s cannot be used: %w", snapshotsDir, cause(err))
+		return newest, fmt.Errorf("open %s: %w", snapshotsDir, cause(err))
 	}
 	for i, name := range names {
 		if i >= snapshotsKept && f.partlyDeleted(name) {
@@ -36,10 +36,10 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 		}
 		meta, state, err := store.Open(name)
 		if err == nil {
-			state.Close() // Open has read all of it and compared the checksum
-			// The metadata has no checksum, but the name of the snapshot repeats it.
+			state.Close() // Open has read the whole state and verified its checksum
+			// The metadata has no checksum, but the snapshot's name repeats the term and index.
 			if meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
-				err = fmt.Errorf("its meta.json says that it is %s, of term %d up to index %d", meta.ID, meta.Term, meta.Index)
+				err = fmt.Errorf("meta.json does not match the snapshot's name: it has ID %s, term %d and index %d", meta.ID, meta.Term, meta.Index)
 			}
 		}
 		if err != nil {
@@ -52,8 +52,8 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 	return newest, nil
 }
 
-// partlyDeleted reports whether a file of the snapshot is missing. If there are two newer
-// snapshots, that is no damage: a process ended while it deleted this one.
+// partlyDeleted reports whether a file of the snapshot is missing. This is not damage if two newer
+// snapshots exist: the process crashed while it was deleting this snapshot.
 func (f *Folder) partlyDeleted(name string) bool {
 	return slices.ContainsFunc([]string{"meta.json", "state.bin"}, func(file string) bool {
 		_, err := os.Stat(filepath.Join(f.path(snapshotsDir), name, file))
@@ -61,8 +61,8 @@ func (f *Folder) partlyDeleted(name string) bool {
 	})
 }
 
-// removeUnfinishedSnapshots removes the snapshots that a process was writing or deleting when
-// it ended. All others have been checked.
+// removeUnfinishedSnapshots removes the snapshots that the previous process was writing or deleting
+// when it exited. checkSnapshots has verified all other snapshots.
 func (f *Folder) removeUnfinishedSnapshots() error {
 	unfinished, err := f.snapshotNames(".tmp")
 	for i := range unfinished {
@@ -77,8 +77,9 @@ func (f *Folder) removeUnfinishedSnapshots() error {
 	return err
 }
 
-// snapshotFiles are those of Raft, which leaves what it has written of a snapshot for which there
-// was no room. Then there would be none for the log either, and the node would stop.
+// snapshotFiles wraps Raft's snapshot store to clean up after a failed snapshot. When the disk
+// fills up during a snapshot, Raft leaves the partial file behind. No space would then be left for
+// the log, and the node would stop.
 type snapshotFiles struct {
 	raft.SnapshotStore
 	path string
@@ -94,15 +95,15 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 
 type snapshotFile struct {
 	raft.SnapshotSink
-	unfinished string // its folder until it is complete
+	unfinished string // the directory of the snapshot until it is complete
 }
 
 func (s *snapshotFile) Close() error { return s.removeOnError(s.SnapshotSink.Close()) }
 
 func (s *snapshotFile) Cancel() error { return s.removeOnError(s.SnapshotSink.Cancel()) }
 
-// removeOnError frees the room of a snapshot that failed. Raft may have left its file open, so that to
-// delete it would not be enough.
+// removeOnError frees the disk space of a failed snapshot. It truncates the file first, because
+// Raft may have left the file open, and deleting an open file frees no space.
 func (s *snapshotFile) removeOnError(err error) error {
 	if err != nil {
 		os.Truncate(filepath.Join(s.unfinished, "state.bin"), 0)
@@ -111,28 +112,28 @@ func (s *snapshotFile) removeOnError(err error) error {
 	return err
 }
 
-// snapshotNames lists the snapshots whose folder names have that ending, the newest first. The
-// names come without it.
-func (f *Folder) snapshotNames(ending string) ([]string, error) {
+// snapshotNames lists the snapshots whose directory names have the given suffix, newest first. The
+// returned names do not include the suffix.
+func (f *Folder) snapshotNames(suffix string) ([]string, error) {
 	entries, err := os.ReadDir(f.path(snapshotsDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s cannot be read: %w", snapshotsDir, cause(err))
+		return nil, fmt.Errorf("read %s: %w", snapshotsDir, cause(err))
 	}
 	var names []string
 	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), ending); ok && e.IsDir() && snapshotName.MatchString(name) {
+		if name, ok := strings.CutSuffix(e.Name(), suffix); ok && e.IsDir() && snapshotName.MatchString(name) {
 			names = append(names, name)
 		}
 	}
-	slices.SortFunc(names, func(a, b string) int { return slices.Compare(numbersIn(b), numbersIn(a)) })
+	slices.SortFunc(names, func(a, b string) int { return slices.Compare(parseSnapshotName(b), parseSnapshotName(a)) })
 	return names, nil
 }
 
-// numbersIn returns the numbers in the name of a snapshot: its term, its index, and the time
-// at which it was taken.
-func numbersIn(name string) (all []uint64) {
+// parseSnapshotName returns the three numbers in the name of a snapshot: its term, its index, and
+// the time at which it was taken.
+func parseSnapshotName(name string) (all []uint64) {
 	for part := range strings.SplitSeq(name, "-") {
-		n, _ := strconv.ParseUint(part, 10, 64) // the name has been matched
+		n, _ := strconv.ParseUint(part, 10, 64) // the name matches snapshotName
 		all = append(all, n)
 	}
 	return all

@@ -13,18 +13,18 @@ import (
 	"leasehold/cluster/disk/segments"
 )
 
-// raftState is what a folder has of Raft's: its log, term and vote.
+// raftState is the Raft state in a data directory: the log, the term and the vote.
 type raftState struct {
 	checksumLog
-	path     string // of raft.db
+	path     string // path of raft.db
 	bolt     *raftboltdb.BoltStore
-	segments *segments.Log // nil if the log, too, is in raft.db
+	segments *segments.Log // nil if the log is stored in raft.db
 }
 
-// readState checks all and opens it to be read. It changes nothing. If there is no raft.db, the
-// error is fs.ErrNotExist itself.
+// readState checks the Raft state and opens it read-only. It changes nothing. If raft.db does not
+// exist, it returns fs.ErrNotExist unwrapped.
 func (f *Folder) readState(version int) (*raftState, error) {
-	bolt, err := readLogFile(f.path(logFile))
+	bolt, err := readDatabase(f.path(databaseFile))
 	if err != nil {
 		return nil, err
 	}
@@ -39,34 +39,36 @@ func (f *Folder) readState(version int) (*raftState, error) {
 	return s, nil
 }
 
-// openState opens the log to be written. The rest is open already.
+// openState opens the log for writing. The caller has already opened raft.db as bolt.
 func (f *Folder) openState(version int, bolt *raftboltdb.BoltStore) (*raftState, error) {
 	return f.withLog(version, bolt, func(c segments.Config) (*segments.Log, error) {
 		if err := f.makePrivate(segmentsDir); err != nil {
 			return nil, err
 		}
 		c.Discarded = func(file string, offset int) {
-			f.Logger.Warn("discarded an incomplete write at the end of the log; unless power failed or a write was cut off, check the disk",
+			f.Logger.Warn("discarded an incomplete write at the end of the log; this is normal after a crash, a power failure or a full disk, otherwise check the disk",
 				"file", filepath.Join(c.Dir, file), "offset", offset)
 		}
 		return segments.Open(c)
 	})
 }
 
-// withLog adds the log, which it opens if it is in segments. After an error all is closed.
+// withLog combines bolt with the log, and calls open if the log is stored in segments. On an error
+// it closes bolt.
 func (f *Folder) withLog(version int, bolt *raftboltdb.BoltStore, open func(segments.Config) (*segments.Log, error)) (*raftState, error) {
-	if version != inSegments {
-		return &raftState{checksumLog{bolt}, f.path(logFile), bolt, nil}, nil
+	if version != versionSegments {
+		return &raftState{checksumLog{bolt}, f.path(databaseFile), bolt, nil}, nil
 	}
 	log, err := open(segments.Config{Dir: f.path(segmentsDir), Files: segmentFiles(), Stable: bolt, Size: segmentSize})
 	if err != nil {
 		bolt.Close()
 		return nil, err
 	}
-	return &raftState{checksumLog{log}, f.path(logFile), bolt, log}, nil
+	return &raftState{checksumLog{log}, f.path(databaseFile), bolt, log}, nil
 }
 
-// checkEntries reads every entry. Segments have been read whole.
+// checkEntries verifies every log entry in raft.db. Segments need no such check, because they are
+// verified when they are opened.
 func (s *raftState) checkEntries() error {
 	if s.segments != nil {
 		return nil
@@ -81,19 +83,19 @@ func (s *raftState) checkEntries() error {
 	return nil
 }
 
-// file names where the log is.
+// file returns the name of the file or directory that contains the log.
 func (s *raftState) file() string {
 	if s.segments != nil {
 		return segmentsDir
 	}
-	return logFile
+	return databaseFile
 }
 
-// indexes returns those of all entries, in order. There may be a gap in raft.db: a node that has
-// installed a snapshot may still have entries from long before it.
+// indexes returns the indexes of all log entries, in order. A log in raft.db may have a gap: a node
+// that has installed a snapshot may still have entries from long before the snapshot.
 func (s *raftState) indexes() (all []uint64, err error) {
 	if s.segments == nil {
-		return indexesIn(s.path)
+		return entryIndexes(s.path)
 	}
 	first, err := s.FirstIndex()
 	last, lastErr := s.LastIndex()
@@ -103,27 +105,27 @@ func (s *raftState) indexes() (all []uint64, err error) {
 	return all, errors.Join(err, lastErr)
 }
 
-// number reads what Raft keeps beside the log, 0 if it is absent.
-func (s *raftState) number(key string) (uint64, error) {
+// readUint64 returns the number that raft.db stores under key, or 0 if the key is absent.
+func (s *raftState) readUint64(key string) (uint64, error) {
 	value, err := s.bolt.Get([]byte(key))
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return 0, nil
 	}
 	if err != nil || len(value) != 8 {
-		return 0, fmt.Errorf("%s is not what it should be", key)
+		return 0, fmt.Errorf("invalid value for key %s", key)
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// missing fails if the segment to which the log is written is no longer there.
+// missing returns an error if the tail segment, to which entries are appended, no longer exists.
 func (s *raftState) missing() error {
 	if s.segments == nil {
 		return nil
 	}
 	tail := s.segments.Tail()
 	_, err := os.Stat(filepath.Join(filepath.Dir(s.path), segmentsDir, tail))
-	if errors.Is(err, fs.ErrNotExist) && tail == s.segments.Tail() { // else it was replaced in order
-		return fmt.Errorf(errMissing, filepath.Join(segmentsDir, tail))
+	if errors.Is(err, fs.ErrNotExist) && tail == s.segments.Tail() { // otherwise the log has a new tail
+		return fmt.Errorf(missingFormat, filepath.Join(segmentsDir, tail))
 	}
 	return nil
 }

@@ -14,12 +14,14 @@ const (
 	WriteTimeout = 10 * time.Second
 )
 
-// ErrHung says that a write takes so long that the disk cannot be used any more.
-var ErrHung = fmt.Errorf("the disk hangs: a write has not ended within %v; this node gives up, so that another one can lead", WriteTimeout)
+// ErrHung reports that a write has taken so long that the disk is considered unusable.
+var ErrHung = fmt.Errorf("the disk hangs: a write has not finished within %v; this node stops so that another node can lead", WriteTimeout)
 
-// WatchFiles returns an error once the files of the disk are gone, nil if ctx ends first. A
-// process can write to deleted files without an error, and all that it has acknowledged is
-// lost when it ends. Checking once a second bounds how much that is.
+// WatchFiles blocks until the files of the disk have been deleted or replaced, and then returns an
+// error. It returns nil when ctx ends, or immediately if Missing is nil.
+//
+// Writes to a deleted file succeed, but the data is lost when the process exits, even though the
+// node has acknowledged it. Checking once a second limits how much data can be lost this way.
 func (g *Guarded) WatchFiles(ctx context.Context) error {
 	if g.Missing == nil {
 		return nil
@@ -27,9 +29,11 @@ func (g *Guarded) WatchFiles(ctx context.Context) error {
 	return watch(ctx, g.Missing)
 }
 
-// WatchWrites returns [ErrHung] once a write hangs, nil if ctx ends first. Raft's main goroutine
-// hangs with it, but a leader would still send heartbeats, and the others would follow a
-// leader that cannot write. So it sends none while [Guarded.Hung].
+// WatchWrites blocks until a write hangs, and then returns [ErrHung]. It returns nil when ctx ends.
+//
+// Raft's main goroutine hangs with the write, but a leader sends heartbeats from other goroutines,
+// so the followers would keep following a leader that cannot write. The node therefore sends no
+// heartbeats while [Guarded.Hung] returns an error.
 func (g *Guarded) WatchWrites(ctx context.Context) error { return watch(ctx, g.writes.check) }
 
 // Hung returns [ErrHung] while a write hangs.
@@ -50,17 +54,17 @@ func watch(ctx context.Context, check func() error) error {
 	}
 }
 
-// writes are those that have begun and have not ended.
-type writes struct {
-	written func(took time.Duration) // may be nil
+// writeTracker tracks the writes that are in progress, in order to detect a write that hangs.
+type writeTracker struct {
+	written func(took time.Duration) // called after each write; may be nil
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	lastID int
-	checks map[int]int // how many each write has lasted for, by its id
+	checks map[int]int // number of checks that each write has been in progress for, by write ID
 }
 
-// do runs a write.
-func (w *writes) do(write func() error) error {
+// do runs a write and tracks it while it is in progress.
+func (w *writeTracker) do(write func() error) error {
 	w.mu.Lock()
 	w.lastID++
 	id := w.lastID
@@ -81,10 +85,10 @@ func (w *writes) do(write func() error) error {
 	return write()
 }
 
-// check is called every checkInterval, and fails if a write hangs. It counts its calls
-// instead of reading a clock: after a pause of the whole process a clock would say that a
-// write has taken long, although the disk is well.
-func (w *writes) check() error {
+// check is called every checkInterval, and returns ErrHung if a write hangs. It counts its own
+// calls instead of reading a clock: after a pause of the whole process, a clock would suggest a
+// slow write even though the disk is healthy.
+func (w *writeTracker) check() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id := range w.checks {
@@ -93,13 +97,13 @@ func (w *writes) check() error {
 	return w.hungLocked()
 }
 
-func (w *writes) hung() error {
+func (w *writeTracker) hung() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.hungLocked()
 }
 
-func (w *writes) hungLocked() error {
+func (w *writeTracker) hungLocked() error {
 	for _, checks := range w.checks {
 		if checks >= int(WriteTimeout/checkInterval) {
 			return ErrHung

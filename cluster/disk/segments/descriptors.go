@@ -8,24 +8,24 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// maxOpenSealed is how many sealed segments of a log are open at a time. Readers go through the
-// log in order, so one segment each for the followers and the state machine is enough.
+// maxOpenSealed is the maximum number of sealed segments that a log keeps open. Readers go through
+// the log in order, so one segment for each follower and one for the state machine are enough.
 const maxOpenSealed = 8
 
-// fewOpen bounds the file descriptors of a log. Raft-wal keeps every segment open until it deletes
-// the segment, and the log grows without a limit between two snapshots. The files that fewOpen
-// returns hold a descriptor only in the states tail and cached:
+// limitedFiles limits the number of file descriptors that a log uses. raft-wal keeps every segment
+// open until it deletes the segment, and the log grows without a limit between two snapshots. A
+// file that limitedFiles returns holds a descriptor only in the states "tail" and "cached":
 //
 //	tail ──(next tail is opened)──▶ idle ◀──(read; evicted)──▶ cached
 //	  └───────────────▶ closed ◀─────┴───────────────────────────┘
 //
-// Raft-wal opens only tails for writing, and it has flushed a tail before it opens the next one.
-// So a write and its flush always use the same descriptor.
+// raft-wal opens only the tail for writing, and it fsyncs a tail before it opens the next tail. So
+// a write and its fsync always use the same descriptor.
 //
 // Reads run concurrently with each other, with writes and with every transition. A descriptor is
 // closed only under the lock that its readers hold. The tail has a lock of its own, so a slow read
 // of a sealed segment does not delay an append. No goroutine holds both locks.
-type fewOpen struct {
+type limitedFiles struct {
 	types.VFS
 	tail *tailFile // raft-wal opens one tail at a time, so this needs no lock
 
@@ -34,18 +34,18 @@ type fewOpen struct {
 }
 
 // OpenReader returns an idle file. If the file is missing, its first read fails.
-func (f *fewOpen) OpenReader(dir, name string) (types.ReadableFile, error) {
+func (f *limitedFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return &sealedFile{files: f, dir: dir, name: name}, nil
 }
 
 // OpenWriter opens the next tail and releases the descriptor of the previous tail.
-func (f *fewOpen) OpenWriter(dir, name string) (types.WritableFile, error) {
+func (f *limitedFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := f.VFS.OpenWriter(dir, name)
 	if err != nil {
 		return nil, err
 	}
 	if f.tail != nil {
-		_ = f.tail.retire() // it was flushed, so a failed close loses nothing
+		_ = f.tail.retire() // the file was fsynced, so a failed close loses nothing
 	}
 	f.tail = &tailFile{WritableFile: file, sealed: &sealedFile{files: f, dir: dir, name: name}}
 	return f.tail, nil
@@ -53,7 +53,7 @@ func (f *fewOpen) OpenWriter(dir, name string) (types.WritableFile, error) {
 
 // sealedFile is a segment that is opened when it is read.
 type sealedFile struct {
-	files     *fewOpen
+	files     *limitedFiles
 	dir, name string
 	file      types.ReadableFile // nil unless the segment is cached
 	closed    bool
@@ -68,7 +68,7 @@ func (s *sealedFile) ReadAt(p []byte, at int64) (int, error) {
 	}
 	if s.file == nil {
 		if len(f.cached) == maxOpenSealed {
-			_ = f.cached[0].evictLocked() // it was only read
+			_ = f.cached[0].evictLocked() // the file was read-only, so a failed close loses nothing
 		}
 		file, err := f.VFS.OpenReader(s.dir, s.name)
 		if err != nil {
@@ -102,8 +102,8 @@ func (s *sealedFile) unlistLocked() {
 	s.files.cached = slices.DeleteFunc(s.files.cached, func(other *sealedFile) bool { return other == s })
 }
 
-// tailFile is a segment that was opened for writing. Raft-wal continues to read from it after
-// sealing it, and those reads go to sealed.
+// tailFile is a segment that was opened for writing. raft-wal continues to read from the segment
+// after sealing it, and those reads go to the field sealed.
 type tailFile struct {
 	types.WritableFile
 	sealed *sealedFile
@@ -123,7 +123,7 @@ func (t *tailFile) ReadAt(p []byte, at int64) (int, error) {
 }
 
 func (t *tailFile) Close() error {
-	_ = t.sealed.Close() // it was only read
+	_ = t.sealed.Close() // the file was read-only, so a failed close loses nothing
 	return t.retire()
 }
 

@@ -1,20 +1,26 @@
-// Package segments keeps the log of Raft in segment files, by hashicorp/raft-wal. An append
-// takes one flush, where a database takes two.
+// Package segments stores Raft's log in segment files, using hashicorp/raft-wal. An append needs
+// one fsync, whereas a bbolt transaction needs two.
 //
-//	log/00000000000000000001-0000000000000000.wal     entries 1 to 40,000, sealed
-//	log/00000000000000040001-0000000000000001.wal     entries 40,001 to now: the tail
+//	log/00000000000000000001-0000000000000000.wal     entries 1 to 40,000: sealed
+//	log/00000000000000040001-0000000000000001.wal     entries from 40,001 on: the tail
 //
-// Which segments there are stands beside Raft's term and vote, in a raft.StableStore.
+// Entries are appended to the last segment, the tail. When the tail is full it is sealed, which
+// means that it gets an index and is never written again, and a new tail is created. This step is
+// called a rotation. The list of segments is kept in a raft.StableStore, beside Raft's term and
+// vote.
 //
-// One noun: a [Log]. What this package adds to the library is caution. The library takes the
-// first byte that makes no sense for the end of the log, as if a crash had cut off the last
-// write. If that byte was damaged, entries that were acknowledged would be gone without a
-// word. So [Open] first reads all segments (scan.go) and tells one from the other:
+// This package adds stricter checks to the library. The library treats the first invalid byte as
+// the end of the log, as if a crash had interrupted the last write. If the byte was damaged
+// instead, acknowledged entries would be lost silently. So [Open] first reads all segments
+// (scan.go) and distinguishes the two cases. It can do so because every new segment is filled with
+// a known byte, the filler (filler.go):
 //
-//	a write that was interrupted    some of its sectors still hold the filler: it is removed
-//	damage                          anything else: the log does not open
+//	an interrupted write    some of its sectors still hold the filler; the write is discarded
+//	damage                  anything else; Open fails
 //
-// It also completes the change from one segment to the next, should the process have ended
-// within it (list.go), and flushes the entries that it finds. However long the log is, only a few
-// of its files are open (descriptors.go), and only the tail has buffers in memory (writers.go).
+// Open also completes a rotation that a crash has interrupted (list.go), and fsyncs the entries
+// that it finds. However long the log is, only a few of its files are open (descriptors.go), and
+// only the tail has buffers in memory (writers.go).
+//
+// Start with [Open] and [Log] in log.go.
 package segments

@@ -2,20 +2,20 @@ package segments
 
 import "encoding/binary"
 
-// An entry within its frame:
+// The layout of a log entry inside its frame:
 //
 //	head      index · term · type · length of the data, each a varint
-//	data      users choose it, so it may look like frames
-//	trailer   its checksum · the time
+//	data      chosen by users, so it may look like frames
+//	trailer   checksum · time
 const (
 	maxHead    = 24
 	maxTrailer = 32
 )
 
-// skipData returns a place behind the data of the entry whose frame begins at that byte. No
-// checksum covers an unfinished write, but frame and head both tell a length: ok is false if they
-// disagree. Without a head nothing is skipped.
-func (m image) skipData(frame int) (behind int, ok bool) {
+// skipData returns an offset after the data of the entry whose frame starts at the given offset. No
+// checksum covers an unfinished write, but both the frame and the entry's head contain a length,
+// and ok is false if the two lengths disagree. If the head was not written, nothing is skipped.
+func (m image) skipData(frame int) (after int, ok bool) {
 	begin := frame + frameSize
 	end := begin + int(uint32At(m.data, frame+4))
 	if dataEnd, ok := m.dataEnd(begin); ok && dataEnd < end && end <= dataEnd+maxTrailer {
@@ -29,7 +29,8 @@ func (m image) skipData(frame int) (behind int, ok bool) {
 	return 0, false
 }
 
-// dataEnd reads the head that begins at that byte.
+// dataEnd decodes the head that starts at the given offset, and returns the offset at which the
+// entry's data ends.
 func (m image) dataEnd(at int) (end int, ok bool) {
 	var number uint64
 	for range 4 {

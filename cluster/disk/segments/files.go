@@ -12,59 +12,63 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// created are the files of a log that is written to. The list has created each one before
-// raft-wal asks for it.
-type created struct{ types.VFS }
+// writableFiles is the file system of a log that is open for writing. Its Create only opens the
+// file, because list.create has already created it.
+type writableFiles struct{ types.VFS }
 
-func (f created) Create(dir, name string, _ uint64) (types.WritableFile, error) {
+func (f writableFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
 	return f.OpenWriter(dir, name)
 }
 
-func (f created) OpenWriter(dir, name string) (types.WritableFile, error) {
+func (f writableFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := f.VFS.OpenWriter(dir, name)
 	return shortReader{file}, err
 }
 
-func (f created) OpenReader(dir, name string) (types.ReadableFile, error) {
-	return unchanged(f).OpenWriter(dir, name)
+func (f writableFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
+	return readOnlyFiles(f).OpenWriter(dir, name)
 }
 
-// shortReader is a file of which no more is read than is needed.
+// shortReader is a file that avoids reading much more than one entry at a time.
 type shortReader struct{ types.WritableFile }
 
 const (
-	muchRead   = 64 << 10 // what raft-wal reads for each entry
-	enoughRead = 1 << 10  // what most entries need
+	walReadSize   = 64 << 10 // number of bytes that raft-wal reads for each entry
+	shortReadSize = 1 << 10  // number of bytes that is enough for most entries
 )
 
-// ReadAt reads less than it is asked to if an entry ends before. Raft-wal takes that for the end
-// of the file, and is content. A start reads every entry twice.
+// ReadAt returns fewer bytes than requested if they contain a whole entry. raft-wal treats the
+// short read as the end of the file and accepts it. This speeds up the start of a node, which reads
+// every entry twice.
 func (f shortReader) ReadAt(p []byte, at int64) (int, error) {
-	if len(p) == muchRead {
-		n, err := f.WritableFile.ReadAt(p[:enoughRead], at)
-		if err != nil || uint32At(p, 0) == entryFrame && uint32At(p, 4) <= enoughRead-frameSize {
+	if len(p) == walReadSize {
+		n, err := f.WritableFile.ReadAt(p[:shortReadSize], at)
+		if err != nil || uint32At(p, 0) == entryFrame && uint32At(p, 4) <= shortReadSize-frameSize {
 			return n, cmp.Or(err, io.EOF)
 		}
 	}
 	return f.WritableFile.ReadAt(p, at)
 }
 
-// unchanged are the files of a log that is only read.
-type unchanged struct{ types.VFS }
+// readOnlyFiles is the file system of a log that is open for reading only.
+type readOnlyFiles struct{ types.VFS }
 
-// ListDir tells raft-wal of no files, for it would delete those that are in no list.
-func (unchanged) ListDir(string) ([]string, error) { return nil, nil }
+// ListDir reports no files, because raft-wal would delete any file that is not in the list of
+// segments.
+func (readOnlyFiles) ListDir(string) ([]string, error) { return nil, nil }
 
-func (unchanged) Create(string, string, uint64) (types.WritableFile, error) { return nil, errReadOnly }
+func (readOnlyFiles) Create(string, string, uint64) (types.WritableFile, error) {
+	return nil, errReadOnly
+}
 
-func (unchanged) Delete(string, string) error { return errReadOnly }
+func (readOnlyFiles) Delete(string, string) error { return errReadOnly }
 
-func (f unchanged) OpenWriter(dir, name string) (types.WritableFile, error) {
+func (f readOnlyFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	file, err := f.VFS.OpenReader(dir, name)
 	return shortReader{readOnly{file}}, err
 }
 
-func (f unchanged) OpenReader(dir, name string) (types.ReadableFile, error) {
+func (f readOnlyFiles) OpenReader(dir, name string) (types.ReadableFile, error) {
 	return f.OpenWriter(dir, name)
 }
 
@@ -73,7 +77,7 @@ type readOnly struct{ types.ReadableFile }
 func (readOnly) WriteAt([]byte, int64) (int, error) { return 0, errReadOnly }
 func (readOnly) Sync() error                        { return errReadOnly }
 
-var errReadOnly = errors.New("this log was opened to be read")
+var errReadOnly = errors.New("the log is read-only")
 
 func (c Config) read(name string) ([]byte, error) {
 	file, err := c.Files.OpenReader(c.Dir, name)
@@ -86,14 +90,14 @@ func (c Config) read(name string) ([]byte, error) {
 	return data.Bytes(), err
 }
 
-// image reads a segment of the list.
+// image reads a listed segment into memory.
 func (l *list) image(info types.SegmentInfo) (m image, err error) {
 	if info.ID >= l.filledFrom {
 		m.filled = int(info.SizeLimit)
 	}
 	m.data, err = l.read(segment.FileName(info))
-	if err == nil && len(m.data) < int(info.SizeLimit) { // which its file has from the start
-		err = fmt.Errorf("it is cut short, to %d bytes", len(m.data))
+	if err == nil && len(m.data) < int(info.SizeLimit) { // a segment is created at its full size
+		err = fmt.Errorf("truncated to %d bytes", len(m.data))
 	}
 	return m, err
 }
@@ -101,9 +105,10 @@ func (l *list) image(info types.SegmentInfo) (m image, err error) {
 // flushTail makes the tail durable as [list.check] found it, and erases an interrupted write.
 //
 // The last complete write may exist only in the page cache, because the previous process was killed
-// before its flush or the flush failed. Raft acknowledges the entries that it finds without storing
-// them again. A flush alone is not enough: after a failed flush, Linux considers the pages clean. So
-// the same bytes are written again first. All earlier writes were flushed before that write began.
+// before its fsync or the fsync failed. Raft acknowledges the entries that it finds without storing
+// them again. Another fsync alone is not enough: after a failed fsync, Linux considers the pages
+// clean. So flushTail first writes the same bytes again. All earlier writes were durable before the
+// last write began.
 func (l *list) flushTail(info types.SegmentInfo, tail contents, interrupted bool) error {
 	m, err := l.image(info)
 	if err != nil {

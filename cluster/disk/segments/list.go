@@ -14,40 +14,42 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// Where the list of segments stands in the stable store, and the index of the last entry of a
-// log that was closed: an older copy of the tail shows no sign that entries are missing.
+// The keys of this package in the stable store. listKey holds the list of segments. endKey holds
+// the index of the last entry at the time the log was closed. That index detects a tail that was
+// replaced by an older copy, which would otherwise look valid.
 const (
 	listKey = "Segments"
 	endKey  = "LogEndsAt"
 )
 
-// list is the list of segments, as raft-wal keeps it. The last one is the tail, and the only
-// one that is not sealed:
+// list stores the list of segments for raft-wal. The last segment is the tail, and it is the only
+// segment that is not sealed. A rotation has these steps:
 //
 //	tail is full ──▶ seal it ──▶ create the next file ──▶ save the list ──▶ next tail
 //
-// A process that ends before the list is saved leaves a sealed tail and perhaps a file too
-// much. A file that is in the list and not there was deleted by somebody else.
+// A crash before the list is saved leaves a sealed tail, and possibly an extra file. A crash never
+// leaves a listed file missing, so such a file was deleted from outside.
 type list struct {
 	Config
 	filledFrom uint64 // see storedList; set by Load
 
-	mu     sync.Mutex // guards what follows
-	tail   string     // its file
-	failed error      // the latest change
+	mu     sync.Mutex // guards the fields below
+	tail   string     // file name of the tail
+	failed error      // error of the latest change of the list, or nil
 }
 
 var _ types.MetaStore = (*list)(nil)
 
-// storedList is the list in the stable store, as JSON.
+// storedList is the JSON form of the list in the stable store.
 type storedList struct {
 	types.PersistentState
-	// FilledFrom is the id of the first segment that was made with [filler]. Those before it were
-	// made with zeros, as were all in a list without this field.
+	// FilledFrom is the ID of the first segment that was filled with [filler] when it was created.
+	// Earlier segments were filled with zeros, as were all segments of a list without this field.
 	FilledFrom uint64
 }
 
-// notFound is the text by which Raft, too, recognises that a stable store has no such key.
+// notFound is the error text of a stable store for an absent key. hashicorp/raft also recognizes
+// this case by the text.
 const notFound = "not found"
 
 // Load implements types.MetaStore.
@@ -61,7 +63,7 @@ func (l *list) Load(string) (types.PersistentState, error) {
 		if err := json.Unmarshal(data, &s); err != nil || len(s.Segments) == 0 {
 			return types.PersistentState{}, errors.New("the list of segments is damaged")
 		}
-		l.note(s.PersistentState, nil)
+		l.recordChange(s.PersistentState, nil)
 	}
 	l.filledFrom = min(s.FilledFrom, s.NextSegmentID)
 	return s.PersistentState, nil
@@ -70,7 +72,7 @@ func (l *list) Load(string) (types.PersistentState, error) {
 // CommitState implements types.MetaStore.
 func (l *list) CommitState(s types.PersistentState) error {
 	err := l.save(s)
-	l.note(s, err)
+	l.recordChange(s, err)
 	return err
 }
 
@@ -85,11 +87,11 @@ func (l *list) save(s types.PersistentState) error {
 	return l.Stable.Set([]byte(listKey), data)
 }
 
-// create makes the file of a new tail, before the list names it.
+// create creates the file of a new tail. It must run before the saved list names that file.
 func (l *list) create(tail types.SegmentInfo) error {
 	name := segment.FileName(tail)
 	if name == l.tailFile() {
-		return nil // only its beginning has changed
+		return nil // the tail is the same file; only the start of the log has changed
 	}
 	if err := l.removeUnused(name); err != nil {
 		return err
@@ -101,15 +103,15 @@ func (l *list) create(tail types.SegmentInfo) error {
 	return errors.Join(writeFiller(file, int(tail.SizeLimit)), file.Sync(), file.Close())
 }
 
-// removeUnused removes a file that a change has left which was interrupted. No entry has been
-// written to it, for it was in no list.
+// removeUnused removes a file that an interrupted rotation has left. Such a file contains no
+// entries, because it was never in the list.
 func (l *list) removeUnused(name string) error {
 	data, err := l.read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err == nil && count(data, filler)+count(data, 0) < len(data) {
-		err = errors.New("it has entries, but the list of segments does not have it")
+		err = errors.New("contains entries but is not in the list of segments")
 	}
 	if err != nil {
 		return l.fileError(name, err)
@@ -117,7 +119,7 @@ func (l *list) removeUnused(name string) error {
 	return l.Files.Delete(l.Dir, name)
 }
 
-func (l *list) note(s types.PersistentState, err error) {
+func (l *list) recordChange(s types.PersistentState, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.failed = err; err == nil {
@@ -131,20 +133,21 @@ func (l *list) tailFile() string {
 	return l.tail
 }
 
-// failure is why the latest change failed, nil if it did not.
+// failure returns the error of the latest change of the list, or nil if that change succeeded.
 func (l *list) failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failed
 }
 
-// begin saves the list of an empty log.
-func (l *list) begin() error {
+// initialize saves the list of an empty log.
+func (l *list) initialize() error {
 	return l.CommitState(types.PersistentState{NextSegmentID: 1, Segments: []types.SegmentInfo{l.newTail(0, 1)}})
 }
 
-// next completes the change to the next tail after the last one was sealed with such contents.
-func (l *list) next(s types.PersistentState, sealed contents) error {
+// completeRotation adds a new tail after a crash has left the old tail sealed with the given
+// contents.
+func (l *list) completeRotation(s types.PersistentState, sealed contents) error {
 	tail := &s.Segments[len(s.Segments)-1]
 	tail.SealTime = time.Now()
 	tail.MaxIndex = tail.BaseIndex + uint64(sealed.entries) - 1
@@ -158,14 +161,14 @@ func (l *list) newTail(id, first uint64) types.SegmentInfo {
 	return types.SegmentInfo{ID: id, BaseIndex: first, MinIndex: first, SizeLimit: uint32(l.Size), Codec: codec, CreateTime: time.Now()}
 }
 
-// Raft-wal keeps Raft's term and vote as well, if it is let.
+// raft-wal can also store Raft's term and vote, but leasehold does not use that feature.
 
 func (l *list) GetStable([]byte) ([]byte, error) { return nil, errors.ErrUnsupported }
 func (l *list) SetStable(_, _ []byte) error      { return errors.ErrUnsupported }
 func (l *list) Close() error                     { return nil }
 
-// check reads all segments in the list. It returns what the tail holds, and whether a crash has
-// cut off its last write.
+// check verifies all segments in the list. It returns the contents of the tail, and whether the
+// last write to the tail was interrupted.
 func (l *list) check(s types.PersistentState) (tail contents, interrupted bool, err error) {
 	for i, info := range s.Segments {
 		name := segment.FileName(info)
@@ -177,7 +180,7 @@ func (l *list) check(s types.PersistentState) (tail contents, interrupted bool, 
 		isTail := i == len(s.Segments)-1
 		interrupted = isTail && errors.Is(err, errInterrupted)
 		if err == nil && !isTail {
-			err = isSealed(info, tail)
+			err = checkSealed(info, tail)
 		}
 		if err != nil && !interrupted {
 			return tail, false, l.fileError(name, err)
@@ -186,7 +189,7 @@ func (l *list) check(s types.PersistentState) (tail contents, interrupted bool, 
 	return tail, interrupted, l.checkEnd(s, tail)
 }
 
-// checkEnd makes sure that the log still has its last entry, if it was closed in order.
+// checkEnd verifies that a log that was closed cleanly still has its last entry.
 func (l *list) checkEnd(s types.PersistentState, tail contents) error {
 	closed, err := l.Stable.GetUint64([]byte(endKey))
 	if err != nil && err.Error() != notFound {
@@ -194,15 +197,15 @@ func (l *list) checkEnd(s types.PersistentState, tail contents) error {
 	}
 	info := s.Segments[len(s.Segments)-1]
 	if last := info.BaseIndex + uint64(tail.entries) - 1; last < closed {
-		return l.fileError(segment.FileName(info), fmt.Errorf("it ends with entry %d, and ended with %d when it was closed", last, closed))
+		return l.fileError(segment.FileName(info), fmt.Errorf("the last entry is %d, but it was %d when the log was closed", last, closed))
 	}
 	return nil
 }
 
-// endsAt notes the index of the last entry, 0 while the log is open.
-func (l *list) endsAt(last uint64) error { return l.Stable.SetUint64([]byte(endKey), last) }
+// saveEnd stores the index of the last entry. The stored index is 0 while the log is open.
+func (l *list) saveEnd(last uint64) error { return l.Stable.SetUint64([]byte(endKey), last) }
 
-// fileError says in which file something is wrong.
+// fileError adds the name of a segment file to an error.
 func (l *list) fileError(name string, err error) error {
 	name = filepath.Join(filepath.Base(l.Dir), name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -211,10 +214,10 @@ func (l *list) fileError(name string, err error) error {
 	return fmt.Errorf("%s is damaged or cannot be read: %w", name, err)
 }
 
-// isSealed makes sure that a segment has what the list says.
-func isSealed(info types.SegmentInfo, c contents) error {
+// checkSealed verifies that the contents of a sealed segment match its record in the list.
+func checkSealed(info types.SegmentInfo, c contents) error {
 	if uint64(c.index) != info.IndexStart || uint64(c.entries) < info.MaxIndex-info.BaseIndex+1 {
-		return fmt.Errorf("it holds %d entries, and its index at byte %d; entries up to %d belong here, and the index at byte %d", c.entries, c.index, info.MaxIndex, info.IndexStart)
+		return fmt.Errorf("found %d entries and the index at byte %d, but expected entries up to %d and the index at byte %d", c.entries, c.index, info.MaxIndex, info.IndexStart)
 	}
 	return nil
 }

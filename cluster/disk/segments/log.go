@@ -11,30 +11,31 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// Config says where a log is.
+// Config describes where and how a log is stored.
 type Config struct {
-	Dir    string // must exist
+	Dir    string // directory of the segment files; must exist
 	Files  types.VFS
-	Stable raft.StableStore // for the list of segments
-	// Size of a segment in bytes. Its file has it from the start, so that a full disk is noticed
-	// when a segment is begun and not within it.
+	Stable raft.StableStore // stores the list of segments
+	// Size is the size of a segment in bytes. A segment file is created at its full size, so that a
+	// full disk is detected when a segment is created rather than in the middle of the segment.
 	Size int
-	// Discarded, unless nil, is told where in which file [Open] has removed an interrupted write.
+	// Discarded is called with the file and offset at which [Open] has discarded an interrupted
+	// write. It may be nil.
 	Discarded func(file string, offset int)
 }
 
 var codec = new(wal.BinaryCodec).ID()
 
-// Log is a raft.LogStore in segment files.
+// Log is a raft.LogStore that keeps its entries in segment files.
 type Log struct {
 	raft.LogStore
 	list   *list
 	close  func() error
-	failed atomic.Bool // a write has
+	failed atomic.Bool // true once a write has failed
 }
 
-// Open opens a log, or begins it. It first finishes what a crash has interrupted. Every entry of
-// the returned log is durable.
+// Open opens a log for writing, and creates the log if it does not exist. It first recovers from
+// any interrupted write or rotation. Every entry of the returned log is durable.
 func Open(c Config) (*Log, error) {
 	l := &list{Config: c}
 	s, err := l.Load(c.Dir)
@@ -42,29 +43,29 @@ func Open(c Config) (*Log, error) {
 		return nil, err
 	}
 	if len(s.Segments) == 0 {
-		err = l.begin()
+		err = l.initialize()
 	} else {
 		err = l.repair(s)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := l.endsAt(0); err != nil { // from now on only the segments know
+	if err := l.saveEnd(0); err != nil { // the saved last index is valid only while the log is closed
 		return nil, err
 	}
-	log, err := l.open(created{&fewOpen{VFS: c.Files}})
+	log, err := l.open(writableFiles{&limitedFiles{VFS: c.Files}})
 	if err != nil {
 		return nil, err
 	}
 	closeFiles := log.close
 	log.close = func() error {
 		last, err := log.LastIndex()
-		return errors.Join(err, l.endsAt(last), closeFiles())
+		return errors.Join(err, l.saveEnd(last), closeFiles())
 	}
 	return log, nil
 }
 
-// Read opens a log without changing anything.
+// Read opens a log read-only. It changes nothing.
 func Read(c Config) (*Log, error) {
 	l := &list{Config: c}
 	s, err := l.Load(c.Dir)
@@ -77,10 +78,10 @@ func Read(c Config) (*Log, error) {
 	if _, _, err := l.check(s); err != nil {
 		return nil, err
 	}
-	return l.open(unchanged{&fewOpen{VFS: c.Files}})
+	return l.open(readOnlyFiles{&limitedFiles{VFS: c.Files}})
 }
 
-// repair checks all segments, and finishes what a crash has interrupted.
+// repair checks all segments, discards an interrupted write, and completes an interrupted rotation.
 func (l *list) repair(s types.PersistentState) error {
 	tail, interrupted, err := l.check(s)
 	if err != nil {
@@ -93,13 +94,13 @@ func (l *list) repair(s types.PersistentState) error {
 		l.Discarded(l.tailFile(), tail.end)
 	}
 	if tail.index > 0 {
-		return l.next(s, tail)
+		return l.completeRotation(s, tail)
 	}
 	return nil
 }
 
 func (l *list) open(files types.VFS) (*Log, error) {
-	filer := &oneWriter{SegmentFiler: segment.NewFiler(l.Dir, files)}
+	filer := &singleWriterFiler{SegmentFiler: segment.NewFiler(l.Dir, files)}
 	w, err := wal.Open(l.Dir, wal.WithMetaStore(l), wal.WithSegmentFiler(filer),
 		wal.WithSegmentSize(l.Size), wal.WithLogger(hclog.NewNullLogger()))
 	if err != nil {
@@ -111,10 +112,11 @@ func (l *list) open(files types.VFS) (*Log, error) {
 // Close closes the files.
 func (l *Log) Close() error { return l.close() }
 
-// Tail is the file to which the log is being written.
+// Tail returns the name of the file to which entries are being appended.
 func (l *Log) Tail() string { return l.list.tailFile() }
 
-// GetLog hides what has been deleted: raft-wal would still return it from the tail.
+// GetLog implements raft.LogStore. It reports a deleted entry as not found, although raft-wal would
+// still return the entry if it is in the tail.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	first, err := l.FirstIndex()
 	if err != nil {
@@ -126,8 +128,9 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	return l.LogStore.GetLog(index, entry)
 }
 
-// StoreLogs says why there is no next segment. Raft-wal begins one behind the back of the write
-// that has filled the last, and only logs an error.
+// StoreLogs implements raft.LogStore. If the log has no tail because a rotation failed, it returns
+// the cause of that failure. raft-wal rotates in the background after the write that fills the
+// tail, and only logs a failure.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return l.write(func() error {
 		err := l.LogStore.StoreLogs(entries)
@@ -145,8 +148,9 @@ func (l *Log) DeleteRange(first, last uint64) error {
 	return l.write(func() error { return l.LogStore.DeleteRange(first, last) })
 }
 
-// write writes, unless a write has failed before: Raft goes on for a while. The next write would
-// cover a part of what that one has left, and the next start would take the rest for damage.
+// write runs a write, unless an earlier write has failed. Raft continues for a short time after a
+// failure. Its next write would overwrite only a part of what the failed write has left, and the
+// next start would report the rest as damage.
 func (l *Log) write(write func() error) error {
 	if l.failed.Load() {
 		return errFailed
@@ -158,4 +162,4 @@ func (l *Log) write(write func() error) error {
 	return err
 }
 
-var errFailed = errors.New("an earlier write has failed")
+var errFailed = errors.New("write refused because an earlier write failed")

@@ -8,55 +8,60 @@ import (
 	"hash/crc32"
 )
 
-// A segment is a file of frames, which begin at multiples of 8. Numbers are little-endian:
+// A segment file consists of a header and a sequence of frames, each of which starts at a multiple
+// of 8 bytes. Numbers are little-endian, and the layout gives the size of each field in bytes:
 //
 //	header   magic 4 · 0 · version 1 · first index 8 · id 8 · codec 8
-//	entry    kind 4 = 1 · length 4 · the entry
-//	index    kind 4 = 2 · length 4 · the place of each entry 4: the segment is sealed
-//	commit   kind 4 = 3 · CRC-32C of all that follows the commit before 4
+//	entry    kind 4 = 1 · length 4 · the log entry
+//	index    kind 4 = 2 · length 4 · the offset of each entry 4 (only in a sealed segment)
+//	commit   kind 4 = 3 · CRC-32C of all bytes since the previous commit frame 4
 //
-// What follows the last commit has not been written yet, see [image.unwritten].
+// Every write ends with a commit frame. In this package, "commit" means such a frame and is
+// unrelated to Raft's commit index. The bytes after the last commit frame have not been written
+// yet; see [image.unwritten].
 const (
 	headerSize  = 32
 	frameSize   = 8
 	entryFrame  = 1
 	indexFrame  = 2
 	commitFrame = 3
-	// maxFrame is more than an entry or an index has. A longer one has a damaged length.
+	// maxFrame exceeds the size of any entry or index. A larger length field is damaged.
 	maxFrame = 16 << 20
-	// sectorSize is what a disk writes whole or not at all.
+	// sectorSize is the number of bytes that a disk writes atomically.
 	sectorSize = 512
 )
 
-// errInterrupted: a crash has cut off the last write. Nobody was told that it had succeeded.
-var errInterrupted = errors.New("its last write was interrupted")
+// errInterrupted means that a crash has interrupted the last write, so that write was never
+// acknowledged.
+var errInterrupted = errors.New("the last write was interrupted")
 
-// contents is what a segment holds up to its last commit.
+// contents describes a segment up to its last commit frame.
 type contents struct {
-	lastWrite int // where the write begins that ends with that commit
-	end       int // behind that commit
-	entries   int
-	index     int // where the index begins, 0 if there is none
+	lastWrite int // offset at which the last complete write starts
+	end       int // offset just after the last commit frame
+	entries   int // number of log entries
+	index     int // offset of the index, or 0 if the segment is not sealed
 }
 
-// scan reads a segment and compares all checksums. With errInterrupted the contents are valid.
+// scan parses a segment and verifies all its checksums. The returned contents are valid if the
+// error is nil or errInterrupted.
 func (m image) scan() (contents, error) {
 	data := m.data
 	var committed, read contents
-	lastEntry := -1 // where its frame begins
+	lastEntry := -1 // offset of the last entry frame seen
 	for at := headerSize; at+frameSize <= len(data); {
 		kind, value := uint32At(data, at), uint32At(data, at+4)
 		switch {
 		case m.unwritten(at, at+frameSize):
-			return committed, m.afterCommit(committed.end, lastEntry)
+			return committed, m.checkRemainder(committed.end, lastEntry)
 		case m.endsInFrame(committed.end, at):
 			return committed, errInterrupted
 		case kind == commitFrame:
 			if !m.hasChecksum(committed.end, at) {
 				if !m.unwritten(at+frameSize, len(data)) {
-					return committed, damaged(committed.end) // writes follow, so this one was complete
+					return committed, damaged(committed.end) // a later write exists, so this write was complete
 				}
-				return committed, m.afterCommit(committed.end, lastEntry)
+				return committed, m.checkRemainder(committed.end, lastEntry)
 			}
 			read.lastWrite, read.end = committed.end, at+frameSize
 			committed = read
@@ -68,17 +73,20 @@ func (m image) scan() (contents, error) {
 		case kind == indexFrame && value <= maxFrame:
 			read.index = at + frameSize
 		default:
-			return committed, damaged(at) // a frame lies in one sector, which was written
+			return committed, damaged(at) // a frame header lies in one sector, so it cannot be half written
 		}
 		at += frameSize + aligned(int(value))
 	}
-	return committed, m.afterCommit(committed.end, lastEntry)
+	return committed, m.checkRemainder(committed.end, lastEntry)
 }
 
-// afterCommit says what follows the last good commit. It is damaged if a whole write comes
-// later, or if it ends with a commit and all of its sectors are there. A wrong length may
-// have hidden those from the scan, so they are searched for behind the last entry that it found.
-func (m image) afterCommit(from, lastEntry int) error {
+// checkRemainder classifies the bytes after the last valid commit frame. It returns nil if they are
+// unwritten. They are damaged if they contain a complete write, or if they end with a commit frame
+// and none of their sectors is missing. Otherwise they are an interrupted write.
+//
+// A damaged length field may have hidden commit frames from scan, so checkRemainder searches for
+// them after the data of the last entry that scan found.
+func (m image) checkRemainder(from, lastEntry int) error {
 	if m.unwritten(from, len(m.data)) {
 		return nil
 	}
@@ -88,23 +96,24 @@ func (m image) afterCommit(from, lastEntry int) error {
 	}
 	rest := m.data[from:to]
 	if lastEntry >= from {
-		behind, ok := m.skipData(lastEntry)
+		after, ok := m.skipData(lastEntry)
 		if !ok {
 			return damaged(lastEntry)
 		}
-		rest = m.data[min(behind, to):to]
+		rest = m.data[min(after, to):to]
 	}
 	endsWithCommit := len(rest) >= frameSize && uint32At(rest, len(rest)-frameSize) == commitFrame
-	wrongKind := to-from > frameSize && m.hasChecksum(from, to-frameSize) // of a commit
-	if hasWrite(rest) || wrongKind || endsWithCommit && !m.lacksSector(from, to) {
+	wrongKind := to-from > frameSize && m.hasChecksum(from, to-frameSize) // a commit frame whose kind is damaged
+	if hasCompleteWrite(rest) || wrongKind || endsWithCommit && !m.lacksSector(from, to) {
 		return damaged(from)
 	}
 	return errInterrupted
 }
 
-// endsInFrame reports whether the write that began at from was cut off within the 8 bytes of a
-// frame. A power cut cannot do that, but a limit on the size of files can. The price: a last commit
-// whose final bytes were damaged into filler looks the same.
+// endsInFrame reports whether the write that started at offset from was cut off inside the 8-byte
+// header of a frame. A power failure cannot cause this, but a file size limit can. The drawback of
+// accepting this case is that a last commit frame looks the same if damage has turned its final
+// bytes into filler.
 func (m image) endsInFrame(from, frame int) bool {
 	part := m.data[frame : frame+frameSize]
 	for len(part) > 1 && part[len(part)-1] == filler {
@@ -117,14 +126,15 @@ func (m image) endsInFrame(from, frame int) bool {
 	return part[0] == entryFrame || part[0] == indexFrame || bytes.HasPrefix(commit, part)
 }
 
-// hasChecksum reports whether a frame has the checksum of the write that began at from.
+// hasChecksum reports whether a frame contains the checksum of the write that started at offset
+// from.
 func (m image) hasChecksum(from, frame int) bool {
 	return checksum(m.data[from:frame]) == uint32At(m.data, frame+4)
 }
 
-// hasWrite reports whether a whole write lies anywhere in data: a commit, and another with the
-// checksum of what is between them.
-func hasWrite(data []byte) bool {
+// hasCompleteWrite reports whether data contains a complete write: two commit frames, of which the
+// second has the checksum of the bytes between them.
+func hasCompleteWrite(data []byte) bool {
 	begin := -1
 	for at := 0; at+frameSize <= len(data); at += frameSize {
 		if uint32At(data, at) != commitFrame {
@@ -138,7 +148,7 @@ func hasWrite(data []byte) bool {
 	return false
 }
 
-// lacksSector reports whether a sector within a range was not written.
+// lacksSector reports whether any sector in a range is unwritten.
 func (m image) lacksSector(from, to int) bool {
 	for from < to {
 		next := min(from+sectorSize-from%sectorSize, to)
@@ -150,7 +160,7 @@ func (m image) lacksSector(from, to int) bool {
 	return false
 }
 
-func damaged(from int) error { return fmt.Errorf("bytes from %d on are not what they should be", from) }
+func damaged(from int) error { return fmt.Errorf("invalid data at or after byte %d", from) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

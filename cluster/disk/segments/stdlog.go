@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// Among what raft-wal imports is a package that takes over the standard logger of the whole
-// program (coreos/pkg/capnslog). This gives it back.
+// raft-wal imports a package (coreos/pkg/capnslog) that redirects the standard logger of the whole
+// program. This function restores the default settings.
 func init() {
 	log.SetOutput(os.Stderr)
 	log.SetFlags(log.LstdFlags)

@@ -7,37 +7,38 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// oneWriter bounds the memory of a log. Raft-wal reads a sealed segment through the writer that
-// filled it, and that writer keeps 128 KiB of offsets and a buffer for its largest batch. With large
-// entries, the log since the latest snapshot would occupy about as much memory as disk.
+// singleWriterFiler limits the memory that a log uses. raft-wal reads a sealed segment through the
+// writer that filled it, and that writer keeps 128 KiB of offsets and a buffer for its largest
+// batch. With large entries, the log since the latest snapshot would occupy about as much memory as
+// disk space.
 //
-// So oneWriter drops the writer of a sealed segment when the next segment is created:
+// So singleWriterFiler drops the writer of a sealed segment when the next segment is created:
 //
 //	writing ──(sealed, and the next is created)──▶ retired ──▶ closed
 //	   └──────────────────────────────────────────────────────────┘
 //
-// Raft-wal serializes writes and the creation of segments. Reads and Close run concurrently with
+// raft-wal serializes writes and the creation of segments. Reads and Close run concurrently with
 // both, and the lock of each segment keeps its writer from being dropped during a read.
-type oneWriter struct {
+type singleWriterFiler struct {
 	types.SegmentFiler
 	tail *writtenSegment
 }
 
-func (f *oneWriter) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
+func (f *singleWriterFiler) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	dropped := f.tail.retire()
 	w, err := f.SegmentFiler.Create(info)
 	if err != nil && dropped != nil {
-		_ = dropped.Close() // otherwise fewOpen has closed its descriptor
+		_ = dropped.Close() // otherwise limitedFiles has closed its descriptor
 	}
 	return f.setTail(info, w, err)
 }
 
-func (f *oneWriter) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
+func (f *singleWriterFiler) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	w, err := f.SegmentFiler.RecoverTail(info)
 	return f.setTail(info, w, err)
 }
 
-func (f *oneWriter) setTail(info types.SegmentInfo, w types.SegmentWriter, err error) (types.SegmentWriter, error) {
+func (f *singleWriterFiler) setTail(info types.SegmentInfo, w types.SegmentWriter, err error) (types.SegmentWriter, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ type writtenSegment struct {
 	info   types.SegmentInfo   // has IndexStart and MaxIndex once the segment is retired
 	writer types.SegmentWriter // nil once the segment is retired
 
-	readerMu sync.Mutex          // guards what follows
+	readerMu sync.Mutex          // guards the fields below
 	reader   types.SegmentReader // opened by the first read of the retired segment
 	closed   bool
 }
@@ -71,7 +72,7 @@ func (s *writtenSegment) retire() types.SegmentWriter {
 	}
 	sealed, indexStart, err := w.Sealed()
 	if err != nil || !sealed {
-		return nil // raft-wal is about to delete it
+		return nil // raft-wal is about to delete the segment
 	}
 	s.info.IndexStart, s.info.MaxIndex, s.writer = indexStart, w.LastIndex(), nil
 	return w
