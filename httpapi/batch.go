@@ -15,16 +15,16 @@ var (
 	callFields  = strictjson.Fields{Names: []string{"acquire", "renew", "release"}}
 )
 
-// batched is one call of a batch. It has a command unless it is refused by err.
+// batchItem is one call in a batch. If err is nil, command is ready to be proposed.
 type batchItem struct {
-	call    string // that it would be alone; empty if it is none
-	name    string // of its lease
+	call    string // "acquire", "renew" or "release"; empty if the item names no call
+	name    string // name of the lease
 	command lease.Command
 	err     error
 }
 
-// batch carries out several calls, each as if it had come alone. One that is refused does
-// nothing to the others.
+// batch executes several calls, each as if it were a separate request. If one call is refused, the
+// other calls are not affected.
 func (s *Server) batch(c *call) (response, error) {
 	calls, err := decodeBatch(c.body, s.ttl)
 	if err != nil {
@@ -41,7 +41,8 @@ func (s *Server) batch(c *call) (response, error) {
 		}
 	}
 	if err := c.checkConnected(); err != nil {
-		// As if it had come alone, a release is good all the same.
+		// A release is still useful after its client has disconnected, so execute the releases, as
+		// POST /v1/release would.
 		commands = slices.DeleteFunc(commands, func(c lease.Command) bool { _, ok := c.(lease.Release); return !ok })
 		if len(commands) > 0 {
 			_, _ = s.backend.Batch(c.r.Context(), commands)
@@ -73,7 +74,7 @@ func (s *Server) batch(c *call) (response, error) {
 	return response{body: body}, nil
 }
 
-// batchResultOf renders what the call would have been answered alone.
+// batchResultOf returns the response that the item would have received as a separate request.
 func (s *Server) batchResultOf(c *call, item batchItem, outcome cluster.Answer) (r wire.BatchResult) {
 	if outcome.Err != nil {
 		p, _ := problem(s.limitRedirects(c, outcome.Err))
@@ -94,8 +95,8 @@ func (s *Server) batchResultOf(c *call, item batchItem, outcome cluster.Answer) 
 	return r
 }
 
-// decodeBatch reads the body of a batch. Its error is about the list; what is wrong with one
-// call is an error of that call.
+// decodeBatch reads the body of a batch. It returns an error only if the list itself is invalid. An
+// invalid call sets the err field of its item.
 func decodeBatch(body []byte, ttl strictjson.Bounds) (items []batchItem, err error) {
 	err = strictjson.ReadObject(body, batchFields, func(r *strictjson.Reader, _ string) error {
 		return r.Texts(wire.MaxCalls, func(text []byte) { items = append(items, decodeBatchItem(text, ttl)) })

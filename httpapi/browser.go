@@ -12,9 +12,10 @@ import (
 	"leasehold/utf8text"
 )
 
-// checkHost refuses a browser that reached this node under a name which is not its own. A
-// page of evil.example may have that name pointed at 127.0.0.1, and is of the same origin as
-// this node then. Keys are a better guard: such a page has none.
+// checkHost protects against DNS rebinding: it refuses a browser request whose host name does not
+// belong to a member. The owner of evil.example can point that name at 127.0.0.1, and the browser
+// then treats the site's pages and this node as the same origin. The check is skipped if the node
+// requires API keys, which protect it better because such a page has no key.
 func (s *Server) checkHost(r *http.Request) error {
 	if s.keys != nil || r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("Origin") == "" {
 		return nil
@@ -31,7 +32,8 @@ func (s *Server) checkHost(r *http.Request) error {
 	return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
 }
 
-// addresses of this node and of all members: while the cluster forms, of those that it begins with.
+// addresses returns the addresses of this node and of all members. While the cluster is still
+// forming, the initial members count as the members.
 func (s *Server) addresses() []string {
 	list := []string{s.backend.Status().Address}
 	members := s.backend.Members().Members
@@ -46,8 +48,9 @@ func (s *Server) addresses() []string {
 	return list
 }
 
-// hasMemberOrigin reports whether a page asks that a member of the cluster has served. Such a
-// page talks to all nodes, so that it outlives the one that it came from.
+// hasMemberOrigin reports whether the request comes from a web UI that a member of the cluster has
+// served. The web UI sends requests to all nodes, so that it keeps working when the node that
+// served it fails.
 func (s *Server) hasMemberOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	return origin != "" && slices.ContainsFunc(s.addresses(), func(address string) bool {
@@ -55,14 +58,15 @@ func (s *Server) hasMemberOrigin(r *http.Request) bool {
 	})
 }
 
-// originOf writes an address as browsers do: without the port that goes without saying.
+// originOf returns the origin of an address as browsers write it, without the default port.
 func originOf(scheme, address string) string {
 	defaultPort := map[string]string{"http": ":80", "https": ":443"}[scheme]
 	return scheme + "://" + strings.TrimSuffix(address, defaultPort)
 }
 
-// allowMemberOrigins lets pages of members read the answer. It reports whether the request was
-// only the question, which browsers ask first, whether they may send another one.
+// allowMemberOrigins sets the CORS headers that let the web UI of any member read the response. If
+// the request is a CORS preflight from such a page, allowMemberOrigins responds to it and returns
+// true.
 func (s *Server) allowMemberOrigins(w http.ResponseWriter, r *http.Request) (handled bool) {
 	if !s.hasMemberOrigin(r) {
 		return false

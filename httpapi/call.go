@@ -16,21 +16,22 @@ import (
 	"leasehold/utf8text"
 )
 
-// maxBody bounds the body of a request, in bytes.
+// maxBody is the maximum size of a request body, in bytes.
 const maxBody = 64 << 10
 
-// call is one request on its way to a handler: routed, with its query parsed
-// and, unless it is a GET, its body read.
+// call is the input of a handler: a routed request with its parsed query and, unless the method is
+// GET, its body.
 type call struct {
 	r     *http.Request
-	key   *keys.Key // nil if the node asks for none, or the call for none
-	notes []any     // keys and values for the line that an admin call leaves in the log
+	key   *keys.Key // the client's API key; nil if the node or the route requires no key
+	notes []any     // keys and values that logAdmin adds to the log line of an admin call
 	query map[string]string
-	// body lies in buf, so handlers keep nothing of it when they return.
+	// body points into buf, which is reused, so a handler must not keep body after it returns.
 	body []byte
 	buf  *bytes.Buffer
 
-	// For metrics: its route, when it came, and how long a grant waited in the queue.
+	// The metrics record the name of the route, when the request arrived, and how long an acquire
+	// waited in the queue before it was granted.
 	name   string
 	began  time.Time
 	waited time.Duration
@@ -42,7 +43,7 @@ var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // readBody reads the whole body within the deadline that ServeHTTP has set.
 func (c *call) readBody(w http.ResponseWriter) error {
-	if c.r.ContentLength > maxBody { // refused unread: the client need not send it
+	if c.r.ContentLength > maxBody { // refuse before reading, so that the client need not send the body
 		w.Header().Set("Connection", "close")
 		return errTooLarge
 	}
@@ -50,9 +51,9 @@ func (c *call) readBody(w http.ResponseWriter) error {
 	c.buf.Reset()
 	_, err := c.buf.ReadFrom(http.MaxBytesReader(w, c.r.Body, maxBody))
 	if err == nil {
-		// The deadline was for the body and must not cut the answer. net/http lifts it
-		// too, but does not promise to. After an error it stays, for net/http may read
-		// on, to the end of the body.
+		// The deadline applies only to the body and must not interrupt the response. net/http also
+		// clears it, but does not guarantee that. After an error the deadline stays in place,
+		// because net/http may continue to read until the end of the body.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 		if c.body, err = utf8text.Plain(c.buf.Bytes()); err != nil {
 			return &lease.FieldError{Field: "body", Detail: err.Error()}
@@ -68,11 +69,16 @@ func (c *call) readBody(w http.ResponseWriter) error {
 	return &lease.FieldError{Field: "body", Detail: fmt.Sprintf("could not be read completely: %v", err)}
 }
 
-// checkConnected drops a request whose client has hung up. The network, or a pause of this
-// node, may delay a request until long after its client has given up. An acquire would then
-// make a grant that nobody holds until its TTL is over, a renew or a write to a register could
-// bring back an old value, and a removal could hit the node that has taken the place of the old
-// one. A release or revoke names a grant, and is as good late as never.
+// checkConnected returns errDisconnected if the client has disconnected, so that the handler drops
+// the request. The network, or a pause of this node, can delay a request until long after its
+// client has given up. Executing the request then would do harm:
+//
+//   - An acquire would create a grant that nobody uses and that blocks the lease until it expires.
+//   - A renewal or a register write could restore an old value.
+//   - A removal could remove the node that has replaced the intended node.
+//
+// A release or a revoke needs no such check. It names a specific grant, so it is harmless when it
+// arrives late.
 func (c *call) checkConnected() error {
 	conn, hasConn := c.r.Context().Value(connKey{}).(*clientConn)
 	if hasConn && (conn.disconnected() || c.r.Context().Err() != nil) {
@@ -81,7 +87,7 @@ func (c *call) checkConnected() error {
 	return nil
 }
 
-// checkNoBody refuses a body for a call that takes none.
+// checkNoBody returns an error if the request has a body.
 func (c *call) checkNoBody() error {
 	if len(c.body) > 0 {
 		return &lease.FieldError{Field: "body", Detail: "must be empty for this endpoint"}
@@ -97,7 +103,7 @@ func (c *call) freeBody() {
 	}
 }
 
-// consistency returns that of a read, linearizable unless the query says otherwise.
+// consistency returns the consistency level of a read. The default is linearizable.
 func (c *call) consistency() (cluster.Consistency, error) {
 	text, ok := c.query["consistency"]
 	if !ok {
@@ -113,7 +119,7 @@ func (c *call) consistency() (cluster.Consistency, error) {
 	}
 }
 
-// integer returns a whole number in the query, or fallback if the query has none.
+// integer returns the value of an integer query parameter, or fallback if the parameter is absent.
 func (c *call) integer(name string, bounds strictjson.Bounds, fallback uint64) (uint64, error) {
 	text, ok := c.query[name]
 	if !ok {
@@ -122,7 +128,7 @@ func (c *call) integer(name string, bounds strictjson.Bounds, fallback uint64) (
 	return parseInteger(name, text, bounds)
 }
 
-// parseInteger reads a whole number that stands in the query or in a header.
+// parseInteger parses the value of a query parameter or a header as an integer within bounds.
 func parseInteger(name, text string, bounds strictjson.Bounds) (uint64, error) {
 	n, ok := bounds.Parse(text)
 	if !ok {
@@ -131,13 +137,13 @@ func parseInteger(name, text string, bounds strictjson.Bounds) (uint64, error) {
 	return n, nil
 }
 
-// pageSize returns the limit of a list.
+// pageSize returns the limit parameter of a list request.
 func (c *call) pageSize() (int, error) {
 	n, err := c.integer("limit", strictjson.Bounds{What: "a whole number", Min: 1, Max: cluster.MaxPage}, 100)
 	return int(n), err
 }
 
-// namePrefix returns the beginning of a name in the query, perhaps empty.
+// namePrefix returns a query parameter that holds a prefix of a lease name. It may be empty.
 func (c *call) namePrefix(param string) (string, error) {
 	text := c.query[param]
 	if text == "" {

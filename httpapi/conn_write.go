@@ -15,19 +15,19 @@ const (
 	// writeTimeout is how long a client may take to accept one piece of a response.
 	writeTimeout = 30 * time.Second
 	writePiece   = 32 << 10
-	// maxUnsent is about how many bytes the kernel accepts beyond those in flight. By default it
-	// buffers megabytes, and wakes the writer only when a third of them is gone. A slow reader
-	// would then look like one that has stopped.
+	// maxUnsent is roughly how many bytes the kernel accepts in addition to the bytes in flight. By
+	// default the kernel buffers megabytes, and wakes the writer only when a third of them has been
+	// sent. A slow reader would then look like a reader that has stopped.
 	maxUnsent = 128 << 10
 )
 
-// writeDeadlines combines the two deadlines of a connection's writes. The writing goroutine sets
-// one for each piece. Any goroutine may set the other, as the watchdog of streams does to
-// interrupt a write. The earlier one counts, so neither can extend the other.
+// writeDeadlines combines the two write deadlines of a connection. The writing goroutine sets the
+// first deadline for each piece. Any goroutine may set the second deadline, as the stream watchdog
+// does to interrupt a write. The earlier deadline applies, so neither can extend the other.
 type writeDeadlines struct {
 	mu         sync.Mutex // guards what follows, and orders the changes of the socket's deadline
 	pieceBegan time.Time  // zero between writes
-	requested  time.Time  // by SetWriteDeadline; zero if there is none
+	requested  time.Time  // set by SetWriteDeadline; zero means no deadline
 }
 
 func (d *writeDeadlines) earliestLocked() time.Time {

@@ -10,11 +10,11 @@ import (
 
 var (
 	anyIndex = strictjson.Bounds{What: "a whole number", Min: 0, Max: math.MaxUint64}
-	anyToken = strictjson.Bounds{What: "a whole number", Min: 1, Max: math.MaxUint64} // no grant has index 0
+	anyToken = strictjson.Bounds{What: "a whole number", Min: 1, Max: math.MaxUint64} // a token is a log index, and the log starts at 1
 )
 
-// millisBounds compares a field as a number of milliseconds, before it becomes a
-// Duration: int64 holds more milliseconds than a Duration does.
+// millisBounds returns the bounds of a field that holds milliseconds. The field is checked before
+// it is converted to a time.Duration, because the conversion could overflow.
 func millisBounds(shortest, longest time.Duration) strictjson.Bounds {
 	return strictjson.Bounds{What: "a whole number of milliseconds", Min: uint64(ceilMillis(shortest)), Max: uint64(longest.Milliseconds())}
 }
@@ -30,7 +30,7 @@ var (
 	releaseFields = strictjson.Fields{Names: []string{"name", "holder", "token"}, Required: 3}
 )
 
-// decodeAcquire reads the body of an acquire. RequestID is empty if it has none.
+// decodeAcquire reads the body of an acquire. RequestID is empty if the body has no request_id.
 func decodeAcquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
 	var a lease.Acquire
 	err := strictjson.ReadObject(body, acquireFields, func(r *strictjson.Reader, name string) (err error) {
@@ -59,8 +59,8 @@ func decodeAcquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
 	return a, err
 }
 
-// decodeRenew reads the body of a renew. TTL is 0 and Value nil if it has none;
-// a ttl_ms of 0 is out of bounds.
+// decodeRenew reads the body of a renewal. TTL is 0 if the body has no ttl_ms (an explicit 0 is out
+// of bounds), and Value is nil if the body has no value.
 func decodeRenew(body []byte, ttl strictjson.Bounds) (lease.Renew, error) {
 	var cmd lease.Renew
 	err := strictjson.ReadObject(body, renewFields, func(r *strictjson.Reader, name string) (err error) {
@@ -100,7 +100,7 @@ func decodeRelease(body []byte) (lease.Release, error) {
 	return cmd, err
 }
 
-// checkedString reads a string that one of the checks of package lease accepts.
+// checkedString reads a string and validates it with check, a function of package lease.
 func checkedString(r *strictjson.Reader, check func(string) error) (string, error) {
 	text, err := r.String()
 	if err != nil {
@@ -113,7 +113,7 @@ func checkedString(r *strictjson.Reader, check func(string) error) (string, erro
 	return text, nil
 }
 
-// millis reads a duration.
+// millis reads a number of milliseconds as a duration.
 func millis(r *strictjson.Reader, bounds strictjson.Bounds) (time.Duration, error) {
 	n, err := r.Uint(bounds)
 	return time.Duration(n) * time.Millisecond, err

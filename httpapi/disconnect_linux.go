@@ -6,8 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// socketDisconnected reports whether the client has closed its direction of a connection. It asks the
-// kernel: Go notices only when a goroutine reads, and not at all behind unread bytes.
+// socketDisconnected reports whether the client has closed its direction of a connection. It
+// queries the kernel, because Go detects a disconnect only when a goroutine has read all the bytes
+// that precede it.
 func socketDisconnected(conn syscall.RawConn) (closed bool) {
 	err := conn.Control(func(fd uintptr) {
 		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
@@ -15,5 +16,5 @@ func socketDisconnected(conn syscall.RawConn) (closed bool) {
 			closed = poll[0].Revents&(unix.POLLRDHUP|unix.POLLHUP|unix.POLLERR) != 0
 		}
 	})
-	return closed || err != nil // an error means that it was closed on our side
+	return closed || err != nil // an error means that this node has closed the connection
 }

@@ -4,6 +4,6 @@ package httpapi
 
 import "syscall"
 
-// socketDisconnected reports false where there is no way to ask the kernel. The context of the
-// request still ends when net/http notices.
+// socketDisconnected always returns false, because this system offers no way to query the kernel.
+// The request's context still ends when net/http detects the disconnect.
 func socketDisconnected(syscall.RawConn) bool { return false }

@@ -4,13 +4,14 @@ package httpapi
 
 import "syscall"
 
-// socketDisconnected reports whether the client has closed its direction of a connection. It asks the
-// kernel, which knows before Go does. On these systems unread bytes hide the end of the stream.
+// socketDisconnected reports whether the client has closed its direction of a connection. It
+// queries the kernel, which detects a disconnect before Go does. On these systems, unread bytes
+// hide the end of the stream.
 func socketDisconnected(conn syscall.RawConn) (closed bool) {
 	err := conn.Control(func(fd uintptr) {
 		var one [1]byte
 		n, _, err := syscall.Recvfrom(int(fd), one[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 		closed = err == syscall.ECONNRESET || err == nil && n == 0
 	})
-	return closed || err != nil // an error means that it was closed on our side
+	return closed || err != nil // an error means that this node has closed the connection
 }

@@ -1,28 +1,43 @@
-// Package httpapi serves the HTTP API of a node: it turns requests into the commands
-// and queries of package cluster, and their results into JSON.
+// Package httpapi serves the HTTP API of a node. It converts requests into the commands and queries
+// of package cluster, and converts their results into JSON.
 //
-//	request ─▶ Server ─▶ route ─▶ call ─▶ handler ─▶ Backend
-//	            │ path      │ method  query, body      │
-//	            │ origin    │                          ▼
-//	response ◀─ one writer ◀──────────────── answer or error
+//	request ──▶ Server ──▶ route ──▶ call ──▶ handler ──▶ Backend
+//	                                             │
+//	client ◀── writeResult ◀── response or error ┘
 //
-// Five nouns:
+// # Where to start reading
 //
-//   - a [Backend] is the node behind the API, a *cluster.Node;
-//   - a route is a path and a method, with the query parameters it knows;
-//   - a call is one request whose query is parsed and whose body is read;
-//   - a stream is an answer that is sent piece by piece (GET /v1/events). A reader that
-//     is too slow is cut off;
-//   - a problem is the body of every error (RFC 9457). The table in problem.go is the
-//     only place that maps errors to codes and statuses.
+// Follow an acquire through these files:
 //
-// Handlers never see the connection. They return an answer or an error, and one
-// writer sends it, so the headers always come before the body, a panic can
-// still become a proper 500, and no error is worded twice.
+//   - routes.go lists the endpoints. [Server.ServeHTTP] finds the route of a request, and
+//     Server.run checks the API key, reads the body and calls the handler.
+//   - leases.go has the handler, Server.acquire. It decodes the body (decode.go) and calls the
+//     [Backend], which is a *cluster.Node.
+//   - response.go sends the result if the handler succeeds.
+//   - problem.go sends the error if the handler fails. Its table is the only place that maps errors
+//     to codes and statuses.
 //
-// Input is strict, because a lease that was granted on a misread request is worse than
-// a refusal: what is unknown, repeated, of the wrong type or out of bounds is refused by
-// name. No value that was sent is changed. Bodies are read by package strictjson.
-// ServeMux would redirect a path that is not clean, and so turn the name of one lease
-// into that of another: such a path is refused before it is routed.
+// The other handlers are in files that are named after their subject. conn.go, conn_write.go and
+// stream.go protect the node from slow clients, and lab.go injects faults in lab mode. Package wire
+// defines the JSON bodies, and internal/kubeapi implements the Kubernetes API.
+//
+// # Terms
+//
+//   - A route is a method and a path, with the query parameters that it accepts.
+//   - A call is a request whose query has been parsed and whose body has been read.
+//   - A stream is a response that is sent incrementally, such as that of GET /v1/events. The server
+//     disconnects a client that reads its stream too slowly.
+//   - A problem is the body of an error response (RFC 9457).
+//
+// # Design
+//
+// Handlers never write to the connection. They return a response or an error, and a single function
+// sends it. As a result, the headers always precede the body, a panic can still become a
+// well-formed 500 response, and each error is worded in one place.
+//
+// Input is validated strictly, because granting a lease on a misread request is worse than refusing
+// the request. A field or parameter that is unknown, repeated, of the wrong type or out of bounds
+// causes an error that names it. The server never changes a value that a client has sent. Package
+// strictjson reads the bodies. A path that is not clean is refused before routing, because
+// http.ServeMux would redirect it and thereby turn the name of one lease into the name of another.
 package httpapi

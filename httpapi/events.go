@@ -15,35 +15,36 @@ import (
 	"leasehold/lease"
 )
 
-// heartbeatPeriod is how often a stream of events sends a heartbeat.
+// heartbeatPeriod is how often an event stream sends a heartbeat.
 const heartbeatPeriod = time.Second
 
-// eventsPerWrite is the most log entries that are sent in one write. It is small, so
-// that a write that blocks means a slow reader.
+// eventsPerWrite is the maximum number of log entries whose events are sent in one write. It is
+// small, so that a blocked write indicates a slow reader.
 const eventsPerWrite = 64
 
-// The kinds of server-sent events besides those of the log.
+// These kinds of server-sent events do not come from the log.
 const (
 	heartbeatEvent = "heartbeat"
 	compactedEvent = "compacted"
 )
 
-// compactedError: events that were asked for are no longer kept.
+// compactedError reports that a client wants the events after index since, but the node keeps only
+// the events after index floor.
 type compactedError struct{ since, floor uint64 }
 
 func (e *compactedError) Error() string {
 	return fmt.Sprintf("this node keeps only the events after index %d, but the request needs the events after index %d", e.floor, e.since)
 }
 
-// subscription is one reader of events.
+// subscription is the state of one client of GET /v1/events.
 type subscription struct {
 	server *Server
 	prefix string
-	sent   uint64 // every event up to this index has been sent, or was not asked for
+	sent   uint64 // every matching event up to this index has been sent
 }
 
-// events answers from the log of this node, whoever leads: what was applied was
-// agreed on, and is the same everywhere.
+// events streams the events of the entries that this node has applied. Any node can serve the
+// stream, because applied entries are committed and therefore identical on all nodes.
 func (s *Server) events(c *call) (response, error) {
 	prefix, err := c.namePrefix("prefix")
 	if err != nil {
@@ -65,11 +66,12 @@ func (s *Server) events(c *call) (response, error) {
 	return response{stream: sub.run, at: positionOf(page.Applied)}, nil
 }
 
-// lastEventID is the header that a browser adds when it reconnects. The URL is still the
-// first one, so the header overrides its since.
+// lastEventID is the header that a browser adds when it reconnects. The browser reuses the original
+// URL, so the header overrides the since parameter.
 const lastEventID = "Last-Event-Id"
 
-// since returns the index after which events are asked for, if the request names one.
+// since returns the index after which the client wants events, and whether the request specifies
+// that index.
 func (c *call) since() (index uint64, given bool, err error) {
 	index, err = c.integer("since", anyIndex, 0)
 	if err != nil {
@@ -87,7 +89,7 @@ func (c *call) since() (index uint64, given bool, err error) {
 	return 0, false, &lease.FieldError{Field: "Last-Event-ID", Detail: "is given twice"}
 }
 
-// run sends events as they happen, until the reader leaves or the server stops.
+// run sends events as they happen, until the client disconnects or the server stops.
 func (sub *subscription) run(out *stream) error {
 	beat := time.NewTicker(heartbeatPeriod)
 	defer beat.Stop()
@@ -105,7 +107,7 @@ func (sub *subscription) run(out *stream) error {
 		}
 		news := page.News
 		if page.UpTo < page.Applied.Index {
-			news = closedChan // there is more already
+			news = closedChan // more entries have already been applied
 		}
 		select {
 		case <-out.ctx.Done():
@@ -118,14 +120,14 @@ func (sub *subscription) run(out *stream) error {
 	}
 }
 
-// closedChan is always readable.
+// closedChan is always ready to be received from.
 var closedChan = func() chan struct{} {
 	c := make(chan struct{})
 	close(c)
 	return c
 }()
 
-// sendPage sends the events of a page that match, and after them a heartbeat if one is due.
+// sendPage sends the matching events of a page, followed by a heartbeat if heartbeatDue is set.
 func (sub *subscription) sendPage(out *stream, page fsm.EventPage, heartbeatDue bool) error {
 	sub.sent = max(sub.sent, page.UpTo)
 	if len(page.Entries) == 1 && !heartbeatDue {
@@ -149,9 +151,11 @@ func (sub *subscription) sendPage(out *stream, page fsm.EventPage, heartbeatDue 
 	return out.sendUpTo(sub.sent, b.Bytes())
 }
 
-// frames returns the events of an entry that are asked for. A new leader concerns every lease:
-// each has its full TTL again. Readers who get the whole entry share its bytes, and only an entry
-// that renews many leases is of more than one name.
+// frames returns the encoded events of an entry that match the subscription's prefix. A leader
+// change always matches, because it restarts the TTL of every lease.
+//
+// Subscribers that receive all events of an entry share one encoding. That is the usual case,
+// because only an entry that renews many leases has events for more than one name.
 func (sub *subscription) frames(e *fsm.EventEntry) []byte {
 	if sub.prefix == "" {
 		return e.Encoded(eventFrames)
@@ -168,12 +172,14 @@ func (sub *subscription) frames(e *fsm.EventEntry) []byte {
 	return eventFrames(matching)
 }
 
-// heartbeat appends a heartbeat. Its id is the index to resume from: a browser that
-// reconnects knows nothing else, and may have seen no event of the log for long.
+// heartbeat appends a heartbeat event. Its ID is the index to resume from. A browser that
+// reconnects sends only the last ID that it has seen, and it may not have received a log event for
+// a long time.
 //
-// Some clients take whatever has an id for an event of the log, so the id follows a colon
-// and a carriage return. A browser ends a line there, as the HTML standard says, and reads
-// a comment and then an id; a client that ends lines at line feeds alone reads a comment.
+// Some clients treat every event that has an ID as a log event. To hide the ID from them, it
+// follows a colon and a carriage return. A browser ends a line at the carriage return, as the HTML
+// standard requires, and so reads a comment and then an ID. A client that ends lines only at line
+// feeds reads just a comment.
 func (sub *subscription) heartbeat(to []byte, page fsm.EventPage) []byte {
 	leader, term := sub.server.backend.Leader()
 	beat := wire.Heartbeat{
@@ -186,18 +192,19 @@ func (sub *subscription) heartbeat(to []byte, page fsm.EventPage) []byte {
 	return appendFrame(to, "", heartbeatEvent, beat)
 }
 
+// compacted returns the last event of a stream whose next events are no longer kept.
 func (sub *subscription) compacted(page fsm.EventPage) []byte {
 	p, _ := problem(&compactedError{sub.sent, page.Floor})
 	return appendFrame(nil, "", compactedEvent, p)
 }
 
-// eventFrames writes the events of one entry, each as
+// eventFrames encodes the events of one log entry. Each event has the form
 //
 //	id: INDEX
 //	event: KIND
 //	data: {…}
 //
-// and an empty line. All of them have the index of the entry as their id.
+// and ends with an empty line. The ID of every event is the index of the entry.
 func eventFrames(events []lease.Event) []byte {
 	var b []byte
 	for i, ev := range events {
@@ -208,7 +215,8 @@ func eventFrames(events []lease.Event) []byte {
 	return slices.Clip(b)
 }
 
-// appendFrame appends one server-sent event. JSON has no line breaks of its own.
+// appendFrame appends one server-sent event. The encoded JSON contains no line breaks, so it fits
+// in a single data line.
 func appendFrame(b []byte, id, kind string, data any) []byte {
 	if id != "" {
 		b = append(append(append(b, "id: "...), id...), '\n')
@@ -241,8 +249,8 @@ func eventOf(ev lease.Event) wire.Event {
 	return w
 }
 
-// causeOf returns the code of a refusal: the one that the client got, or that of
-// leaderCauses if the leader proposed the entry by itself.
+// causeOf returns the code of a refusal. For a client's command, this is the code that the client
+// received. For a command that the leader proposed on its own, the code comes from leaderCauses.
 func causeOf(err error) string {
 	for _, c := range leaderCauses {
 		if errors.Is(err, c.err) {

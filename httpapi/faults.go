@@ -10,8 +10,8 @@ import (
 	"leasehold/utf8text"
 )
 
-// The calls of this file are about the faults of the node that answers, whoever leads. A
-// node that was not started as a lab refuses them.
+// The endpoints in this file control the faults of the node that receives the request, and are
+// never redirected to the leader. A node that is not in lab mode refuses them.
 
 const faultsPath = "/v1/faults"
 
@@ -46,7 +46,7 @@ func (s *Server) beginFault(c *call) (response, error) {
 		return response{}, err
 	}
 	if f.Touches(faults.Clients, faults.Out) {
-		// The fault would hold back this answer too, so that is sent first.
+		// The fault would also block this response, so start it after the response is sent.
 		return response{body: faultOf(a), after: func() { s.lab.Start(a) }}, nil
 	}
 	s.lab.Start(a)
@@ -81,7 +81,7 @@ func (s *Server) healFaults(c *call) (response, error) {
 	return response{body: s.faultsOf(s.lab.HealAll())}, nil
 }
 
-// maxFaultID bounds the id of a fault in a path, in bytes.
+// maxFaultID is the maximum length of a fault ID in a path, in bytes.
 const maxFaultID = 64
 
 func (s *Server) faultsOf(list []*lab.Active) wire.Faults {

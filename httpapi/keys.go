@@ -18,12 +18,14 @@ import (
 var (
 	errUnauthenticated = errors.New("this node requires an API key")
 	errNotAllowed      = errors.New("the API key does not allow this request")
-	// errKeyRemoved is the cause of a context that ended with the key of its request.
+	// errKeyRemoved is the cause of a request context that was canceled because the request's API
+	// key was removed.
 	errKeyRemoved = fmt.Errorf("%w, and this request's key was removed while the request was in flight", errUnauthenticated)
 )
 
-// authorize finds out whose request it is and whether that one may make such a call. For
-// which names it may write, [call.checkWrite] tells once they are known.
+// authorize looks up the request's API key and checks that the key has the needed role. The names
+// that the key may write to are checked later, by [call.checkWrite], when the handler has decoded
+// them.
 func (s *Server) authorize(c *call, needed keys.Role) error {
 	if s.keys == nil || needed == keys.Public {
 		return nil
@@ -41,7 +43,7 @@ func (s *Server) authorize(c *call, needed keys.Role) error {
 	return nil
 }
 
-// sentKey returns the key that came with the request.
+// sentKey returns the API key that the client has sent.
 func (c *call) sentKey() (string, error) {
 	if secret := c.r.Header.Get(wire.KeyHeader); secret != "" {
 		return secret, nil
@@ -56,7 +58,8 @@ func (c *call) sentKey() (string, error) {
 	return "", fmt.Errorf("%w; send the key in the header %s", errUnauthenticated, wire.KeyHeader)
 }
 
-// checkWrite refuses a write to a lease or register of that name if the key is not for it.
+// checkWrite returns an error if the request's API key may not write to the named lease or
+// register.
 func (c *call) checkWrite(name string) error {
 	if c.key == nil || c.key.MayWrite(name) {
 		return nil
@@ -64,24 +67,25 @@ func (c *call) checkWrite(name string) error {
 	return fmt.Errorf("%w: key %s has the permission %q, which does not cover the name %s", errNotAllowed, c.key.Name, c.key.May(), name)
 }
 
-// cancelOnKeyRemoval makes a request that may last for long end when its key is taken back.
+// cancelOnKeyRemoval cancels the request's context when its API key is removed. Handlers call it
+// for requests that can last a long time.
 func (c *call) cancelOnKeyRemoval() {
 	if c.key == nil {
 		return
 	}
 	ctx, cancel := context.WithCancelCause(c.r.Context())
 	stop := context.AfterFunc(c.key.InForce(), func() { cancel(errKeyRemoved) })
-	context.AfterFunc(ctx, func() { stop() }) // with the request, whose context net/http ends
+	context.AfterFunc(ctx, func() { stop() }) // net/http cancels ctx when the request ends
 	c.r = c.r.WithContext(ctx)
 }
 
-// keyRemoved reports whether err came of the end of the key.
+// keyRemoved reports whether err was caused by the removal of the request's API key.
 func (c *call) keyRemoved(err error) bool {
 	return errors.Is(err, context.Canceled) && !as[*cluster.Unknown](err) && errors.Is(context.Cause(c.r.Context()), errKeyRemoved)
 }
 
-// logAdmin leaves one line of each admin call in the log, so that it can be told later who
-// did what. A redirect is none: the leader will have the line.
+// logAdmin writes one log line for each admin call, so that operators can find out later who did
+// what. It skips redirected calls, because the leader logs them.
 func (s *Server) logAdmin(c *call, resp response, err error) {
 	if as[*cluster.NotLeader](err) {
 		return

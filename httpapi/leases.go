@@ -14,6 +14,8 @@ import (
 	"leasehold/utf8text"
 )
 
+// acquire handles POST /v1/acquire. With wait_ms, it blocks until the lease is granted or the wait
+// ends.
 func (s *Server) acquire(c *call) (response, error) {
 	cmd, err := decodeAcquire(c.body, s.ttl)
 	if err != nil {
@@ -30,7 +32,8 @@ func (s *Server) acquire(c *call) (response, error) {
 	}
 	ctx, stop := c.r.Context(), func() {}
 	if cmd.Wait > 0 {
-		c.freeBody() // its buffer may once have held a long list, and is kept for as long as the wait
+		// Return the buffer before the wait, because an earlier request may have made it large.
+		c.freeBody()
 		c.cancelOnKeyRemoval()
 		ctx, stop = untilDisconnect(c.r)
 	}
@@ -43,9 +46,9 @@ func (s *Server) acquire(c *call) (response, error) {
 	return response{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
 }
 
-// requestID returns the request id of an acquire, from the body or from the query, where
-// a redirect puts it. Without one it makes a new one, before anything is proposed: even an
-// answer that says "unknown" names it.
+// requestID returns the request ID of an acquire. The ID comes from the body or from the query,
+// where a redirect puts it. If the client sent no ID, requestID generates one. This happens before
+// anything is proposed, so that even an outcome_unknown response can name the ID.
 func requestID(c *call, inBody string) (string, error) {
 	inQuery, ok := c.query["request_id"]
 	switch {
@@ -66,6 +69,7 @@ func requestID(c *call, inBody string) (string, error) {
 	return inQuery, nil
 }
 
+// renew handles POST /v1/renew.
 func (s *Server) renew(c *call) (response, error) {
 	cmd, err := decodeRenew(c.body, s.ttl)
 	if err != nil {
@@ -87,6 +91,7 @@ func (s *Server) renew(c *call) (response, error) {
 	return response{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
 }
 
+// release handles POST /v1/release.
 func (s *Server) release(c *call) (response, error) {
 	cmd, err := decodeRelease(c.body)
 	if err != nil {
@@ -102,9 +107,10 @@ func (s *Server) release(c *call) (response, error) {
 	return response{body: releaseOf(cmd, out), at: positionOf(out.Result.Entry)}, nil
 }
 
+// lease handles GET /v1/leases/{name}.
 func (s *Server) lease(c *call) (response, error) {
-	// ServeMux matched the path as it came and decoded the name afterwards, so
-	// "a%2Fb" is "a/b" and "%2e%2e" gets here, to be refused.
+	// ServeMux matches the escaped path and unescapes the name afterwards. So "a%2Fb" arrives as
+	// "a/b", and "%2e%2e" arrives as "..", which CheckName refuses.
 	name := c.r.PathValue("name")
 	if err := lease.CheckName(name); err != nil {
 		return response{}, err
@@ -123,6 +129,7 @@ func (s *Server) lease(c *call) (response, error) {
 	return response{body: l, at: position{read.Term, read.Index}}, nil
 }
 
+// leases handles GET /v1/leases.
 func (s *Server) leases(c *call) (response, error) {
 	var q cluster.LeaseQuery
 	var err error
@@ -147,6 +154,7 @@ func (s *Server) leases(c *call) (response, error) {
 	return viewsResponse(envelope, page.Leases, LeaseOf, position{read.Term, read.Index}), nil
 }
 
+// requests handles GET /v1/requests/{request_id}, the lookup of an acquire's outcome.
 func (s *Server) requests(c *call) (response, error) {
 	q := cluster.RequestQuery{ID: c.r.PathValue("request_id")}
 	if err := lease.CheckRequestID(q.ID); err != nil {
@@ -169,9 +177,10 @@ func (s *Server) requests(c *call) (response, error) {
 	return viewsResponse([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
 }
 
-// unrenewedHeader makes a renew conditional. It has the index of an earlier response about the
-// grant, and the renew is refused if the grant was renewed after that index. Otherwise an attempt
-// that the network has delayed could bring back an old value or TTL. cluster/unrenewed.go decides.
+// unrenewedHeader makes a renewal conditional. Its value is the index of an earlier response about
+// the grant, and the renewal is refused if the grant was renewed after that index. Without the
+// condition, an attempt that the network has delayed could restore an old value or TTL. This
+// package only parses the header; package cluster checks the condition.
 const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 
 const renewPath = "/v1/renew"
@@ -206,8 +215,8 @@ var (
 	renewalFields   = strictjson.Fields{Names: []string{"name", "token"}, Required: 2}
 )
 
-// renewMany renews many grants of one holder by one entry of the log. Each has a result
-// of its own.
+// renewMany handles POST /v1/renew-many, which renews many grants of one holder with a single log
+// entry. Each renewal has its own result.
 func (s *Server) renewMany(c *call) (response, error) {
 	cmd, err := decodeRenewMany(c.body)
 	if err != nil {
@@ -246,7 +255,7 @@ func renewResultOf(renewal lease.Renewal, r cluster.Answer) wire.RenewResult {
 	return w
 }
 
-// decodeRenewMany reads the body of a renew-many.
+// decodeRenewMany reads the body of POST /v1/renew-many.
 func decodeRenewMany(body []byte) (lease.RenewMany, error) {
 	var cmd lease.RenewMany
 	names := make(map[string]bool)
@@ -277,6 +286,7 @@ func decodeRenewMany(body []byte) (lease.RenewMany, error) {
 	return cmd, err
 }
 
+// revoke handles POST /v1/revoke.
 func (s *Server) revoke(c *call) (response, error) {
 	cmd, err := decodeRevoke(c.body)
 	if err != nil {
@@ -296,8 +306,8 @@ func (s *Server) revoke(c *call) (response, error) {
 	}, nil
 }
 
-// revokeError marks an error of a revoke, whose sender is not the holder: "lost" means
-// something else to it.
+// revokeError wraps the error of a revoke. The sender is an operator and not the holder, so
+// lease_lost needs different advice.
 type revokeError struct{ err error }
 
 func (e *revokeError) Error() string { return e.err.Error() }

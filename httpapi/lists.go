@@ -9,12 +9,14 @@ import (
 	"leasehold/cluster"
 )
 
-// A limit on the number of items is a poor bound on a response, because one item may take 100 bytes
-// or 100 kB. Lists are not shortened either, because clients may take a short list for the end. So
-// each item is encoded only when the client has read the items before it.
+// A limit on the number of items does not bound the size of a response well, because one item may
+// take 100 bytes or 100 kB. The server cannot shorten a large list either, because a client may
+// mistake a short page for the last page. So each item is encoded only when the client has read the
+// preceding items.
 
-// listResponse responds with the JSON of envelope, whose first empty array is filled with the items.
-// retained is the number of bytes that items keeps in memory. An error aborts the response.
+// listResponse returns a response with the JSON of envelope, whose first empty array is filled with
+// the items. retained is the number of bytes that items keeps in memory. An error from items aborts
+// the response.
 func listResponse(envelope any, items iter.Seq2[any, error], retained int, at position) response {
 	encode := func(w io.Writer) error {
 		b := new(bytes.Buffer)
@@ -44,7 +46,8 @@ func listResponse(envelope any, items iter.Seq2[any, error], retained int, at po
 	return response{encode: encode, retained: retained, contentType: "application/json", at: at}
 }
 
-// viewsResponse is listResponse for views of the state, which share their strings with it.
+// viewsResponse is listResponse for views of the state machine. The views share their strings with
+// the state machine, so only the slice counts as retained memory.
 func viewsResponse[View, Item any](envelope any, views []View, render func(View) Item, at position) response {
 	items := func(yield func(any, error) bool) {
 		for _, view := range views {
@@ -59,8 +62,8 @@ func viewsResponse[View, Item any](envelope any, views []View, render func(View)
 // logStep is how many log entries are decoded at a time.
 const logStep = 16
 
-// logEntries yields the entries of a page and those after it, at most limit in all. It ends at the
-// page's last index, or earlier if the log is compacted or truncated meanwhile.
+// logEntries yields the entries of page and the entries that follow, up to limit in total. It stops
+// at the page's last index, or earlier if the log is compacted or truncated in the meantime.
 func (s *Server) logEntries(page cluster.LogPage, limit int) iter.Seq2[any, error] {
 	return func(yield func(any, error) bool) {
 		for last := page.Last; len(page.Entries) > 0; {

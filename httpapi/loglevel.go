@@ -12,18 +12,18 @@ import (
 	"leasehold/strictjson"
 )
 
-// LogLevels are the levels that a node can log at, the most talkative first.
+// LogLevels lists the log levels of a node, the most verbose first.
 var LogLevels = []string{"trace", "debug", "info", "warn", "error"}
 
-// logLevel is another level than the usual one, for a while: nobody has to remember to set
-// it back, and no disk is full of it a week later.
+// logLevel changes the log level temporarily. The normal level returns automatically, so a
+// forgotten debug level cannot fill the disk.
 type logLevel struct {
 	mu     sync.Mutex // guards what follows
 	normal hclog.Level
-	timer  *time.Timer // brings the usual one back; nil while that is on
+	timer  *time.Timer // restores the normal level; nil while the normal level is in effect
 }
 
-// set changes the level of a logger, and of all that were made from it.
+// set changes the level of log, and of all loggers derived from it, for the duration d.
 func (x *logLevel) set(log hclog.Logger, level hclog.Level, d time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -36,7 +36,7 @@ func (x *logLevel) set(log hclog.Logger, level hclog.Level, d time.Duration) {
 	timer = time.AfterFunc(d, func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
-		if x.timer == timer { // or another call has come just now
+		if x.timer == timer { // otherwise a later call has replaced this timer
 			log.SetLevel(x.normal)
 			x.timer = nil
 		}
@@ -51,7 +51,7 @@ func (x *logLevel) normalLocked(log hclog.Logger) hclog.Level {
 	return log.GetLevel()
 }
 
-// then is the level that will come back.
+// normalLevel returns the level that applies when no temporary level is in effect.
 func (x *logLevel) normalLevel(log hclog.Logger) hclog.Level {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -66,7 +66,8 @@ func (s *Server) setLogLevel(c *call) (response, error) {
 	c.notes = []any{"level", r.Level, "for_ms", r.ForMillis}
 	return response{
 		body: wire.LogLevel{Node: s.nodeID, Level: r.Level, ForMillis: r.ForMillis, Then: s.level.normalLevel(s.log).String()},
-		// Afterwards, for a level might hide the line that says who has set it.
+		// Change the level last, because the new level might suppress the log line that records who
+		// changed it.
 		after: func() {
 			s.level.set(s.log, hclog.LevelFromString(r.Level), time.Duration(r.ForMillis)*time.Millisecond)
 		},

@@ -68,7 +68,8 @@ func (s *Server) transfer(c *call) (response, error) {
 	return response{body: wire.Transfer{Leader: *nodeOf(leader)}}, nil
 }
 
-// transferError marks an error of a transfer. To repeat one may have yet another node lead.
+// transferError wraps the error of a leadership transfer. It needs its own advice, because a retry
+// may move leadership a second time.
 type transferError struct{ err error }
 
 func (e *transferError) Error() string { return e.err.Error() }
@@ -79,7 +80,7 @@ var (
 	transferFields   = strictjson.Fields{Names: []string{"to"}}
 )
 
-// decodeNodeID reads a body that names one node at most.
+// decodeNodeID reads a body that contains at most one node ID.
 func decodeNodeID(body []byte, fields strictjson.Fields) (id string, err error) {
 	err = strictjson.ReadObject(body, fields, func(r *strictjson.Reader, _ string) (err error) {
 		if id, err = r.String(); err == nil && !utf8text.IsName(id) {

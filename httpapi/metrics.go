@@ -9,19 +9,19 @@ import (
 	"leasehold/cluster"
 )
 
-// Meter counts what a server answers. It is a *metrics.Metrics.
+// Meter records the metrics of a server. *metrics.Metrics implements it.
 type Meter interface {
-	// Answered: a call got an answer with that code, "ok" or that of a problem.
+	// Answered counts a response to a call. The code is "ok" or the code of a problem.
 	Answered(call, code string)
-	// Took is how long an answer took that did not wait in a queue.
+	// Took records the latency of a call that did not wait in a lease's queue.
 	Took(call string, d time.Duration)
-	// Waited is how long a grant took that did.
+	// Waited records how long an acquire waited in the queue before it was granted.
 	Waited(d time.Duration)
-	// Text is everything that was counted, with what can be read off the node now.
+	// Text returns the recorded metrics and the given current values in the Prometheus format.
 	Text(g cluster.Gauges, streams int) (string, error)
 }
 
-// noMeter counts nothing.
+// noMeter is a Meter that records nothing.
 type noMeter struct{}
 
 func (noMeter) Answered(_, _ string)           {}
@@ -36,8 +36,9 @@ func (s *Server) metrics(*call) (response, error) {
 	return response{text: text, contentType: "text/plain; version=0.0.4; charset=utf-8"}, err
 }
 
-// name is that of the call in metrics: the fixed part of its path, behind the method if
-// that is neither GET nor POST. Whatever a client asks for, there are as many as routes.
+// name returns the route's label in the metrics: the first fixed segment of the path, prefixed by
+// the method for PUT and DELETE. The label does not depend on the request, so clients cannot
+// increase the number of labels.
 func (rt route) name() string {
 	path, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(rt.pattern, "/"), "v1/"), "/")
 	if rt.method == "PUT" || rt.method == "DELETE" {
@@ -46,16 +47,17 @@ func (rt route) name() string {
 	return strings.Trim(path, "{$}")
 }
 
-// count notes the answer to a call; err is nil if it has the code ok.
+// count records a response in the metrics. err is nil if the code is "ok".
 func (s *Server) count(c *call, code string, err error) {
 	if c.name == "" {
-		c.name = "none" // it was refused before it was known what it is
+		c.name = "none" // the request was refused before its route was known
 	}
 	s.meter.Answered(c.name, code)
 	switch {
 	case c.waited > 0:
 		s.meter.Waited(c.waited)
-	case errors.Is(err, cluster.ErrWaitTimeout), as[*cluster.Queued](err), errors.Is(err, errKeyRemoved): // in vain
+	// The request waited without being granted, so its duration is not a latency.
+	case errors.Is(err, cluster.ErrWaitTimeout), as[*cluster.Queued](err), errors.Is(err, errKeyRemoved):
 	default:
 		s.meter.Took(c.name, time.Since(c.began))
 	}

@@ -11,13 +11,14 @@ import (
 	"leasehold/utf8text"
 )
 
-// via is the parameter that a node adds when it redirects a request to the leader. It
-// names that node.
+// via is the query parameter that a node adds when it redirects a request to the leader. Its value
+// is the ID of the redirecting node.
 const via = "via"
 
-// parseQuery reads the query of a request. net/url would drop what it cannot parse and
-// take the first of two duplicates; a client that misspells "consistency" must not get
-// the other kind of read.
+// parseQuery parses the query of a request, and refuses parameters that are malformed, repeated or
+// not in known. net/url would silently drop a malformed parameter and use the first of two
+// duplicates. Strictness matters here: a client that misspells "consistency" must not silently get
+// a different kind of read.
 func parseQuery(raw string, known []string) (map[string]string, error) {
 	if raw == "" {
 		return nil, nil
@@ -51,8 +52,8 @@ func unescape(param, raw string) (string, error) {
 		return "", bad(`has a ";", which does not separate parameters; use & as the separator, or %%3B for a literal semicolon`)
 	}
 	if strings.Contains(raw, "+") {
-		// A form means a space by it, a URL means a plus. Names may contain one,
-		// so a guess would now and then pick the wrong lease.
+		// A plus sign means a space in form encoding, and itself elsewhere in a URL. Lease names
+		// may contain a plus sign, so guessing could select the wrong lease.
 		return "", bad(`has a bare "+", which is ambiguous; use %%2B for a plus sign or %%20 for a space`)
 	}
 	text, err := url.PathUnescape(raw)

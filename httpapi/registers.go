@@ -48,8 +48,8 @@ func (s *Server) getRegister(c *call) (response, error) {
 	return response{body: body, at: position{read.Term, read.Index}}, nil
 }
 
-// writeError marks an error of a write to a register. Repeating a write is not safe: it is
-// another write.
+// writeError wraps the error of a register write. It needs its own advice, because a write is not
+// idempotent: a retry writes a second time.
 type writeError struct{ err error }
 
 func (e *writeError) Error() string { return e.err.Error() }
@@ -57,7 +57,7 @@ func (e *writeError) Unwrap() error { return e.err }
 
 var writeFields = strictjson.Fields{Names: []string{"value", "token", "lease"}, Required: 1}
 
-// decodeWrite reads the body of a write to the register of that name.
+// decodeWrite reads the body of a write to the named register.
 func decodeWrite(register string, body []byte) (lease.Write, error) {
 	cmd := lease.Write{Register: register}
 	err := strictjson.ReadObject(body, writeFields, func(r *strictjson.Reader, name string) (err error) {
@@ -74,7 +74,7 @@ func decodeWrite(register string, body []byte) (lease.Write, error) {
 	if err != nil {
 		return cmd, err
 	}
-	return cmd, cmd.Check() // a lease needs a token
+	return cmd, cmd.Check() // a write that names a lease must also have a token
 }
 
 func writeOf(cmd lease.Write, out cluster.Outcome) wire.Write {
@@ -86,8 +86,8 @@ func writeOf(cmd lease.Write, out cluster.Outcome) wire.Write {
 	}
 }
 
-// RegisterOf renders a register without the position of the read. A nil one was never
-// written to.
+// RegisterOf converts a register to its JSON form, without the log position of the read. reg is nil
+// for a register that has never been written.
 func RegisterOf(name string, reg *lease.Register) wire.Register {
 	w := wire.Register{Name: name, Writes: []wire.RegisterWrite{}}
 	if reg == nil {

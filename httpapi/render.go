@@ -9,7 +9,7 @@ import (
 	"leasehold/lease"
 )
 
-// This file turns the types of cluster and lease into those of package wire.
+// This file converts the types of packages cluster and lease into the JSON types of package wire.
 
 func grantOf(out cluster.Outcome) wire.Grant {
 	r, g := out.Result, out.Result.Lease.Grant
@@ -21,8 +21,8 @@ func grantOf(out cluster.Outcome) wire.Grant {
 	}
 }
 
-// releaseOf takes the index from the record of the grant: a repeated release is a later
-// entry than the one that ended it.
+// releaseOf returns the response to a release. It reports the index of the entry that ended the
+// grant, which for a repeated release is earlier than the request's own entry.
 func releaseOf(cmd lease.Release, out cluster.Outcome) wire.Release {
 	return wire.Release{Name: cmd.Name, Token: cmd.Token, Index: endedAt(out.Result), Already: out.Result.Already}
 }
@@ -34,7 +34,7 @@ func endedAt(r lease.Result) uint64 {
 	return r.Entry.Index
 }
 
-// LeaseOf renders a lease, without the position of the read.
+// LeaseOf converts a lease to its JSON form, without the log position of the read.
 func LeaseOf(v cluster.LeaseView) wire.Lease {
 	l := wire.Lease{Name: v.Name, State: string(v.Lease.State()), Last: lastOf(v.Last)}
 	if v.Lease == nil {
@@ -62,9 +62,9 @@ func addGrant(l *wire.Lease, g *lease.Grant, left time.Duration) {
 func addCooldown(l *wire.Lease, c *lease.Cooldown, left time.Duration) {
 	l.LockDelayMillis, l.CoolingSince = c.Delay.Milliseconds(), c.Since
 	if left >= 0 {
-		l.RemainingMillis = new(min(ceilMillis(left), c.Delay.Milliseconds())) // rounded up: clients wait for it
+		l.RemainingMillis = new(min(ceilMillis(left), c.Delay.Milliseconds())) // rounded up, because clients wait this long
 	}
-	if l.Last == nil { // more grants have ended since than are remembered
+	if l.Last == nil { // the record of the grant has been dropped to make room for newer records
 		l.Last = &wire.Last{
 			Token: c.Token, Index: c.Since, At: wallTime(c.At),
 			Why: fmt.Sprintf("the grant expired or was revoked at index %d; the details are no longer kept", c.Since),
@@ -72,12 +72,13 @@ func addCooldown(l *wire.Lease, c *lease.Cooldown, left time.Duration) {
 	}
 }
 
-// remaining rounds down: a client must not take its lease for longer than it is.
+// remaining returns the time left of a grant in milliseconds. It rounds down, because a client must
+// never overestimate how long it holds a lease.
 func remaining(d, ttl time.Duration) int64 {
 	return min(max(d, 0), ttl).Milliseconds()
 }
 
-// ceilMillis rounds up, for times that clients wait for.
+// ceilMillis converts d to milliseconds and rounds up. It is used for times that clients must wait.
 func ceilMillis(d time.Duration) int64 {
 	ms := d.Milliseconds()
 	if time.Duration(ms)*time.Millisecond < d {
@@ -97,7 +98,7 @@ func lastOf(e *lease.Ended) *wire.Last {
 	}
 }
 
-// staleRead labels a read that may be old. It returns nil for a linearizable one.
+// staleRead returns the fields that mark a stale read, or nil for a linearizable read.
 func staleRead(r cluster.Read) *wire.StaleRead {
 	if r.Consistency != cluster.Stale {
 		return nil
@@ -155,7 +156,7 @@ func nodeOf(p cluster.Peer) *wire.Node {
 	return &wire.Node{ID: p.ID, Address: p.Address}
 }
 
-// LogOf is the body of GET /v1/log.
+// LogOf converts a page of the log to the body of a response to GET /v1/log.
 func LogOf(page cluster.LogPage) wire.Log {
 	body := wire.Log{First: page.First, Last: page.Last, Entries: make([]wire.LogEntry, 0, len(page.Entries))}
 	for _, e := range page.Entries {
@@ -206,7 +207,8 @@ func logEntryOf(e cluster.LogEntry) wire.LogEntry {
 	return w
 }
 
-// wallTime renders milliseconds since 1970, 0 as nothing: Raft's own entries may have no time.
+// wallTime formats a Unix time in milliseconds. It returns "" for 0, because Raft's own entries may
+// have no timestamp.
 func wallTime(ms int64) string {
 	if ms == 0 {
 		return ""
@@ -214,7 +216,8 @@ func wallTime(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-// age renders a duration in milliseconds, a negative one, which means "never", as nil.
+// age converts a duration to milliseconds. It returns nil for a negative duration, which means
+// "never".
 func age(d time.Duration) *int64 {
 	if d < 0 {
 		return nil

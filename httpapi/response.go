@@ -12,23 +12,25 @@ import (
 	"leasehold/lease"
 )
 
-// answer is the successful result of a handler.
+// response is the successful result of a handler. Exactly one of body, text, stream and encode
+// provides the content.
 type response struct {
-	body   any                   // marshalled to JSON, or
-	text   string                // of contentType, plain if that is empty, or
+	body   any                   // a value that is sent as JSON
+	text   string                // a body that is sent as it is
 	stream func(*stream) error   // sends events until it returns, or
 	encode func(io.Writer) error // writes a body that is too large to keep in memory
 	at     position
 
-	contentType string // of text, stream or encode
-	retained    int    // bytes that encode keeps in memory until it returns
+	contentType string // for text (default: plain text), stream (default: events) and encode
+	retained    int    // number of bytes that encode keeps in memory until it returns
 
-	// after, if set, is called once the response has been flushed, or has failed.
+	// after, if set, is called once the response has been flushed or the write has failed.
 	after func()
 }
 
-// position is the log position of the state, or of the entry, that an answer was made
-// from. The zero position stands for the last entry that this node has applied.
+// position identifies the log entry that a response is based on: the entry of a write, or the last
+// applied entry for a read. The zero position stands for the last entry that this node has applied
+// when it sends the response.
 type position struct{ term, index uint64 }
 
 func positionOf(e lease.Entry) position { return position{e.Term, e.Index} }
@@ -42,6 +44,7 @@ func (s *Server) writeResult(w http.ResponseWriter, c *call, resp response, err 
 	s.writeResponse(w, c, resp)
 }
 
+// writeResponse sends a successful response and counts it in the metrics.
 func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 	switch {
 	case resp.stream != nil:
@@ -51,7 +54,7 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 	case resp.encode != nil:
 		if err := s.writeEncoded(w, c.r, resp); err != nil {
 			s.log.Debug("could not send a response", "client", c.r.RemoteAddr, "error", err)
-			panic(http.ErrAbortHandler) // or the client would take it for whole
+			panic(http.ErrAbortHandler) // otherwise the client would think that the body is complete
 		}
 	case resp.body == nil:
 		s.write(w, http.StatusOK, cmp.Or(resp.contentType, "text/plain; charset=utf-8"), []byte(resp.text), resp.at)
@@ -65,7 +68,7 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 	s.count(c, "ok", nil)
 }
 
-// writeEncoded sends a body while it is encoded.
+// writeEncoded sends a body while it is being encoded.
 func (s *Server) writeEncoded(w http.ResponseWriter, r *http.Request, resp response) error {
 	s.setHeader(w.Header(), resp.contentType, resp.at)
 	w.WriteHeader(http.StatusOK)
@@ -87,8 +90,8 @@ func (s *Server) writeJSON(w http.ResponseWriter, status int, contentType string
 	s.write(w, status, contentType, b.Bytes(), at)
 }
 
-// encodeJSON appends a line of JSON. It is not meant for web pages, so & stays &: a URL
-// that a script cuts out of it works.
+// encodeJSON appends one line of JSON to b. It does not escape HTML characters such as &, so a
+// script can cut a URL out of the output and use it.
 func encodeJSON(b *bytes.Buffer, body any) {
 	e := json.NewEncoder(b)
 	e.SetEscapeHTML(false)
@@ -107,13 +110,14 @@ func (s *Server) write(w http.ResponseWriter, status int, contentType string, bo
 	}
 }
 
-// setHeader sets the headers that every answer has. Their names are in canonical form.
+// setHeader sets the headers that every response has. It assigns to the map directly, so the names
+// must be in canonical form.
 func (s *Server) setHeader(h http.Header, contentType string, at position) {
 	if at == (position{}) {
 		at = positionOf(s.backend.Applied())
 	}
 	h["Content-Type"] = []string{contentType}
-	h["Cache-Control"] = []string{"no-store"} // it is true at that index only
+	h["Cache-Control"] = []string{"no-store"} // the response is valid only at its log index
 	if strings.HasPrefix(contentType, "text/html") {
 		// Another site could frame the web UI and trick its user into clicking. Browsers ignore this
 		// directive in the page's own meta tag.

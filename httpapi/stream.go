@@ -11,47 +11,49 @@ import (
 	"time"
 )
 
-// How slow the reader of a stream may be. Only a blocked write counts: a reader that
-// catches up from far behind is not slow as long as it reads.
+// These constants define when the reader of a stream is too slow. Only a blocked write counts: a
+// reader that is far behind is not too slow as long as it keeps reading.
 const (
 	// maxBlocked is how long a write may block.
 	maxBlocked = 10 * time.Second
-	// maxBlockedBehind is how long a write may block while its reader is more than
-	// maxBehind entries of the log behind.
+	// maxBlockedBehind is how long a write may block while the reader is more than maxBehind log
+	// entries behind.
 	maxBlockedBehind = 250 * time.Millisecond
 	maxBehind        = 1000
-	// sendBuffer is about how many bytes the kernel buffers before a write blocks. By
-	// default it would buffer several megabytes for each reader that does not read, and
-	// such a reader would be noticed thousands of events too late.
+	// sendBuffer is roughly how many bytes the kernel buffers before a write blocks. By default the
+	// kernel would buffer several megabytes for each reader that has stopped, and the server would
+	// detect such a reader thousands of events too late.
 	sendBuffer = 64 << 10
 )
 
 var errStopping = errors.New("the server is stopping")
 
-// stream is an answer that is sent piece by piece, such as events. Its handler calls send;
-// the watchdog in streams.go cuts off a reader that is too slow.
+// stream is a response that is sent incrementally, such as a stream of events. Its handler calls
+// send, and the watchdog (watchStreams) disconnects a reader that is too slow.
 type stream struct {
-	ctx      context.Context // ends when the client has gone, and soon after the server stops
+	ctx      context.Context // ends when the client disconnects, or soon after the server stops
 	stopping context.Context // ends when the server stops
 
 	w       http.ResponseWriter
 	control *http.ResponseController
 	conn    *clientConn // nil unless the request came through Serve
-	client  string      // its address
+	client  string      // the client's address
 	started time.Time
 
-	// writeBegan is when the write in progress began, counted from started; 0 if none is.
+	// writeBegan is when the current write began, in nanoseconds since started. It is 0 between
+	// writes.
 	writeBegan atomic.Int64
-	// sent is the index up to which the reader has received the events. It starts at the
-	// end of the log even if the reader starts earlier: to be behind from the start is not
-	// slow.
+	// sent is the index up to which the reader has received the events. It starts at the last
+	// applied index even if the reader requests older events, because a reader that starts behind
+	// is not slow.
 	sent atomic.Uint64
 }
 
-// send writes data at once. It blocks for as long as a reader may take.
+// send writes and flushes data. It blocks until the connection accepts the data or the write
+// deadline passes.
 func (st *stream) send(data []byte) error {
 	if st.stopping.Err() != nil {
-		return errStopping // the watchdog has bounded the writes that had begun
+		return errStopping // the watchdog has set a deadline only for the writes in progress
 	}
 	st.writeBegan.Store(max(1, int64(time.Since(st.started))))
 	defer st.writeBegan.Store(0)
@@ -61,7 +63,8 @@ func (st *stream) send(data []byte) error {
 	return st.control.Flush()
 }
 
-// sendUpTo sends data, which may be empty, after which the reader is at an index.
+// sendUpTo sends data, which may be empty, and records that the reader has now received all events
+// up to index.
 func (st *stream) sendUpTo(index uint64, data []byte) error {
 	if len(data) > 0 {
 		if err := st.send(data); err != nil {
@@ -86,7 +89,7 @@ func (st *stream) blocked() time.Duration {
 	return time.Since(st.started) - time.Duration(began)
 }
 
-// tooSlow reports whether to cut off the reader, given the last index of the log.
+// tooSlow reports whether the reader must be disconnected, given the last applied index.
 func (st *stream) tooSlow(applied uint64) bool {
 	blocked := st.blocked()
 	return blocked > maxBlocked ||
@@ -96,7 +99,7 @@ func (st *stream) tooSlow(applied uint64) bool {
 // writeStream sends the headers of a stream and runs its handler.
 func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, resp response) {
 	s.setHeader(w.Header(), cmp.Or(resp.contentType, "text/event-stream"), resp.at)
-	w.Header()["X-Accel-Buffering"] = []string{"no"} // for a proxy in between, which might buffer it
+	w.Header()["X-Accel-Buffering"] = []string{"no"} // tells a proxy not to buffer the stream
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
 		return
@@ -120,7 +123,7 @@ func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, resp respon
 		case nil:
 		case http.ErrAbortHandler:
 			panic(v)
-		default: // too late for a problem: the headers have been sent
+		default: // the headers have been sent, so it is too late to send a problem
 			s.log.Error("panic while serving a stream", "path", r.URL.Path, "panic", v, "stack", string(debug.Stack()))
 			panic(http.ErrAbortHandler)
 		}
@@ -137,15 +140,15 @@ const (
 	stopGrace = 250 * time.Millisecond
 )
 
-// streams are the open ones.
+// streams is the set of open streams.
 type streams struct {
 	mu        sync.Mutex // guards what follows
 	open      map[*stream]struct{}
 	allClosed chan struct{} // closed when the last stream ends
 }
 
-// add starts the watchdog with the first stream. One watches all of them, and it ends
-// with the last.
+// add adds a stream. One watchdog goroutine watches all streams: it starts with the first stream
+// and exits when the last stream ends.
 func (x *streams) add(st *stream, watch func(allClosed <-chan struct{})) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -171,20 +174,21 @@ func (x *streams) count() int {
 	return len(x.open)
 }
 
-// setWriteDeadline sets the deadline of all writes, now and later, of the streams that
-// match. The lock keeps their connections from serving another request meanwhile.
+// setWriteDeadline sets the deadline for the current and all later writes of the matching streams.
+// While the lock is held, no stream can be removed, so the deadline cannot affect a later request
+// on the same connection.
 func (x *streams) setWriteDeadline(deadline time.Time, match func(*stream) bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for st := range x.open {
 		if match(st) {
-			_ = st.control.SetWriteDeadline(deadline) // every connection has deadlines
+			_ = st.control.SetWriteDeadline(deadline) // every real connection supports deadlines
 		}
 	}
 }
 
-// watchStreams is the watchdog: it cuts off readers that are too slow, and all of them
-// when the server stops.
+// watchStreams is the watchdog. It disconnects readers that are too slow, and disconnects all
+// readers when the server stops.
 func (s *Server) watchStreams(allClosed <-chan struct{}) {
 	check := time.NewTicker(slowCheckPeriod)
 	defer check.Stop()
@@ -193,7 +197,7 @@ func (s *Server) watchStreams(allClosed <-chan struct{}) {
 		case <-check.C:
 			s.disconnectSlowReaders(s.backend.Applied().Index)
 		case <-s.stopping.Done():
-			// send refuses to begin another write from now on.
+			// From now on, send refuses to begin a write.
 			s.streams.setWriteDeadline(time.Now().Add(stopGrace), func(*stream) bool { return true })
 			return
 		case <-allClosed:

@@ -9,20 +9,21 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Body is what a program sent of a Lease, or of how to delete one. All else in a body is left
-// alone: these programs send whole objects, with fields of versions to come.
+// Body contains the relevant fields of a request body, which is a Lease or the options of a DELETE.
+// All other fields are ignored, because Kubernetes clients send whole objects that may have fields
+// of later API versions.
 type Body struct {
 	Name    string
-	UID     string // of the grant that it read last
+	UID     string // uid of the Lease that the client read last, which is the grant's token
 	Holder  string
 	Seconds int64
 	DryRun  bool
 }
 
-// protobufPrefix begins a body in protobuf. Anything else is JSON.
+// protobufPrefix starts every protobuf body. Any other body is JSON.
 var protobufPrefix = []byte("k8s\x00")
 
-// Read reads a Lease.
+// Read decodes a Lease from JSON or protobuf.
 func Read(body []byte) (Body, error) {
 	if raw, ok := bytes.CutPrefix(body, protobufPrefix); ok {
 		return readProtobuf(raw)
@@ -40,7 +41,8 @@ func Read(body []byte) (Body, error) {
 	return Body{Name: l.Metadata.Name, UID: l.Metadata.UID, Holder: l.Spec.HolderIdentity, Seconds: l.Spec.LeaseDurationSeconds}, nil
 }
 
-// errVersion refuses a DELETE that is for one version only: a renewal could come right before it.
+// errVersion refuses a DELETE with a precondition on resourceVersion. The server cannot enforce
+// that precondition, because a renewal could be applied just before the revoke.
 var errVersion = errors.New("has a precondition on resourceVersion, but only uid is supported; nothing was deleted")
 
 // ReadDelete reads the options of a DELETE, which may be absent.
@@ -114,7 +116,7 @@ func readProtobuf(body []byte) (b Body, err error) {
 	return b, err
 }
 
-// object returns the object in its envelope.
+// unwrap returns the encoded object inside a protobuf envelope.
 func unwrap(envelope []byte) (raw []byte, err error) {
 	err = eachField(envelope, func(n protowire.Number, text []byte, _ uint64) error {
 		if n == 2 {
@@ -127,7 +129,8 @@ func unwrap(envelope []byte) (raw []byte, err error) {
 
 var errProtobuf = errors.New("is not a valid Kubernetes object in protobuf")
 
-// eachField calls do with each field of a message: a text or an inner message, or a number.
+// eachField calls do for each field of a protobuf message. text is set for a string or a nested
+// message, and number is set for a varint.
 func eachField(message []byte, do func(n protowire.Number, text []byte, number uint64) error) error {
 	for len(message) > 0 {
 		n, kind, size := protowire.ConsumeTag(message)

@@ -6,7 +6,9 @@ import "encoding/json"
 // claims no release of Kubernetes.
 const GitVersion = "v0.0.0-leasehold"
 
-// What kubectl asks for first, and electors ask for beside their Lease.
+// These are constant responses. kubectl requests Groups and Resources to discover the API. AnEvent
+// is the response to a client that posts a Kubernetes Event, and NoEvents is the empty list of
+// Events.
 var (
 	Groups = json.RawMessage(`{"kind":"APIGroupList","apiVersion":"v1","groups":[{"name":"coordination.k8s.io",` +
 		`"versions":[{"groupVersion":"coordination.k8s.io/v1","version":"v1"}],"preferredVersion":{"groupVersion":"coordination.k8s.io/v1","version":"v1"}}]}`)

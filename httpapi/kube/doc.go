@@ -1,7 +1,9 @@
-// Package kube speaks of leases as the API of Kubernetes does, for programs that elect their
-// leader with client-go. The Lease b in namespace a is the lease a/b, and exists while it is
-// held. Its uid is the fencing token, and its resourceVersion the index of its last renewal.
+// Package kube represents leases as objects of the Kubernetes API, for programs that elect their
+// leader with client-go. The Kubernetes Lease b in namespace a is the lease a/b, and it exists
+// while that lease is held. Its uid is the fencing token, and its resourceVersion is the log index
+// of the last renewal.
 //
-// Three nouns: a [Lease] is such an object, a [Body] is what a program sent of one, and a
-// [Status] is an error.
+// A [Lease] is the object that the server sends, a [Body] contains the fields that the server reads
+// from a request, and a [Status] is an error response. The HTTP handlers are in
+// httpapi/internal/kubeapi.
 package kube

@@ -12,29 +12,30 @@ import (
 // TokenKey is the annotation with the fencing token, in decimal.
 const TokenKey = "leasehold/token"
 
-// Versions of what is answered.
+// Group is the API group and version of a Lease. The other constants are also defined by
+// Kubernetes.
 const (
 	Group         = "coordination.k8s.io/v1"
 	coreVersion   = "v1"
 	metaVersion   = "meta.k8s.io/v1"
-	microTime     = "2006-01-02T15:04:05.000000Z" // programs refuse another number of digits
+	microTime     = "2006-01-02T15:04:05.000000Z" // clients require exactly six fractional digits
 	initialEndKey = "k8s.io/initial-events-end"
 )
 
-// Kind and version of an object, which programs want in every answer.
+// Kind is the kind and API version of an object. Clients require both in every response.
 type Kind struct {
 	Kind       string `json:"kind"`
 	APIVersion string `json:"apiVersion"`
 }
 
-// Lease is a lease that is held.
+// Lease is the Kubernetes object for a lease that is held.
 type Lease struct {
 	Kind
 	Metadata Metadata `json:"metadata"`
 	Spec     Spec     `json:"spec"`
 }
 
-// Metadata of a Lease.
+// Metadata is the metadata of a Lease or a Namespace.
 type Metadata struct {
 	Name              string            `json:"name,omitempty"`
 	Namespace         string            `json:"namespace,omitempty"`
@@ -44,7 +45,7 @@ type Metadata struct {
 	Annotations       map[string]string `json:"annotations,omitempty"`
 }
 
-// Spec of a Lease.
+// Spec describes the holder and the duration of a Lease.
 type Spec struct {
 	HolderIdentity       string `json:"holderIdentity"`
 	LeaseDurationSeconds int64  `json:"leaseDurationSeconds,omitempty"`
@@ -82,7 +83,7 @@ func newLease(name string, token, version uint64) Lease {
 	}}
 }
 
-// Namespace is the first part of the names of leases.
+// Namespace is the Kubernetes object for the first segment of a lease name.
 type Namespace struct {
 	Kind
 	Metadata Metadata `json:"metadata"`
@@ -100,18 +101,20 @@ type List struct {
 	Items    []Lease      `json:"items"`
 }
 
-// ListMetadata says which state a list shows, and where it goes on.
+// ListMetadata contains the log index of the state that a list shows, and where the next page
+// starts.
 type ListMetadata struct {
 	ResourceVersion string `json:"resourceVersion,omitempty"`
 	Continue        string `json:"continue,omitempty"`
 }
 
-// NewList returns a list of the state at an index. The next page begins after a name.
+// NewList returns a list that shows the state at index. The next page starts after the name next,
+// which is empty on the last page.
 func NewList(items []Lease, index uint64, next string) List {
 	return List{Kind{"LeaseList", Group}, ListMetadata{strconv.FormatUint(index, 10), next}, items}
 }
 
-// Table is how kubectl wants what it prints.
+// Table is the format in which kubectl requests objects that it prints.
 type Table struct {
 	Kind
 	Metadata ListMetadata `json:"metadata"`
@@ -119,7 +122,7 @@ type Table struct {
 	Rows     []Row        `json:"rows"`
 }
 
-// Column of a Table.
+// Column describes a column of a Table.
 type Column struct {
 	Name        string `json:"name"`
 	Type        string `json:"type"`
@@ -128,7 +131,7 @@ type Column struct {
 	Priority    int    `json:"priority"`
 }
 
-// Row of a Table.
+// Row is a row of a Table.
 type Row struct {
 	Cells  []any `json:"cells"`
 	Object Lease `json:"object"`
@@ -142,7 +145,7 @@ var columns = []Column{
 	{Name: "Renewed", Type: "string", Description: "Time of the last renewal."},
 }
 
-// TableOf returns leases as rows.
+// TableOf converts a list into a table with one row for each Lease.
 func TableOf(l List) Table {
 	t := Table{Kind{"Table", metaVersion}, l.Metadata, columns, make([]Row, 0, len(l.Items))}
 	for _, item := range l.Items {
@@ -161,14 +164,15 @@ type Change struct {
 	Object any    `json:"object"`
 }
 
-// InitialEnd is the change that tells a watch that all leases that there were have been sent.
+// InitialEnd returns the bookmark that tells a watching client that all existing Leases have been
+// sent.
 func InitialEnd(index uint64) Change {
 	return Change{"BOOKMARK", Lease{Kind: Kind{"Lease", Group}, Metadata: Metadata{
 		ResourceVersion: strconv.FormatUint(index, 10), Annotations: map[string]string{initialEndKey: "true"},
 	}}}
 }
 
-// Status is an error.
+// Status is the body of an error response.
 type Status struct {
 	Kind
 	Metadata struct{} `json:"metadata"`
@@ -178,8 +182,8 @@ type Status struct {
 	Message  string   `json:"message"`
 }
 
-// NewStatus returns an error with an HTTP status. A conflict over a new Lease means that
-// there is one already.
+// NewStatus returns the error for an HTTP status code. If the client was creating a Lease, a
+// conflict is reported as AlreadyExists.
 func NewStatus(code int, creating bool, message string) Status {
 	reason := strings.ReplaceAll(http.StatusText(code), " ", "")
 	if code == http.StatusConflict && creating {

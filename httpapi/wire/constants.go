@@ -1,11 +1,11 @@
 package wire
 
-// KeyHeader carries the key of a client. The usual Authorization is taken too, but curl -L
-// and most clients drop that on the way to another host or port, which is where a redirect
-// to the leader leads.
+// KeyHeader carries a client's API key. The server also accepts the standard Authorization header.
+// However, curl -L and most other clients drop that header when they follow a redirect to another
+// host or port, such as the redirect to the leader.
 const KeyHeader = "X-Leasehold-Key"
 
-// Kinds of an [Event].
+// These are the kinds of an [Event].
 const (
 	KindLeader    = "leader"
 	KindGranted   = "granted"
@@ -22,7 +22,7 @@ const (
 	KindRefused   = "refused"
 )
 
-// How a grant ended, in [Last], [Request] and [Problem].
+// These values say how a grant ended, in [Last], [Request] and [Problem].
 const (
 	HowReleased  = "released"
 	HowExpired   = "expired"
@@ -30,15 +30,15 @@ const (
 	HowRevoked   = "revoked"
 )
 
-// States of a [Lease].
+// These are the states of a [Lease]. A lease is cooling during its lock delay.
 const (
 	StateHeld    = "held"
 	StateCooling = "cooling"
 	StateFree    = "free"
 )
 
-// Codes of a [Problem] that package client has no error for; the others are told apart by
-// errors.Is.
+// These are the [Problem] codes for which package client has no error value. Use errors.Is with the
+// errors of package client to recognize the other codes.
 const (
 	CodeForbidden        = "forbidden"
 	CodeNotFound         = "not_found"

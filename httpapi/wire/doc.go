@@ -1,8 +1,8 @@
-// Package wire holds the JSON bodies of the HTTP API, shared by the server and
-// its clients. Times are integer milliseconds in fields named _ms, wall-clock
-// times are RFC 3339 strings for people to read.
+// Package wire defines the JSON bodies of the HTTP API, which the server and its clients share.
+// Durations are integer milliseconds, in fields whose names end in _ms. Wall-clock times are RFC
+// 3339 strings and are meant only for people to read.
 //
-// The body of a call is named after it, as in [AcquireRequest]. Three types are answers to many
-// calls: a [Grant] is a lease as its holder gets it, a [Lease] is one as everybody sees it, and a
-// [Problem] says why a call failed.
+// A request body is named after its endpoint, as in [AcquireRequest]. Three response types are used
+// by many endpoints: a [Grant] is what the holder of a lease receives, a [Lease] is what any reader
+// sees, and a [Problem] says why a request failed. Start reading at lease.go.
 package wire

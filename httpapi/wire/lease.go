@@ -9,18 +9,18 @@ type AcquireRequest struct {
 	Value     string `json:"value,omitempty"`
 	Reclaim   bool   `json:"reclaim,omitempty"`
 
-	// ReclaimToken limits Reclaim to the grant of that token. If that grant is not live, the
+	// ReclaimToken limits Reclaim to the grant with this token. If that grant is not live, the
 	// request is an ordinary acquire.
 	ReclaimToken uint64 `json:"reclaim_token,omitempty"`
-	// WaitMillis is how long to wait in the queue, 0 for not at all.
+	// WaitMillis is how long to wait in the queue. 0 means that the request does not wait.
 	WaitMillis int64 `json:"wait_ms,omitempty"`
-	// LockDelayMillis keeps the lease closed after the grant has expired or was
-	// revoked.
+	// LockDelayMillis is how long nobody may acquire the lease after this grant has expired or has
+	// been revoked.
 	LockDelayMillis int64 `json:"lock_delay_ms,omitempty"`
 }
 
-// RenewRequest is the body of POST /v1/renew. A TTLMillis of 0 and a nil Value
-// leave those of the grant as they are.
+// RenewRequest is the body of POST /v1/renew. A TTLMillis of 0 keeps the grant's TTL, and a nil
+// Value keeps its value.
 type RenewRequest struct {
 	Name      string  `json:"name"`
 	Holder    string  `json:"holder"`
@@ -36,7 +36,7 @@ type ReleaseRequest struct {
 	Token  uint64 `json:"token"`
 }
 
-// Grant answers an acquire and a renew.
+// Grant is the response to an acquire or a renewal.
 type Grant struct {
 	Name            string `json:"name"`
 	Holder          string `json:"holder"`
@@ -47,29 +47,34 @@ type Grant struct {
 	RequestID       string `json:"request_id"`
 	Replayed        bool   `json:"replayed"`
 	ClusterID       string `json:"cluster_id"`
-	Term            uint64 `json:"term"`  // of the entry that answered
-	Index           uint64 `json:"index"` // of the entry that answered
+	Term            uint64 `json:"term"`  // identifies the log entry that produced this response
+	Index           uint64 `json:"index"` // identifies the log entry that produced this response
 }
 
-// Release answers a release.
+// Release is the response to a release.
 type Release struct {
 	Name    string `json:"name"`
 	Token   uint64 `json:"token"`
-	Index   uint64 `json:"index"` // of the entry that ended the grant
+	Index   uint64 `json:"index"` // index of the entry that ended the grant
 	Already bool   `json:"already"`
 }
 
-// Lease is a lease as a reader sees it. The fields of its grant are absent when
-// nobody holds it.
+// Lease is the response to a read of a lease. The fields that describe the grant are absent if the
+// lease is not held.
 type Lease struct {
-	Name            string `json:"name"`
-	State           string `json:"state"` // "held", "cooling", "free"
-	Holder          string `json:"holder,omitempty"`
-	Token           uint64 `json:"token,omitempty"`
-	TTLMillis       int64  `json:"ttl_ms,omitempty"`
-	LockDelayMillis int64  `json:"lock_delay_ms,omitempty"` // of the grant; while cooling, the one that runs
-	CoolingSince    uint64 `json:"cooling_since,omitempty"` // index of the entry that began it
-	RemainingMillis *int64 `json:"remaining_ms,omitempty"`  // of the TTL, while cooling of the lock delay; leader only
+	Name      string `json:"name"`
+	State     string `json:"state"` // "held", "cooling", "free"
+	Holder    string `json:"holder,omitempty"`
+	Token     uint64 `json:"token,omitempty"`
+	TTLMillis int64  `json:"ttl_ms,omitempty"`
+	// LockDelayMillis is the lock delay of the grant or, while the lease is cooling, the lock delay
+	// in progress.
+	LockDelayMillis int64 `json:"lock_delay_ms,omitempty"`
+	// CoolingSince is the index of the entry that began the lock delay.
+	CoolingSince uint64 `json:"cooling_since,omitempty"`
+	// RemainingMillis is the time left of the TTL or, while the lease is cooling, of the lock
+	// delay. Only the leader reports it.
+	RemainingMillis *int64 `json:"remaining_ms,omitempty"`
 	Value           string `json:"value,omitempty"`
 	RequestID       string `json:"request_id,omitempty"`
 	GrantedAt       string `json:"granted_at,omitempty"`
@@ -79,7 +84,7 @@ type Lease struct {
 	Last            *Last  `json:"last,omitempty"`
 	ClusterID       string `json:"cluster_id,omitempty"`
 	Term            uint64 `json:"term,omitempty"`
-	Index           uint64 `json:"index,omitempty"` // of the state read
+	Index           uint64 `json:"index,omitempty"` // log index of the state that was read
 	*StaleRead
 }
 
@@ -89,42 +94,42 @@ type Last struct {
 	Holder string `json:"holder"`
 	How    string `json:"how"` // "released", "expired", "reclaimed", "revoked"
 	Reason string `json:"reason,omitempty"`
-	By     string `json:"by,omitempty"` // of a revoke, the name of the operator's key
+	By     string `json:"by,omitempty"` // for a revoke, the name of the operator's key
 	Index  uint64 `json:"index"`
 	At     string `json:"at,omitempty"`
 	Why    string `json:"why"`
 }
 
-// StaleRead labels an answer that may be old.
+// StaleRead marks a response that may be out of date.
 type StaleRead struct {
 	Stale             bool   `json:"stale"` // always true
 	AppliedIndex      uint64 `json:"applied_index"`
-	Leader            *Node  `json:"leader"`          // null while none is known
-	LastContactMillis *int64 `json:"last_contact_ms"` // null if it never heard from a leader
+	Leader            *Node  `json:"leader"`          // null while no leader is known
+	LastContactMillis *int64 `json:"last_contact_ms"` // null if the node has never heard from a leader
 }
 
 // Leases is a page of GET /v1/leases.
 type Leases struct {
 	Leases []Lease `json:"leases"`
-	Next   string  `json:"next"` // the after of the next page, empty at the end
+	Next   string  `json:"next"` // the after parameter for the next page; empty on the last page
 	Index  uint64  `json:"index"`
 	*StaleRead
 }
 
-// Request is one item of GET /v1/requests/{request_id}.
+// Request is one item in the response to GET /v1/requests/{request_id}.
 type Request struct {
 	Name   string `json:"name"`
 	Holder string `json:"holder"`
 	State  string `json:"state"` // "granted", "queued", "ended"
-	Token  uint64 `json:"token"` // 0 while it is queued
+	Token  uint64 `json:"token"` // 0 while the request is queued
 	How    string `json:"how,omitempty"`
-	Reason string `json:"reason,omitempty"` // of a revoke
-	By     string `json:"by,omitempty"`     // of a revoke, the name of the operator's key
-	Index  uint64 `json:"index"`            // of the entry that granted, queued or ended it
+	Reason string `json:"reason,omitempty"` // for a revoke, the operator's reason
+	By     string `json:"by,omitempty"`     // for a revoke, the name of the operator's key
+	Index  uint64 `json:"index"`            // index of the entry that granted, queued or ended the request
 }
 
-// RenewManyRequest is the body of POST /v1/renew-many: grants of one holder, of
-// leases with distinct names.
+// RenewManyRequest is the body of POST /v1/renew-many. All grants must belong to Holder, and each
+// lease may appear only once.
 type RenewManyRequest struct {
 	Holder   string    `json:"holder"`
 	Renewals []Renewal `json:"renewals"`
@@ -136,15 +141,16 @@ type Renewal struct {
 	Token uint64 `json:"token"`
 }
 
-// RenewMany answers POST /v1/renew-many, one result for each renewal, in order.
+// RenewMany is the response to POST /v1/renew-many. It has one result for each renewal, in the
+// order of the request.
 type RenewMany struct {
 	Results []RenewResult `json:"results"`
 	Term    uint64        `json:"term"`
-	Index   uint64        `json:"index"` // of the one entry that renewed them
+	Index   uint64        `json:"index"` // index of the entry that contains all the renewals
 }
 
-// RenewResult is the result of one renewal. One that was refused says why, in the
-// words of the problem that POST /v1/renew would have answered.
+// RenewResult is the result of one renewal. For a refused renewal, it contains the same details as
+// the problem that POST /v1/renew would have returned.
 type RenewResult struct {
 	Name            string `json:"name"`
 	Token           uint64 `json:"token"`
@@ -154,8 +160,8 @@ type RenewResult struct {
 	Code            string `json:"code,omitempty"`
 	Detail          string `json:"detail,omitempty"`
 	How             string `json:"how,omitempty"`
-	By              string `json:"by,omitempty"`    // of a revoke, the name of the operator's key
-	Index           uint64 `json:"index,omitempty"` // of the entry that ended the grant
+	By              string `json:"by,omitempty"`    // for a revoke, the name of the operator's key
+	Index           uint64 `json:"index,omitempty"` // index of the entry that ended the grant
 }
 
 // RevokeRequest is the body of POST /v1/revoke.
@@ -165,15 +171,15 @@ type RevokeRequest struct {
 	Reason string `json:"reason"`
 }
 
-// Revoke answers a revoke.
+// Revoke is the response to a revoke.
 type Revoke struct {
 	Name    string `json:"name"`
 	Token   uint64 `json:"token"`
-	Index   uint64 `json:"index"` // of the entry that ended the grant
+	Index   uint64 `json:"index"` // index of the entry that ended the grant
 	Already bool   `json:"already"`
 }
 
-// MaxCalls bounds the calls of one batch.
+// MaxCalls is the maximum number of calls in one batch.
 const MaxCalls = 256
 
 // BatchRequest is the body of POST /v1/batch.
@@ -181,20 +187,22 @@ type BatchRequest struct {
 	Calls []BatchCall `json:"calls"`
 }
 
-// BatchCall is one call of a batch: one field is set, named like the call that would be made
-// alone, and with the body of that. An acquire may not wait.
+// BatchCall is one call in a batch. Exactly one field is set, and it holds the body that the call
+// would have as a separate request. An acquire in a batch must not wait.
 type BatchCall struct {
 	Acquire *AcquireRequest `json:"acquire,omitempty"`
 	Renew   *RenewRequest   `json:"renew,omitempty"`
 	Release *ReleaseRequest `json:"release,omitempty"`
 }
 
-// Batch answers POST /v1/batch, one result for each call, in order.
+// Batch is the response to POST /v1/batch. It has one result for each call, in the order of the
+// request.
 type Batch struct {
 	Results []BatchResult `json:"results"`
 }
 
-// BatchResult has one field: the answer that the call would have got alone, or its problem.
+// BatchResult is the result of one call. Exactly one field is set, and it holds the response or the
+// problem that the call would have received as a separate request.
 type BatchResult struct {
 	Acquire *Grant   `json:"acquire,omitempty"`
 	Renew   *Grant   `json:"renew,omitempty"`

@@ -1,25 +1,25 @@
 package wire
 
-// Node names a node.
+// Node identifies a node.
 type Node struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 }
 
-// Status answers GET /v1/status: the view of the node that was asked.
+// Status is the response to GET /v1/status. It shows the local view of the responding node.
 type Status struct {
 	ID                string       `json:"id"`
 	Address           string       `json:"address"`
 	Role              string       `json:"role"`
 	Term              uint64       `json:"term"`
-	Leader            *Node        `json:"leader"` // null while none is known
+	Leader            *Node        `json:"leader"` // null while no leader is known
 	ClusterID         string       `json:"cluster_id"`
 	LifeID            string       `json:"life_id,omitempty"` // changes with each restore
 	LastIndex         uint64       `json:"last_index"`
 	CommitIndex       uint64       `json:"commit_index"`
 	AppliedIndex      uint64       `json:"applied_index"`
 	SnapshotIndex     uint64       `json:"snapshot_index"`
-	StateHash         string       `json:"state_hash"` // 16 hex digits, at applied_index
+	StateHash         string       `json:"state_hash"` // hash of the state at applied_index, as 16 hex digits
 	LastContactMillis *int64       `json:"last_contact_ms"`
 	Peers             []PeerStatus `json:"peers"`
 	Leases            int          `json:"leases"`
@@ -28,36 +28,39 @@ type Status struct {
 	Version           string       `json:"version"`
 	UptimeMillis      int64        `json:"uptime_ms"`
 	Lab               bool         `json:"lab"`
-	Faults            []Fault      `json:"faults,omitempty"` // that are on
+	Faults            []Fault      `json:"faults,omitempty"` // the active faults
 	Waiting           string       `json:"waiting,omitempty"`
-	Keys              string       `json:"keys,omitempty"`    // 8 hex digits of the file's SHA-256; none: everybody may do everything
-	Warning           string       `json:"warning,omitempty"` // who can reach this node and should not
+	// Keys is the first 8 hex digits of the key file's SHA-256 hash. It is empty if the node
+	// requires no API key.
+	Keys string `json:"keys,omitempty"`
+	// Warning is set if the node is reachable from the network without sufficient protection.
+	Warning string `json:"warning,omitempty"`
 }
 
-// PeerStatus is how another node looks from the one that was asked.
+// PeerStatus describes another node, as the responding node sees it.
 type PeerStatus struct {
 	Node
 	Reachable       bool   `json:"reachable"`
 	LastHeardMillis *int64 `json:"last_heard_ms"`
 }
 
-// Cluster answers GET /v1/cluster.
+// Cluster is the response to GET /v1/cluster.
 type Cluster struct {
 	ClusterID string   `json:"cluster_id"`
 	Leader    *Node    `json:"leader"`
 	Voters    int      `json:"voters"`
-	Majority  int      `json:"majority"` // of the voters
+	Majority  int      `json:"majority"` // number of voters that form a quorum
 	Members   []Member `json:"members"`
 }
 
-// Member of the cluster. Suffrage is all that an entry of the log says of it.
+// Member describes a member of the cluster. In a log entry, only Node and Suffrage are set.
 type Member struct {
 	Node
 	Suffrage        string  `json:"suffrage"` // "voter", "nonvoter"
 	Reachable       *bool   `json:"reachable,omitempty"`
-	LastHeardMillis *int64  `json:"last_heard_ms,omitempty"` // missing if it never answered
-	Behind          *uint64 `json:"behind,omitempty"`        // committed entries that it lacks; the leader knows
-	Waiting         string  `json:"waiting,omitempty"`       // why it is no voter; the leader knows
+	LastHeardMillis *int64  `json:"last_heard_ms,omitempty"` // absent if the member has never responded
+	Behind          *uint64 `json:"behind,omitempty"`        // number of committed entries that it lacks; leader only
+	Waiting         string  `json:"waiting,omitempty"`       // why the member is not a voter yet; leader only
 }
 
 // RemoveNodeRequest is the body of POST /v1/remove-node.
@@ -65,23 +68,23 @@ type RemoveNodeRequest struct {
 	ID string `json:"id"`
 }
 
-// RemoveNode answers POST /v1/remove-node.
+// RemoveNode is the response to POST /v1/remove-node.
 type RemoveNode struct {
 	ID    string `json:"id"`
-	Index uint64 `json:"index"` // of the members without it
+	Index uint64 `json:"index"` // index of the configuration entry that removed the node
 }
 
 // TransferRequest is the body of POST /v1/transfer.
 type TransferRequest struct {
-	To string `json:"to,omitempty"` // a node; empty: the first voter that confirms the log
+	To string `json:"to,omitempty"` // ID of the new leader; if empty, the first voter that confirms the log
 }
 
-// Transfer answers POST /v1/transfer.
+// Transfer is the response to POST /v1/transfer.
 type Transfer struct {
 	Leader Node `json:"leader"`
 }
 
-// Log answers GET /v1/log.
+// Log is the response to GET /v1/log.
 type Log struct {
 	First   uint64     `json:"first"`
 	Last    uint64     `json:"last"`
@@ -100,13 +103,13 @@ type LogEntry struct {
 	RequestID       string    `json:"request_id,omitempty"`
 	Token           uint64    `json:"token,omitempty"`
 	Renewal         uint64    `json:"renewal,omitempty"`
-	OfTerm          uint64    `json:"of_term,omitempty"` // expire: the term whose clock ran out
+	OfTerm          uint64    `json:"of_term,omitempty"` // expire: the term of the leader that proposed the expiry
 	TTLMillis       int64     `json:"ttl_ms,omitempty"`
 	WaitMillis      int64     `json:"wait_ms,omitempty"`
 	LockDelayMillis int64     `json:"lock_delay_ms,omitempty"`
 	Value           *string   `json:"value,omitempty"`
 	Reclaim         bool      `json:"reclaim,omitempty"`
-	Place           uint64    `json:"place,omitempty"`      // abandon: index of the entry that queued it
+	Place           uint64    `json:"place,omitempty"`      // abandon: index of the entry that queued the waiter
 	Reason          string    `json:"reason,omitempty"`     // abandon, revoke
 	By              string    `json:"by,omitempty"`         // revoke: the name of the operator's key
 	Register        string    `json:"register,omitempty"`   // write
@@ -117,7 +120,7 @@ type LogEntry struct {
 	Renewals        []Renewal `json:"renewals,omitempty"`   // renew-many
 }
 
-// Version answers GET /version.
+// Version is the response to GET /version.
 type Version struct {
 	Version string `json:"version"`
 	Go      string `json:"go"`
@@ -125,12 +128,12 @@ type Version struct {
 	GitVersion string `json:"gitVersion,omitempty"`
 }
 
-// Live answers GET /livez.
+// Live is the response to GET /livez.
 type Live struct {
 	Live bool `json:"live"` // always true
 }
 
-// Ready answers GET /readyz. A node that is not ready answers with a Problem.
+// Ready is the response to GET /readyz. A node that is not ready responds with a Problem.
 type Ready struct {
 	Ready bool `json:"ready"` // always true
 }
@@ -138,10 +141,10 @@ type Ready struct {
 // LogLevelRequest is the body of POST /v1/log-level.
 type LogLevelRequest struct {
 	Level     string `json:"level"`
-	ForMillis int64  `json:"for_ms"` // then the usual level comes back
+	ForMillis int64  `json:"for_ms"` // how long the level applies before the normal level returns
 }
 
-// LogLevel answers it.
+// LogLevel is the response to POST /v1/log-level.
 type LogLevel struct {
 	Node      string `json:"node"`
 	Level     string `json:"level"`

@@ -1,6 +1,6 @@
 package wire
 
-// Problem is the body of every error (RFC 9457, application/problem+json).
+// Problem is the body of every error response (RFC 9457, application/problem+json).
 type Problem struct {
 	Type             string `json:"type"` // "about:blank"
 	Title            string `json:"title"`
@@ -13,8 +13,8 @@ type Problem struct {
 	RetryAfterMillis *int64 `json:"retry_after_ms,omitempty"`
 	RequestID        string `json:"request_id,omitempty"`
 	How              string `json:"how,omitempty"`
-	By               string `json:"by,omitempty"` // of a revoke, the name of the operator's key
+	By               string `json:"by,omitempty"` // for a revoke, the name of the operator's key
 	Index            uint64 `json:"index,omitempty"`
 	Token            uint64 `json:"token,omitempty"`
-	HighestToken     uint64 `json:"highest_token,omitempty"` // that the register has seen
+	HighestToken     uint64 `json:"highest_token,omitempty"` // highest token that the register has accepted
 }

@@ -14,13 +14,15 @@ import (
 	"leasehold/lease"
 )
 
-// Programs that elect their leader with client-go work against these calls, which are a part
-// of the API of Kubernetes. What they elect by is a lease like any other.
+// An elector, a program that uses client-go's leader election, creates, reads and updates one
+// Lease.
 //
-// Only a POST grants. A PUT speaks of the grant that its uid names, for programs send back
-// the object that they read last: so one that was replaced can renew nothing.
+// Only a POST grants a lease. An elector updates the Lease by sending back the object that it read
+// last, so the uid in a PUT identifies the grant to renew. An elector that has been replaced
+// therefore cannot renew its successor's grant.
 
-// leaseName returns the name of the lease that a request is for.
+// leaseName returns the name of the lease, "namespace/name", for the Lease named rest in the
+// request's namespace.
 func leaseName(r *Request, rest string) (string, error) {
 	name := r.HTTP.PathValue("namespace") + "/" + rest
 	if strings.Contains(rest, "/") {
@@ -29,6 +31,7 @@ func leaseName(r *Request, rest string) (string, error) {
 	return name, lease.CheckName(name)
 }
 
+// leaseResponse returns a Lease in the format that the client has requested.
 func leaseResponse(r *Request, l kube.Lease, e lease.Entry) Response {
 	resp := Response{Body: l, At: e}
 	if wantsTable(r.HTTP) {
@@ -39,7 +42,7 @@ func leaseResponse(r *Request, l kube.Lease, e lease.Entry) Response {
 
 func wantsTable(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "as=Table") }
 
-// readGrant reads a lease that is held.
+// readGrant returns the current grant of a lease, or ErrNotFound if the lease is not held.
 func readGrant(r *Request, name string) (*lease.Grant, lease.Entry, error) {
 	view, read, err := r.Backend.Lease(r.HTTP.Context(), name, cluster.Linearizable)
 	at := lease.Entry{Index: read.Index, Term: read.Term}
@@ -64,6 +67,7 @@ func getLease(r *Request) (Response, error) {
 	return leaseResponse(r, kube.Of(name, g), at), nil
 }
 
+// createLease acquires the lease.
 func createLease(r *Request) (Response, error) {
 	b, err := kube.Read(r.Body)
 	if err != nil {
@@ -90,16 +94,17 @@ func createLease(r *Request) (Response, error) {
 	return leaseResponse(r, kube.Of(name, out.Result.Lease.Grant), out.Result.Entry), nil
 }
 
-// ttlOf returns the duration of a Lease, if it is one that is granted.
+// ttlOf returns the duration of a Lease as a TTL, or an error if the duration is out of bounds.
 func ttlOf(r *Request, b kube.Body) (time.Duration, error) {
 	seconds := uint64(max(b.Seconds, 0))
-	millis := min(seconds, r.TTL.Max+1) * 1000 // which does not overflow
+	millis := min(seconds, r.TTL.Max+1) * 1000 // min prevents an overflow
 	if millis < r.TTL.Min || millis > r.TTL.Max || seconds < 1 {
 		return 0, &lease.FieldError{Field: "spec.leaseDurationSeconds", Detail: fmt.Sprintf("must be from 1 to %d, not %d", r.TTL.Max/1000, b.Seconds)}
 	}
 	return time.Duration(millis) * time.Millisecond, nil
 }
 
+// updateLease renews the grant whose token is the uid in the body.
 func updateLease(r *Request) (Response, error) {
 	b, err := kube.Read(r.Body)
 	if err != nil {
@@ -133,12 +138,13 @@ func updateLease(r *Request) (Response, error) {
 	return leaseResponse(r, kube.Of(name, out.Result.Lease.Grant), out.Result.Entry), nil
 }
 
-// ignoreRelease responds to a PUT without a holder with the Lease as it is, and changes nothing.
+// ignoreRelease handles a PUT without a holder. It responds with the current Lease and changes
+// nothing.
 //
-// An elector that is cancelled reads the Lease and sends it back without a holder, even if the
-// Lease is its successor's by then. Nothing in that request identifies the sender, and neither
-// does the connection, which a proxy may share between clients. So the grant lasts until its TTL
-// has passed. The status is 200 because an elector would retry after a conflict.
+// An elector that is canceled reads the Lease and sends it back without a holder, even if the Lease
+// belongs to its successor by then. Nothing in that request identifies the sender, and neither does
+// the connection, which a proxy may share between clients. So the grant lasts until its TTL has
+// passed. The status is 200 because an elector would retry after a conflict.
 func ignoreRelease(r *Request, name string, token uint64) (Response, error) {
 	g, at, err := readGrant(r, name)
 	if errors.Is(err, ErrNotFound) || err == nil && g.Token != token {
@@ -150,8 +156,8 @@ func ignoreRelease(r *Request, name string, token uint64) (Response, error) {
 	return leaseResponse(r, kube.Of(name, g), at), nil
 }
 
-// deleteLease is for operators. The same elector may be granted the lease again, with a new
-// token.
+// deleteLease revokes the current grant on behalf of an operator. The same elector may acquire the
+// lease again, with a new token.
 func deleteLease(r *Request) (Response, error) {
 	name, err := leaseName(r, r.HTTP.PathValue("name"))
 	if err != nil {
@@ -164,7 +170,8 @@ func deleteLease(r *Request) (Response, error) {
 	if b.DryRun {
 		return Response{}, &lease.FieldError{Field: "dryRun", Detail: "is not supported; nothing was deleted"}
 	}
-	if err := r.Server.CheckConnected(); err != nil { // by now somebody else may hold it
+	// A delayed request could revoke the grant of a later holder.
+	if err := r.Server.CheckConnected(); err != nil {
 		return Response{}, err
 	}
 	g, at, err := readGrant(r, name)

@@ -11,6 +11,7 @@ import (
 	"leasehold/lease"
 )
 
+// listLeases lists the selected Leases, or starts a watch if the watch parameter is set.
 func listLeases(r *Request) (Response, error) {
 	selection, err := r.parseSelection()
 	if err != nil {
@@ -78,19 +79,20 @@ func sendList(out Stream, pages *pager, table bool) error {
 	return out.Send([]byte(ending))
 }
 
-// pager reads the Leases of a selection, one page of the table at a time.
+// pager reads the selected Leases, one page of the lease table at a time.
 //
-// The first page has the consistency that the client asked for. Later pages come from this node's
-// state, which is at least as new, so a watch from the index of the first page misses nothing.
+// The first page has the consistency that the client requested. Later pages come from this node's
+// state, which is at least as new, so a watch that starts at the index of the first page misses
+// nothing.
 type pager struct {
 	backend   Backend
 	ctx       context.Context
 	selection selector
-	query     cluster.LeaseQuery // of the next page
+	query     cluster.LeaseQuery // the query for the next page
 
 	first cluster.Read // the state that the first page came from
-	items []kube.Lease // of the current page; may be empty
-	more  bool         // another page follows
+	items []kube.Lease // the Leases of the current page; may be empty
+	more  bool         // whether another page follows
 }
 
 // firstPage returns a pager that has read the first page.
@@ -105,7 +107,7 @@ func firstPage(r *Request, selection selector, consistency cluster.Consistency) 
 	}
 	single := namespace != "" && name != ""
 	if single {
-		p.query.Limit = 1 // a name comes before all others that begin with it
+		p.query.Limit = 1 // a name sorts before all other names that it is a prefix of
 	}
 	p.first, err = p.read(consistency)
 	p.more = p.more && !single
@@ -128,8 +130,9 @@ func (p *pager) read(consistency cluster.Consistency) (cluster.Read, error) {
 	return read, nil
 }
 
-// skipToName returns the key after which a search for a name in all namespaces continues, if it has
-// seen everything up to last. It skips the other leases in the namespace of last.
+// skipToName speeds up a search for one name in all namespaces. Given the last key that the search
+// has seen, it returns the key after which the search continues. That key skips the leases with
+// other names in the namespace of last.
 func skipToName(last, name string) string {
 	const afterAll = "\xff" // sorts after every character of a name
 	namespace, rest, ok := strings.Cut(last, "/")
@@ -144,7 +147,7 @@ func skipToName(last, name string) string {
 	return max(last, string(before)+afterAll)
 }
 
-// each calls f with the current page and with every later one.
+// each calls f with the current page and with every later page.
 func (p *pager) each(f func([]kube.Lease) error) error {
 	for {
 		if err := f(p.items); err != nil || !p.more {
@@ -156,7 +159,8 @@ func (p *pager) each(f func([]kube.Lease) error) error {
 	}
 }
 
-// take returns up to limit Leases, and the name after which the list continues, or "" at its end.
+// take returns up to limit Leases, and the name after which the list continues. That name is empty
+// at the end of the list.
 func (p *pager) take(limit int) (items []kube.Lease, next string, err error) {
 	items = p.items
 	for len(items) < limit && p.more {

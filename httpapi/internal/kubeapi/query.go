@@ -13,7 +13,7 @@ import (
 	"leasehold/utf8text"
 )
 
-// ignoredParams are parameters that change nothing here.
+// ignoredParams are query parameters that every route accepts and that have no effect.
 var ignoredParams = []string{"timeout", "fieldManager", "fieldValidation", "pretty", "includeObject"}
 
 func params(more ...string) []string { return append(more, ignoredParams...) }
@@ -112,17 +112,17 @@ func badParameter(name, want, got string) error {
 	return &lease.FieldError{Field: name, Detail: fmt.Sprintf("must be %s, not %q", want, utf8text.Clip(got))}
 }
 
-// selector is the set of Leases that a list or a watch is about.
+// selector selects the Leases of a list or a watch.
 type selector struct{ namespace, name fieldConditions }
 
-// fieldConditions is the conditions on one field of a Lease. All of them must hold.
+// fieldConditions contains the conditions on one field of a Lease. All conditions must hold.
 type fieldConditions struct{ is, isNot []string }
 
 func (f fieldConditions) matches(value string) bool {
 	return !slices.Contains(f.isNot, value) && !slices.ContainsFunc(f.is, func(want string) bool { return want != value })
 }
 
-// only returns the one value that can match, or "" if the conditions do not name one.
+// only returns the only value that can match, or "" if no condition requires a specific value.
 func (f fieldConditions) only() string {
 	if len(f.is) == 0 {
 		return ""
@@ -130,13 +130,13 @@ func (f fieldConditions) only() string {
 	return f.is[0]
 }
 
-// selects reports whether a lease is a Lease, and is in the selection.
+// selects reports whether a lease name has the form "namespace/name" and matches the selector.
 func (k selector) selects(name string) bool {
 	namespace, rest, ok := strings.Cut(name, "/")
 	return ok && !strings.Contains(rest, "/") && k.namespace.matches(namespace) && k.name.matches(rest)
 }
 
-// selector combines the namespace in the path with the terms of the fieldSelector.
+// parseSelection combines the namespace in the path with the terms of the fieldSelector parameter.
 func (r *Request) parseSelection() (k selector, err error) {
 	if namespace := r.HTTP.PathValue("namespace"); namespace != "" {
 		if err := lease.CheckPrefix(namespace + "/"); err != nil {

@@ -23,8 +23,10 @@ var closedChan = func() chan struct{} {
 	return c
 }()
 
-// watchLeases sends each change of a Lease. Any node does it, for what was applied was agreed on. What
-// there was before is read from the leader, as in a list, unless the program takes any state ("0").
+// watchLeases streams the changes of the selected Leases. Any node can send the changes, because
+// applied entries are committed. If the watch begins with the existing Leases, they are read
+// linearizably from the leader, as for a list. With resourceVersion=0 the client accepts stale
+// data, so they are read locally.
 func watchLeases(r *Request, selection selector) (Response, error) {
 	w := &watcher{backend: r.Backend, server: r.Server, selection: selection, table: wantsTable(r.HTTP), initialEnd: r.boolParam("sendInitialEvents")}
 	w.timeout = time.Duration(r.integerParam("timeoutSeconds")) * time.Second
@@ -52,28 +54,32 @@ func watchLeases(r *Request, selection selector) (Response, error) {
 	return Response{Stream: w.run, At: page.Applied}, nil
 }
 
-// watcher is one reader of changes.
+// watcher is the state of one watch.
 type watcher struct {
-	backend    Backend
-	server     Server
-	ctx        context.Context // the context of the request
-	selection  selector
-	table      bool
-	initial    *pager // the Leases to send first; may be nil
+	backend   Backend
+	server    Server
+	ctx       context.Context // the context of the request
+	selection selector
+	// table is set if the client wants each Lease as a kube.Table.
+	table   bool
+	initial *pager // the Leases to send first; may be nil
+	// initialEnd is set if the client wants a bookmark after the initial Leases.
 	initialEnd bool
-	timeout    time.Duration // 0: until the reader leaves
+	timeout    time.Duration // 0 means that the watch lasts until the client disconnects
 	sent       uint64        // every change up to this index has been sent
 }
 
 // sendInitial sends the Leases that exist when the watch begins.
 func (w *watcher) sendInitial(out Stream) error {
 	pages := w.initial
-	w.initial = nil // the watch may last long
+	w.initial = nil // free the memory, because the watch may last a long time
 	var b bytes.Buffer
 	return pages.each(func(items []kube.Lease) error {
 		b.Reset()
 		for _, l := range items {
-			if version, _ := strconv.ParseUint(l.Metadata.ResourceVersion, 10, 64); version > w.sent { // the list took a while
+			// A later page may be newer than the start of the watch. Report the version at the
+			// start, so that a client that resumes from it misses no change.
+			if version, _ := strconv.ParseUint(l.Metadata.ResourceVersion, 10, 64); version > w.sent {
 				l.Metadata.ResourceVersion = strconv.FormatUint(w.sent, 10)
 			}
 			w.write(&b, "ADDED", l)
@@ -82,6 +88,7 @@ func (w *watcher) sendInitial(out Stream) error {
 	})
 }
 
+// run sends changes until the client disconnects, the timeout passes or the server stops.
 func (w *watcher) run(out Stream) error {
 	if w.initial != nil {
 		if err := w.sendInitial(out); err != nil {
@@ -119,7 +126,7 @@ func (w *watcher) run(out Stream) error {
 		}
 		news := page.News
 		if page.UpTo < page.Applied.Index {
-			news = closedChan // there is more already
+			news = closedChan // more entries have already been applied
 		}
 		select {
 		case <-out.Done():
@@ -131,15 +138,18 @@ func (w *watcher) run(out Stream) error {
 	}
 }
 
-// The kinds of events that change a Lease.
+// These kinds of events create or modify a Lease (activeKinds), or delete it (endingKinds).
 var (
 	activeKinds = []lease.Kind{lease.KindGranted, lease.KindRenewed}
 	endingKinds = []lease.Kind{lease.KindReleased, lease.KindExpired, lease.KindReclaimed, lease.KindRevoked}
 )
 
-// writeEntry writes what an entry has done to Leases. A program that is cut off resumes from the
-// resourceVersion that it got last. So that is of the entry, though the Lease may have been renewed
-// since, and of the entry before while there is more of this one.
+// writeEntry writes the changes that one log entry has made to Leases.
+//
+// A client that loses its connection resumes from the last resourceVersion that it received. So the
+// version of a change is the index of its entry, even if the Lease has been renewed since. If an
+// entry has several changes, all except the last get the preceding index, so that a client that has
+// received only some of them receives the entry again.
 func (w *watcher) writeEntry(b *bytes.Buffer, entry *fsm.EventEntry) {
 	var leases []kube.Lease
 	var kinds []string
@@ -158,7 +168,8 @@ func (w *watcher) writeEntry(b *bytes.Buffer, entry *fsm.EventEntry) {
 	}
 }
 
-// changeOf returns what an event has made of a Lease, no kind if it is none of this watch.
+// changeOf returns the change that an event has made to a Lease. kind is empty if the watch does
+// not report the event.
 func (w *watcher) changeOf(e lease.Event) (kind string, l kube.Lease) {
 	switch {
 	case e.Register || !w.selection.selects(e.Name):
@@ -167,7 +178,7 @@ func (w *watcher) changeOf(e lease.Event) (kind string, l kube.Lease) {
 	case slices.Contains(activeKinds, e.Kind):
 		view, _, err := w.backend.Lease(w.ctx, e.Name, cluster.Stale)
 		if err != nil || view.Lease.State() != lease.Held || view.Lease.Grant.Token != e.Token {
-			break // a later event tells what has become of it
+			break // the grant has ended since, and a later event reports that
 		}
 		if kind = "MODIFIED"; e.Kind == lease.KindGranted {
 			kind = "ADDED"
