@@ -1,38 +1,43 @@
-# The HTTP API of a node. openapi_test.go fails when this and the handlers differ.
-# 3.1, because few tools read 3.2, which could describe the stream of events.
+# The HTTP API of a node. openapi_test.go fails if this file and the handlers disagree.
+# OpenAPI 3.2 could describe the event stream, but few tools support it, so this file uses 3.1.
 openapi: 3.1.0
 info:
   title: leasehold
   version: '1'
   license: {name: Apache-2.0, identifier: Apache-2.0}
-  summary: Leases with fencing tokens, agreed on by Raft.
+  summary: Leases with fencing tokens, replicated with Raft.
   description: |
-    One client at a time holds a named lease, and keeps it by renewing it. A lease that is not renewed expires.
-    Every grant has a fencing token, with which the thing that the lease protects can refuse a holder that was replaced.
+    A named lease has at most one holder at a time. The holder keeps the lease by renewing it; otherwise it expires.
+    Every grant has a fencing token, which lets the protected resource refuse a holder that has been replaced.
 
-    * JSON in, JSON out. Times are whole milliseconds, in fields whose names end in `_ms`. Other times are for people to read.
-    * Requests are read strictly: a field or parameter that is unknown, given twice, null, of another type or out of bounds is
-      400 `invalid_argument` with its name. No value that was sent is changed. The content type of a request is not looked at.
-    * Answers may get more fields in later versions; ignore those that you do not know.
-    * Any node can be asked. What only the leader can answer is redirected to it by 307; follow it with the same method and body.
-    * HEAD is as GET. Another method on a path is answered as `components/responses/MethodNotAllowed`,
-      a path that is not here as `components/responses/NotFound`, a path with an empty, `.` or `..` segment, or a call without TLS to nodes that speak it, as `components/responses/NotRouted`.
-    * A request may name the cluster that it is for, by the `cluster_id` in a header `X-Leasehold-Cluster`. A node of another cluster then answers
-      `components/responses/OtherCluster`, and nothing happens.
-    * A node that was started with `--keys` asks for a key. The `security` of a call names the role that the key needs: `read`, `write`, which is read and writes to
-      the names of the key, or `admin`, which is everything; `[]` is for everybody. Without a key that the node knows the answer is `components/responses/Unauthenticated`,
-      with one that is not for this call or name `components/responses/Forbidden`.
-    * `docs/API.md` shows every call at work.
-security: [{}, {key: [read]}, {bearer: [read]}] # of calls that do not say otherwise
+    * Requests and responses are JSON. Durations are whole milliseconds, in fields whose names end in `_ms`. Wall-clock
+      times are only for people to read.
+    * Requests are validated strictly. A field or parameter that is unknown, repeated, null, of the wrong type or out of
+      bounds causes a 400 `invalid_argument` response that names it. The server never changes a value that a client has
+      sent. It ignores the content type of a request.
+    * Later versions may add fields to responses. Ignore the fields that you do not know.
+    * A client can send any request to any node. If only the leader can serve the request, the node redirects it with
+      307. Follow the redirect with the same method and body.
+    * HEAD works wherever GET does. An unsupported method gets `components/responses/MethodNotAllowed`, and an unknown
+      path gets `components/responses/NotFound`. A path with an empty, `.` or `..` segment gets
+      `components/responses/NotRouted`, and so does a plaintext request to a node that requires TLS.
+    * A request may name its intended cluster by sending the `cluster_id` in the header `X-Leasehold-Cluster`. A node of
+      another cluster then responds with `components/responses/OtherCluster`, and the request has no effect.
+    * A node that was started with `--keys` requires an API key. The `security` field of an endpoint names the role that
+      the key needs. `read` allows reads, `write` also allows writes to the key's names, and `admin` allows everything.
+      `[]` marks a public endpoint. A request without a known key gets `components/responses/Unauthenticated`. A request
+      whose key does not allow the endpoint or the name gets `components/responses/Forbidden`.
+    * `docs/API.md` has example requests and responses for every endpoint.
+security: [{}, {key: [read]}, {bearer: [read]}] # the default for all endpoints
 servers:
   - url: http://127.0.0.1:8001
     description: Node n1 of `make cluster`.
 tags:
-  - {name: leases, description: Leases and those who hold them.}
-  - {name: registers, description: 'A resource that a token protects, built in to try fencing with.'}
-  - {name: events, description: What happens.}
-  - {name: node, description: 'What the node that is asked knows, whoever leads.'}
-  - {name: faults, description: 'What is made to go wrong in the node that is asked, whoever leads. For labs only. `docs/FAULTS.md` says what each fault does.'}
+  - {name: leases, description: 'Acquire, renew, release and read leases.'}
+  - {name: registers, description: Registers are stored values that fencing tokens protect. They are built in so that you can try out fencing.}
+  - {name: events, description: The stream of changes to leases and registers.}
+  - {name: node, description: 'The status of a node, health checks and cluster administration.'}
+  - {name: faults, description: 'Fault injection in the node that receives the request, which must run in lab mode (`--lab`). `docs/FAULTS.md` describes each fault.'}
 
 paths:
   /v1/acquire:
@@ -40,11 +45,12 @@ paths:
       operationId: acquire
       security: &write [{}, {key: [write]}, {bearer: [write]}]
       tags: [leases]
-      summary: Ask for a lease.
+      summary: Acquire a lease.
       description: >-
-        The lease is granted if it is free and nobody waits for it. With `wait_ms` the request queues otherwise, and stays open until it is
-        granted or the wait is over; closing the connection gives up the position in the queue, never a grant. To repeat a request with the same `request_id` is safe: it gets the
-        same grant again (`replayed`), the place it has, or is told that its grant is over.
+        The lease is granted if it is free and has no waiters. Otherwise a request with `wait_ms` joins the lease's
+        queue, and stays open until the lease is granted or the wait time has passed. Closing the connection gives up
+        the queue position, but never a grant. A retry with the same `request_id` is safe: it receives the same grant
+        again (`replayed`), keeps its queue position, or learns that its grant has ended.
       parameters:
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/RequestIDInQuery'
@@ -69,11 +75,12 @@ paths:
       operationId: renew
       security: *write
       tags: [leases]
-      summary: Keep a lease.
+      summary: Renew a lease.
       description: >-
-        The TTL begins again. To repeat a renew does no harm. One that changes something may name the index of an earlier answer about the grant, in a header
-        `X-Leasehold-Unrenewed-Since`. The renew is refused if the grant has been renewed in any way since then, so a delayed attempt cannot bring back an old value or TTL.
-        Every other call refuses this header with 400.
+        A renewal restarts the TTL, and is safe to retry. A renewal that changes the value or the TTL can be made
+        conditional: send the index of an earlier response about the grant in the header `X-Leasehold-Unrenewed-Since`.
+        The renewal is then refused if the grant has been renewed in any way since that index, so a delayed attempt
+        cannot restore an old value or TTL. Every other endpoint refuses this header with 400.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -98,9 +105,10 @@ paths:
       operationId: renewMany
       security: *write
       tags: [leases]
-      summary: Keep many leases of one holder.
+      summary: Renew many leases of one holder.
       description: >-
-        By one log entry, so it costs as much as one renew. Each renewal is answered for itself, in the order of the request; some may be refused. To repeat it does no harm.
+        All renewals share one log entry, so the request costs as much as a single renewal. Each renewal has its own
+        result, in the order of the request, and some renewals may be refused. The request is safe to retry.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -108,8 +116,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/RenewManyRequest'}}}
       responses:
         '200':
-          description: What each renewal came to. Look at `renewed` of each.
-          headers: &place
+          description: The result of each renewal. Check `renewed` in every result.
+          headers: &commonHeaders
             X-Leasehold-Node: {$ref: '#/components/headers/Node'}
             X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
             X-Leasehold-Life: {$ref: '#/components/headers/Life'}
@@ -138,8 +146,10 @@ paths:
       operationId: release
       security: *write
       tags: [leases]
-      summary: Give a lease back.
-      description: The first of those who wait is granted in the same log entry. To repeat a release is a success while the grant is among the last 1,024 that ended.
+      summary: Release a lease.
+      description: >-
+        The same log entry grants the lease to the first waiter. A repeated release succeeds as long as the grant is
+        among the last 1,024 grants that ended.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -147,8 +157,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/ReleaseRequest'}}}
       responses:
         '200':
-          description: The grant is over.
-          headers: *place
+          description: The grant has ended.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Release'}
@@ -170,10 +180,11 @@ paths:
       operationId: batch
       security: *write
       tags: [leases]
-      summary: Several calls in one request.
+      summary: Send several calls in one request.
       description: >-
-        Acquires that do not wait, renews and releases, of any holders. They take effect in their order, each by a log entry of its own, and each is answered for itself:
-        one that is refused does nothing to the others. To repeat a batch is safe if every acquire has a `request_id`.
+        A batch contains renewals, releases and acquires that do not wait, for any holders. The calls are applied in
+        order. Each call has its own log entry and its own result, and a refused call does not affect the other calls. A
+        batch is safe to retry if every acquire has a `request_id`.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -181,8 +192,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/BatchRequest'}}}
       responses:
         '200':
-          description: What each call came to. Look for the `problem` of each.
-          headers: *place
+          description: The result of each call. Check every result for a `problem`.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Batch'}
@@ -198,9 +209,10 @@ paths:
       operationId: revoke
       security: &admin [{}, {key: [admin]}, {bearer: [admin]}]
       tags: [leases]
-      summary: Take a lease away.
+      summary: Revoke a grant.
       description: >-
-        For operators. It needs the token that was seen, so that it does not hit the next holder. To repeat a revoke is a success.
+        An operator ends a grant. The request must name the grant's token, so that it cannot end the grant of a later
+        holder. A repeated revoke succeeds.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -208,8 +220,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/RevokeRequest'}}}
       responses:
         '200':
-          description: The grant is over.
-          headers: *place
+          description: The grant has ended.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revoke'}
@@ -229,15 +241,15 @@ paths:
       operationId: lease
       tags: [leases]
       summary: Read one lease.
-      description: A free one is an answer, too, with `state` `free`.
+      description: A lease that is not in use also has the status 200, with the `state` `free`.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The lease. A stale read has `stale` and what goes with it.
-          headers: *place
+          description: The lease. The response to a stale read also has the fields of `StaleRead`.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Lease'}
@@ -267,21 +279,21 @@ paths:
     get:
       operationId: leases
       tags: [leases]
-      summary: List the leases that are held or cooling.
-      description: In order of name. Free ones are not listed.
+      summary: List the leases that are held or cooling (in a lock delay).
+      description: The leases are sorted by name. Free leases are not listed.
       parameters:
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Prefix'
         - $ref: '#/components/parameters/Limit'
         - name: after
           in: query
-          description: Only names that come after this one. Take it from `next` of the page before.
+          description: Lists only names that sort after this name. Use the `next` field of the previous page.
           schema: {$ref: '#/components/schemas/PartOfName'}
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: A page of them.
-          headers: *place
+          description: A page of leases.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Leases'}
@@ -300,9 +312,10 @@ paths:
     get:
       operationId: requests
       tags: [leases]
-      summary: What became of an acquire.
+      summary: Look up the outcome of an acquire.
       description: >-
-        For a client that lost the answer. An empty list means that nothing is known: no grant was made, or it is not among the last 1,024 that ended.
+        A client uses this lookup when the response to its acquire was lost. An empty list means that the request ID is
+        unknown: either no grant was made, or the grant is not among the last 1,024 grants that ended.
       parameters:
         - name: request_id
           in: path
@@ -310,14 +323,14 @@ paths:
           schema: {$ref: '#/components/schemas/RequestID'}
         - name: name
           in: query
-          description: Only of the lease with this name. That is quick, however many leases there are.
+          description: Searches only the lease with this name, which is fast regardless of the number of leases.
           schema: {$ref: '#/components/schemas/Name'}
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: What the live grants, the queues and the latest ended grants know of the request id.
-          headers: *place
+          description: The live grants, waiters and recently ended grants that have this request ID.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/Request'}}
@@ -336,8 +349,10 @@ paths:
       tags: [registers]
       summary: Write to a register.
       description: >-
-        With a `token`: only if it is no lower than the highest that came with an accepted write. With a `lease` as well: only if that token is also the live one of
-        that lease. With neither: always, and the answer says `fenced: false`. A write that is repeated is another write.
+        A write with a `token` is accepted only if that token is at least as high as the token of every accepted write.
+        If the write also names a `lease`, the token must belong to the live grant of that lease. A write with neither
+        field is always accepted, and its response has `fenced: false`. A write is not idempotent: a retry writes a
+        second time.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
@@ -346,8 +361,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/WriteRequest'}}}
       responses:
         '200':
-          description: It is written.
-          headers: *place
+          description: The write was accepted.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Write'}
@@ -374,15 +389,15 @@ paths:
       operationId: getRegister
       tags: [registers]
       summary: Read a register.
-      description: One that was never written to has zeros.
+      description: A register that has never been written has zero values.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The register. A stale read has `stale` and what goes with it.
-          headers: *place
+          description: The register. The response to a stale read also has the fields of `StaleRead`.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Register'}
@@ -402,33 +417,38 @@ paths:
     get:
       operationId: events
       tags: [events]
-      summary: What happens, as it happens, until you disconnect.
+      summary: Stream events until the client disconnects.
       description: >-
-        Any node answers, from what it has applied. A reader that takes nothing for 10 s, or falls more than 1,000 entries behind, is cut off, and resumes.
+        Any node serves the stream from the log entries that it has applied. The server disconnects a client that reads
+        nothing for 10 s, or that stops reading and falls more than 1,000 entries behind. The client can then resume the
+        stream.
       parameters:
         - $ref: '#/components/parameters/Via'
         - name: since
           in: query
           description: >-
-            Begin after this index. 0 asks for every event, which is refused once some are no longer kept. Absent, the stream begins with the next event. The index may lie in the future.
+            The stream begins after this index, which may be in the future. 0 requests all events, and is refused if the
+            oldest events are no longer kept. By default, the stream begins with the next event.
           schema: {$ref: '#/components/schemas/Index'}
         - $ref: '#/components/parameters/Prefix'
         - name: Last-Event-ID
           in: header
-          description: What a browser sends when it connects again. Counts for more than `since`.
+          description: A browser sends this header when it reconnects. It overrides `since`.
           schema: {$ref: '#/components/schemas/Index'}
       responses:
         '200':
           description: >-
-            Server-sent events, each of an `event:` with its kind, a `data:` with one JSON object and, but for `compacted`, an `id:` to resume from: the index of
-            the log entry, or the `since` of a heartbeat. All events of one entry have the same id. A heartbeat comes at once and then every second. Its id stands behind a
-            comment that a carriage return ends, so only who ends lines there, as browsers do, sees it. After `compacted` the stream ends:
-            list the leases, and resume with the index of the first page.
-          headers: *place
+            A stream of server-sent events. Each event has its kind in `event:` and one JSON object in `data:`. Every
+            event except `compacted` also has an `id:` to resume from, which is the index of the log entry, or the
+            `since` of a heartbeat. All events of one entry have the same ID. A heartbeat is sent at the start of the
+            stream and then every second. Its ID follows a comment that ends with a carriage return, so only clients
+            that end lines at a carriage return, as browsers do, see that ID. The stream ends after a `compacted` event.
+            The client should then list the leases, and resume with the index of the first page.
+          headers: *commonHeaders
           content:
             text/event-stream:
               schema: {type: string}
-              # The data, by the name of the event. OpenAPI 3.1 has no words for it.
+              # The schema of the data for each kind of event. OpenAPI 3.1 has no standard field for this.
               x-events:
                 heartbeat: {$ref: '#/components/schemas/Heartbeat'}
                 compacted: {$ref: '#/components/schemas/Compacted'}
@@ -440,13 +460,13 @@ paths:
     get:
       operationId: status
       tags: [node]
-      summary: This node's own view.
+      summary: Show this node's status.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: Its place in the cluster and in the log.
-          headers: *place
+          description: The node's role in the cluster and its progress in the log.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Status'}
@@ -464,13 +484,13 @@ paths:
     get:
       operationId: cluster
       tags: [node]
-      summary: The members.
+      summary: List the members of the cluster.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: The members by the latest configuration in this node's log.
-          headers: *place
+          description: The members, according to the latest configuration in this node's log.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Cluster'}
@@ -487,9 +507,11 @@ paths:
     post:
       operationId: removeNode
       tags: [node]
-      summary: Take a member out of the cluster, for good.
+      summary: Remove a member permanently.
       description: >-
-        For operators. The node ends; with an empty folder it may join again, as another member. A leader that is to go hands over first. After a lost answer look at the members before you repeat it: who has joined in the meantime may have the same id.
+        An operator removes a node from the cluster. The removed node stops. It may join again with an empty data
+        directory, as a new member. If the node is the leader, it transfers leadership first. If the response is lost,
+        check the members before you retry, because a node that has joined in the meantime may have the same ID.
       parameters:
         - $ref: '#/components/parameters/Via'
       security: *admin
@@ -498,8 +520,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/RemoveNodeRequest'}}}
       responses:
         '200':
-          description: It is no member any more.
-          headers: *place
+          description: The node is no longer a member.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RemoveNode'}
@@ -519,8 +541,9 @@ paths:
     post:
       operationId: transfer
       tags: [node]
-      summary: Have another node lead.
-      description: For operators, before the machine of the leader is stopped, for example. Holders keep their leases.
+      summary: Transfer leadership to another node.
+      description: >-
+        An operator transfers leadership, for example before stopping the leader's machine. Holders keep their leases.
       parameters:
         - $ref: '#/components/parameters/Via'
       security: *admin
@@ -529,8 +552,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/TransferRequest'}}}
       responses:
         '200':
-          description: The node that leads now.
-          headers: *place
+          description: The new leader.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Transfer'}
@@ -550,19 +573,20 @@ paths:
     get:
       operationId: log
       tags: [node]
-      summary: This node's Raft log, decoded.
+      summary: Show this node's Raft log, decoded.
       parameters:
         - $ref: '#/components/parameters/Via'
         - name: from
           in: query
           description: >-
-            Begin at this index. Below the first entry that the node has, begin there; beyond the last, the answer has no entries.
+            The index of the first entry to return. If it is below the node's first entry, the page starts at that
+            entry. If it is beyond the last entry, the page is empty.
           schema: {$ref: '#/components/schemas/Index', default: 0}
         - $ref: '#/components/parameters/Limit'
       responses:
         '200':
-          description: A part of the log.
-          headers: *place
+          description: A page of the log.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Log'}
@@ -578,16 +602,17 @@ paths:
       operationId: snapshot
       security: *admin
       tags: [node]
-      summary: A backup of the state of the cluster.
+      summary: Download a backup of the cluster's state.
       description: >-
-        What `leasehold snapshot save` writes into a file, and `snapshot restore` makes a cluster of. It has a hash in it, by which `snapshot inspect` tells whether it is whole.
+        `leasehold snapshot save` writes this backup to a file, and `snapshot restore` creates a cluster from the file.
+        The backup contains a hash, which `snapshot inspect` uses to verify that the file is intact.
       parameters:
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The state after the entry that the headers name.
-          headers: *place
+          description: The state after the log entry that the response headers identify.
+          headers: *commonHeaders
           content:
             application/octet-stream:
               schema: {type: string}
@@ -600,8 +625,8 @@ paths:
       operationId: setLogLevel
       tags: [node]
       security: *admin
-      summary: Let this node log more, or less, for a while.
-      description: The level that it was started with comes back by itself.
+      summary: Change this node's log level temporarily.
+      description: After `for_ms`, the node returns to the level that it was started with.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -609,8 +634,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/LogLevelRequest'}}}
       responses:
         '200':
-          description: It is on.
-          headers: *place
+          description: The new level is in effect.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/LogLevel'}
@@ -624,7 +649,7 @@ paths:
     get:
       operationId: faults
       tags: [faults]
-      summary: The faults that are on in this node.
+      summary: List this node's active faults.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
@@ -635,9 +660,10 @@ paths:
       operationId: beginFault
       security: *admin
       tags: [faults]
-      summary: Make something go wrong in this node, for a while.
+      summary: Inject a fault into this node for a limited time.
       description: >-
-        It heals by itself when its time is over, or when the node stops. A fault for `clients` may stall this call, too, and every other; then only its end heals it.
+        A fault ends automatically after its duration, or when the node stops. A fault on the link to `clients` may
+        stall every HTTP request, including a request to heal the fault. In that case, wait until the fault ends.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -645,8 +671,8 @@ paths:
         content: {application/json: {schema: {$ref: '#/components/schemas/FaultRequest'}}}
       responses:
         '200':
-          description: It is on.
-          headers: *place
+          description: The fault is active.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Fault'}
@@ -658,7 +684,7 @@ paths:
       operationId: healFaults
       security: *admin
       tags: [faults]
-      summary: Heal all faults of this node now.
+      summary: Heal all faults of this node.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
@@ -672,7 +698,7 @@ paths:
       operationId: healFault
       security: *admin
       tags: [faults]
-      summary: Heal one fault of this node now.
+      summary: Heal one fault of this node.
       parameters:
         - name: id
           in: path
@@ -690,13 +716,13 @@ paths:
     get:
       operationId: metrics
       tags: [node]
-      summary: What this node has counted, for Prometheus.
+      summary: Show this node's metrics for Prometheus.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: Its metrics, with a line of help for each, in the text format 0.0.4.
-          headers: *place
+          description: The metrics in the Prometheus text format 0.0.4, with a help line for each metric.
+          headers: *commonHeaders
           content:
             text/plain; version=0.0.4; charset=utf-8:
               schema: {type: string}
@@ -707,13 +733,13 @@ paths:
       operationId: livez
       security: []
       tags: [node]
-      summary: 200 while the process runs.
+      summary: Check whether the process is running.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: It runs.
-          headers: *place
+          description: The process is running.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Live'}
@@ -725,13 +751,13 @@ paths:
       operationId: readyz
       security: []
       tags: [node]
-      summary: 200 while this node can serve.
+      summary: Check whether this node can serve requests.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: A leader is known and this node is caught up.
-          headers: *place
+          description: A leader is known and this node has caught up.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Ready'}
@@ -745,7 +771,7 @@ paths:
       operationId: version
       security: []
       tags: [node]
-      summary: The version of this node.
+      summary: Show this node's version.
       parameters:
         - name: timeout
           in: query
@@ -754,8 +780,8 @@ paths:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: Its version, and that of Go which built it.
-          headers: *place
+          description: The version of leasehold, and the version of Go that built it.
+          headers: *commonHeaders
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Version'}
@@ -768,13 +794,13 @@ paths:
       operationId: openapi
       security: []
       tags: [node]
-      summary: This description.
+      summary: Download this API description.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
           description: OpenAPI 3.1, as YAML.
-          headers: *place
+          headers: *commonHeaders
           content:
             application/yaml:
               schema: {type: string}
@@ -784,13 +810,13 @@ paths:
       operationId: welcome
       security: []
       tags: [node]
-      summary: A list of the calls, for people. Browsers, which accept text/html, get a page.
+      summary: List the endpoints. A browser, which accepts text/html, gets the web UI instead.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: Plain text.
-          headers: *place
+          description: The list of endpoints, as plain text.
+          headers: *commonHeaders
           content:
             text/plain; charset=utf-8:
               schema: {type: string}
@@ -799,55 +825,58 @@ paths:
 
 components:
   securitySchemes:
-    key: {type: apiKey, in: header, name: X-Leasehold-Key, description: Survives a redirect to the leader.}
-    bearer: {type: http, scheme: bearer, description: Most clients drop it in a redirect.}
+    key: {type: apiKey, in: header, name: X-Leasehold-Key, description: Clients keep this header when they follow a redirect to the leader.}
+    bearer: {type: http, scheme: bearer, description: Most clients drop this header when they follow a redirect.}
   parameters:
     Via:
       name: via
       in: query
       description: >-
-        The node that sent the request on, set by a redirect. A node that gets a request with it and does not lead answers 503, and does not send it on again.
+        The ID of the node that redirected the request. The redirect adds this parameter. If a node that is not the
+        leader receives a request with `via`, it responds with 503 instead of redirecting again.
       schema: {type: string}
     RequestIDInQuery:
       name: request_id
       in: query
       description: >-
-        As in the body; if it is in both, it must be the same. A redirect of a request that waited has it, so that a client which named none keeps its place.
+        An alternative to `request_id` in the body. If both are present, they must be equal. The redirect of a waiting
+        acquire adds this parameter, so that a client that sent no request ID keeps its queue position.
       schema: {$ref: '#/components/schemas/RequestID'}
     Name:
       name: name
       in: path
       required: true
-      description: Its slashes may be written as they are, they belong to the name.
+      description: The name of the lease or register. Its slashes need not be escaped.
       schema: {$ref: '#/components/schemas/Name'}
     Consistency:
       name: consistency
       in: query
       description: >-
-        `linearizable` (the default) is answered by the leader alone and is no older than the request. `stale` is answered by any node from what it has applied, however old, and
-        the answer says how old.
+        Only the leader serves a `linearizable` read (the default), which reflects every write that completed before the
+        request. Any node serves a `stale` read from the entries that it has applied. The result may be arbitrarily old,
+        and the response says how old it is.
       schema: {enum: [linearizable, stale], default: linearizable}
     Prefix:
       name: prefix
       in: query
-      description: Only what has a name that begins with this.
+      description: Selects only names that begin with this prefix.
       schema: {$ref: '#/components/schemas/PartOfName'}
     Limit:
       name: limit
       in: query
-      description: The most items in a page.
+      description: The maximum number of items in a page.
       schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
 
   headers:
     Node:
       required: true
-      description: The node that answered.
+      description: The ID of the responding node.
       schema: {type: string}
     Cluster:
-      description: The cluster of that node. Absent until it has one.
+      description: The cluster ID of the responding node. Absent until the node has a cluster.
       schema: {type: string}
     Life:
-      description: The `life_id` of that node. Absent until it has a cluster.
+      description: The `life_id` of the responding node. Absent until the node has a cluster.
       schema: {type: string}
     Term:
       required: true
@@ -855,11 +884,14 @@ components:
       schema: {$ref: '#/components/schemas/Index'}
     Index:
       required: true
-      description: The log index of the state that the answer was made from; of a write, that of its own entry.
+      description: >-
+        For a read, the log index of the state that was read. For a write, the index of the write's own log entry.
       schema: {$ref: '#/components/schemas/Index'}
     Location:
       required: true
-      description: The same request at the leader, marked with `via`. If the request waited here, with its `request_id` too.
+      description: >-
+        The URL of the same request on the leader, with `via` added. If the request was waiting on this node, the URL
+        also has its `request_id`.
       schema: {type: string, format: uri}
     RetryAfter:
       required: true
@@ -867,15 +899,16 @@ components:
       schema: {type: integer, minimum: 1}
     Allow:
       required: true
-      description: The methods of the path.
+      description: The methods that the path supports.
       schema: {type: string}
 
   responses:
     Granted:
       description: >-
-        The client holds the lease. Count the TTL from before the request was sent; after a wait or a replay, renew once first. Send the token with every write to what the
-        lease protects.
-      headers: *place
+        The client holds the lease. Count the TTL from the moment before the request was sent. If the request waited or
+        the grant was replayed, renew once before you use the lease. Send the token with every write to the resource
+        that the lease protects.
+      headers: *commonHeaders
       content:
         application/json:
           schema: {$ref: '#/components/schemas/Grant'}
@@ -897,7 +930,7 @@ components:
                 {"name":"jobs/nightly","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599999,"value":"10.0.0.7:9000",
                  "request_id":"alice-1","replayed":false,"cluster_id":"3ca863fe2b42d099","term":2,"index":9}
     NotLeader:
-      description: Nothing happened. Send the same request, with its method and body, to Location.
+      description: Nothing happened. Send the same request, with the same method and body, to the URL in Location.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -918,8 +951,8 @@ components:
                  "detail":"node n1 at 127.0.0.1:8001 is the leader; send the request to the leader (curl does so with -L)","leader":{"id":"n1",
                  "address":"127.0.0.1:8001"}}
     Invalid:
-      description: Nothing happened. Mend the `field`; `detail` says what would be right.
-      headers: *place
+      description: Nothing happened. `field` names the invalid input, and `detail` says what is expected.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -936,8 +969,10 @@ components:
                 {"type":"about:blank","title":"Bad Request","status":400,"code":"invalid_argument",
                  "detail":"Name is not a field; did you mean \"name\"? Field names are case-sensitive","field":"Name"}
     NotRouted:
-      description: Nothing happened. The path has an empty, `.` or `..` segment (`invalid_argument`), or the nodes speak TLS and this came without (`tls_required`).
-      headers: *place
+      description: >-
+        Nothing happened. Either the path has an empty, `.` or `..` segment (`invalid_argument`), or a plaintext request
+        reached a node that requires TLS (`tls_required`).
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -946,15 +981,16 @@ components:
             properties: {status: {const: 400}, code: {enum: [invalid_argument, tls_required]}}
     Forbidden:
       description: >-
-        Nothing happened. The key may not do that; or a web page of another origin asked, or one under a name that is none of the nodes'.
-      headers: *place
+        Nothing happened. The API key does not allow the request, or the request came from a web page of another origin,
+        or a web page sent it to a host name that does not belong to a member.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 403}, code: {enum: [forbidden]}}
     Unauthenticated:
-      description: Nothing happened. The key is missing, unknown, or was taken back.
+      description: Nothing happened. The API key is missing, is unknown or has been removed.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -968,38 +1004,40 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 401}, code: {enum: [unauthenticated]}}
     Faults:
-      description: The faults that are on, in the order in which they began. After a DELETE, those that it has healed.
-      headers: *place
+      description: >-
+        The active faults, in the order in which they began. The response to a DELETE lists the healed faults instead.
+      headers: *commonHeaders
       content:
         application/json:
           schema: {$ref: '#/components/schemas/Faults'}
     NoLab:
       description: >-
-        Nothing happened. This node was not started with `--lab`; or a web page of another origin asked.
-      headers: *place
+        Nothing happened. Either this node was not started with `--lab`, or the request came from a web page of another
+        origin.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 403}, code: {enum: [forbidden]}}
     NoFault:
-      description: No such fault is on. It may have healed itself.
-      headers: *place
+      description: No active fault has this ID. The fault may have ended already.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 404}, code: {enum: [not_found]}}
     NotFound:
-      description: There is no such path.
-      headers: *place
+      description: The path does not exist.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 404}, code: {enum: [not_found]}}
     MethodNotAllowed:
-      description: The path has other methods, those of Allow.
+      description: The path does not support this method. The Allow header lists the supported methods.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -1013,24 +1051,26 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 405}, code: {enum: [method_not_allowed]}}
     NoMember:
-      description: No member has that id.
-      headers: *place
+      description: No member has this node ID.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 404}, code: {enum: [not_found]}}
     UnsafeChange:
-      description: Nothing happened. The change could stop the cluster for good, or cannot work; `detail` says why, and what can.
-      headers: *place
+      description: >-
+        Nothing happened. The change could stop the cluster permanently, or it cannot succeed. `detail` says why, and
+        what to do instead.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 409}, code: {enum: [unsafe_change]}}
     SlowBody:
-      description: Nothing happened. The body took longer than 30 s. Send it again.
-      headers: *place
+      description: Nothing happened. The body took longer than 30 s to arrive. Retry the request.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1038,9 +1078,9 @@ components:
             properties: {status: {const: 408}, code: {enum: [request_timeout]}}
     NotGranted:
       description: >-
-        Nobody was granted, by the state of the lease that the answer shows. Ask again after `retry_after_ms`, or wait with `wait_ms`. After `wait_timeout` the place in the queue
-        is given up.
-      headers: &placeAndRetry
+        The lease was not granted, and `lease` shows its state. Retry after `retry_after_ms`, or wait in the queue with
+        `wait_ms`. After `wait_timeout`, the request has lost its queue position.
+      headers: &commonHeadersAndRetry
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
         X-Leasehold-Life: {$ref: '#/components/headers/Life'}
@@ -1077,8 +1117,9 @@ components:
                  "request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,
                  "waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":8},"retry_after_ms":3598708,"request_id":"bob-1"}
     NotHolder:
-      description: The token is live, but of another holder. Give the holder that acquired it.
-      headers: *place
+      description: >-
+        The token is live, but it belongs to another holder. Set `holder` to the holder that acquired the lease.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1095,9 +1136,11 @@ components:
                  "renewed_at":"2026-12-01T00:56:53.710Z","renewals":1,"waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":10}}
     LeaseLost:
       description: >-
-        The grant of this token is over, or there never was one. `how` and `index` say how and where it ended, if that is known; `lease` shows who holds it now. A holder stops what the
-        lease protected, and acquires again for a newer token. For a revoke: nothing was revoked.
-      headers: *place
+        The grant with this token has ended or never existed. If they are known, `how` and `index` say how the grant
+        ended and at which log entry. `lease` shows the current holder. A holder must stop the work that the lease
+        protected, and acquire the lease again to get a new token. For a revoke, this response means that nothing was
+        revoked.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1129,8 +1172,8 @@ components:
                  "reason":"bob hangs","index":20,"at":"2026-12-01T01:21:48.323Z","why":"an operator revoked it at index 20: bob hangs"},
                  "cluster_id":"1274c674029de746","term":2,"index":21},"how":"revoked","index":20,"token":13}
     RequestEnded:
-      description: The grant that this `request_id` made is over. Acquire with a new `request_id`.
-      headers: *place
+      description: The grant that this `request_id` created has ended. Acquire the lease with a new `request_id`.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1149,13 +1192,14 @@ components:
                  "how":"released","index":13,"token":4}
     Compacted:
       description: The events after `since` are no longer kept. List the leases, and resume with the index of the first page.
-      headers: *place
+      headers: *commonHeaders
       content: {application/problem+json: {schema: {$ref: '#/components/schemas/Compacted'}}}
     StaleToken:
       description: >-
-        Nothing was written. If the register exists, it counts a refusal. A newer token has written, or the token is not the live one of the lease; `how` and `index` then say how its grant ended, if that
-        is known. Whoever sent this no longer holds the lease and stops.
-      headers: *place
+        Nothing was written. If the register exists, it counts the refusal. Either the register has accepted a higher
+        token, or the token does not belong to the live grant of the lease. In the second case, `how` and `index` say
+        how the grant ended, if that is known. The sender no longer holds the lease and must stop.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1173,8 +1217,9 @@ components:
                  "detail":"token is not live: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); nothing was written, because the sender does not hold the lease",
                  "how":"revoked","index":20,"token":13,"highest_token":13}
     Renewed:
-      description: Nothing happened. The grant was renewed at `index`, after the one that `X-Leasehold-Unrenewed-Since` names.
-      headers: *place
+      description: >-
+        Nothing happened. The grant was renewed at `index`, which is after the index in `X-Leasehold-Unrenewed-Since`.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1182,24 +1227,24 @@ components:
             required: [index]
             properties: {status: {const: 412}, code: {enum: [renewed]}}
     LargeBody:
-      description: Nothing happened. A body has at most 64 KiB.
-      headers: *place
+      description: Nothing happened. The body is larger than the limit of 64 KiB.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 413}, code: {enum: [body_too_large]}}
     OtherCluster:
-      description: Nothing happened. The request names another cluster than that of this node.
-      headers: *place
+      description: Nothing happened. The request names a cluster that this node does not belong to.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 421}, code: {enum: [other_cluster]}}
     TooMany:
-      description: Nothing happened. A bound of the server is reached; ask again later.
-      headers: *placeAndRetry
+      description: Nothing happened. The server has reached one of its limits. Retry later.
+      headers: *commonHeadersAndRetry
       content:
         application/problem+json:
           schema:
@@ -1208,7 +1253,7 @@ components:
             properties: {status: {const: 429}, code: {enum: [too_many_leases, too_many_waiters, quota_exceeded]}}
     QuotaExceeded:
       description: The lease was not renewed, because the longer value would exceed the quota on the size of the state. A renewal without a longer value is never refused for this reason.
-      headers: *placeAndRetry
+      headers: *commonHeadersAndRetry
       content:
         application/problem+json:
           schema:
@@ -1217,7 +1262,7 @@ components:
             properties: {status: {const: 429}, code: {enum: [quota_exceeded]}}
     TooManyRegisters:
       description: Nothing happened. Either the server allows no more registers, or the write would exceed the quota on the size of the state.
-      headers: *place
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1225,8 +1270,9 @@ components:
             properties: {status: {const: 429}, code: {enum: [too_many_registers, quota_exceeded]}}
     Internal:
       description: >-
-        A bug, or a disk that fails. The log of the node says more. After a write its outcome is unknown, as with 504.
-      headers: *place
+        The request failed because of a bug or a failing disk. The node's log has the details. For a write, the outcome
+        is unknown, as with 504.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1234,8 +1280,9 @@ components:
             properties: {status: {const: 500}, code: {enum: [internal]}}
     WriteUnavailable:
       description: >-
-        Nothing happened. Ask again after `retry_after_ms`, any node. An acquire that waited keeps its place: ask the next leader with the same `request_id` within 5 s.
-      headers: *placeAndRetry
+        Nothing happened. Retry on any node after `retry_after_ms`. A waiting acquire keeps its queue position if it
+        reaches the next leader with the same `request_id` within 5 s.
+      headers: *commonHeadersAndRetry
       content:
         application/problem+json:
           schema:
@@ -1249,8 +1296,9 @@ components:
                  "detail":"cannot redirect to the leader: node n3 redirected this request here, but n2 is not the leader either; nothing happened, so retry the request",
                  "retry_after_ms":1000}
     ReadUnavailable:
-      description: Ask again after `retry_after_ms`, any node, or with `consistency=stale`.
-      headers: *placeAndRetry
+      description: >-
+        The node cannot serve the read now. Retry on any node after `retry_after_ms`, or use `consistency=stale`.
+      headers: *commonHeadersAndRetry
       content:
         application/problem+json:
           schema:
@@ -1264,8 +1312,8 @@ components:
                  "detail":"cannot redirect to the leader: node n3 redirected this request here, but n2 is not the leader either; nothing happened, so retry the request",
                  "retry_after_ms":1000}
     NotReady:
-      description: No leader is known or this node is not caught up. Send clients to another node.
-      headers: *placeAndRetry
+      description: No leader is known, or this node has not caught up. Send clients to another node.
+      headers: *commonHeadersAndRetry
       content:
         application/problem+json:
           schema:
@@ -1274,9 +1322,11 @@ components:
             properties: {status: {const: 503}, code: {enum: [not_ready]}}
     Unknown:
       description: >-
-        It may have happened, may yet happen, or not: leadership was lost while the entry was on its way. Repeat it to learn which, an acquire with the same `request_id`. To
-        repeat a write to a register is another write: read the register instead. To repeat a transfer may have yet another node lead: look who leads.
-      headers: *place
+        The node lost leadership while the log entry was in flight, so the request may or may not be applied, now or
+        later. Retry to learn the outcome; an acquire must use the same `request_id`. There are two exceptions. A
+        retried register write would write a second time, so read the register instead. A retried transfer could move
+        leadership a second time, so check which node is the leader instead.
+      headers: *commonHeaders
       content:
         application/problem+json:
           schema:
@@ -1284,32 +1334,35 @@ components:
             properties: {status: {const: 504}, code: {enum: [outcome_unknown]}}
 
   schemas:
-    # What clients name.
+    # Basic types.
     Name:
       type: string
       description: >-
-        1 to 255 bytes of `A-Z a-z 0-9 . _ : @ = + -` in segments joined by single slashes, none of them empty, `.` or `..`.
+        The name of a lease or register. It has 1 to 255 bytes from `A-Z a-z 0-9 . _ : @ = + -`, in segments that are
+        joined by single slashes. A segment must not be empty, `.` or `..`.
       minLength: 1
       maxLength: 255
       pattern: '^(\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*)(/(\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*))*$'
     NameOrNone:
       type: string
       oneOf: [{$ref: '#/components/schemas/Name'}, {const: ''}]
-      description: Empty if it named none.
+      description: The name of a lease. Empty if the write named no lease.
     PartOfName:
       type: string
-      description: The beginning of a name, or nothing. It may end within a segment or with a slash.
+      description: A prefix of a name, which may be empty. It may end inside a segment or with a slash.
       maxLength: 255
       pattern: '^((\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*)/)*[A-Za-z0-9._:@=+-]*$'
     Holder:
       type: string
-      description: What a client calls itself. 1 to 255 bytes of printable UTF-8.
+      description: The name by which a client identifies itself. It has 1 to 255 bytes of printable UTF-8.
       minLength: 1
       maxLength: 255
       pattern: '^[\p{L}\p{M}\p{N}\p{P}\p{S} ]+$'
     RequestID:
       type: string
-      description: A client's name for one acquire attempt. 1 to 128 printable ASCII characters without `/`.
+      description: >-
+        The ID of one acquire, which the client chooses and reuses in retries. It has 1 to 128 printable ASCII
+        characters, excluding `/`.
       minLength: 1
       maxLength: 128
       pattern: '^[ -.0-~]+$'
@@ -1319,7 +1372,7 @@ components:
       maxLength: 4096
     NodeID:
       type: string
-      description: 1 to 64 of `A-Z a-z 0-9 . _ -`.
+      description: A node ID, which has 1 to 64 characters from `A-Z a-z 0-9 . _ -`.
       minLength: 1
       maxLength: 64
       pattern: '^[A-Za-z0-9._-]+$'
@@ -1331,24 +1384,29 @@ components:
       pattern: '^[\p{L}\p{M}\p{N}\p{P}\p{S} ]+$'
     TTL:
       type: integer
-      description: How long a grant lasts without renewal, in milliseconds. The bounds are flags of the server, these are the defaults.
+      description: >-
+        How long a grant lasts without a renewal, in milliseconds. Server flags set the bounds; the defaults are shown
+        here.
       minimum: 100
       maximum: 86400000
     Wait:
       type: integer
-      description: How long to wait in the queue, in milliseconds. 0 is not at all.
+      description: How long to wait in the queue, in milliseconds. 0 means that the request does not wait.
       minimum: 0
       maximum: 600000
     LockDelay:
       type: integer
       description: >-
-        For so many milliseconds after the grant expired or was revoked nobody gets the lease. For resources that cannot compare tokens. Does not count after a release.
+        How long nobody may acquire the lease after the grant has expired or has been revoked, in milliseconds. The
+        delay protects resources that cannot compare fencing tokens. It does not apply after a release.
       minimum: 0
       maximum: 60000
     Token:
       type: integer
       format: uint64
-      description: A fencing token, the log index of the entry that made the grant. Compare it together with `cluster_id`.
+      description: >-
+        A fencing token, which is the log index of the entry that made the grant. Tokens are comparable only if they
+        have the same `cluster_id`.
       minimum: 1
       maximum: 18446744073709551615
     Index:
@@ -1362,18 +1420,22 @@ components:
       minimum: 0
     Millis:
       type: integer
-      description: Milliseconds.
+      description: A duration in milliseconds.
       minimum: 0
     Time:
       type: string
-      description: A wall-clock time in UTC with milliseconds, for people to read; nothing is decided by it. Empty if it is not known.
+      description: >-
+        A wall-clock time in UTC, with milliseconds. It is only for people to read; no decision depends on it. Empty if
+        the time is unknown.
       pattern: '^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z)?$'
     How:
       enum: [released, expired, reclaimed, revoked]
-      description: How a grant ended; by its holder, by its TTL, by the same holder asking anew, or by an operator.
+      description: >-
+        How a grant ended. Its holder released it, its TTL expired, the same holder reclaimed the lease with a new
+        acquire, or an operator revoked it.
     By:
       type: string
-      description: Of a revoke, the name of the operator's key.
+      description: For a revoke, the name of the operator's API key.
 
     # Requests.
     AcquireRequest:
@@ -1385,18 +1447,21 @@ components:
         holder: {$ref: '#/components/schemas/Holder'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
         wait_ms: {$ref: '#/components/schemas/Wait', default: 0}
-        request_id: {$ref: '#/components/schemas/RequestID', description: 'Absent, the server makes one and returns it.'}
-        value: {$ref: '#/components/schemas/Value', description: 'What the holder publishes, such as its address.', default: ''}
+        request_id: {$ref: '#/components/schemas/RequestID', description: 'If absent, the server generates an ID and returns it.'}
+        value: {$ref: '#/components/schemas/Value', description: 'Data that the holder publishes, such as its address.', default: ''}
         lock_delay_ms: {$ref: '#/components/schemas/LockDelay', default: 0}
         reclaim:
           type: boolean
           default: false
           description: >-
-            If the same holder holds the lease by another request, that grant ends and a new one begins, ahead of the queue. For a process that was restarted under its old name. Without `reclaim_token` it acts like a revoke of whichever grant the holder has when the request arrives.
+            If the same holder already holds the lease through another request, that grant ends and a new grant begins,
+            ahead of all waiters. This is meant for a process that has restarted with the same holder name. Without
+            `reclaim_token`, it acts like a revoke of whichever grant the holder has when the request arrives.
         reclaim_token:
           $ref: '#/components/schemas/Token'
           description: >-
-            Limits `reclaim`, which must be true, to the grant of this token. If that grant is not live, the request is an ordinary acquire.
+            Limits `reclaim`, which must be true, to the grant with this token. If that grant is not live, the request
+            is an ordinary acquire.
     RenewRequest:
       type: object
       additionalProperties: false
@@ -1405,15 +1470,15 @@ components:
         name: {$ref: '#/components/schemas/Name'}
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
-        ttl_ms: {$ref: '#/components/schemas/TTL', description: 'From now on. Absent, it stays as it is.'}
-        value: {$ref: '#/components/schemas/Value', description: 'From now on. Absent, it stays as it is.'}
+        ttl_ms: {$ref: '#/components/schemas/TTL', description: 'The new TTL. If absent, the TTL stays the same.'}
+        value: {$ref: '#/components/schemas/Value', description: 'The new value. If absent, the value stays the same.'}
     RenewManyRequest:
       type: object
       additionalProperties: false
       required: [holder, renewals]
       properties:
         holder: {$ref: '#/components/schemas/Holder'}
-        renewals: {type: array, minItems: 1, maxItems: 512, items: {$ref: '#/components/schemas/Renewal'}, description: No two of the same name.}
+        renewals: {type: array, minItems: 1, maxItems: 512, items: {$ref: '#/components/schemas/Renewal'}, description: The grants to renew. Each lease may appear only once.}
     Renewal:
       type: object
       additionalProperties: false
@@ -1437,7 +1502,8 @@ components:
         calls: {type: array, minItems: 1, maxItems: 256, items: {$ref: '#/components/schemas/BatchCall'}}
     BatchCall:
       type: object
-      description: One call. One that is not as described gets a problem as its result; the others are carried out.
+      description: >-
+        One call in a batch. An invalid call gets a problem as its result, and the other calls are still executed.
       additionalProperties: false
       minProperties: 1
       maxProperties: 1
@@ -1463,7 +1529,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        to: {$ref: '#/components/schemas/NodeID', description: 'Who is to lead. Without it, the first voter that confirms the log.'}
+        to: {$ref: '#/components/schemas/NodeID', description: 'The node that should become the leader. By default, it is the first voter that confirms the log.'}
     WriteRequest:
       type: object
       additionalProperties: false
@@ -1471,10 +1537,10 @@ components:
       properties:
         value: {$ref: '#/components/schemas/Value'}
         token: {$ref: '#/components/schemas/Token'}
-        lease: {$ref: '#/components/schemas/Name', description: 'Of which the token must be the live one. Not without a token.'}
+        lease: {$ref: '#/components/schemas/Name', description: The lease whose live grant must have this token. Requires `token`.}
       dependentRequired: {lease: [token]}
 
-    # Answers.
+    # Responses.
     Grant:
       type: object
       required: [name, holder, token, ttl_ms, remaining_ms, value, request_id, replayed, cluster_id, term, index]
@@ -1483,73 +1549,76 @@ components:
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
-        remaining_ms: {$ref: '#/components/schemas/Millis', description: 'How much of the TTL was left when the answer was made.'}
+        remaining_ms: {$ref: '#/components/schemas/Millis', description: How much of the TTL was left when the response was created.}
         value: {$ref: '#/components/schemas/Value'}
         request_id: {$ref: '#/components/schemas/RequestID'}
-        replayed: {type: boolean, description: 'This request was granted before, and the TTL runs from then.'}
+        replayed: {type: boolean, description: True if an earlier attempt of this request made the grant. The TTL counts from that attempt.}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
-        term: {$ref: '#/components/schemas/Index', description: Of the entry that answered.}
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that answered.}
+        term: {$ref: '#/components/schemas/Index', description: The term of the log entry that produced this response.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the log entry that produced this response.}
     RenewMany:
       type: object
       required: [results, term, index]
       properties:
-        results: {type: array, items: {$ref: '#/components/schemas/RenewResult'}, description: 'One for each renewal, in their order.'}
-        term: {$ref: '#/components/schemas/Index', description: Of the entry that answered.}
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that answered.}
+        results: {type: array, items: {$ref: '#/components/schemas/RenewResult'}, description: 'One result for each renewal, in the order of the request.'}
+        term: {$ref: '#/components/schemas/Index', description: The term of the log entry that produced this response.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the log entry that produced this response.}
     Batch:
       type: object
       required: [results]
       properties:
-        results: {type: array, items: {$ref: '#/components/schemas/BatchResult'}, description: 'One for each call, in their order.'}
+        results: {type: array, items: {$ref: '#/components/schemas/BatchResult'}, description: 'One result for each call, in the order of the request.'}
     BatchResult:
       type: object
-      description: What the call would have been answered alone.
+      description: The response that the call would have received as a separate request.
       properties:
         acquire: {$ref: '#/components/schemas/Grant'}
         renew: {$ref: '#/components/schemas/Grant'}
         release: {$ref: '#/components/schemas/Release'}
-        problem: {$ref: '#/components/schemas/Problem', description: 'Instead. Its `status` is that of the call. After a 307, 503 or 504 send this call again.'}
+        problem: {$ref: '#/components/schemas/Problem', description: 'Present if the call failed. Its `status` is the status of the call. After 307, 503 or 504, retry the call.'}
     RenewResult:
       type: object
-      description: What one renewal came to. One that was refused says why, as the problem of a renew does.
+      description: >-
+        The result of one renewal. A refused renewal has the same details as the problem that `/v1/renew` would return.
       required: [name, token, renewed]
       properties:
         name: {$ref: '#/components/schemas/Name'}
         token: {$ref: '#/components/schemas/Token'}
-        renewed: {type: boolean, description: 'False: stop what the lease protects.'}
+        renewed: {type: boolean, description: 'If false, stop the work that the lease protects.'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
-        remaining_ms: {$ref: '#/components/schemas/Millis', description: 'How much of the TTL was left when the answer was made. Absent if nothing is.'}
-        code: {enum: [not_holder, lease_lost], description: Of a refusal.}
-        detail: {type: string, description: 'Of a refusal, for people.'}
-        how: {$ref: '#/components/schemas/How', description: The grant ended.}
+        remaining_ms: {$ref: '#/components/schemas/Millis', description: How much of the TTL was left when the response was created. Absent if no time was left.}
+        code: {enum: [not_holder, lease_lost], description: 'The error code, if the renewal was refused.'}
+        detail: {type: string, description: 'A message for people, if the renewal was refused.'}
+        how: {$ref: '#/components/schemas/How', description: How the grant ended.}
         by: {$ref: '#/components/schemas/By'}
-        index: {$ref: '#/components/schemas/Index', description: Where the grant ended.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the entry that ended the grant.}
     ClusterID:
       type: string
-      description: Of the cluster that counts these tokens. One that is created anew counts from the beginning, under another id.
+      description: >-
+        The ID of the cluster that issues these tokens. A recreated cluster has another ID, and its tokens start from
+        the beginning.
     Release:
       type: object
       required: [name, token, index, already]
       properties:
         name: {$ref: '#/components/schemas/Name'}
         token: {$ref: '#/components/schemas/Token'}
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that ended the grant.}
-        already: {type: boolean, description: It had been released before.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the entry that ended the grant.}
+        already: {type: boolean, description: True if the grant had already been released.}
     Revoke:
       type: object
       required: [name, token, index, already]
       properties:
         name: {$ref: '#/components/schemas/Name'}
         token: {$ref: '#/components/schemas/Token'}
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that ended the grant.}
-        already: {type: boolean, description: It had been revoked before.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the entry that ended the grant.}
+        already: {type: boolean, description: True if the grant had already been revoked.}
     RemoveNode:
       type: object
       required: [id, index]
       properties:
         id: {$ref: '#/components/schemas/NodeID'}
-        index: {$ref: '#/components/schemas/Index', description: Of the members without it.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the configuration entry that removed the node.}
     Transfer:
       type: object
       required: [leader]
@@ -1560,23 +1629,23 @@ components:
       required: [name, state, renewals, waiters]
       properties:
         name: {$ref: '#/components/schemas/Name'}
-        state: {enum: [free, held, cooling], description: While it is cooling nobody holds it and nobody gets it yet.}
+        state: {enum: [free, held, cooling], description: 'A lease is cooling during its lock delay, when nobody holds it and nobody can acquire it.'}
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
-        lock_delay_ms: {$ref: '#/components/schemas/LockDelay', description: 'Of the grant; while the lease is cooling, the one that runs.'}
-        cooling_since: {$ref: '#/components/schemas/Index', description: Of the entry that began it.}
-        remaining_ms: {$ref: '#/components/schemas/Millis', description: 'Of the TTL; while the lease is cooling, of the lock delay. Only the leader knows it.'}
+        lock_delay_ms: {$ref: '#/components/schemas/LockDelay', description: 'The lock delay of the grant or, while the lease is cooling, the lock delay in progress.'}
+        cooling_since: {$ref: '#/components/schemas/Index', description: The index of the entry that began the lock delay.}
+        remaining_ms: {$ref: '#/components/schemas/Millis', description: 'The time left of the TTL or, while the lease is cooling, of the lock delay. Only the leader reports it.'}
         value: {$ref: '#/components/schemas/Value'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         granted_at: {$ref: '#/components/schemas/Time'}
         renewed_at: {$ref: '#/components/schemas/Time'}
-        renewals: {$ref: '#/components/schemas/Count', description: Of this grant.}
-        waiters: {$ref: '#/components/schemas/Count', description: In the queue.}
+        renewals: {$ref: '#/components/schemas/Count', description: The number of renewals of this grant.}
+        waiters: {$ref: '#/components/schemas/Count', description: The number of requests in the queue.}
         last: {$ref: '#/components/schemas/Last'}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
-        term: {$ref: '#/components/schemas/Index', description: Of the state that was read.}
-        index: {$ref: '#/components/schemas/Index', description: Of the state that was read.}
+        term: {$ref: '#/components/schemas/Index', description: The term of the state that was read.}
+        index: {$ref: '#/components/schemas/Index', description: The log index of the state that was read.}
         stale: {$ref: '#/components/schemas/StaleRead/properties/stale'}
         applied_index: {$ref: '#/components/schemas/StaleRead/properties/applied_index'}
         leader: {$ref: '#/components/schemas/StaleRead/properties/leader'}
@@ -1584,39 +1653,39 @@ components:
       dependentRequired: &staleTogether {stale: [applied_index, leader, last_contact_ms], applied_index: [stale]}
     Last:
       type: object
-      description: How the grant before ended, if that is known.
+      description: How the previous grant ended, if that is known.
       required: [token, holder, how, index, why]
       properties:
         token: {$ref: '#/components/schemas/Token'}
-        holder: {type: string, description: Empty if that is no longer known.}
-        how: {enum: [released, expired, reclaimed, revoked, ''], description: Empty if that is no longer known.}
-        reason: {$ref: '#/components/schemas/Reason', description: Of a revoke.}
+        holder: {type: string, description: The previous holder. Empty if it is no longer known.}
+        how: {enum: [released, expired, reclaimed, revoked, ''], description: How the grant ended. Empty if that is no longer known.}
+        reason: {$ref: '#/components/schemas/Reason', description: "For a revoke, the operator's reason."}
         by: {$ref: '#/components/schemas/By'}
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that ended it.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the entry that ended the grant.}
         at: {$ref: '#/components/schemas/Time'}
-        why: {type: string, description: 'In one sentence, for people.'}
+        why: {type: string, description: A one-sentence explanation for people.}
     StaleRead:
       type: object
-      description: What an answer that may be old says of itself.
+      description: The fields that mark a response as possibly out of date.
       required: [stale, applied_index, leader, last_contact_ms]
       properties:
         stale: {type: boolean, const: true}
-        applied_index: {$ref: '#/components/schemas/Index', description: Up to which this node has applied the log.}
-        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: 'As this node knows it, null if it knows none.'}
-        last_contact_ms: {type: [integer, 'null'], minimum: 0, description: 'How long ago this node heard from the leader, null if never.'}
+        applied_index: {$ref: '#/components/schemas/Index', description: The index up to which this node has applied the log.}
+        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: The leader as this node knows it. Null if no leader is known.}
+        last_contact_ms: {type: [integer, 'null'], minimum: 0, description: How long ago this node last heard from the leader. Null if it never has.}
     Node:
       type: object
       required: [id, address]
       properties:
         id: {type: string}
-        address: {type: string, description: 'HOST:PORT, for clients and nodes alike.'}
+        address: {type: string, description: HOST:PORT. Clients and other nodes use the same address.}
     Leases:
       type: object
       required: [leases, next, index]
       properties:
         leases: {type: array, items: {$ref: '#/components/schemas/Lease'}}
-        next: {type: string, description: 'The `after` of the next page, empty at the end.'}
-        index: {$ref: '#/components/schemas/Index', description: 'Of the state that was read. To follow the leases from here on, give it to the events as `since`.'}
+        next: {type: string, description: The `after` parameter for the next page. Empty on the last page.}
+        index: {$ref: '#/components/schemas/Index', description: 'The log index of the state that was read. To follow later changes, pass it to `/v1/events` as `since`.'}
         stale: {$ref: '#/components/schemas/StaleRead/properties/stale'}
         applied_index: {$ref: '#/components/schemas/StaleRead/properties/applied_index'}
         leader: {$ref: '#/components/schemas/StaleRead/properties/leader'}
@@ -1628,25 +1697,25 @@ components:
       properties:
         name: {$ref: '#/components/schemas/Name'}
         holder: {$ref: '#/components/schemas/Holder'}
-        state: {enum: [granted, queued, ended], description: Granted means that the grant is live.}
-        token: {$ref: '#/components/schemas/Index', description: 'Of its grant, 0 while it is queued.'}
+        state: {enum: [granted, queued, ended], description: '`granted` means that the grant is still live.'}
+        token: {$ref: '#/components/schemas/Index', description: The token of the request's grant. 0 while the request is queued.}
         how: {$ref: '#/components/schemas/How'}
-        reason: {$ref: '#/components/schemas/Reason', description: Of a revoke.}
+        reason: {$ref: '#/components/schemas/Reason', description: "For a revoke, the operator's reason."}
         by: {$ref: '#/components/schemas/By'}
-        index: {$ref: '#/components/schemas/Index', description: 'Of the entry that granted, queued or ended it.'}
+        index: {$ref: '#/components/schemas/Index', description: 'The index of the entry that granted, queued or ended the request.'}
     Write:
       type: object
       required: [name, value, index, token, lease, fenced, verdict, highest_token, accepted, refused, cluster_id, term]
       properties:
         name: {$ref: '#/components/schemas/Name'}
         value: {$ref: '#/components/schemas/Value'}
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that wrote it.}
-        token: {$ref: '#/components/schemas/Index', description: '0 if it had none.'}
+        index: {$ref: '#/components/schemas/Index', description: The index of the write's log entry.}
+        token: {$ref: '#/components/schemas/Index', description: The token of the write. 0 if it had no token.}
         lease: {$ref: '#/components/schemas/NameOrNone'}
-        fenced: {type: boolean, description: It came with a token.}
+        fenced: {type: boolean, description: True if the write had a token.}
         verdict: {enum: [accepted]}
         highest_token: {$ref: '#/components/schemas/Register/properties/highest_token'}
-        accepted: {$ref: '#/components/schemas/Count', description: 'Writes so far, this one among them.'}
+        accepted: {$ref: '#/components/schemas/Count', description: 'The number of accepted writes, including this write.'}
         refused: {$ref: '#/components/schemas/Count'}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
         term: {$ref: '#/components/schemas/Index'}
@@ -1656,13 +1725,13 @@ components:
       properties:
         name: {$ref: '#/components/schemas/Name'}
         value: {$ref: '#/components/schemas/Value'}
-        highest_token: {$ref: '#/components/schemas/Index', description: 'That came with an accepted write, 0 if none had one.'}
-        accepted: {$ref: '#/components/schemas/Count', description: Writes so far.}
-        refused: {$ref: '#/components/schemas/Count', description: Writes so far.}
-        writes: {type: array, maxItems: 16, items: {$ref: '#/components/schemas/RegisterWrite'}, description: 'The latest, oldest first.'}
+        highest_token: {$ref: '#/components/schemas/Index', description: The highest token of an accepted write. 0 if no accepted write had a token.}
+        accepted: {$ref: '#/components/schemas/Count', description: The number of accepted writes.}
+        refused: {$ref: '#/components/schemas/Count', description: The number of refused writes.}
+        writes: {type: array, maxItems: 16, items: {$ref: '#/components/schemas/RegisterWrite'}, description: 'The most recent writes, oldest first.'}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
-        term: {$ref: '#/components/schemas/Index', description: Of the state that was read.}
-        index: {$ref: '#/components/schemas/Index', description: Of the state that was read.}
+        term: {$ref: '#/components/schemas/Index', description: The term of the state that was read.}
+        index: {$ref: '#/components/schemas/Index', description: The log index of the state that was read.}
         stale: {$ref: '#/components/schemas/StaleRead/properties/stale'}
         applied_index: {$ref: '#/components/schemas/StaleRead/properties/applied_index'}
         leader: {$ref: '#/components/schemas/StaleRead/properties/leader'}
@@ -1672,66 +1741,68 @@ components:
       type: object
       required: [index, token, lease, verdict, at]
       properties:
-        index: {$ref: '#/components/schemas/Index', description: Of its entry.}
-        token: {$ref: '#/components/schemas/Index', description: 0 if it had none.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the write's log entry.}
+        token: {$ref: '#/components/schemas/Index', description: The token of the write. 0 if it had no token.}
         lease: {$ref: '#/components/schemas/NameOrNone'}
         verdict: {enum: [accepted, stale_token, not_live]}
         at: {$ref: '#/components/schemas/Time'}
     Event:
       type: object
-      description: One thing that an entry of the log did. Which fields are there depends on `kind`.
+      description: One effect of a log entry. Which fields are present depends on `kind`.
       required: [index, term, at, kind, why]
       properties:
-        index: {$ref: '#/components/schemas/Index', description: Of the entry; the `id` of the server-sent event.}
+        index: {$ref: '#/components/schemas/Index', description: 'The index of the log entry, which is also the `id` of the server-sent event.'}
         term: {$ref: '#/components/schemas/Index'}
         at: {$ref: '#/components/schemas/Time'}
         kind:
           enum: [leader, granted, renewed, released, expired, reclaimed, revoked, queued, abandoned, cooling, reopened, written, refused]
-          description: Also the `event` of the server-sent event.
-        name: {$ref: '#/components/schemas/Name', description: Of a lease.}
-        register: {$ref: '#/components/schemas/Name', description: Of a register.}
-        node: {type: string, description: The id of the new leader.}
+          description: The kind of event, which is also the `event` field of the server-sent event.
+        name: {$ref: '#/components/schemas/Name', description: The name of the lease.}
+        register: {$ref: '#/components/schemas/Name', description: The name of the register.}
+        node: {type: string, description: The ID of the new leader.}
         holder: {$ref: '#/components/schemas/Holder'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         token: {$ref: '#/components/schemas/Token'}
-        place: {$ref: '#/components/schemas/Index', description: 'Of a waiter in the queue, the index of the entry that queued it.'}
-        reason: {type: string, description: 'Of a revoke, or why a place was given up.'}
+        place: {$ref: '#/components/schemas/Index', description: Identifies a waiter's queue position by the index of the entry that queued the waiter.}
+        reason: {type: string, description: 'Why a grant was revoked, or why a waiter left the queue.'}
         by: {$ref: '#/components/schemas/By'}
-        lock_delay_ms: {$ref: '#/components/schemas/LockDelay', description: For how long the lease now stays closed.}
+        lock_delay_ms: {$ref: '#/components/schemas/LockDelay', description: The lock delay that begins with this event.}
         cause:
           enum: [held, cooling, not_holder, lease_lost, request_ended, stale_token, renewed, old_term, not_cooling, not_queued]
           description: >-
-            Of a refusal: the code that its client was given. The last four are of what a leader proposes by itself, when the state has overtaken it.
-        why: {type: string, description: 'In one sentence, for people.'}
+            For a refusal, the error code that the client received. The last four codes apply to commands that the
+            leader proposed on its own and that were out of date when they were applied.
+        why: {type: string, description: A one-sentence explanation for people.}
         more:
           type: boolean
           description: >-
-            The entry did more, and the next event has the same index. Who is cut off after such an event resumes from the index before it.
+            True if the same entry has further events, which have the same index. A client that is disconnected after
+            such an event must resume from the preceding index.
     Heartbeat:
       type: object
       required: [index, since, term, leader, node]
       properties:
-        index: {$ref: '#/components/schemas/Index', description: Of the entry that the node has applied last.}
-        since: {$ref: '#/components/schemas/Index', description: Where to resume after this. Behind `index` while the reader catches up.}
+        index: {$ref: '#/components/schemas/Index', description: The index of the last entry that the node has applied.}
+        since: {$ref: '#/components/schemas/Index', description: The index to resume from after this heartbeat. It is less than `index` while the client catches up.}
         term: {$ref: '#/components/schemas/Index'}
-        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while the node knows none.}
-        node: {type: string, description: That sends this.}
-        cluster_id: {type: string, description: Another one after a cluster was created anew; then read everything afresh. Absent until the node has a cluster.}
+        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while no leader is known.}
+        node: {type: string, description: The ID of the node that sends the heartbeat.}
+        cluster_id: {type: string, description: Changes when the cluster is recreated; the client must then read all state again. Absent until the node has a cluster.}
     LogLevelRequest:
       type: object
       additionalProperties: false
       required: [level, for_ms]
       properties:
         level: {enum: [trace, debug, info, warn, error]}
-        for_ms: {type: integer, minimum: 1000, maximum: 86400000, description: After which the usual level comes back.}
+        for_ms: {type: integer, minimum: 1000, maximum: 86400000, description: How long the level applies before the normal level returns.}
     LogLevel:
       type: object
       required: [node, level, for_ms, then]
       properties:
-        node: {type: string, description: The id of the node.}
+        node: {type: string, description: The ID of the node.}
         level: {$ref: '#/components/schemas/LogLevelRequest/properties/level'}
         for_ms: {$ref: '#/components/schemas/LogLevelRequest/properties/for_ms'}
-        then: {$ref: '#/components/schemas/LogLevelRequest/properties/level', description: The usual level.}
+        then: {$ref: '#/components/schemas/LogLevelRequest/properties/level', description: 'The normal level, which returns afterwards.'}
     FaultRequest:
       type: object
       additionalProperties: false
@@ -1740,21 +1811,23 @@ components:
       properties:
         fault:
           enum: [cut, jam, delay, loss, drop_reply, slow_fsync, disk_full, clock_rate, clock_stall, wall_shift, late_expiry, late_proposal]
-          description: What goes wrong.
-        duration_ms: {type: integer, minimum: 1, maximum: 600000, description: After which it heals by itself.}
+          description: The kind of fault.
+        duration_ms: {type: integer, minimum: 1, maximum: 600000, description: How long the fault lasts before it ends automatically.}
         peers:
           type: array
           items: {type: string, pattern: '^[A-Za-z0-9._-]+$', minLength: 1, maxLength: 64}
           minItems: 1
           maxItems: 16
           uniqueItems: true
-          description: Of links. The ids of the nodes at the other end, or `clients` for all who speak HTTP. Absent, all other nodes.
-        direction: {enum: [out, in, both], description: 'Of links: what this node sends, what it receives, or both, the default.'}
+          description: >-
+            For a network fault, the IDs of the nodes at the other end of the link, or `clients` for all HTTP clients.
+            The default is all other nodes.
+        direction: {enum: [out, in, both], description: 'For a network fault, whether it affects what this node sends, what it receives, or both. The default is both.'}
         delay_ms: {type: integer, minimum: 1, maximum: 60000}
-        jitter_ms: {type: integer, minimum: 1, maximum: 60000, description: 'Up to so much more, at random.'}
-        percent: {type: integer, minimum: 1, maximum: 200, description: 'Of packets that are lost, 1 to 100, or of true time, 50 to 200.'}
-        count: {type: integer, minimum: 1, maximum: 1000, description: Of answers that are dropped.}
-        path: {type: string, minLength: 1, maxLength: 255, pattern: '^/[!-~]*$', description: 'Of the requests whose answers are dropped. Absent, any that writes.'}
+        jitter_ms: {type: integer, minimum: 1, maximum: 60000, description: The maximum random delay that is added to `delay_ms`.}
+        percent: {type: integer, minimum: 1, maximum: 200, description: 'For `loss`, the percentage of lost packets, from 1 to 100. For `clock_rate`, the speed of the clock as a percentage of real time, from 50 to 200.'}
+        count: {type: integer, minimum: 1, maximum: 1000, description: The number of responses to drop.}
+        path: {type: string, minLength: 1, maxLength: 255, pattern: '^/[!-~]*$', description: 'The path of the requests whose responses are dropped. By default, the fault applies to all writes.'}
         shift_ms: {type: integer, minimum: -86400000, maximum: 86400000, not: {const: 0}, description: How far the wall clock is ahead.}
       oneOf:
         - {properties: {fault: {const: cut}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
@@ -1774,7 +1847,7 @@ components:
       required: [id, remaining_ms, fault, duration_ms]
       properties:
         id: {type: string}
-        remaining_ms: {$ref: '#/components/schemas/Millis', description: Until it heals by itself.}
+        remaining_ms: {$ref: '#/components/schemas/Millis', description: The time until the fault ends automatically.}
         fault: {$ref: '#/components/schemas/FaultRequest/properties/fault'}
         duration_ms: {$ref: '#/components/schemas/FaultRequest/properties/duration_ms'}
         peers: {$ref: '#/components/schemas/FaultRequest/properties/peers'}
@@ -1789,9 +1862,9 @@ components:
       type: object
       required: [node, faults]
       properties:
-        node: {type: string, description: The id of the node whose faults they are.}
+        node: {type: string, description: The ID of the node that has the faults.}
         faults: {type: array, items: {$ref: '#/components/schemas/Fault'}}
-        held_back: {type: integer, minimum: 1, description: "How many messages, of nodes and of clients, faults of links have held back since the node started. Absent while there are none."}
+        held_back: {type: integer, minimum: 1, description: 'The number of messages, of both nodes and clients, that network faults have held back since the node started. Absent if it is 0.'}
     Status:
       type: object
       required:
@@ -1819,26 +1892,26 @@ components:
         address: {type: string}
         role: {enum: [starting, follower, candidate, leader, stopped], description: A node is starting until it has formed or joined a cluster.}
         term: {$ref: '#/components/schemas/Index'}
-        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while none is known.}
+        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while no leader is known.}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
-        life_id: {type: string, description: 'Shared by all nodes of a cluster. A restore keeps `cluster_id` and starts a new life. Absent until the node has a cluster.'}
-        last_index: {$ref: '#/components/schemas/Index', description: Of its log.}
-        commit_index: {$ref: '#/components/schemas/Index', description: Up to which it knows the log to be safe.}
-        applied_index: {$ref: '#/components/schemas/Index', description: Up to which it has applied the log.}
-        snapshot_index: {$ref: '#/components/schemas/Index', description: 'Of its latest snapshot, 0 if it has none.'}
-        state_hash: {type: string, pattern: '^[0-9a-f]{16}$', description: Of the state at `applied_index`. Nodes that have applied the same have the same.}
+        life_id: {type: string, description: Identifies the history of the cluster since it was formed or last restored. It is the same on all nodes. A restore keeps `cluster_id` and changes `life_id`. Absent until the node has a cluster.}
+        last_index: {$ref: '#/components/schemas/Index', description: The index of the last entry in the node's log.}
+        commit_index: {$ref: '#/components/schemas/Index', description: The highest index that the node knows to be committed.}
+        applied_index: {$ref: '#/components/schemas/Index', description: The index up to which the node has applied the log.}
+        snapshot_index: {$ref: '#/components/schemas/Index', description: The index of the node's latest snapshot. 0 if it has no snapshot.}
+        state_hash: {type: string, pattern: '^[0-9a-f]{16}$', description: A hash of the state at `applied_index`. Nodes with the same `applied_index` have the same hash.}
         last_contact_ms: {$ref: '#/components/schemas/StaleRead/properties/last_contact_ms'}
         peers: {type: array, items: {$ref: '#/components/schemas/PeerStatus'}}
-        leases: {$ref: '#/components/schemas/Count', description: That are not free.}
-        waiters: {$ref: '#/components/schemas/Count', description: In all queues.}
+        leases: {$ref: '#/components/schemas/Count', description: The number of leases that are not free.}
+        waiters: {$ref: '#/components/schemas/Count', description: The number of waiters in all queues.}
         registers: {$ref: '#/components/schemas/Count'}
         version: {type: string}
         uptime_ms: {$ref: '#/components/schemas/Millis'}
-        lab: {type: boolean, description: It was started for experiments with faults.}
-        faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'Of a lab, those that are on.'}
-        waiting: {type: string, description: 'What a node that is starting waits for, in one sentence.'}
-        keys: {type: string, description: 'The first 8 hexadecimal digits of the SHA-256 of its file of keys, which should be the same on every node.'}
-        warning: {type: string, description: 'Who can reach this node and should not, in one sentence.'}
+        lab: {type: boolean, description: 'True if the node was started with `--lab`, which enables fault injection.'}
+        faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'The active faults, in lab mode.'}
+        waiting: {type: string, description: One sentence that says what a starting node is waiting for.}
+        keys: {type: string, description: "The first 8 hexadecimal digits of the SHA-256 hash of the node's key file, which should be the same on every node."}
+        warning: {type: string, description: One sentence that warns that the node is reachable from the network without sufficient protection.}
     PeerStatus:
       type: object
       required: [id, address, reachable, last_heard_ms]
@@ -1846,66 +1919,66 @@ components:
         id: {$ref: '#/components/schemas/Node/properties/id'}
         address: {$ref: '#/components/schemas/Node/properties/address'}
         reachable: {type: boolean}
-        last_heard_ms: {type: [integer, 'null'], minimum: 0, description: 'How long ago it answered, null if never.'}
+        last_heard_ms: {type: [integer, 'null'], minimum: 0, description: How long ago the peer last responded. Null if it never has.}
     Cluster:
       type: object
       required: [cluster_id, leader, voters, majority, members]
       properties:
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
-        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while none is known.}
+        leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while no leader is known.}
         voters: {$ref: '#/components/schemas/Count'}
-        majority: {$ref: '#/components/schemas/Count', description: 'So many voters have to answer, or nothing is granted.'}
+        majority: {$ref: '#/components/schemas/Count', description: 'The number of voters that form a quorum. If fewer voters respond, no lease can be granted.'}
         members: {type: array, items: {$ref: '#/components/schemas/Member'}}
     Member:
       type: object
-      description: An entry of the log has the first three fields only.
+      description: A member of the cluster. In a log entry, only the first three fields are present.
       required: [id, address, suffrage]
       properties:
         id: {$ref: '#/components/schemas/Node/properties/id'}
         address: {$ref: '#/components/schemas/Node/properties/address'}
-        suffrage: {enum: [voter, nonvoter], description: Voters make up majorities.}
-        reachable: {type: boolean, description: It answered the node that was asked just now.}
-        last_heard_ms: {$ref: '#/components/schemas/Millis', description: 'How long ago it answered. Absent if never.'}
-        behind: {$ref: '#/components/schemas/Index', description: 'How many committed entries it lacks. Only the leader knows, of those that answer.'}
-        waiting: {type: string, description: Why it is no voter. Only the leader knows.}
+        suffrage: {enum: [voter, nonvoter], description: Only voters count toward a quorum.}
+        reachable: {type: boolean, description: True if the member has recently responded to this node.}
+        last_heard_ms: {$ref: '#/components/schemas/Millis', description: How long ago the member last responded. Absent if it never has.}
+        behind: {$ref: '#/components/schemas/Index', description: 'The number of committed entries that the member lacks. Only the leader reports it, and only for members that respond.'}
+        waiting: {type: string, description: Why the member is not a voter yet. Only the leader reports it.}
     Log:
       type: object
       required: [first, last, entries]
       properties:
-        first: {$ref: '#/components/schemas/Index', description: 'The first entry that the node has, 0 if none.'}
-        last: {$ref: '#/components/schemas/Index', description: 'The last entry that the node has, 0 if none.'}
+        first: {$ref: '#/components/schemas/Index', description: The index of the node's first entry. 0 if the log is empty.}
+        last: {$ref: '#/components/schemas/Index', description: The index of the node's last entry. 0 if the log is empty.}
         entries: {type: array, items: {$ref: '#/components/schemas/LogEntry'}}
     LogEntry:
       type: object
-      description: Which fields are there depends on `kind`.
+      description: A decoded log entry. Which fields are present depends on `kind`.
       required: [index, term, at, kind]
       properties:
         index: {$ref: '#/components/schemas/Index'}
         term: {$ref: '#/components/schemas/Index'}
-        at: {$ref: '#/components/schemas/Time', description: 'When the leader appended it. Empty for the first configuration.'}
+        at: {$ref: '#/components/schemas/Time', description: When the leader appended the entry. Empty for the first configuration.}
         kind:
           enum: [lead, acquire, renew, renew-many, release, expire, reopen, abandon, revoke, write, noop, barrier, configuration]
-          description: The command, or an entry of Raft's own.
+          description: The kind of command, or the type of one of Raft's own entries.
         name: {$ref: '#/components/schemas/Name'}
         holder: {$ref: '#/components/schemas/Holder'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         token: {$ref: '#/components/schemas/Token'}
-        renewal: {$ref: '#/components/schemas/Index', description: 'Of an expire, the renewal whose deadline has passed.'}
-        of_term: {$ref: '#/components/schemas/Index', description: 'Of an expire, the term whose clock ran out.'}
+        renewal: {$ref: '#/components/schemas/Index', description: 'For `expire`, the renewal whose deadline has passed.'}
+        of_term: {$ref: '#/components/schemas/Index', description: 'For `expire`, the term of the leader that proposed the expiry.'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
         wait_ms: {$ref: '#/components/schemas/Wait'}
         lock_delay_ms: {$ref: '#/components/schemas/LockDelay'}
         value: {$ref: '#/components/schemas/Value'}
         reclaim: {type: boolean}
-        renewals: {type: array, items: {$ref: '#/components/schemas/Renewal'}, description: Of a renew-many.}
-        place: {$ref: '#/components/schemas/Index', description: 'Of an abandon, the index of the entry that queued it.'}
-        reason: {type: string, description: Of an abandon or a revoke.}
+        renewals: {type: array, items: {$ref: '#/components/schemas/Renewal'}, description: 'For `renew-many`, the grants to renew.'}
+        place: {$ref: '#/components/schemas/Index', description: 'For `abandon`, the index of the entry that queued the waiter.'}
+        reason: {type: string, description: 'For `abandon` and `revoke`, the reason.'}
         by: {$ref: '#/components/schemas/By'}
-        register: {$ref: '#/components/schemas/Name', description: Of a write.}
-        lease: {$ref: '#/components/schemas/Name', description: Of a write.}
-        node: {$ref: '#/components/schemas/Node', description: Of a lead.}
-        cluster_id: {$ref: '#/components/schemas/ClusterID', description: Of a lead.}
-        members: {type: array, items: {$ref: '#/components/schemas/Member'}, description: Of a configuration.}
+        register: {$ref: '#/components/schemas/Name', description: 'For `write`, the name of the register.'}
+        lease: {$ref: '#/components/schemas/Name', description: 'For `write`, the lease that the write names.'}
+        node: {$ref: '#/components/schemas/Node', description: 'For `lead`, the new leader.'}
+        cluster_id: {$ref: '#/components/schemas/ClusterID', description: 'For `lead`, the cluster ID.'}
+        members: {type: array, items: {$ref: '#/components/schemas/Member'}, description: 'For `configuration`, the members.'}
     Version:
       type: object
       required: [version, go]
@@ -1925,59 +1998,59 @@ components:
         ready: {type: boolean, const: true}
     Problem:
       type: object
-      description: Every error (RFC 9457).
+      description: The body of every error response (RFC 9457).
       required: [type, title, status, code, detail]
       properties:
         type: {type: string, const: 'about:blank'}
         title: {type: string}
-        status: {type: integer, description: That of the answer.}
+        status: {type: integer, description: The HTTP status of the response.}
         code: {$ref: '#/components/schemas/Code'}
-        detail: {type: string, description: 'Why, in terms of the log, and what to do. For people.'}
-        field: {type: string, description: 'The field or parameter that is wrong; `body`, `query`, `path` or `scheme` if it is none of them.'}
-        lease: {$ref: '#/components/schemas/Lease', description: As it stands now.}
+        detail: {type: string, description: 'A message for people that says what happened, in terms of the log, and what to do next.'}
+        field: {type: string, description: 'The invalid field or parameter. If the error is not about a single field or parameter, this is `body`, `query`, `path` or `scheme`.'}
+        lease: {$ref: '#/components/schemas/Lease', description: The current state of the lease.}
         leader: {$ref: '#/components/schemas/Node'}
-        retry_after_ms: {$ref: '#/components/schemas/Millis', description: When it is worth asking again.}
-        request_id: {$ref: '#/components/schemas/RequestID', description: Of the acquire that was answered.}
-        how: {$ref: '#/components/schemas/How', description: The grant ended.}
+        retry_after_ms: {$ref: '#/components/schemas/Millis', description: How long to wait before a retry.}
+        request_id: {$ref: '#/components/schemas/RequestID', description: The request ID of the acquire.}
+        how: {$ref: '#/components/schemas/How', description: How the grant ended.}
         by: {$ref: '#/components/schemas/By'}
-        index: {$ref: '#/components/schemas/Index', description: 'Where the grant ended; of `compacted`, after which events are kept.'}
-        token: {$ref: '#/components/schemas/Token', description: Of the grant that ended.}
-        highest_token: {$ref: '#/components/schemas/Token', description: That the register has seen.}
+        index: {$ref: '#/components/schemas/Index', description: 'The index of the entry that ended the grant. For `compacted`, the index after which events are kept. For `renewed`, the index of the latest renewal.'}
+        token: {$ref: '#/components/schemas/Token', description: The token of the grant that ended.}
+        highest_token: {$ref: '#/components/schemas/Token', description: The highest token that the register has accepted.}
     Compacted:
       $ref: '#/components/schemas/Problem'
       required: [index]
       properties: {status: {const: 410}, code: {enum: [compacted]}}
     Code:
       type: string
-      description: What went wrong, for programs.
+      description: The error code, which programs should use to tell errors apart.
       oneOf:
-        - {const: not_leader, description: Another node leads. Send the request there.}
-        - {const: invalid_argument, description: Mend the field.}
-        - {const: tls_required, description: The nodes speak TLS. Ask by https.}
-        - {const: unauthenticated, description: Send a key that the node knows.}
-        - {const: forbidden, description: 'The key may not do that, or a page of another origin asked.'}
-        - {const: not_found, description: 'There is no such path, or no member with that id.'}
-        - {const: method_not_allowed, description: The path has other methods.}
-        - {const: request_timeout, description: The body took too long. Send it again.}
-        - {const: held, description: Somebody holds the lease. Ask again later or wait.}
-        - {const: cooling, description: A lock delay runs. Ask again later or wait.}
-        - {const: wait_timeout, description: 'The wait is over, the place given up. Ask again.'}
-        - {const: unsafe_change, description: The change of members could stop the cluster. Do what the detail says.}
-        - {const: not_holder, description: The token is of another holder.}
-        - {const: lease_lost, description: The grant is over. Stop what it protected.}
-        - {const: request_ended, description: The grant of this request is over. Acquire with a new request_id.}
-        - {const: compacted, description: The events are gone. List the leases and resume from there.}
-        - {const: stale_token, description: The register refuses the token. Stop.}
-        - {const: renewed, description: A later renew has been applied. Send this one again only if it is still wanted.}
-        - {const: body_too_large, description: Send less.}
-        - {const: other_cluster, description: The node is of another cluster than the request. Ask one of that cluster.}
-        - {const: too_many_leases, description: The server is full. Ask again later.}
-        - {const: too_many_waiters, description: The queue is full. Ask again later.}
-        - {const: too_many_registers, description: Write to a register that exists.}
+        - {const: not_leader, description: Another node is the leader. Send the request to that node.}
+        - {const: invalid_argument, description: A field is invalid. Correct it.}
+        - {const: tls_required, description: The node requires TLS. Use https.}
+        - {const: unauthenticated, description: Send an API key that the node knows.}
+        - {const: forbidden, description: 'The API key does not allow the request, or the request came from a web page of another origin.'}
+        - {const: not_found, description: 'The path does not exist, or no member has this node ID.'}
+        - {const: method_not_allowed, description: The path does not support this method.}
+        - {const: request_timeout, description: The body took too long to arrive. Retry the request.}
+        - {const: held, description: The lease is held. Retry later or wait in the queue.}
+        - {const: cooling, description: The lease is in a lock delay. Retry later or wait in the queue.}
+        - {const: wait_timeout, description: The wait time has passed and the request has left the queue. Retry the request.}
+        - {const: unsafe_change, description: The membership change could stop the cluster. Follow the advice in the detail.}
+        - {const: not_holder, description: The token belongs to another holder.}
+        - {const: lease_lost, description: The grant has ended. Stop the work that the lease protected.}
+        - {const: request_ended, description: The grant of this request has ended. Acquire with a new request_id.}
+        - {const: compacted, description: The events are no longer kept. List the leases and resume from the index of the list.}
+        - {const: stale_token, description: The register refuses the token. Stop writing.}
+        - {const: renewed, description: A later renewal has been applied. Retry only if this renewal is still needed.}
+        - {const: body_too_large, description: The body exceeds the size limit. Send a smaller body.}
+        - {const: other_cluster, description: The node belongs to another cluster. Send the request to a node of the intended cluster.}
+        - {const: too_many_leases, description: The server has reached its limit of leases. Retry later.}
+        - {const: too_many_waiters, description: The queue is full. Retry later.}
+        - {const: too_many_registers, description: The server has reached its limit of registers. Write to an existing register.}
         - {const: quota_exceeded, description: The request would grow the state beyond its quota. Retry later.}
-        - {const: internal, description: A bug or a failing disk. The log of the node says more.}
-        - {const: no_leader, description: 'An election is under way, or the redirect led to a node that does not lead. Ask again.'}
-        - {const: no_quorum, description: This node reaches no majority. Ask another.}
-        - {const: transferring, description: Leadership is being handed over. Ask again.}
-        - {const: not_ready, description: Send clients to another node.}
-        - {const: outcome_unknown, description: It may have happened. Repeat it with the same request_id.}
+        - {const: internal, description: The request failed because of a bug or a failing disk. The node's log has the details.}
+        - {const: no_leader, description: 'An election is in progress, or a redirect led to a node that is not the leader. Retry the request.'}
+        - {const: no_quorum, description: This node cannot reach a quorum. Retry on another node.}
+        - {const: transferring, description: Leadership is being transferred. Retry the request.}
+        - {const: not_ready, description: The node is not ready. Send clients to another node.}
+        - {const: outcome_unknown, description: The request may or may not be applied. Retry with the same request_id.}
