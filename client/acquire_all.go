@@ -10,16 +10,16 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Leases that are needed together, as those of [Client.AcquireAll]. Any others can be put
-// into one, too.
+// Leases is a set of leases that are needed together. [Client.AcquireAll] returns such a set, and a
+// program can also build its own.
 type Leases []*Lease
 
-// AcquireAll gets a lease for each of the names, in their order, or none. The options are
-// those of each, and a Wait is for all of them together.
+// AcquireAll acquires either all the named leases or none. The result is in the order of names. The
+// options apply to each lease, except that Wait limits the total wait.
 //
-// They are acquired in the alphabetical order of their names, so that callers which need
-// some of the same cannot wait for each other for ever. Errors are those of
-// [Client.Acquire], also if one is lost while others are waited for.
+// The leases are acquired in alphabetical order, so callers with overlapping sets cannot deadlock.
+// AcquireAll returns the same errors as [Client.Acquire]. It also fails if one lease is lost while
+// it waits for another.
 func (c *Client) AcquireAll(ctx context.Context, names []string, o AcquireOptions) (Leases, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
@@ -50,9 +50,9 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, o AcquireOption
 	return all, nil
 }
 
-// Context ends as soon as one of the leases is lost or released, with what its Err then
-// says as the cause. It has the values of the first one's. Get it once for all the work: each
-// takes up memory until the leases are over.
+// Context returns a context that ends as soon as any of the leases is lost or released. Its cause
+// is the Err of that lease, and its values come from the context of the first lease. Call Context
+// once for all the work, because each context uses memory until the leases have ended.
 func (all Leases) Context() context.Context {
 	if len(all) == 0 {
 		return context.Background()
@@ -64,7 +64,7 @@ func (all Leases) Context() context.Context {
 	return leasesContext{ctx, all, cancel}
 }
 
-// leasesContext looks at the clock when it is asked, as [leaseContext] does.
+// leasesContext checks the deadlines of its leases whenever Err is called, like [leaseContext].
 type leasesContext struct {
 	context.Context
 	leases Leases
@@ -78,7 +78,7 @@ func (c leasesContext) Err() error {
 	return c.Context.Err()
 }
 
-// err is that of the first lease that is over, nil if none is.
+// err returns the error of the first lease that has ended, or nil if none has.
 func (all Leases) err() (err error) {
 	for _, l := range all {
 		err = cmp.Or(err, l.Err())
@@ -106,5 +106,5 @@ func (all Leases) Release() error {
 	return errors.Join(errs...)
 }
 
-// releasers is how many releases are in flight at a time: enough to fill two shared requests.
+// maxConcurrentReleases is how many releases are in flight at a time: enough to fill two batches.
 const maxConcurrentReleases = 2 * wire.MaxCalls

@@ -14,13 +14,13 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Status reads one server's view of itself. The call is made once, and only to
-// this server.
+// Status returns one server's view of itself. The request goes only to that server and is not
+// retried.
 func (api *API) Status(ctx context.Context, server string) (wire.Status, error) {
 	return callServer[wire.Status](ctx, api, server, get("/v1/status", nil))
 }
 
-// Cluster reads the members of the cluster, as some server knows them.
+// Cluster returns the members of the cluster, as known to whichever server responds.
 func (api *API) Cluster(ctx context.Context) (wire.Cluster, error) {
 	return call[wire.Cluster](ctx, api, clusterRequest())
 }
@@ -31,8 +31,8 @@ func clusterRequest() request {
 	return r
 }
 
-// Log reads a part of the Raft log of one server, from an index on, with at most
-// limit entries; 0 leaves either to the server. An empty server means any.
+// Log returns at most limit entries of one server's Raft log, starting at index from. If from or
+// limit is 0, the server chooses it. If server is empty, any server may respond.
 func (api *API) Log(ctx context.Context, server string, from uint64, limit int) (wire.Log, error) {
 	query := url.Values{}
 	if from != 0 {
@@ -46,22 +46,22 @@ func (api *API) Log(ctx context.Context, server string, from uint64, limit int) 
 	return callServerOrAny[wire.Log](ctx, api, server, r)
 }
 
-// Version reads the version that one server runs. An empty server means any.
+// Version returns the version that one server runs. If server is empty, any server may respond.
 func (api *API) Version(ctx context.Context, server string) (wire.Version, error) {
 	r := get("/version", nil)
 	r.matches = matchJSON(func(v wire.Version) bool { return v.Version != "" })
 	return callServerOrAny[wire.Version](ctx, api, server, r)
 }
 
-// membersTimeout is how long each node has to say who leads. One that is frozen would hold up
-// the answer, and may still take itself for the leader.
+// membersTimeout is how long Members waits for each node. A frozen node would otherwise delay the
+// result, and may wrongly believe that it is still the leader.
 const membersTimeout = time.Second
 
-// Members reads the members of the cluster as the leader sees them; while there is none, as
-// some other server does.
+// Members returns the members of the cluster as the leader sees them. While there is no leader, it
+// returns the view of another server.
 func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
 	api.awaitGiven(ctx)
-	var mu sync.Mutex // guards what follows
+	var mu sync.Mutex // guards latest and source
 	var latest wire.Status
 	var source string // the server that sent latest
 	statusCtx, cancel := context.WithTimeout(ctx, membersTimeout)
@@ -74,7 +74,7 @@ func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
 			latest, source = s, server
 		}
 	})
-	var best []string // the leader, then the server that knows the most
+	var best []string // the leader, then the server with the newest status
 	if latest.Leader != nil {
 		if latest.Role != "leader" {
 			best = append(best, baseURL(api.servers.scheme, latest.Leader.Address))
@@ -89,9 +89,9 @@ func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
 	return api.Cluster(ctx)
 }
 
-// RemoveNode takes a member out of the cluster, for good. It is refused if that could stop
-// the cluster. After [ErrUnknown] look at the members before you ask again: a node that joins
-// in its place may have the same id.
+// RemoveNode permanently removes a member from the cluster. The server refuses if the removal could
+// stop the cluster. After [ErrUnknown], check the members before you retry, because a replacement
+// node may have joined with the same node ID.
 func (api *API) RemoveNode(ctx context.Context, id string) (wire.RemoveNode, error) {
 	r, err := post("/v1/remove-node", wire.RemoveNodeRequest{ID: id}, id)
 	if err != nil {
@@ -109,14 +109,14 @@ func (api *API) Transfer(ctx context.Context, to string) (wire.Transfer, error) 
 	if err != nil {
 		return wire.Transfer{}, err
 	}
-	r.notIdempotent = to == "" // twice would be one node further
+	r.notIdempotent = to == "" // a second transfer would move the leadership again
 	r.matches = matchJSON(func(done wire.Transfer) bool { return done.Leader.ID != "" })
 	return call[wire.Transfer](ctx, api, r)
 }
 
-// Snapshot opens a backup of the state of the cluster, as the command "snapshot save" writes
-// it into a file. The caller reads it to its end and closes it. It may break off, with an
-// error, if its server ends.
+// Snapshot opens a backup of the cluster's state, in the format that the command "snapshot save"
+// writes to a file. The caller must read it to the end and close it. A read fails if the server
+// stops before the backup is complete.
 func (api *API) Snapshot(ctx context.Context, consistency Consistency) (io.ReadCloser, error) {
 	r := get("/v1/snapshot", consistency.query())
 	r.leaderOnly = consistency.leaderOnly()
@@ -125,7 +125,7 @@ func (api *API) Snapshot(ctx context.Context, consistency Consistency) (io.ReadC
 	return a.stream, err
 }
 
-// SetLogLevel lets one server log more, or less, for a while. It is called once.
+// SetLogLevel temporarily changes the log level of one server. The request is not retried.
 func (api *API) SetLogLevel(ctx context.Context, server string, level wire.LogLevelRequest) (wire.LogLevel, error) {
 	body, err := json.Marshal(level)
 	if err != nil {
@@ -134,17 +134,17 @@ func (api *API) SetLogLevel(ctx context.Context, server string, level wire.LogLe
 	return callServer[wire.LogLevel](ctx, api, server, request{method: http.MethodPost, path: "/v1/log-level", body: body})
 }
 
-// The calls of this file are about the faults of one server, which must be a lab
-// (leasehold serve --lab). Each is made once, and only to this server. A server that
-// is no lab refuses them with the code forbidden.
+// The next three calls control fault injection on one server, which must run in lab mode (leasehold
+// serve --lab). Any other server refuses them with the code "forbidden". Each request goes only to
+// the named server and is not retried.
 
-// Faults lists what is made to go wrong in a server.
+// Faults lists the faults that are currently injected into a server in lab mode.
 func (api *API) Faults(ctx context.Context, server string) (wire.Faults, error) {
 	return callServer[wire.Faults](ctx, api, server, get("/v1/faults", nil))
 }
 
-// BeginFault makes something go wrong in a server, until its time is over or it is
-// healed.
+// BeginFault injects a fault into a server in lab mode. The fault lasts until its duration has
+// passed or it is healed.
 func (api *API) BeginFault(ctx context.Context, server string, fault wire.FaultRequest) (wire.Fault, error) {
 	body, err := json.Marshal(fault)
 	if err != nil {
@@ -153,7 +153,7 @@ func (api *API) BeginFault(ctx context.Context, server string, fault wire.FaultR
 	return callServer[wire.Fault](ctx, api, server, request{method: http.MethodPost, path: "/v1/faults", body: body})
 }
 
-// HealFault ends one fault of a server, or all if the id is empty, and gives those
+// HealFault ends one fault of a server, or all its faults if id is empty. It returns the faults
 // that it has ended.
 func (api *API) HealFault(ctx context.Context, server, id string) (wire.Faults, error) {
 	path := "/v1/faults"
@@ -163,8 +163,8 @@ func (api *API) HealFault(ctx context.Context, server, id string) (wire.Faults, 
 	return callServer[wire.Faults](ctx, api, server, request{method: http.MethodDelete, path: path})
 }
 
-// ask sends a request once, to a server that the caller has named. The response of that server is
-// wanted, so no other server will do.
+// callServer sends a request once, to the server that the caller has chosen. It does not fall back
+// to another server, because the caller wants the response of this particular server.
 func callServer[T any](ctx context.Context, api *API, server string, r request) (T, error) {
 	var into T
 	base, err := parseServer(server, api.servers.scheme)
@@ -175,7 +175,7 @@ func callServer[T any](ctx context.Context, api *API, server string, r request) 
 	return sendOnce[T](ctx, api, base, r, api.attemptTimeout)
 }
 
-// askServer sends a request once and follows no redirect. The timeout begins after the DNS lookup.
+// sendOnce sends a request once and follows no redirect. The timeout begins after the DNS lookup.
 func sendOnce[T any](ctx context.Context, api *API, server string, r request, timeout time.Duration) (T, error) {
 	var into T
 	if api.closed.Load() {
@@ -206,7 +206,7 @@ func sendOnce[T any](ctx context.Context, api *API, server string, r request, ti
 	return into, decode(o.body, &into, server)
 }
 
-// askAny is [ask] for a named server, or [call] if none is named.
+// callServerOrAny is [callServer] if a server is named, and [call] otherwise.
 func callServerOrAny[T any](ctx context.Context, api *API, server string, r request) (T, error) {
 	if server == "" {
 		return call[T](ctx, api, r)

@@ -13,24 +13,22 @@ import (
 	"leasehold/lease"
 )
 
-// Acquire asks for a lease. Without a request id it makes one, so that a try
-// whose answer was lost can be repeated without a second grant; the grant, or
-// the error, names it. Errors besides the common ones: [lease.ErrHeld],
-// [lease.ErrCooling], [lease.ErrRequestEnded] and, with WaitMillis,
-// [ErrWaitTimeout].
+// Acquire requests a lease. If the request has no ID, Acquire generates an ID, so that it can retry
+// after a lost response without causing a second grant. The grant or the error contains the ID. The
+// errors include [ErrHeld], [ErrCooling], [ErrRequestEnded] and, with WaitMillis, [ErrWaitTimeout].
 //
-// With WaitMillis the call may take that much longer than others do. It keeps its
-// place in the queue across a change of leader.
+// WaitMillis extends the timeout of the call. A waiting request keeps its queue position across a
+// leader change.
 //
-// A grant with Replayed set was made by an earlier try or call, and its TTL runs
-// from then. The TTL of one that was waited for runs from some time before the
-// answer: renew it once before trusting a deadline of your own.
+// A grant with Replayed set was made by an earlier attempt or call, and its TTL runs from that
+// time. After a wait, the TTL also runs from an unknown time before the response. Renew such a
+// grant once before computing a deadline for it.
 //
-// With Reclaim and no ReclaimToken, the call first learns the token of the holder's older grant
-// and then names it, so that a delayed copy of the request cannot end a newer grant.
+// With Reclaim and no ReclaimToken, the call first learns the token of the holder's older grant and
+// then names it, so that a delayed copy of the request cannot end a newer grant.
 //
-// A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the
-// same request ID to get that grant, or release the grant with [API.Withdraw].
+// A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the same
+// request ID to get that grant, or release the grant with [API.Withdraw].
 func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
 	until := time.Now().Add(time.Duration(min(a.WaitMillis, lease.MaxWait.Milliseconds())) * time.Millisecond)
 	named := a.RequestID != ""
@@ -66,8 +64,9 @@ func validWait(a wire.AcquireRequest) time.Duration {
 	return time.Duration(a.WaitMillis) * time.Millisecond
 }
 
-// acquire sends the request as it is, with retries. The call may take longer than other calls
-// by wait, also if this request does not join the queue.
+// acquire sends one acquire request, with retries. wait extends the timeout of the call, even if
+// this request does not join the queue. wait may be longer than the wait that a request can carry;
+// see longwait.go.
 func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
 	if err != nil {
@@ -80,10 +79,10 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	}
 	if validWait(a) > 0 {
 		r.waitState = q
-		r.waitBody = func(left time.Duration) []byte { // tries may run side by side
+		r.waitBody = func(left time.Duration) []byte { // attempts may call this concurrently
 			again := a
 			again.WaitMillis = waitMillis(left)
-			body, _ := json.Marshal(again) // it could be marshalled before
+			body, _ := json.Marshal(again) // cannot fail, since post has encoded the same request
 			return body
 		}
 	}
@@ -103,8 +102,9 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	return g, err
 }
 
-// roundUp rounds a duration that is not negative up to whole milliseconds, the unit of the API.
-// The client counts by the rounded TTL that it sends, so it never assumes more than was granted.
+// roundUp rounds a non-negative duration up to whole milliseconds, the unit of the API. The client
+// computes its deadline from the rounded TTL that it sends, so it never assumes more time than was
+// granted.
 func roundUp(d time.Duration) time.Duration {
 	return (min(d, math.MaxInt64-time.Millisecond) + time.Millisecond - 1).Truncate(time.Millisecond)
 }
@@ -162,11 +162,11 @@ func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.
 	return slices.ContainsFunc(known, func(r wire.Request) bool { return r.Holder == a.Holder && r.State == "queued" })
 }
 
-// An acquire that fails may leave a grant behind: its response was lost, or its caller gave
-// up just as the lease was granted. A server never takes such a grant back, because it cannot
-// know who has learned of it. So the client looks the request up and releases what it finds:
+// An acquire that fails may leave an orphaned grant behind: its response was lost, or its caller
+// gave up just as the lease was granted. A server never takes such a grant back, because it cannot
+// know who has learned of it. The client therefore looks the request up, and acts on its state:
 //
-//	granted       release it by its token; the request is settled
+//	granted       release the grant by its token; the request is settled
 //	ended         the request is settled, since one request ID makes at most one grant
 //	queued        look again: the server drops the waiter soon, but may grant it first
 //	not known     look again: a copy of the request may still be in flight
@@ -185,9 +185,9 @@ var (
 // lookupTimeout bounds one lookup together with the release that follows it.
 const lookupTimeout = 5 * time.Second
 
-// Withdraw releases the grant, if there is one, of an [API.Acquire] that failed or was
-// cancelled. It needs the name, holder and request ID of that acquire, and takes about 300 ms
-// when a leader responds. After an error, a grant lasts for its TTL.
+// Withdraw releases the grant, if any, of an [API.Acquire] that failed or was cancelled. It needs
+// the name, holder and request ID of that acquire, and takes about 300 ms when a leader responds.
+// If Withdraw fails, a grant lasts for its TTL.
 //
 // Nobody may use the grant or repeat the request ID during or after the call. [Client.Acquire]
 // withdraws its own requests.
@@ -196,8 +196,8 @@ func (api *API) Withdraw(ctx context.Context, a wire.AcquireRequest) error {
 	return err
 }
 
-// withdraw looks a request up after each pause, until it is settled. When pausing ends, no
-// further lookup begins.
+// withdraw looks a request up after each pause, until the request is settled. No further lookup
+// begins after pauseCtx has ended.
 func (api *API) withdraw(ctx, pauseCtx context.Context, a wire.AcquireRequest, pauses []time.Duration) (settled bool, err error) {
 	for _, pause := range pauses {
 		if !sleep(pauseCtx, pause) {

@@ -17,77 +17,78 @@ import (
 	"leasehold/strictjson"
 )
 
-// Calls that are made at the same time go to a server in one request, which is what makes
-// many of them cheap. Only the way to the server and back is shared. Each call has its own
-// retries, hedging and redirects, and its own answer.
+// Concurrent calls to one server are sent together in one HTTP request, a batch, which makes each
+// call much cheaper. The calls share only the round trip. Each call still has its own retries,
+// hedging, redirects and response.
 //
-//	        a call comes
-//	idle ───────────────▶ gather ──▶ request under way; calls that come meanwhile wait
-//	  ▲                     ▲                   │
-//	  │                     │                   │ all have their answers, or maxBlocking has passed
-//	  │                     └── some wait ──────┤
-//	  └──────────────────────── none waits ─────┘
+//	        a call arrives
+//	idle ─────────────────▶ gather ──▶ request in flight; new calls wait
+//	  ▲                       ▲                   │
+//	  │                       │                   │ all calls have responses, or maxBlocking has passed
+//	  │                       └── calls wait ─────┤
+//	  └────────────────────────── no call waits ──┘
 //
-// All calls that have been gathered are sent immediately, in several requests if one is too small.
-// So no call waits longer than maxBlocking, however many are ahead of it.
+// All gathered calls are sent immediately, in several requests if they do not fit into one. No call
+// therefore waits longer than maxBlocking, however many calls are ahead of it.
 //
-// A call that is gathered alone is sent as if there were no collector, by its own goroutine.
-// What it means if the context of a call ends:
+// If only one call was gathered, its own goroutine sends it as an ordinary request. When the
+// context of a call ends, the outcome depends on the state of the call:
 //
-//	while it waits             nothing happened
-//	gathered alone, not sent   nothing happened, and the next may go
-//	in a request under way     the outcome is unknown; with the last such call the request ends
+//	waiting                    no effect
+//	gathered alone, not sent   no effect, and the next calls may be sent
+//	in a batch in flight       unknown; the request is cancelled when its last call has left
 const (
-	// maxBlocking is how long a request without an answer blocks the calls behind it. A renewal
-	// may be among them.
+	// maxBlocking is how long a request without a response blocks the calls behind it. A renewal
+	// may be among those calls.
 	maxBlocking = 50 * time.Millisecond
-	// singleFor is how long a server that has refused a batch gets single calls. A newer version
-	// may take its place, so batches are tried again after that.
+	// unbatchedFor is how long a server that has refused a batch receives single calls. After that
+	// the client tries batches again, because the server may have been upgraded.
 	unbatchedFor = time.Minute
-	// maxSharedBody bounds the body of a call that shares its request. Every valid one is smaller,
-	// and a larger one must not have others refused with it.
+	// maxBatchCallSize limits the body of a call in a batch. Every valid call is smaller, and a
+	// larger call must not cause the rest of a batch to be refused.
 	maxBatchCallSize = 30 << 10
 )
 
-// collector gathers the calls to one URL.
+// batcher gathers the calls to one URL into batches.
 type batcher struct {
 	api    *API
 	server string // base URL
-	target string // URL of its batches
+	target string // URL to which batches are sent
 
-	mu             sync.Mutex // guards what follows
-	busy           bool       // calls are being gathered, or a request keeps others waiting
-	crowded        bool       // there were several calls the last time
+	mu             sync.Mutex // guards the fields below
+	busy           bool       // calls are being gathered, or a request in flight blocks new calls
+	crowded        bool       // the previous flush had more than one call
 	waiting        []*batchCall
-	unbatchedUntil time.Time // until then the server gets single calls
-	// Of the request that blocks others: since when, what ends that, and a timer for it if any wait.
+	unbatchedUntil time.Time // until this time, the server receives single calls
+	// These fields describe the request that blocks new calls: when it was sent, the function that
+	// ends the blocking, and a timer that calls this function if any call is waiting.
 	blockedAt time.Time
 	unblock   func()
 	timer     *time.Timer
 }
 
-// sharedCall is a call that may share its request with others.
+// batchCall is a call that may be sent in a batch.
 type batchCall struct {
 	request request
-	batch   *batchRequest // nil until it is sent, and if it is sent alone
-	turn    chan turn     // has room for one
+	batch   *batchRequest // nil until the call is sent, and nil if it is sent alone
+	turn    chan turn     // has a buffer of one
 }
 
-// turn ends the wait of a call. Either it has the outcome, or the caller sends the call alone and
-// then calls sent.
+// turn ends the wait of a call. If sent is nil, outcome is the result of the call. Otherwise the
+// caller must send the call alone and then call sent.
 type turn struct {
 	outcome *outcome
 	sent    func()
 }
 
-// sharedRequest is a request with several calls.
+// batchRequest is an HTTP request that carries several calls.
 type batchRequest struct {
 	calls   []*batchCall
-	callers int // of them, those whose callers have not left; guarded by the collector's mutex
+	callers int // number of calls whose callers have not left; guarded by the batcher's mutex
 	cancel  context.CancelFunc
 }
 
-// collectorFor returns the collector of a call to a URL, nil if it must go alone.
+// batcherFor returns the batcher for a call to a URL, or nil if the call must be sent alone.
 func (api *API) batcherFor(server, target string, r request) *batcher {
 	query, ok := strings.CutPrefix(target, server+r.path)
 	// A server responds with 504 to an acquire in a batch if the same request is already in the
@@ -111,7 +112,7 @@ func (api *API) batcherFor(server, target string, r request) *batcher {
 	return c
 }
 
-// exchange is [API.exchange] for a call that may share its request.
+// submit wraps [API.exchange] for a call that may be sent in a batch.
 func (c *batcher) submit(ctx context.Context, target string, r request) outcome {
 	r.cluster = cmp.Or(r.cluster, c.api.pin.clusterID())
 	call := &batchCall{request: r, turn: make(chan turn, 1)}
@@ -140,8 +141,8 @@ func (c *batcher) submit(ctx context.Context, target string, r request) outcome 
 	return outcome{verdict: noEffect, err: unreachable(c.server, ctx.Err())}
 }
 
-// leave takes out a call that has its outcome or whose context has ended, and reports whether it
-// may have been sent.
+// leave removes a call that has its outcome or whose context has ended, and reports whether the
+// call may have been sent.
 func (c *batcher) leave(call *batchCall) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,31 +155,31 @@ func (c *batcher) leave(call *batchCall) bool {
 	if i := slices.Index(c.waiting, call); i >= 0 {
 		c.waiting = slices.Delete(c.waiting, i, i+1)
 	} else {
-		t := <-call.turn // it is there: it was given with the mutex held
+		t := <-call.turn // does not block, because the turn was sent with the mutex held
 		go t.sent()
 	}
 	return false
 }
 
-// next sends the calls that wait. The caller has set busy, so nobody else does so at the time.
+// flush sends the waiting calls. The caller has set busy, so no other flush runs concurrently.
 func (c *batcher) flush() {
 	c.gather()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	calls := c.takeLocked()
 	c.crowded = len(calls) > 1
-	for len(c.waiting) > 0 { // no more calls fit into this request, so those behind it need not wait
+	for len(c.waiting) > 0 { // this request is full, so the calls behind it need not wait
 		c.sendLocked(calls, func() {})
 		calls = c.takeLocked()
 	}
-	if len(calls) == 0 { // they have left
+	if len(calls) == 0 { // all callers have left
 		c.busy = false
 		return
 	}
 	c.sendLocked(calls, c.blockLocked())
 }
 
-// dispatchLocked sends calls in one request. end is called when the request has ended.
+// sendLocked sends calls in one request. end is called when the request has ended.
 func (c *batcher) sendLocked(calls []*batchCall, end func()) {
 	if len(calls) == 1 {
 		calls[0].turn <- turn{sent: end}
@@ -192,9 +193,9 @@ func (c *batcher) sendLocked(calls []*batchCall, end func()) {
 	go c.send(ctx, s, end)
 }
 
-// gather lets other goroutines run until they bring no more calls: an answer wakes many at
-// once, whose next calls should share a request. A caller who was alone the last time does
-// not wait for others.
+// gather yields to other goroutines until no more calls arrive. The response to a batch wakes many
+// goroutines together, and their next calls should share a request again. A caller that was alone
+// the last time does not wait for others.
 func (c *batcher) gather() {
 	for quiet, before := 0, 0; quiet < 3; quiet++ {
 		c.mu.Lock()
@@ -210,8 +211,8 @@ func (c *batcher) gather() {
 	}
 }
 
-// takeLocked takes as many calls as fit into a request, in the order in which they came. A
-// request names one cluster, so all of its calls must be for that cluster.
+// takeLocked removes as many waiting calls as fit into one request, in order of arrival. A request
+// names one cluster, so all of its calls must be for that cluster.
 func (c *batcher) takeLocked() []*batchCall {
 	n, size := 0, 0
 	for n < min(len(c.waiting), wire.MaxCalls) {
@@ -225,8 +226,8 @@ func (c *batcher) takeLocked() []*batchCall {
 	return calls
 }
 
-// beginLocked is called when a request is sent, and end when it has been answered. The next
-// request is sent then, or after maxBlocking.
+// blockLocked makes new calls wait for the request that is about to be sent. They are flushed when
+// end is called after the response, or after maxBlocking.
 func (c *batcher) blockLocked() (end func()) {
 	c.blockedAt = time.Now()
 	c.unblock = sync.OnceFunc(func() {
@@ -246,22 +247,22 @@ func (c *batcher) blockLocked() (end func()) {
 	return c.unblock
 }
 
-// boundLocked bounds how long the request under way blocks the calls behind it. As long as there
-// are none, no timer wakes the program.
+// limitBlockingLocked starts the timer that limits how long the request in flight blocks new calls.
+// It is called only when a call arrives, so no timer wakes the program while none waits.
 func (c *batcher) limitBlockingLocked() {
 	if c.unblock != nil && c.timer == nil {
 		c.timer = time.AfterFunc(time.Until(c.blockedAt.Add(maxBlocking)), c.unblock)
 	}
 }
 
-// send makes a request with several calls, and gives each its outcome.
+// send sends a batch, and delivers the outcome of each call.
 func (c *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 	defer s.cancel()
 	defer end()
 	o := c.api.exchange(ctx, c.server, c.target, encodeBatch(s.calls))
 	if o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests {
-		// It does not know the call, or a proxy does not, or something is wrong with one of
-		// them, for which the others should not suffer. Nothing happened.
+		// The server or a proxy does not support batches, or one call is invalid and must not make
+		// the others fail. The batch had no effect, so each call is sent alone.
 		c.mu.Lock()
 		c.unbatchedUntil = time.Now().Add(unbatchedFor)
 		c.mu.Unlock()
@@ -274,13 +275,13 @@ func (c *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 	for i, call := range s.calls {
 		call.turn <- turn{outcome: &each[i]}
 	}
-	<-ctx.Done() // all callers have woken, so their next calls can share a request again
+	<-ctx.Done() // wait until all callers have woken, so that their next calls can share a batch
 }
 
-// batchPath is that of a request with several calls.
+// batchPath is the URL path of a batch.
 const batchPath = "/v1/batch"
 
-// size is the number of bytes that a call takes in a batch.
+// size returns the number of bytes that a call takes in a batch.
 func (r request) size() int { return len(r.batchKey) + len(r.body) + len(`{"":},`) }
 
 func encodeBatch(calls []*batchCall) request {
@@ -299,7 +300,7 @@ func encodeBatch(calls []*batchCall) request {
 	return request{method: http.MethodPost, path: batchPath, cluster: calls[0].request.cluster, body: append(body, `]}`...)}
 }
 
-// divide makes of the outcome of a batch what each of its calls would have got alone.
+// split turns the outcome of a batch into the outcome that each call would have had alone.
 func (o outcome) split(calls []*batchCall) []outcome {
 	each := make([]outcome, len(calls))
 	var results []batchResult
@@ -310,8 +311,8 @@ func (o outcome) split(calls []*batchCall) []outcome {
 		each[i] = o
 		switch {
 		case o.err != nil:
-			each[i].err = new(*o.err) // a copy, which gets the request id of the call
-		case len(results) != len(calls): // it tells each call the same, or does not fit any
+			each[i].err = new(*o.err) // a copy, because each call adds its own request ID
+		case len(results) != len(calls): // the response applies to all calls alike, or matches none
 			each[i].location = strings.Replace(o.location, batchPath, call.request.path, 1)
 		default:
 			each[i].response = o.response.forCall(call.request, results[i])
@@ -320,16 +321,16 @@ func (o outcome) split(calls []*batchCall) []outcome {
 	return each
 }
 
-// part is the answer to one call of a batch. Without a value it keeps the body of the whole,
-// which fits no call.
+// forCall returns the response to one call of a batch. If the result has neither a problem nor the
+// expected value, the response keeps the body of the whole batch, which matches no call.
 func (a response) forCall(r request, one batchResult) response {
 	switch {
 	case one.Problem != nil:
 		var p wire.Problem
-		_ = json.Unmarshal(one.Problem, &p) // the judge will see what is no problem
+		_ = json.Unmarshal(one.Problem, &p) // classify detects a malformed problem
 		a.status, a.body = p.Status, one.Problem
 		if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
-			a.location = "//" + escapeZone(p.Leader.Address) + r.path // with the scheme of this server
+			a.location = "//" + escapeZone(p.Leader.Address) + r.path // keeps the scheme of this server
 		}
 	case r.batchKey == "acquire" && one.Acquire != nil:
 		a.value = *one.Acquire
@@ -341,16 +342,19 @@ func (a response) forCall(r request, one batchResult) response {
 	return a
 }
 
-// result is one of a batch. Its problem is left to the judge.
+// batchResult is the result of one call in a batch. Its problem stays undecoded for
+// [response.classify].
 type batchResult struct {
 	wire.BatchResult
 	Problem json.RawMessage `json:"problem"`
 }
 
-// decodeResults returns the results in the answer to a batch, nil if it is something else.
+// decodeResults returns the results in the response to a batch, or nil if body is not such a
+// response.
 //
-// All its callers wait for this, so the usual answer is read without reflection. Any other is left
-// to encoding/json: a newer server may send fields that are not known here.
+// All callers of the batch wait for this function, so it reads the usual response without
+// reflection. Any other response is left to encoding/json, because a newer server may send fields
+// that this client does not know.
 func decodeResults(body []byte, calls int) []batchResult {
 	if results, err := readResults(body, calls); err == nil {
 		return results
@@ -378,7 +382,7 @@ var (
 	anyNumber = strictjson.Bounds{Max: math.MaxUint64}
 )
 
-// readResults reads the answer to a batch in which every call has succeeded.
+// readResults reads the response to a batch in which every call has succeeded.
 func readResults(body []byte, calls int) ([]batchResult, error) {
 	results := make([]batchResult, 0, calls)
 	err := strictjson.ReadObject(body, batchFields, func(r *strictjson.Reader, _ string) error {
@@ -449,7 +453,8 @@ func readRelease(r *strictjson.Reader) (*wire.Release, error) {
 	})
 }
 
-// Bounds of one renew-many: what the API takes, and a body below its 64 KiB.
+// maxBatchBytes keeps the body of a batch or a renew-many request below the server's limit of 64
+// KiB.
 const (
 	maxRenewals   = lease.MaxRenewals
 	maxBatchBytes = 60 << 10

@@ -10,30 +10,29 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// closeTimeout bounds how long Close waits for what is cleaned up in the background.
+// closeTimeout limits how long Close waits for the background cleanup.
 const closeTimeout = 2 * time.Second
 
-// Client holds leases, under the name of one holder, and renews them. It may be
-// used by any number of goroutines at once, and for any number of leases.
+// Client acquires and renews any number of leases in the name of one holder. It is safe for
+// concurrent use.
 type Client struct {
 	api     *API
 	holder  string
 	renewer *renewer
 	// reporter passes background errors to Config.OnError.
 	reporter reporter
-	// abandoned has as its keys the IDs of the requests that are being withdrawn.
+	// abandoned is the set of request IDs that are being withdrawn.
 	abandoned sync.Map
 
 	// tasks are the acquires, the releases, the calls under a lease, and the background cleanup
 	// after failed acquires. Close waits for them.
 	tasks       *taskGroup
-	cleanupCtx  context.Context // ends the cleanup too
+	cleanupCtx  context.Context // ends the background cleanup, which outlasts tasks.ctx
 	stopCleanup context.CancelFunc
 	stopAPI     context.CancelFunc // ends the remaining calls of the API, as the last step of Close
 }
 
-// New makes a client. It makes no connection yet, and runs nothing until it has a
-// lease.
+// New returns a client. The client opens no connection yet, and runs no goroutine until it is used.
 func New(config Config) (*Client, error) {
 	api, err := NewAPI(config)
 	if err != nil {
@@ -50,17 +49,17 @@ func New(config Config) (*Client, error) {
 	return c, nil
 }
 
-// API returns the calls below the client, with the same servers and connections.
+// API returns the lower layer of the client, which uses the same servers and connections.
 func (c *Client) API() *API { return c.api }
 
-// Holder is what the client calls itself.
+// Holder returns the name under which the client holds its leases.
 func (c *Client) Holder() string { return c.holder }
 
-// Close ends every call in progress with [ErrClosed], releases the leases that the client
-// still holds, and closes idle connections. Call it after the work that they protect has ended.
-// It takes at most 7 s: 5 s for all releases together, and 2 s for the cleanup after acquires.
+// Close ends every call in progress with [ErrClosed], releases the leases that the client still
+// holds, and closes idle connections. Call it after the work that the leases protect has ended. It
+// takes at most 7 s: 5 s for all releases together, and 2 s for the cleanup after acquires.
 func (c *Client) Close() error {
-	leases := c.renewer.close() // first, for a release that enter does not count must be that of one of these
+	leases := c.renewer.close() // first, so that this list covers every release that tasks rejects
 	c.tasks.close()
 	err := Leases(leases).Release()
 	late := time.AfterFunc(closeTimeout, c.stopCleanup)
@@ -77,7 +76,7 @@ func (c *Client) untilClosed(ctx context.Context) (context.Context, context.Canc
 	return closeWith(ctx, c.tasks.ctx)
 }
 
-// begin is untilClosed for a call that may leave something to clean up.
+// begin starts a call that [Client.Close] cancels, and then waits for until done is called.
 func (c *Client) begin(ctx context.Context) (_ context.Context, done func(), err error) {
 	if !c.tasks.enter() {
 		return nil, nil, ErrClosed
@@ -86,7 +85,8 @@ func (c *Client) begin(ctx context.Context) (_ context.Context, done func(), err
 	return ctx, func() { cancel(); c.tasks.leave() }, nil
 }
 
-// releaseGrant releases a grant of the given cluster. The caller makes Close wait.
+// releaseGrant releases a grant of the given cluster. The caller must ensure that Close waits for
+// the release.
 func (c *Client) releaseGrant(ctx context.Context, cluster string, r wire.ReleaseRequest, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -103,7 +103,7 @@ const maxReports = 64
 type reporter struct {
 	hook func(error) // nil discards all errors
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	queue    []error
 	draining bool
 }

@@ -14,43 +14,47 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A client belongs to one life of one cluster: its home. It ignores responses from anywhere else,
-// because a node that was set up again, restored from a backup or listed by mistake would grant
-// leases that are held at home.
+// A client is pinned to one life of one cluster, where each restore from a backup starts a new
+// life. The client ignores responses from anywhere else, because a node that was set up again,
+// restored from a backup or listed by mistake would grant leases that are held in the pinned
+// cluster. The "given" servers are those in Config.Servers.
 //
 //	unknown ── first response ──▶ provisional ── first search ──▶ settled ◀─┐
 //	                                                                 │      │ move, or stay
-//	                                          a successor responds ──┴─▶ roll call
+//	                                          a successor responds ──┴─▶ member probe
 //
-// While the home is provisional, it is the cluster that more of the given servers name than any
-// other. A tie goes to the larger cluster, since a node that was set up again is alone. Calls wait
-// for that first search, and one that ends earlier accepts no response. With one given server there
-// is nothing to compare, so the first response settles the home.
+// While the pin is provisional, it is the cluster to which the largest number of given servers
+// belong. A tie goes to the larger cluster, since a node that was set up again is alone. Calls wait
+// for the first leader search, and a call that ends earlier accepts no response. With one given
+// server there is nothing to compare, so the first response settles the pin.
 //
-// A settled home changes only at the end of a roll call, which asks every known server, and only
-// if no member of the home has responded to anything since the roll call began. A successor is
-// another life of the same cluster, or a cluster that a majority of the given servers name.
+// A settled pin moves only to a successor: another life of the same cluster, or a cluster to which
+// a majority of the given servers belong. It moves only at the end of a member probe, which
+// contacts every known server, and only if no member of the pinned cluster has responded to any
+// request since the probe began.
 //
-// A name with several addresses has one vote, for the cluster that at least half of its responding
-// addresses name. With Config.ClusterID the same rules choose among the lives of that one cluster.
+// A host name with several addresses has one vote, for the cluster that at least half of its
+// responding addresses report. With Config.ClusterID, the same rules choose among the lives of that
+// one cluster.
 //
-// Calls share the first search and the roll call. Both continue when the calls leave, so that callers
-// with short timeouts succeed eventually. Closing the API ends both without a decision.
+// Calls share the first search and the member probe. Both continue when the calls leave, so that
+// callers with short timeouts succeed eventually. Closing the API ends both without a decision.
 
 var errPinUndecided = errors.New("it responded before the other servers had confirmed its cluster")
 
-// rollCallTimeout is how long a member may stay silent before it counts as gone.
+// memberProbeTimeout is how long a member may stay silent before it counts as gone.
 const memberProbeTimeout = 2 * time.Second
 
 const (
-	// clusterHeader names a cluster: in a response the server's, in a request the intended one.
+	// clusterHeader names the server's cluster in a response, and the intended cluster in a
+	// request.
 	clusterHeader = "X-Leasehold-Cluster"
 	// lifeHeader names the life of the server's cluster. Each restore starts a new life.
 	lifeHeader = "X-Leasehold-Life"
 )
 
-// origin is where a response comes from. A field is empty if the response does not say, as with
-// older versions.
+// origin is the cluster and life from which a response comes. A field is empty if the response does
+// not contain it, as with older servers.
 type origin struct{ cluster, life string }
 
 // originOf reads the origin of a response. A proxy may drop the headers, but most bodies also
@@ -62,33 +66,33 @@ func originOf(header http.Header, body []byte) origin {
 	var named struct {
 		ClusterID string     `json:"cluster_id"`
 		LifeID    string     `json:"life_id"`
-		Lease     wire.Lease `json:"lease"` // of a refusal
+		Lease     wire.Lease `json:"lease"` // set in a refusal
 	}
 	_ = json.Unmarshal(body, &named) // the body may be anything
 	return origin{cmp.Or(named.ClusterID, named.Lease.ClusterID), named.LifeID}
 }
 
-// matches reports whether both name the same cluster and do not name different lives.
+// matches reports whether both origins name the same cluster and do not name different lives.
 func (o origin) matches(other origin) bool {
 	return o.cluster == other.cluster && (o.life == other.life || o.life == "" || other.life == "")
 }
 
-// home decides which responses a client accepts.
+// clusterPin decides which responses a client accepts.
 type clusterPin struct {
 	servers  *serverList
 	required string // Config.ClusterID; never changes
 
-	mu      sync.Mutex // guards what follows
-	origin  origin     // zero while unknown
+	mu      sync.Mutex // guards the fields below
+	origin  origin     // the pinned cluster and life; zero while unknown
 	settled bool
-	origins map[string]origin // what each server said last
+	origins map[string]origin // the origin that each server reported last
 	sizes   map[origin]int    // number of nodes, as far as a search has shown it
-	probe   *memberProbe      // nil unless one is in progress
+	probe   *memberProbe      // the member probe in progress, or nil
 }
 
-// rollCall looks for a member of the home that still responds.
+// memberProbe looks for a member of the pinned cluster that still responds.
 type memberProbe struct {
-	cancel context.CancelFunc // ends the roll call without a move
+	cancel context.CancelFunc // ends the probe without moving the pin
 	done   chan struct{}
 }
 
@@ -120,7 +124,7 @@ func (api *API) checkRequiredCluster(ctx context.Context, server string) *Error 
 	return nil
 }
 
-// checkNotLeft returns the loss of a grant if the client has moved away from its cluster.
+// checkNotLeft returns a lease_lost error if the client has moved away from a grant's cluster.
 func (p *clusterPin) checkNotLeft(cluster string) *Error {
 	if cluster == "" {
 		return nil
@@ -132,15 +136,15 @@ func (p *clusterPin) checkNotLeft(cluster string) *Error {
 	return nil
 }
 
-// lastOrigin returns what a server said about itself last.
+// lastOrigin returns the origin that a server reported last.
 func (p *clusterPin) lastOrigin(server string) origin {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.origins[server]
 }
 
-// checkOrigin returns an error unless a response comes from the home. It waits for the search or
-// roll call that the decision needs.
+// checkOrigin returns an error unless a response comes from the pinned cluster. If the decision
+// needs a search or a member probe, checkOrigin waits for it.
 func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Error {
 	if from.cluster == "" {
 		return nil
@@ -160,8 +164,8 @@ func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Er
 	return api.pin.refusal(server, from)
 }
 
-// joinRollCall returns the roll call in progress or starts one. It returns nil if the origin
-// cannot succeed the home.
+// joinMemberProbe returns the member probe in progress or starts a new probe. It returns nil if the
+// origin does not qualify as a successor.
 func (api *API) joinMemberProbe(successor origin) *memberProbe {
 	p := api.pin
 	p.mu.Lock()
@@ -189,7 +193,7 @@ func (api *API) joinMemberProbe(successor origin) *memberProbe {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.probe = nil
-		if ctx.Err() == nil { // a response from the home would have cancelled it, under this mutex
+		if ctx.Err() == nil { // a response from the pinned cluster cancels ctx under this mutex
 			p.origin = successor
 			api.servers.forgetLeader()
 		}
@@ -197,7 +201,7 @@ func (api *API) joinMemberProbe(successor origin) *memberProbe {
 	return r
 }
 
-// callRoll asks all servers concurrently, and returns when each has responded or failed.
+// probeMembers contacts all servers concurrently, and returns when each has responded or failed.
 func (api *API) probeMembers(ctx context.Context, servers []string) {
 	ctx, cancel := context.WithTimeout(ctx, memberProbeTimeout)
 	defer cancel()
@@ -208,7 +212,7 @@ func (api *API) probeMembers(ctx context.Context, servers []string) {
 	})
 }
 
-// endRollCall ends the roll call in progress, if there is one, without a move.
+// cancelProbe ends the member probe in progress, if any, without moving the pin.
 func (p *clusterPin) cancelProbe() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -217,8 +221,8 @@ func (p *clusterPin) cancelProbe() {
 	}
 }
 
-// observe records the origin of a response that has just arrived, and reports whether it is the
-// home.
+// observe records the origin of a response that has just arrived, and reports whether the response
+// is acceptable: it comes from the pinned cluster, or names no cluster.
 func (p *clusterPin) observe(server string, from origin) bool {
 	if from.cluster == "" {
 		return true
@@ -244,7 +248,7 @@ func (p *clusterPin) observe(server string, from origin) bool {
 	return true
 }
 
-// refusal returns the error for a response that does not come from the home, or nil if it does.
+// refusal returns an error if a response comes from another cluster or life than the pin.
 func (p *clusterPin) refusal(server string, from origin) *Error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -258,7 +262,7 @@ func (p *clusterPin) refusal(server string, from origin) *Error {
 	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: detail}, Server: withoutIP(server), source: server}
 }
 
-// countLocked returns how many of the given servers have named the origin.
+// votesLocked returns how many of the given servers have reported the origin.
 func (p *clusterPin) votesLocked(o origin) (n int) {
 	for _, given := range p.servers.given {
 		agree, differ := 0, 0
@@ -269,7 +273,7 @@ func (p *clusterPin) votesLocked(o origin) (n int) {
 				differ++
 			}
 		}
-		// A name is asked as a whole until its addresses are known.
+		// Until the addresses of a name are known, its origin is recorded under the name itself.
 		if agree > 0 && agree >= differ || agree+differ == 0 && p.origins[given].matches(o) {
 			n++
 		}
@@ -284,8 +288,8 @@ func (p *clusterPin) setSize(o origin, nodes int) {
 	p.sizes[o] = nodes
 }
 
-// mayChange reports whether the provisional home could still change once the pending servers
-// have responded.
+// mayChange reports whether the provisional pin could still change once the pending servers have
+// responded.
 func (p *clusterPin) mayChange(pending int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -303,14 +307,14 @@ func (p *clusterPin) isSettled() bool {
 	return p.settled || p.servers.isSingle()
 }
 
-// searched records the end of a search, which settles the home if any server has named one.
+// searchEnded records the end of a search, which settles the pin if any server has named a cluster.
 func (p *clusterPin) searchEnded() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.settled = p.settled || p.origin.cluster != ""
 }
 
-// clusterID returns the ID of the home's cluster, or "" while it is unknown.
+// clusterID returns the ID of the pinned cluster, or "" while it is unknown.
 func (p *clusterPin) clusterID() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

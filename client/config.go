@@ -15,21 +15,22 @@ import (
 )
 
 const (
-	// DefaultTimeout of one call. It is longer than a failover with the default
-	// timeouts of a server takes, so that a call survives one.
+	// DefaultTimeout is the default of Config.Timeout. It is longer than a leader change takes with
+	// the servers' default timeouts, so a call survives a leader change.
 	DefaultTimeout = 10 * time.Second
-	// DefaultTryTimeout of one try. A server gives up on a request after 2 s, so
-	// one that has said nothing for longer is paused or cut off.
+	// DefaultTryTimeout is the default of Config.TryTimeout. A server gives up on a request after 2
+	// s, so a server that stays silent for longer is paused or unreachable.
 	DefaultTryTimeout = 3 * time.Second
 )
 
-// Config of a [Client] or an [API].
+// Config configures a [Client] or an [API].
 type Config struct {
-	// Servers of one cluster to ask, each as host:port, http://host:port or
-	// https://host:port, in any order. One is enough to find the others' leader; all of them keep the
-	// client working when that one is down.
+	// Servers lists servers of one cluster in any order, each as host:port, http://host:port or
+	// https://host:port. One server is enough to find the leader. List all of them, so that the
+	// client still works when that server is down.
 	//
-	// If a name has several IP addresses, each counts as a server, unless HTTPClient is set.
+	// If a name has several IP addresses, each address counts as a server, unless HTTPClient is
+	// set.
 	Servers []string
 	// ClusterID, if set, is the only cluster that the client uses, from its first request on. Calls
 	// fail with [ErrUnavailable] while no server belongs to it.
@@ -38,38 +39,39 @@ type Config struct {
 	// follows no redirect to any other address. Servers must then lead to every node that may
 	// become the leader, directly or through a load balancer.
 	DisableDiscovery bool
-	// HTTPClient carries the requests. Nil means one of the client's own, which
-	// keeps connections open. Its redirect policy is not used, and its Timeout bounds a
-	// try, as TryTimeout does: no wait and no watch.
+	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that keeps
+	// connections open. The redirect policy of HTTPClient is not used. Its Timeout limits one
+	// attempt, as TryTimeout does, and does not limit a wait or a watch.
 	HTTPClient *http.Client
-	// Timeout of one call with all its tries. 0 means [DefaultTimeout]. It begins when the
-	// client has the IP address of a server, for which it also waits at most this long.
+	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
+	// starts when the client has the IP address of a server; the client also waits at most this
+	// long for that address.
 	Timeout time.Duration
-	// TryTimeout of one try at one server, so that a server that takes a request
-	// and never answers does not use up the whole call. 0 means
-	// [DefaultTryTimeout].
+	// TryTimeout limits one attempt at one server, so that a server that accepts a request and
+	// never responds does not use up the whole Timeout. 0 means [DefaultTryTimeout].
 	TryTimeout time.Duration
-	// Holder is what a [Client] calls itself. Empty means [NewHolder]. Two processes
-	// must not share one, unless the second is the first one started again, which
-	// then takes over with [AcquireOptions.Reclaim].
+	// Holder is the name under which a [Client] holds its leases. If it is empty, [NewHolder]
+	// provides the name. Two processes must not share a holder, unless the second is a restart of
+	// the first, which then takes over with [AcquireOptions.Reclaim].
 	Holder string
-	// TLS says whom to trust, if the servers speak it: host:port means https then. Not
-	// beside an HTTPClient, which has its own.
+	// TLS configures TLS, including the trusted CAs. If it is set, host:port means https. It cannot
+	// be combined with HTTPClient, which has its own TLS configuration.
 	TLS *tls.Config
-	// Key that is sent with every request, if the servers ask for one. [API.SetKey] replaces it.
-	// It may be the contents of a key file: a byte-order mark and surrounding white space are ignored.
+	// Key is the API key that is sent with every request, for servers that require a key.
+	// [API.SetKey] replaces it. It may be the contents of a key file: a byte-order mark and
+	// surrounding white space are ignored.
 	Key string
 	// OnError, if set, receives the errors that no call of a [Client] returns: a renewal that
 	// failed, a lease that was lost, a wait that no server serves, and an abandoned grant that
 	// could not be released. An [API] ignores it.
 	//
-	// It is called from a goroutine of its own, one error at a time, so it may block or call the
+	// OnError is called from a separate goroutine, one error at a time, so it may block or call the
 	// client, including Close. While it blocks, the latest 64 errors are kept. Errors from before
 	// Close may still be delivered after Close has returned.
 	OnError func(error)
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if len(c.Servers) == 0 {
 		return errors.New("no server is given")
@@ -100,9 +102,8 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// NewHolder returns a holder that no other process has, in the form
-// host-pid-random: a name that two of them shared would let each act on the
-// other's grants.
+// NewHolder returns a unique holder name of the form host-pid-random. Two processes that shared a
+// name could renew and release each other's grants.
 func NewHolder() string {
 	host, err := os.Hostname()
 	if err != nil || lease.CheckHolder(host) != nil || len(host) > 200 {
@@ -111,8 +112,8 @@ func NewHolder() string {
 	return fmt.Sprintf("%s-%d-%s", host, os.Getpid(), strings.ToLower(rand.Text()[:8]))
 }
 
-// scheme is what host:port alone stands for. Nodes name each other so, and all speak TLS or
-// none.
+// scheme returns the URL scheme for a server that is written as host:port. Nodes name each other in
+// that form, and either all nodes of a cluster use TLS or none does.
 func (c Config) scheme() string {
 	first, _ := parseServer(c.Servers[0], "http") // Validate has checked it
 	if c.TLS != nil || strings.HasPrefix(first, "https://") {

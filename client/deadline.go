@@ -4,52 +4,55 @@ import (
 	"time"
 )
 
-// The times in the life of a lease, counted from before the latest confirmed
-// request for it was sent. The server counts the whole TTL from when it applied
-// that request, which was later.
+// This file computes when a lease is renewed, becomes uncertain and is lost. All times are counted
+// from just before the client sent the latest request that was confirmed. The server counts the
+// whole TTL from the moment it applied that request, which was later.
 //
 //	0        TTL/3      TTL/2              TTL - margin   TTL
 //	├──────────┼──────────┼───────────────────────┼────────┤
 //	 confirmed  renewal    uncertain               lost     the server may
 //	            due                                         grant it again
 
-// margin is by how much a client gives up before the TTL. Two things must fit
-// into it. The clocks of client and leader may run at different rates: a kernel
-// that is disciplined by NTP stays within 0.05 % of true time, two of them within
-// 0.1 %, and crystals without discipline are about as good. And between the deadline
-// and what is done about it a timer has to fire and goroutines have to run, which
-// takes longer than one thinks where every core is busy, or where a container has
-// used up its share of them.
+// margin returns how long before the end of the TTL a client gives up its lease. The margin must
+// cover two things.
+//
+// First, the clocks of the client and the leader may run at different rates. A clock that is
+// disciplined by NTP stays within 0.05 % of true time, so two such clocks differ by at most 0.1 %.
+// Undisciplined crystals are about as accurate.
+//
+// Second, the program reacts to the deadline only after a timer has fired and goroutines have run.
+// That can take surprisingly long when all cores are busy, or when a container has used up its CPU
+// quota.
 func margin(ttl time.Duration) time.Duration { return ttl/20 + 10*time.Millisecond }
 
-// deadline is when a lease is lost that was confirmed by a request sent at sent.
+// deadline returns when a lease is lost if its latest confirmed request was sent at sent.
 func deadline(sent time.Time, ttl time.Duration) time.Time { return sent.Add(ttl - margin(ttl)) }
 
-// overdue is when a renewal is overdue: the one of TTL/3 has had time to fail, or
-// is still without an answer.
+// overdue returns when a lease becomes uncertain. By then, the renewal that was due at TTL/3 has
+// failed or is still without a response.
 func overdue(sent time.Time, ttl time.Duration) time.Time { return sent.Add(ttl / 2) }
 
-// renewalTimeout is how long to wait for a renewal before the next is sent. It is below
-// TTL/3, so that there is time for a second one and a part of a third.
+// renewalTimeout returns how long to wait for a renewal before sending the next. It is less than
+// TTL/3, which leaves time for a second renewal and part of a third.
 func renewalTimeout(ttl time.Duration) time.Duration { return ttl / 4 }
 
-// validity is how long the server keeps a grant at least, as far as this process knows.
+// validity records how long the server is certain to keep a grant, as far as this process knows.
 type validity struct {
-	confirmed time.Time     // when the latest request that was confirmed was sent
-	ttl       time.Duration // of the grant, as the server named it last
-	index     uint64        // of the entry in which it did
-	pending   ttlChange     // of the TTL, with an outcome that is not known
+	confirmed time.Time     // when the latest confirmed request was sent
+	ttl       time.Duration // the TTL that the server reported last
+	index     uint64        // index of the log entry for which the server reported ttl
+	pending   ttlChange     // a change of the TTL whose outcome is unknown
 }
 
-// ttlChange is a TTL that was asked for at a time; there is none if ttl is 0.
+// ttlChange is a new TTL and the time at which it was requested. A ttl of 0 means no change.
 type ttlChange struct {
 	at  time.Time
 	ttl time.Duration
 }
 
-// confirm records the answer to a request that was sent at sent. One answer may overtake
-// another, and the TTL may have been changed in between: that of the latest entry counts.
-// A ttl of 0 is one that was not named.
+// confirm records the response to a request that was sent at sent. Responses may arrive out of
+// order, and the TTL may have changed between them, so the TTL of the latest log entry counts. A
+// ttl of 0 means that the response contained no TTL.
 func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
 	v.confirmed = later(v.confirmed, sent)
 	if ttl > 0 && index >= v.index {
@@ -57,9 +60,9 @@ func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
 	}
 }
 
-// ask records that another TTL is asked for: the server may count by it from now on.
+// requestTTL records that a new TTL is being requested. The server may use that TTL from now on.
 func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
-	if open := v.pending; open.ttl > 0 { // one more, and the earlier one may end first
+	if open := v.pending; open.ttl > 0 { // an earlier change is pending, and may expire first
 		end := deadline(later(v.confirmed, open.at), open.ttl)
 		ttl = min(ttl, open.ttl)
 		now = earlier(now, end.Add(margin(ttl)-ttl))
@@ -67,7 +70,8 @@ func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 	v.pending = ttlChange{now, ttl}
 }
 
-// basis returns the time from which the lease counts, and for how long.
+// basis returns the start time and the TTL from which the deadline is computed. A pending change
+// counts only if it makes the deadline earlier.
 func (v *validity) basis() (from time.Time, ttl time.Duration) {
 	if v.pending.ttl > 0 {
 		from = later(v.confirmed, v.pending.at)
@@ -92,23 +96,23 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// A lease survives a silence only if a renewal is sent between the end of the silence and the
-// deadline. Backoff, timeouts and the search for a leader could each use up that time. So the
-// renewer makes last calls: renewals at fixed times that are ever closer to the deadline, whatever
-// else is in flight. It makes them before two points, because package supervise stops its command a
+// A lease survives an outage only if a renewal is sent between the end of the outage and the
+// deadline. Backoff, timeouts and the search for a leader could each use up that time. The renewer
+// therefore sends "final renewals" at fixed times ever closer to the deadline, regardless of what
+// else is in flight. It sends them before two points, because package supervise stops its command a
 // quarter of the TTL before the deadline:
 //
 //	TTL/2              deadline - TTL/4                  deadline
 //	──┼──────•──────────•──•┼─────────────•──────────•──•┼──
 //	         10 %      2 %  0.4 %         10 %      2 %  0.4 % of the TTL before the point
 //
-// The closest call suits a cluster that responds quickly, and the earlier calls suit slower ones.
-// There are at most six, so that they add little load to a cluster that is merely slow. From the
-// first of them on, every renewal goes to all servers concurrently.
+// The renewal closest to a point suits a cluster that responds quickly, and the earlier renewals
+// suit slower clusters. There are at most six, so they add little load to a cluster that is merely
+// slow. From the first final renewal on, every renewal goes to all servers concurrently.
 //
 // The table of survived silences in docs/CLIENT.md follows from these numbers.
 
-// lastCalls returns the times of the last calls of a lease, in ascending order.
+// finalRenewals returns the times of the final renewals of a lease, in ascending order.
 func finalRenewals(from time.Time, ttl time.Duration) [6]time.Time {
 	end := deadline(from, ttl)
 	stop := end.Add(-ttl / 4)
@@ -118,10 +122,10 @@ func finalRenewals(from time.Time, ttl time.Duration) [6]time.Time {
 	}
 }
 
-// lastCallWindow is how much earlier a last call may be made in order to share a request.
+// finalRenewalWindow returns how much earlier a final renewal may be sent to share a request.
 func finalRenewalWindow(ttl time.Duration) time.Duration { return ttl / 1000 }
 
-// nextLastCall returns the time of the first last call after t, or else the deadline.
+// nextFinalRenewal returns the time of the first final renewal after t, or else the deadline.
 func nextFinalRenewal(t, from time.Time, ttl time.Duration) time.Time {
 	for _, at := range finalRenewals(from, ttl) {
 		if at.After(t) {
@@ -131,7 +135,7 @@ func nextFinalRenewal(t, from time.Time, ttl time.Duration) time.Time {
 	return deadline(from, ttl)
 }
 
-// isUrgent reports whether the last calls of a lease have begun.
+// isUrgent reports whether the final renewals of a lease have begun.
 func isUrgent(now, from time.Time, ttl time.Duration) bool {
 	return !now.Add(finalRenewalWindow(ttl)).Before(finalRenewals(from, ttl)[0])
 }

@@ -35,7 +35,7 @@ type dialer struct {
 
 type nameAndIP struct{ name, ip string }
 
-// newDialer returns a dialer that tells the server list when the addresses of a name change.
+// newDialer returns a dialer that updates the server list when the addresses of a name change.
 func newDialer(tlsConfig *tls.Config, list *serverList) *dialer {
 	d := &dialer{dialIP: new(net.Dialer).DialContext, tlsConfig: tlsConfig.Clone(), byIP: make(map[nameAndIP]*http.Client)}
 	d.resolver = resolver{

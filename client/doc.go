@@ -59,8 +59,8 @@
 // # Retries and errors
 //
 // Every call finds the leader by itself and retries until it has a response or its time is up.
-// A retry never makes a second grant. Only a write to a register is not repeated after an
-// attempt whose outcome is unknown.
+// A retry never makes a second grant. Calls that are not idempotent, such as a write to a register,
+// are not retried after an attempt whose outcome is unknown.
 //
 // Test errors with [errors.Is]:
 //
@@ -71,4 +71,22 @@
 //
 // An *[Error] has the details of a refusal. Config.OnError receives the errors of background
 // work, such as failed renewals.
+//
+// # Reading the code
+//
+// The package has two layers. The upper layer, [Client] and [Lease], decides how long a grant
+// may be relied on. The lower layer, [API], gets one request to the right server. The lower
+// layer uses no type of the upper layer; it reports what it learns about grants through one
+// interface, which tracker.go implements.
+//
+// Start at [Client.Acquire], and follow the request to the network:
+//
+//	acquire.go      Client.Acquire, Client.acquireOnce  choose a request ID, create the Lease
+//	api_acquire.go  API.acquire                         build the request
+//	retry.go        call, API.retry, API.hedgedAttempt  contact the servers in turn
+//	send.go         API.attempt … API.roundTrip         follow a redirect, check the cluster, send
+//
+// Then read deadline.go, which decides when a holder must stop, and renewer.go. On a first
+// reading, skip the files that add to the path above: hedge.go and search.go (silent servers),
+// batch.go (concurrent calls), longwait.go (long waits) and cluster_pin.go (other clusters).
 package client

@@ -7,39 +7,38 @@ import (
 	"time"
 )
 
-// ElectOptions of a [Client.Elect].
+// ElectOptions configures [Client.Elect].
 type ElectOptions struct {
-	AcquireOptions // where a Wait of 0 means Forever
+	AcquireOptions // here, a Wait of 0 means Forever
 
-	// OnError, if set, is told why a campaign did not succeed and is made again, why no
-	// server serves one for some seconds, and why a term ended early.
+	// OnError, if set, is called when a campaign fails and will be retried, when no server has
+	// served a campaign for several seconds, and when a term ends early.
 	OnError func(error)
 
-	// StepDown, if set, makes the leader step down, once for each value: the context of
-	// lead ends, the lease is released after lead has returned, and there is another
-	// campaign, behind those who wait already. Only a leader receives from it, so a send
-	// that would block says that this is none.
+	// StepDown, if set, makes the leader step down once for each value that it receives. The
+	// context of lead ends, the lease is released after lead has returned, and a new campaign joins
+	// the end of the queue. Only a leader receives from the channel, so a send that would block
+	// means that this client is not the leader.
 	StepDown <-chan struct{}
 }
 
 var errSteppedDown = errors.New("it was asked to step down")
 
-// minTerm is the shortest usual term. After shorter ones there is a pause that grows, so
-// that a lead function that returns at once does not overload the cluster.
+// minTerm is the shortest term that counts as normal. Shorter terms are followed by a growing
+// pause, so that a lead function that returns immediately does not overload the cluster.
 const minTerm = time.Second
 
-// Elect campaigns for a lease again and again, and calls lead each time that it has
-// it. The context of lead ends when the lease is lost or ctx ends, with the reason
-// as its cause; lead must then come to its end. The lease goes on being renewed
-// while it does, and is released only after lead has returned. The Err method of that context
-// reads the clock, like the one of [Lease.Context].
+// Elect repeatedly campaigns for a lease, and calls lead each time it has acquired the lease. The
+// context of lead ends when the lease is lost or ctx ends, with the reason as its cause; lead must
+// then return. The client keeps renewing the lease until lead has returned, and only then releases
+// it. The Err method of the context reads the clock, as described at [Lease.Context].
 //
-// What follows depends on how lead returns: after a loss of the lease, with nil, or with
-// the error of its context, there is another campaign; any other error ends Elect, as does
-// ctx, with its cause, and so does a request that the server will never take. If lead returns
-// an error of its own after ctx has ended, the result wraps both that error and the cause.
+// Elect campaigns again if the lease was lost, or if lead returns nil or the error of its context.
+// Any other error of lead ends Elect. Elect also ends if the server will never accept its request,
+// and when ctx ends, in which case it returns the cause of ctx. If lead returns an error of its own
+// after ctx has ended, the result wraps both that error and the cause.
 //
-// A Wait in the options bounds each campaign: the error is then [ErrWaitTimeout].
+// A Wait in the options limits each campaign. When it runs out, Elect returns [ErrWaitTimeout].
 func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) error {
 	if lead == nil {
 		return errors.New("there is nothing to lead with: lead is nil")
@@ -70,7 +69,7 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 	}
 }
 
-// term is one campaign and the leadership that follows. It reports whether to campaign again.
+// term runs one campaign and the leadership that follows. It reports whether to campaign again.
 func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
 	l, err := c.Acquire(ctx, name, o.AcquireOptions)
 	if err != nil {
@@ -93,8 +92,8 @@ func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead fun
 	return err == nil, err
 }
 
-// joinOwn returns the reason why the context of lead has ended, together with the error of lead
-// unless that only repeats the reason.
+// joinLeadError combines the reason why the context of lead has ended with the error of lead,
+// unless that error only repeats the reason.
 func joinLeadError(reason, err error) error {
 	switch {
 	case err == nil, err == context.Canceled, errors.Is(reason, err):
@@ -105,9 +104,8 @@ func joinLeadError(reason, err error) error {
 	return errors.Join(reason, err)
 }
 
-// leadWith calls lead with a context that ends with the campaign's or with the lease, or
-// when it is to step down. It gives the error of lead, and why its context has ended, if
-// it had.
+// leadWith calls lead with a context that ends when ctx ends, the lease ends, or stepDown delivers
+// a value. It returns the error of lead, and the cause of that context if it has ended.
 func leadWith(ctx context.Context, l *Lease, stepDown <-chan struct{}, lead func(context.Context, *Lease) error) (err, ended error) {
 	leadCtx, cancel := context.WithCancelCause(l.Context())
 	defer cancel(nil)
@@ -123,7 +121,7 @@ func leadWith(ctx context.Context, l *Lease, stepDown <-chan struct{}, lead func
 	return err, context.Cause(leadCtx)
 }
 
-// mayRepeat reports whether an acquire that failed with err may succeed later.
+// isRetryable reports whether a call that failed with err may succeed later.
 func isRetryable(err error) bool {
 	var e *Error
 	if errors.Is(err, ErrWaitTimeout) || errors.Is(err, ErrClosed) || !errors.As(err, &e) && !errors.Is(err, ErrLost) {

@@ -14,64 +14,64 @@ import (
 	"leasehold/lease"
 )
 
-// The refusals of the cluster. They are those of package lease, under the names
-// by which a user of this package alone knows them.
+// These errors are refusals by the cluster. They are the errors of package lease, repeated here so
+// that a program needs to import only this package.
 var (
-	// ErrHeld: another grant of the lease is live. The [Error] tells whose, and when
-	// to ask again.
+	// ErrHeld means that another grant of the lease is live. The [Error] says who holds it and when
+	// to retry.
 	ErrHeld = lease.ErrHeld
-	// ErrCooling: the lock delay of the grant before still runs.
+	// ErrCooling means that the lock delay of the previous grant has not passed yet.
 	ErrCooling = lease.ErrCooling
-	// ErrLost: the grant is over, or cannot be relied on any more. See [LostError].
+	// ErrLost means that the grant has ended or can no longer be relied on. See [LostError].
 	ErrLost = lease.ErrLost
-	// ErrNotHolder: the token belongs to another holder.
+	// ErrNotHolder means that the token belongs to another holder.
 	ErrNotHolder = lease.ErrNotHolder
-	// ErrRequestEnded: the grant that this request id once made is over.
+	// ErrRequestEnded means that the grant that was made for this request ID has ended.
 	ErrRequestEnded = lease.ErrRequestEnded
-	// ErrStaleToken: the register has seen a higher token, or the token is not live.
+	// ErrStaleToken means that the register has seen a higher token, or the token is not live.
 	ErrStaleToken = lease.ErrStaleToken
 )
 
 var (
-	// ErrNotAcquired: the lease was not to be had, now or within the wait. That is so with
-	// [ErrHeld], [ErrCooling], [ErrWaitTimeout], and a wait in the queue that its context ended.
-	// [Error.Holder] tells who has it. It is also what a nil [Lease] answers.
+	// ErrNotAcquired means that the lease was taken, and was not granted within the wait. It
+	// matches [ErrHeld], [ErrCooling] and [ErrWaitTimeout] refusals, and a wait in the queue whose
+	// context ended. [Error.Holder] returns the current holder. The Err method of a nil [Lease]
+	// also returns ErrNotAcquired.
 	ErrNotAcquired = errors.New("the lease was not acquired")
-	// ErrUnavailable: no server could be reached, or none of them could serve.
-	// No attempt of the client took effect, but a copy that a proxy repeated may have.
+	// ErrUnavailable means that no server was reachable and able to serve the request. No attempt
+	// of the client took effect, but a copy that a proxy repeated may have.
 	ErrUnavailable = errors.New("no server can serve the request")
-	// ErrUnknown: the request may or may not have taken effect. Repeat an
-	// acquire with the request id that the [Error] names to learn it.
+	// ErrUnknown means that the request may or may not have taken effect. To learn the outcome of
+	// an acquire, retry it with the request ID in the [Error].
 	ErrUnknown = errors.New("the outcome is unknown")
-	// ErrCompacted: no server that answers keeps the events that a watch has come
-	// to. The [Error] names the index after which they are kept. List the leases,
-	// and watch on from the index of the list.
+	// ErrCompacted means that no reachable server still has the events that a watch needs next. The
+	// [Error] contains the index after which events are available. List the leases, and resume the
+	// watch from the index of the list.
 	ErrCompacted = errors.New("the events are no longer kept")
-	// ErrWaitTimeout: the request waited in the queue as long as it asked for, and is
-	// out of it.
+	// ErrWaitTimeout means that the request has waited for the whole requested time and has left
+	// the queue.
 	ErrWaitTimeout = errors.New("the wait is over")
 
-	// ErrReleased: the lease was given back by [Lease.Release].
+	// ErrReleased means that this process has released the lease; see [Lease.Release].
 	ErrReleased = errors.New("the lease was released")
-	// ErrClosed: the client was closed.
+	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("the client is closed")
 )
 
-// FieldError says which option or field of a request is not acceptable. It is in the chain
-// of the error, whether the client has found it or a server.
+// FieldError identifies an invalid option or request field. It is in the error chain whether the
+// client or a server found the problem.
 type FieldError = lease.FieldError
 
-// Codes that the client itself gives; all others come from servers.
+// The client itself produces these error codes. All other codes come from servers.
 const (
-	codeUnknown     = "outcome_unknown" // also a server's
-	codeUnreachable = "unreachable"     // no server answered
-	codeUnexpected  = "unexpected"      // an answer that no leasehold server gives
-	codeCancelled   = "cancelled"       // the caller's context ended before anything happened
+	codeUnknown     = "outcome_unknown" // servers also use this code
+	codeUnreachable = "unreachable"     // no server responded
+	codeUnexpected  = "unexpected"      // a response that no leasehold server would send
+	codeCancelled   = "cancelled"       // the caller's context ended before the request had any effect
 )
 
-// sentinels is what the codes of the API mean to a Go program: the inverse of
-// the server's table of errors. Codes that are not here are told apart by
-// [Error.Code].
+// sentinels maps the error codes of the API to Go errors. It is the inverse of the server's table
+// of errors. Callers distinguish the remaining codes by [Error.Code].
 var sentinels = map[string]error{
 	"held":          lease.ErrHeld,
 	"cooling":       lease.ErrCooling,
@@ -94,21 +94,21 @@ var sentinels = map[string]error{
 	codeUnknown: ErrUnknown,
 }
 
-// Error is an answer of the cluster other than success, or the lack of one.
+// Error describes an error response from the cluster, or the failure to get a response.
 type Error struct {
-	// Problem as the server described it. When no server did, the client fills
-	// in Code and Detail, and Status is 0. RequestID is always set for an acquire.
+	// Problem is the server's description of the error. If no server sent a description, the client
+	// fills in Code and Detail, and Status is 0. RequestID is always set for an acquire.
 	wire.Problem
-	// Server that was asked last, as a URL.
+	// Server is the URL of the server that was contacted last.
 	Server string
-	// Cause is the error of the connection or the context, if there is one.
+	// Cause is the error of the connection or the context, if any.
 	Cause error
 
 	source string // the server that was unreachable, with its IP address
 
-	unsent           bool // no server has had the request
-	otherAttemptOpen bool // another try may still take effect
-	waited           bool // for a lease, until the context ended
+	unsent           bool // no server has received the request
+	otherAttemptOpen bool // another attempt may still take effect
+	waited           bool // the call was waiting for a taken lease when its context ended
 }
 
 func (e *Error) Error() string {
@@ -118,7 +118,7 @@ func (e *Error) Error() string {
 	return e.Code + ": " + e.Detail
 }
 
-// Unwrap returns the sentinels of the code, the [FieldError] if a field was refused, and the
+// Unwrap returns the sentinel errors for the code, a [FieldError] if a field was invalid, and the
 // cause.
 func (e *Error) Unwrap() []error {
 	var errs []error
@@ -144,7 +144,7 @@ func (e *Error) sentinel() error {
 	}
 	switch e.Status {
 	case http.StatusServiceUnavailable, http.StatusTemporaryRedirect:
-		// With a code that this client does not know yet, or with none.
+		// The response has no code, or a code that is newer than this client.
 		return ErrUnavailable
 	}
 	return nil
@@ -158,8 +158,8 @@ func (e *Error) becomeUnknown() {
 	}
 }
 
-// Holder returns who has the lease, where it is known: with [ErrNotAcquired],
-// [ErrNotHolder] and [ErrLost]. Otherwise it is empty.
+// Holder returns the current holder of the lease, or "" if it is unknown. It can be known with
+// [ErrNotAcquired], [ErrNotHolder] and [ErrLost].
 func (e *Error) Holder() string {
 	if e.Lease == nil {
 		return ""
@@ -167,9 +167,8 @@ func (e *Error) Holder() string {
 	return e.Lease.Holder
 }
 
-// RetryAfter is when asking again may help, from the time of the answer; 0 if
-// nothing is known of it. With [ErrHeld] it is sufficient if the holder is silent
-// from now on.
+// RetryAfter returns how long after the response a retry may succeed, or 0 if that is unknown. With
+// [ErrHeld], this time is sufficient if the holder sends no more renewals.
 func (e *Error) RetryAfter() time.Duration {
 	if e.RetryAfterMillis == nil {
 		return 0
@@ -180,7 +179,7 @@ func (e *Error) RetryAfter() time.Duration {
 // maxMillis is the longest time in milliseconds that a Duration can hold.
 const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
-// unreachable is the error of a try that had no effect and brought no answer.
+// unreachable returns the error of an attempt that had no effect and got no response.
 func unreachable(server string, cause error) *Error {
 	return &Error{
 		Problem: wire.Problem{Code: codeUnreachable, Detail: host(server) + ": " + describeCause(cause)},
@@ -188,7 +187,7 @@ func unreachable(server string, cause error) *Error {
 	}
 }
 
-// outcomeUnknown is the error of a try that may have had an effect.
+// outcomeUnknown returns the error of an attempt that may have had an effect.
 func outcomeUnknown(server string, cause error) *Error {
 	return &Error{
 		Problem: wire.Problem{
@@ -200,7 +199,7 @@ func outcomeUnknown(server string, cause error) *Error {
 	}
 }
 
-// unexpected is the error of an answer that no leasehold server gives.
+// unexpectedResponse returns the error for a response that no leasehold server would send.
 func unexpectedResponse(server string, status int, what string) *Error {
 	return &Error{
 		Problem: wire.Problem{
@@ -211,8 +210,7 @@ func unexpectedResponse(server string, status int, what string) *Error {
 	}
 }
 
-// reason says what went wrong with a connection, without the URL and the verb
-// that net/http puts around it.
+// describeCause describes a connection error without the URL and method that net/http adds.
 func describeCause(cause error) string {
 	switch {
 	case errors.Is(cause, io.EOF), errors.Is(cause, io.ErrUnexpectedEOF):
@@ -227,7 +225,7 @@ func describeCause(cause error) string {
 	return innermost.Error()
 }
 
-// cancelled is the error of a call whose context has ended.
+// cancelled returns the error of a call whose context has ended.
 func cancelled(ctx context.Context) *Error {
 	cause := context.Cause(ctx)
 	return &Error{Problem: wire.Problem{Code: codeCancelled, Detail: cause.Error()}, Cause: errors.Join(ctx.Err(), cause)}

@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// heartbeatTimeout is how long a stream may say nothing: a server sends a heartbeat
-	// every second.
+	// heartbeatTimeout is how long a stream may stay silent. A server sends a heartbeat every
+	// second.
 	heartbeatTimeout = 3 * time.Second
-	// leaderTimeout is how long a watch stays with a server that knows no leader while
-	// there are others to ask: it may be cut off from them and never learn anything.
+	// leaderTimeout is how long a watch stays with a server that knows no leader, if there are
+	// other servers. That server may be cut off from the others and never receive another event.
 	leaderTimeout = 5 * time.Second
 )
 
-// stream is what one server sends to a watch.
+// eventStream reads the events that one server sends to a watch.
 type eventStream struct {
 	watch  *watch
 	server string
-	life   string        // of the server's cluster; heartbeats do not repeat it
-	lasted time.Duration // until the last frame; 0 if there was none
+	life   string        // life of the server's cluster; heartbeats do not repeat it
+	lasted time.Duration // time from the start to the latest frame; 0 before the first frame
 
-	entry    []wire.Event // events of one entry, of which there are more to come
-	leaderAt time.Time    // when it last knew a leader, or the stream began
+	entry    []wire.Event // events of a log entry that has not arrived completely
+	leaderAt time.Time    // when the server last knew a leader, or when the stream began
 
 	sawLeader bool
 }
 
-// run follows one server until its stream ends. If the verdict is answered, no
-// other server would say anything else.
+// run reads from one server until its stream ends. If the verdict is definitive, every other server
+// would give the same result.
 func (s *eventStream) run(ctx context.Context) (*Error, verdict) {
 	r := get("/v1/events", s.watch.query())
 	r.stream = &streamOptions{ctx: ctx, contentType: "text/event-stream", idleTimeout: heartbeatTimeout}
@@ -91,10 +91,10 @@ func (s *eventStream) checkCluster(cluster string) (*Error, verdict) {
 		return recreated, definitive
 	}
 	w.cluster, w.index, w.indexKnown, w.lost = cluster, 0, true, recreated
-	return recreated, noEffect // the next stream begins at the beginning
+	return recreated, noEffect // the next stream starts at the beginning of the new log
 }
 
-// handle handles one frame.
+// handle processes one frame: a heartbeat, a notice of compaction, or an event.
 func (s *eventStream) handle(ctx context.Context, f frame) (*Error, verdict) {
 	var err error
 	switch {
@@ -127,7 +127,7 @@ func (s *eventStream) event(ev wire.Event) *Error {
 		return unexpectedResponse(s.server, http.StatusOK, "an event came before the first heartbeat")
 	case ev.Index <= w.index:
 		return nil
-	case w.until != nil && ev.Index > *w.until: // the entry at until had no event that matches
+	case w.until != nil && ev.Index > *w.until: // the entry at until had no matching event
 		w.ended = true
 		return nil
 	case len(s.entry) > 0 && s.entry[0].Index != ev.Index:
@@ -175,7 +175,7 @@ func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Erro
 	return nil, definitive
 }
 
-// lost is the error of a stream that has ended.
+// lost returns the error of a stream that has ended.
 func (s *eventStream) lost(cause error) *Error {
 	switch {
 	case errors.Is(cause, context.DeadlineExceeded):
@@ -188,8 +188,7 @@ func (s *eventStream) lost(cause error) *Error {
 	return unreachable(s.server, cause)
 }
 
-// maxFrameLine bounds a line of a stream in bytes. The longest event of a server
-// is far below it.
+// maxFrameLine limits a line of a stream, in bytes. The longest event of a server is much shorter.
 const maxFrameLine = 1 << 20
 
 // frame is one server-sent event.
@@ -198,8 +197,8 @@ type frame struct {
 	data      []byte
 }
 
-// frames reads the frames of a stream, in the form that the HTML standard gives
-// for text/event-stream: lines of "name: value", and an empty line at the end.
+// frameReader reads the frames of a stream in the text/event-stream format of the HTML standard. A
+// frame consists of "name: value" lines, followed by an empty line.
 type frameReader struct{ lines *bufio.Scanner }
 
 func newFrameReader(r io.Reader) *frameReader {
@@ -208,8 +207,8 @@ func newFrameReader(r io.Reader) *frameReader {
 	return &frameReader{lines}
 }
 
-// next reads a frame. A frame that was cut short is none: the error is io.EOF
-// after a whole one, and io.ErrUnexpectedEOF within one.
+// next reads a frame. At the end of the stream, the error is io.EOF after a complete frame, and
+// io.ErrUnexpectedEOF in the middle of a frame, which is then discarded.
 func (f *frameReader) next() (frame, error) {
 	var next frame
 	begun := false
@@ -234,7 +233,7 @@ func (f *frameReader) next() (frame, error) {
 				next.data = append(next.data, '\n')
 			}
 			next.data = append(next.data, value...)
-		} // a comment, or what a later version adds
+		} // other names are comments or additions of a later version, and are ignored
 	}
 	switch err := f.lines.Err(); {
 	case err != nil:

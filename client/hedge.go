@@ -8,45 +8,47 @@ import (
 	"time"
 )
 
-// A server that is paused, or behind a link that drops everything, takes a request and does not
-// answer. If it is the leader that the client knows, every call is sent to it first, and would take
-// seconds until the try times out. So requests are hedged: a call without an answer after a moment
-// searches for the leader, by asking all servers at once:
+// A server that is paused, or behind a link that drops all packets, accepts a request and never
+// responds. If the client believes that server to be the leader, every call goes there first, and
+// would take seconds to time out. Requests are therefore hedged: a call that has no response after
+// a short delay searches for the leader by asking all servers concurrently.
 //
-//	try at n1 ───────────────────────────────────────── (dropped)
+//	attempt at n1 ───────────────────────────────────────── (dropped)
 //	      └ hedgeAfter ┐
-//	                   search: n1 does not answer, n2 leads
-//	                        └ try at n2 ─────▶ answer
+//	                   search: n1 does not respond, n2 is the leader
+//	                        └ attempt at n2 ─────▶ response
 //
-// If the server of the first try answers the search, it is busy, or waits on the caller's behalf,
-// and no other is tried. If no server answers in time, they are all slow, or this machine is. Then
-// only a renewal, on which leases depend, is sent to the others too: more would add to the load, as
-// would sending each request to two servers from the start.
+// If the first server responds to the search, it is merely busy or is waiting on the caller's
+// behalf, and no other attempt starts. If no server responds in time, either all servers are slow
+// or this machine is. In that case only renewals are sent to the other servers too, because leases
+// depend on them. Sending other requests would add to the load, as would sending every request to
+// two servers from the start.
 const (
 	hedgeAfter = 300 * time.Millisecond
-	// searchPause is the pause before the next search: an election may be under way. It
-	// doubles each time, or many clients of a slow cluster would make it slower.
+	// searchPause is the pause before the next search, since an election may be in progress. It
+	// doubles each time, or many clients would make a slow cluster even slower.
 	searchPause = 100 * time.Millisecond
-	// maxSearchPause is the longest such pause, and the one for a server that is only busy.
+	// maxSearchPause is the longest such pause. It is also the pause when the server is merely
+	// busy.
 	maxSearchPause = time.Second
 )
 
-// hedge is the tries of one request that are made side by side. The first one is made by the
-// caller, the others, if it comes to that, by goroutines.
+// hedge coordinates the concurrent attempts of one request. The caller's goroutine makes the first
+// attempt, and each further attempt has its own goroutine.
 type hedge struct {
 	api       *API
 	request   request
-	attempted []string       // servers, the first one first
-	running   int            // tries without an outcome
-	failures  *failureLog    // gets those outcomes that are no answers
+	attempted []string       // servers of the attempts, in the order in which they started
+	running   int            // number of attempts without an outcome
+	failures  *failureLog    // receives the outcomes that are not definitive
 	extra     sync.WaitGroup // the goroutines of all attempts but the first
 	outcomes  chan outcome
 	searches  chan searchResult
 	result    chan outcome
 }
 
-// run searches for servers that can answer sooner than the first, and returns the first
-// answer, or the last outcome.
+// run searches for servers that can respond sooner than the first server, and starts attempts
+// there. It returns the first definitive outcome, or else the last outcome.
 func (h *hedge) run(ctx context.Context) outcome {
 	ctx, cancel := context.WithDeadline(ctx, h.request.deadline)
 	defer h.extra.Wait() // no attempt outlives its call
@@ -67,7 +69,7 @@ func (h *hedge) run(ctx context.Context) outcome {
 			go h.search(ctx)
 		case f := <-h.searches:
 			if slices.Contains(f.alive, h.attempted[0]) {
-				if h.request.waitBody == nil { // else its health is checked, see whileHealthy
+				if h.request.waitBody == nil { // a waiting request has a health check instead; see whileHealthy
 					next.Reset(maxSearchPause)
 				}
 				continue
@@ -84,7 +86,8 @@ func (h *hedge) run(ctx context.Context) outcome {
 	}
 }
 
-// try starts a try at a server, unless it was asked, or as many as there is room for.
+// startAttempt starts an attempt at a server, unless the server already had an attempt or the
+// outcomes channel has no room for another.
 func (h *hedge) startAttempt(ctx context.Context, server string) {
 	if server == "" || slices.Contains(h.attempted, server) || len(h.attempted) == cap(h.outcomes) {
 		return
@@ -102,11 +105,11 @@ func (h *hedge) search(ctx context.Context) {
 	f := h.api.findLeader(ctx)
 	select {
 	case h.searches <- f:
-	case <-ctx.Done(): // a try has been answered
+	case <-ctx.Done(): // the hedge has ended
 	}
 }
 
-// others returns the servers that can answer instead of the first, which is silent.
+// alternatives returns the servers that can respond instead of the first server, which is silent.
 func (h *hedge) alternatives(f searchResult) []string {
 	switch {
 	case len(f.alive) == 0 && h.request.isRenewal:
@@ -114,11 +117,11 @@ func (h *hedge) alternatives(f searchResult) []string {
 	case len(f.alive) == 0 || h.request.leaderOnly:
 		return []string{f.leader}
 	}
-	return f.alive[:1] // the first is not among them
+	return f.alive[:1] // the first server is not in alive
 }
 
-// hedgeDelay is how long to wait for an answer before a search, less when there is little
-// time.
+// hedgeDelay returns how long to wait for a response before searching for the leader. The delay is
+// shorter if ctx has little time left.
 func hedgeDelay(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -127,8 +130,9 @@ func hedgeDelay(ctx context.Context) time.Duration {
 	return min(hedgeAfter, max(time.Until(deadline)/4, time.Millisecond))
 }
 
-// broadcast sends a renewal to all servers concurrently, and returns the first response of the
-// cluster. One server's refusal of a key, or at a limit, counts only if no other server does better.
+// broadcast sends a renewal to all servers concurrently, and returns the first definitive response.
+// A refusal because of one server's API keys or limits counts only if no other server gives a
+// definitive response.
 func (api *API) broadcast(ctx context.Context, r request) (response, error) {
 	var attempts sync.WaitGroup
 	defer attempts.Wait() // no attempt outlives its call
@@ -148,7 +152,7 @@ func (api *API) broadcast(ctx context.Context, r request) (response, error) {
 			failures.add(o)
 		case o.err != nil && isLocalRefusal(o.status):
 			if o.status == http.StatusForbidden && r.path == "/v1/renew-many" {
-				return response{}, o.err // batch.run then renews each lease separately, which must not wait
+				return response{}, o.err // renewalBatch.run must renew each lease separately, without delay
 			}
 			refused = o.err
 		case o.err != nil:

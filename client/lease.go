@@ -12,18 +12,17 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Lease is a grant that this process has, renewed by its [Client] until it is
-// released or lost. It may be used by any number of goroutines at once.
+// Lease is a grant that this process holds. Its [Client] renews it until it is released or lost. A
+// Lease is safe for concurrent use.
 //
-// A process can be paused at any point, also between a look at State and the next
-// statement, for longer than the TTL. So what the lease protects must compare
-// tokens; nothing else is safe. What a Lease does is to notice first of all, when
-// the process goes on, that the deadline has passed: Err, State, Write, SetValue and
-// Err of the Context look at the monotonic clock when they are called. Their
-// answer may be old by the next statement.
+// A process can be paused for longer than the TTL at any point, even between a call of State and
+// the next statement. The only safe protection is therefore a resource that compares fencing
+// tokens. A Lease does guarantee that a process that resumes notices a passed deadline immediately:
+// Err, State, Write, SetValue and the Err method of Context read the monotonic clock on every call.
+// Their result may still be outdated by the next statement.
 //
-// The nil Lease that comes with an error answers as one that is over, with
-// [ErrNotAcquired]. It has no Token.
+// The nil Lease that is returned with an error behaves like a lease that has ended with
+// [ErrNotAcquired], except that Token panics.
 type Lease struct {
 	client    *Client
 	name      string
@@ -31,16 +30,16 @@ type Lease struct {
 	clusterID string
 	cancel    context.CancelCauseFunc
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields from ctx to notifier
 	ctx        context.Context
 	value      string
 	validity   validity
-	renewError error // of the latest try to renew, nil if it was confirmed
-	endCause   error // why the lease is over, nil as long as it is not
+	renewError error // error of the latest renewal; nil if it was confirmed
+	endCause   error // why the lease has ended; nil until it ends
 
 	notifier stateNotifier
 
-	changing      chan struct{} // full while a change of TTL or value is under way
+	changing      chan struct{} // semaphore, held while a change of TTL or value is in flight
 	changeUnknown bool          // the previous change was not confirmed; guarded by changing
 
 	releasing  atomic.Bool
@@ -59,7 +58,7 @@ func newLease(c *Client, values context.Context, g wire.Grant, ttl time.Duration
 	return l
 }
 
-// notAcquired answers for a nil Lease.
+// notAcquired takes the place of a nil Lease.
 var notAcquired = func() *Lease {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	cancel(ErrNotAcquired)
@@ -73,27 +72,29 @@ func (l *Lease) orNotAcquired() *Lease {
 	return l
 }
 
-// Name of the lease.
+// Name returns the name of the lease.
 func (l *Lease) Name() string { return l.orNotAcquired().name }
 
-// Holder is what the client that has the lease calls itself.
+// Holder returns the name under which the client holds the lease.
 func (l *Lease) Holder() string { return l.orNotAcquired().client.holder }
 
-// Token is the fencing token of the grant. Give it to whatever the lease
-// protects. It does not change; tokens of later grants are higher. Of a nil Lease it
-// panics: a write with token 0 would pass for one that needs no lease.
+// Token returns the fencing token of the grant. Pass it to the resource that the lease protects.
+// The token never changes, and later grants have higher tokens. Token panics on a nil Lease,
+// because a write with token 0 would be accepted as a write that needs no lease.
 func (l *Lease) Token() uint64 { return l.token }
 
-// ClusterID names the cluster within which tokens can be compared.
+// ClusterID returns the ID of the cluster that made the grant. Tokens are comparable only within
+// one cluster.
 func (l *Lease) ClusterID() string { return l.orNotAcquired().clusterID }
 
-// TTL is how long the grant lasts without renewal: what the server said last.
+// TTL returns how long the grant lasts without a renewal. This is the TTL that the server reported
+// last, or a shorter TTL that is not confirmed yet; see [Lease.Refresh].
 func (l *Lease) TTL() time.Duration {
 	_, ttl := l.basis()
 	return ttl
 }
 
-// Value is what is published with the lease, as far as this process has set it.
+// Value returns the value that is published with the lease, as far as this process knows.
 func (l *Lease) Value() string {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -101,12 +102,12 @@ func (l *Lease) Value() string {
 	return l.value
 }
 
-// Deadline is when the lease is lost unless a renewal is confirmed before. Each
-// confirmed renewal moves it. It is before the time at which the server could grant
-// the lease to another because it has expired.
+// Deadline returns when the lease will be lost unless a renewal is confirmed first. Each confirmed
+// renewal moves the deadline. The deadline is earlier than the time at which the server could
+// expire the lease and grant it to another holder.
 func (l *Lease) Deadline() time.Time { return deadline(l.basis()) }
 
-// basis returns the time and the TTL from which all other times of the lease follow.
+// basis returns the start time and the TTL from which all other times of the lease are computed.
 func (l *Lease) basis() (from time.Time, ttl time.Duration) {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -114,7 +115,7 @@ func (l *Lease) basis() (from time.Time, ttl time.Duration) {
 	return l.validity.basis()
 }
 
-// Err is nil as long as the lease is held, then a *[LostError], or [ErrReleased].
+// Err returns nil until the lease ends, and then a *[LostError] or [ErrReleased].
 func (l *Lease) Err() error {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -128,8 +129,8 @@ func (l *Lease) Err() error {
 	return l.endCause
 }
 
-// RenewalErr returns why the latest try to renew the lease was not confirmed, nil if it was.
-// The lease may still be held: the renewals go on until its deadline.
+// RenewalErr returns the error of the latest renewal, or nil if that renewal was confirmed. The
+// lease may still be held after an error, because renewals continue until the deadline.
 func (l *Lease) RenewalErr() error {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -137,16 +138,16 @@ func (l *Lease) RenewalErr() error {
 	return l.renewError
 }
 
-// Done is closed when the lease is lost or released.
+// Done returns a channel that is closed when the lease is lost or released.
 func (l *Lease) Done() <-chan struct{} { return l.Context().Done() }
 
-// Context ends when the lease is lost or released, with what Err then says as its
-// cause. It ends before the server could grant the lease to another by expiry. It
-// has the values of the context that Acquire was called with, but neither its end
-// nor its deadline.
+// Context returns a context that ends when the lease is lost or released, with [Lease.Err] as its
+// cause. It ends before the server could expire the lease and grant it to another holder. It
+// inherits the values of the context that was passed to Acquire, but not the cancellation or
+// deadline.
 //
-// Its Err method reads the clock, so it reports the loss even immediately after a pause of
-// the process. A context derived from it ends a moment later, when a timer has fired.
+// Its Err method reads the clock, so it reports the loss even immediately after a pause of the
+// process. A context derived from it ends a moment later, when a timer has fired.
 func (l *Lease) Context() context.Context {
 	l = l.orNotAcquired()
 	l.mu.Lock()
@@ -154,8 +155,8 @@ func (l *Lease) Context() context.Context {
 	return leaseContext{l.ctx, l}
 }
 
-// leaseContext looks at the clock when it is asked. Its timer may be late, above
-// all after a pause.
+// leaseContext checks the deadline of its lease whenever Err is called. The renewer's timer may
+// fire late, especially after a pause of the process.
 type leaseContext struct {
 	context.Context
 	lease *Lease
@@ -166,11 +167,12 @@ func (c leaseContext) Err() error {
 	return c.Context.Err()
 }
 
-// Write writes a value to a register, at most 4 KiB. It is accepted only while the
-// token is the live one of the lease and no higher one has been seen. Errors: a
-// *[LostError]; [ErrStaleToken]; [ErrUnknown], after which the register must be
-// read to learn whether the write took effect, see [API.PutRegister]. The call ends
-// when the lease ends; if the write was in flight then, the error is also [ErrUnknown].
+// Write writes a value of at most 4 KiB to a register. The server accepts the write only if the
+// grant is still live and the register has seen no higher token.
+//
+// The errors include a *[LostError], [ErrStaleToken] and [ErrUnknown]. After ErrUnknown, read the
+// register to learn whether the write took effect; see [API.PutRegister]. The call ends when the
+// lease ends. If the write was in flight at that time, the error is also ErrUnknown.
 func (l *Lease) Write(ctx context.Context, register, value string) (wire.Write, error) {
 	if err := l.Err(); err != nil {
 		return wire.Write{}, err
@@ -201,7 +203,7 @@ func (l *Lease) begin(ctx context.Context) (_ context.Context, done func(), err 
 	return ctx, func() { stop(); cancel(nil); l.client.tasks.leave() }, nil
 }
 
-// renewal is the result of one: the TTL and the index that the answer names, or an error.
+// renewalResult is the result of one renewal: the TTL and log index in the response, or an error.
 type renewalResult struct {
 	sent      time.Time
 	ttlMillis int64
@@ -209,7 +211,7 @@ type renewalResult struct {
 	err       error
 }
 
-// renewed records the result of a renewal, also the answer to one that was sent long ago.
+// renewed records the result of a renewal, even if the renewal was sent long ago.
 func (l *Lease) renewed(r renewalResult) {
 	if left := l.client.api.pin.checkNotLeft(l.clusterID); left != nil {
 		r.err = left // a success would be about another grant with the same token
@@ -220,15 +222,15 @@ func (l *Lease) renewed(r renewalResult) {
 	}
 	l.update(func() {
 		l.renewError = r.err
-		// A confirmation proves that the grant has not ended up to now, however late it
-		// comes. But a loss that was reported is final.
+		// A confirmation proves that the grant had not ended when the renewal was applied, however
+		// late it arrives. But a loss that was already reported is final.
 		if r.err == nil && l.endCause == nil {
 			l.validity.confirm(r.sent, time.Duration(r.ttlMillis)*time.Millisecond, r.index)
 		}
 	})
 }
 
-// isLoss reports whether the server says that the grant is over, or was never ours.
+// isLoss reports whether the server says that the grant has ended or belongs to another holder.
 func isLoss(err error) (*Error, bool) {
 	refusal, ok := errors.AsType[*Error](err)
 	return refusal, ok && (errors.Is(err, ErrLost) || errors.Is(err, ErrNotHolder))
@@ -260,20 +262,20 @@ func (l *Lease) end(why error) {
 }
 
 const (
-	// releaseTimeout bounds a release. After it the lease ends by its TTL.
+	// releaseTimeout limits a release. If the release times out, the grant expires after its TTL.
 	releaseTimeout = 5 * time.Second
-	// lostTimeout is the same for a lease whose TTL is about to end, or has.
+	// minReleaseTimeout limits the release of a lease that has expired or is about to expire.
 	minReleaseTimeout = time.Second
 )
 
-// Release gives the lease back, after everything that it protects has come to its
-// end. It first ends the Context and the renewals. It takes no context, since that
-// of the caller has often ended by then, and takes at most 5 s. If it fails with
-// [ErrUnavailable] or [ErrUnknown] the lease ends by its TTL at the latest.
+// Release releases the lease. Call it after all work that the lease protects has ended. Release
+// first ends the Context and the renewals, and takes at most 5 s. It has no context parameter,
+// because the caller's context has often ended by then. If Release fails with [ErrUnavailable] or
+// [ErrUnknown], the grant ends at the latest when its TTL expires.
 //
-// A lease that is lost is given back too if the server may still count it as ours,
-// so that others get it sooner; the error is that of the loss. To release again
-// does nothing and gives the same; the release of a nil Lease does nothing.
+// A lost lease is also released if the server may still consider it held, so that others can
+// acquire it sooner; Release then returns the error of the loss. Calling Release again does nothing
+// and returns the same result. Releasing a nil Lease does nothing.
 func (l *Lease) Release() error {
 	if l == nil {
 		return nil
@@ -284,8 +286,8 @@ func (l *Lease) Release() error {
 	return l.awaitRelease()
 }
 
-// beginRelease ends the lease in this process. The caller must then call finish, which tells the
-// server. If another caller has begun to release or drop the lease, finish is nil.
+// beginRelease ends the lease in this process. The caller must then call finish, which sends the
+// release to the server. If another caller has begun to release or drop the lease, finish is nil.
 func (l *Lease) beginRelease() (finish func(context.Context)) {
 	if !l.releasing.CompareAndSwap(false, true) {
 		return nil
@@ -302,8 +304,9 @@ func (l *Lease) beginRelease() (finish func(context.Context)) {
 	}
 }
 
-// awaitRelease returns the result of the one release of the lease. It waits on a channel instead
-// of a sync.Once, because time stands still in a testing/synctest bubble while a mutex is awaited.
+// awaitRelease waits for the release of the lease and returns its result. It waits on a channel
+// instead of a sync.Once, because time stands still in a testing/synctest bubble while a goroutine
+// waits for a mutex.
 func (l *Lease) awaitRelease() error {
 	<-l.released
 	return l.releaseErr
@@ -327,8 +330,9 @@ func (l *Lease) sendRelease(ctx context.Context, before error) error {
 	return err
 }
 
-// correctLoss corrects the end of a lease that had been lost before it was released. Its
-// context has ended already, so the cause needs a new one.
+// correctLoss changes the end cause of a lease from released to lost, when the release reveals that
+// the grant had ended earlier. The cause of a context cannot change, so the lease gets a new
+// context.
 func (l *Lease) correctLoss(why error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -338,9 +342,9 @@ func (l *Lease) correctLoss(why error) {
 	l.ctx = ctx
 }
 
-// Drop ends the lease in this process, as Release does, and tells no server: it
-// ends by its TTL. It is for when something that the lease protects cannot be
-// brought to its end. Release does nothing after it.
+// Drop ends the lease in this process as Release does, but sends no request, so the grant expires
+// after its TTL. Use it when work that the lease protects cannot be stopped. After Drop, Release
+// does nothing.
 func (l *Lease) Drop() {
 	if l == nil {
 		return
@@ -353,17 +357,17 @@ func (l *Lease) Drop() {
 	<-l.released
 }
 
-// LostError says why a lease is lost. It is [ErrLost] to [errors.Is].
+// LostError describes why a lease is lost. It matches [ErrLost] in [errors.Is].
 type LostError struct {
 	Name  string
 	Token uint64
-	// How the grant ended, at which Index of the log: "expired", "revoked",
-	// "reclaimed", "released". Empty if the server has not said so: then no renewal
-	// was confirmed in time, and the server may still count the lease as ours.
+	// How says how the grant ended: "expired", "revoked", "reclaimed" or "released". Index is the
+	// log index at which it ended. How is empty if no server has reported the end, as when no
+	// renewal was confirmed in time; the server may then still consider the lease held.
 	How    string
 	Index  uint64
-	Detail string // for people
-	Cause  error  // the *[Error] that reported it, or the last failure of a renewal
+	Detail string // human-readable description
+	Cause  error  // the *[Error] that reported the loss, or the last failure of a renewal
 }
 
 func (e *LostError) Error() string {
@@ -378,13 +382,13 @@ func (e *LostError) Unwrap() []error {
 	return []error{ErrLost, e.Cause}
 }
 
-// lostByServer returns the loss that a server has reported.
+// lostByServer returns the error for a loss that a server has reported.
 func lostByServer(name string, token uint64, cause *Error) *LostError {
 	return &LostError{Name: name, Token: token, How: cause.How, Index: cause.Index, Detail: cause.Detail, Cause: cause}
 }
 
-// lostByTimeout returns the loss of a lease whose last confirmed request was sent that
-// long ago.
+// lostByTimeout returns the error for a lease whose deadline has passed. ago is the time since the
+// latest confirmed request was sent.
 func lostByTimeout(name string, token uint64, ago time.Duration, cause error) *LostError {
 	e := &LostError{Name: name, Token: token, Cause: cause}
 	e.Detail = fmt.Sprintf("no renewal was confirmed for %v", ago.Round(time.Millisecond))

@@ -13,7 +13,7 @@ import (
 
 // A server lets a connection wait for at most [lease.MaxWait]. But it keeps a request in the queue
 // until the latest deadline of all connections with that request ID. So a longer wait keeps its
-// position by sending the same request on a second connection before the first wait ends:
+// queue position by sending the same request on a second connection before the first wait ends:
 //
 //	first   ├────────────── MaxWait ──────────────┤ closed by the client
 //	second                              ├─overlap─┼───────── MaxWait ── …
@@ -25,30 +25,33 @@ import (
 //	       ◀─────────────────────────────────────────────
 //	          the second connection has lasted for the overlap, or either connection fails
 //
-// Races, and who wins:
+// These races are possible:
 //
-//   - The lease is granted. The server reports the grant on every connection, and replays it to one
-//     that arrives later. The first success ends the exchange. Closing the other connection gives up
-//     nothing: the request has left the queue, and even an older server, which takes back a grant
-//     that it could not deliver, has delivered this one.
-//   - The second connection fails, for example at a limit on connections. The first one still holds
-//     the position, so the second is retried. If none succeeds in time, the first ends with
-//     wait_timeout, and [Client.Acquire] joins the end of the queue under a new request ID.
-//   - The first connection fails. The second one takes over.
+//   - The lease is granted. The server reports the grant on every connection, and replays it to a
+//     connection that arrives later. The first success ends the exchange. Closing the other
+//     connection gives up nothing: the request has left the queue, and even an older server, which
+//     takes back a grant that it could not deliver, has delivered this grant.
+//   - The second connection fails, for example at a limit on connections. The first connection
+//     still holds the position, so the second is retried. If no retry succeeds in time, the first
+//     ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a new request
+//     ID.
+//   - The first connection fails. The second connection takes over.
 //   - The leader changes. Both connections fail, and the exchange returns the later failure. The
-//     call retries at the next leader with the same request ID and a full wait, as at any other time.
-//   - The caller leaves. Both connections are closed, and the exchange waits for their goroutines, so
-//     no request begins after the call has returned. A grant on either connection is withdrawn by the
-//     request ID, see leftovers.go.
-//   - The process is paused for the whole overlap. The position is lost, as if the second had failed.
+//     call retries at the next leader with the same request ID and a full wait, as at any other
+//     time.
+//   - The caller leaves. Both connections are closed, and the exchange waits for their goroutines,
+//     so no request begins after the call has returned. A grant on either connection is withdrawn
+//     by its request ID; see [API.Withdraw].
+//   - The process is paused for the whole overlap. The position is lost, as if the second
+//     connection had failed.
 
 // overlap is how long both connections are open. A leader needs at most 2 s to queue a request or
 // to refuse it.
 const overlap = 5 * time.Second
 
-// queueing is the state of a wait under one request ID, shared by all its connections.
+// waitState is the state of a wait under one request ID, shared by all its connections.
 type waitState struct {
-	// wait is the whole time to wait.
+	// wait is the total time to wait.
 	wait time.Duration
 	// overlapped is set once a second connection was opened. From then on, the refusal on one
 	// connection does not prove that the other was not granted.
@@ -60,7 +63,7 @@ type waitState struct {
 // waitMillis returns as much of a wait as one request can carry.
 func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWait)).Milliseconds() }
 
-// exchangeWaiting is [API.exchange] for a request that joins the queue.
+// exchangeWaiting wraps [API.exchange] for a request that joins the queue.
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
 	var o outcome
@@ -69,7 +72,8 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	} else {
 		o = api.exchange(ctx, server, target, r)
 	}
-	// A server that cannot queue a request says so, and a silent server fails its health check.
+	// A server that cannot queue a request responds with an error, and a silent server fails its
+	// health check. A request that stayed open for this long was therefore in the queue.
 	if ctx.Err() != nil && o.verdict == unknownEffect && time.Since(begun) > healthInterval+healthTimeout {
 		r.waitState.served.Store(true)
 	}
@@ -78,9 +82,10 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 
 // waitConn is one connection of a long wait.
 type waitConn struct {
-	outcome chan outcome // has room for the outcome
+	outcome chan outcome // has a buffer of one
 	close   context.CancelFunc
-	// extendAt is when to open the next connection. It is zero if this one covers the whole wait.
+	// extendAt is when to open the next connection. It is zero if this connection covers the whole
+	// wait.
 	extendAt time.Time
 }
 
@@ -107,7 +112,7 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 	for failures := 0; ; {
 		if o, ended := first.awaitExtension(ctx); ended {
 			if o.verdict == noEffect && earlier != nil {
-				return *earlier // it says more, and may mean that the request is still queued
+				return *earlier // more informative, and the request may still be queued
 			}
 			return o
 		}
@@ -135,7 +140,7 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 	}
 }
 
-// awaitExtension waits until the next connection must be opened, or until this one has ended.
+// awaitExtension waits until the next connection must be opened, or until c has ended.
 func (c waitConn) awaitExtension(ctx context.Context) (_ outcome, ended bool) {
 	if !c.extendAt.IsZero() {
 		select {
@@ -150,11 +155,10 @@ func (c waitConn) awaitExtension(ctx context.Context) (_ outcome, ended bool) {
 	return <-c.outcome, true
 }
 
-// A server that waits on behalf of a client says nothing for as long as the wait
-// lasts; nor does one that is paused or cut off. So while requests wait at
-// a server, the client checks its health. What it takes to notice a failure,
-// healthInterval and healthTimeout together, is less than the time for which the next
-// leader keeps a place in the queue.
+// A server sends nothing while a request waits in its queue, which looks the same as a server that
+// is paused or unreachable. The client therefore checks the health of a server while requests wait
+// there. Detecting a failure takes at most healthInterval + healthTimeout, which is less than the
+// time for which the next leader keeps a queue position.
 const (
 	healthInterval = 2 * time.Second
 	healthTimeout  = 2 * time.Second
@@ -164,14 +168,14 @@ var errUnhealthy = errors.New("the server does not answer any more")
 
 // healthCheck checks one server, for all requests that wait there.
 type healthCheck struct {
-	waiting int // requests; guarded by the client's mutex
+	waiting int // number of waiting requests; guarded by the API's mutex
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
 }
 
-// whileHealthy returns a context that ends when the server no longer answers. The
-// caller calls stop when its request has been answered.
+// whileHealthy returns a context that ends when the server fails a health check. The caller must
+// call stop when its request has ended.
 func (api *API) whileHealthy(ctx context.Context, server string) (_ context.Context, stop func()) {
 	api.mu.Lock()
 	h := api.health[server]
@@ -203,7 +207,7 @@ func (api *API) whileHealthy(ctx context.Context, server string) (_ context.Cont
 	}
 }
 
-// run checks the server until that fails or no request waits there any more.
+// run checks the server until a check fails or no request waits there any more.
 func (h *healthCheck) run(api *API, server string) {
 	defer close(h.done)
 	tick := time.NewTicker(healthInterval)
@@ -221,7 +225,7 @@ func (h *healthCheck) run(api *API, server string) {
 	}
 }
 
-// ping reports whether a server answers at all.
+// ping reports whether a server sends any response.
 func (api *API) ping(ctx context.Context, server string) bool {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()

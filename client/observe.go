@@ -8,7 +8,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Holding is who has a lease, from Index of the log on. Nobody has it if Token is 0.
+// Holding describes who holds a lease as of the log index Index. If Token is 0, nobody holds it.
 type Holding struct {
 	Name      string
 	Holder    string
@@ -18,24 +18,24 @@ type Holding struct {
 	Index     uint64
 }
 
-// Vacant reports whether nobody has the lease.
+// Vacant reports whether nobody holds the lease.
 func (h Holding) Vacant() bool { return h.Token == 0 }
 
-// same reports whether a reader would see no difference.
+// same reports whether two holdings of one lease are equal apart from their index.
 func (h Holding) same(other Holding) bool {
 	return h.Token == other.Token && h.Holder == other.Holder && h.Value == other.Value && h.ClusterID == other.ClusterID
 }
 
-// Observe returns who has a lease and with which value, first as it is and then
-// whenever it changes, vacancies included, until ctx ends or the loop over it does.
-// A grant that was over before its value could be read is passed over.
+// Observe yields the current holder and value of a lease, and then every change, including
+// vacancies. It runs until ctx ends or the caller leaves the loop. A grant that ended before its
+// value could be read is skipped.
 //
-// What it gives was true at the index, and may not be any more. To know the holder
-// is no right to act for it.
+// Each Holding was true at its index, and may be outdated by now. Knowing the holder does not
+// entitle the caller to act as the holder.
 //
-// An error says that the cluster cannot be seen just now, or has no leader, and is not the
-// end: unless the loop ends, Observe goes on, and says again who has the lease. Only after a
-// request that no server will ever take, and when ctx ends, it is the last pair.
+// An error usually means that the cluster is unreachable or has no leader at the moment. Observe
+// then continues, and yields the current holder again when it can. An error ends the sequence only
+// if ctx has ended or no server will ever accept the request.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holding, error] {
 	return func(yield func(Holding, error) bool) {
 		ctx, cancel := c.untilClosed(ctx)
@@ -50,7 +50,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holding, er
 			case ctx.Err() != nil:
 				yield(Holding{}, cancelled(ctx))
 				return
-			case errors.Is(err, ErrCompacted): // it has fallen behind, and reads afresh
+			case errors.Is(err, ErrCompacted): // the watch has fallen behind; read the lease again
 			case !yield(Holding{}, err) || !isRetryable(err):
 				return
 			}
@@ -63,16 +63,16 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[Holding, er
 	}
 }
 
-// observer is one run of an Observe.
+// observer is the state of one Observe loop.
 type observer struct {
 	client *Client
 	name   string
 	yield  func(Holding, error) bool
 
 	last    Holding
-	emitted int  // holdings
-	failed  bool // an error came after the last of them
-	ended   bool // by the loop over it
+	emitted int  // number of holdings that were yielded
+	failed  bool // an error was yielded after the last holding
+	ended   bool // the caller has left the loop
 }
 
 // follow reads the lease and then watches it, until there is an error.
@@ -103,10 +103,10 @@ func (o *observer) follow(ctx context.Context) error {
 	return nil
 }
 
-// change is what one entry of the log has done to a lease.
+// entryChange is the effect of one log entry on a lease.
 type entryChange struct {
-	ended bool   // a grant, and made none
-	token uint64 // of the grant that it made or renewed; 0: neither
+	ended bool   // the entry ended a grant and made no new grant
+	token uint64 // token of the grant that the entry made or renewed, or 0
 }
 
 func (c *entryChange) add(ev wire.Event) {
@@ -118,8 +118,8 @@ func (c *entryChange) add(ev wire.Event) {
 	}
 }
 
-// apply emits what an entry has changed. Events do not have the value, so it is
-// read; if the lease has changed again by then, there will be an event that says so.
+// apply emits the change that a log entry made. Events do not contain the value, so apply reads the
+// lease. If the lease has changed again by then, a later event will report that change.
 func (o *observer) apply(ctx context.Context, entry entryChange, index uint64) error {
 	switch {
 	case entry.ended:
@@ -144,7 +144,7 @@ func (o *observer) read(ctx context.Context) (Holding, error) {
 	return Holding{Name: o.name, Holder: l.Holder, Token: l.Token, Value: l.Value, ClusterID: l.ClusterID, Index: l.Index}, nil
 }
 
-// emit passes h on unless it repeats the last one.
+// emit yields h, unless h repeats the previous holding and no error came in between.
 func (o *observer) emit(h Holding) {
 	if o.emitted > 0 && !o.failed && h.same(o.last) {
 		return
@@ -154,7 +154,7 @@ func (o *observer) emit(h Holding) {
 	o.ended = !o.yield(h, nil)
 }
 
-// Watch returns what happens in the cluster; see [API.Watch].
+// Watch yields the events of the cluster; see [API.Watch].
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event, error] {
 	return func(yield func(wire.Event, error) bool) {
 		ctx, cancel := c.untilClosed(ctx)
@@ -163,9 +163,9 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event
 	}
 }
 
-// List returns the leases whose names start with prefix and that are held or
-// cooling, in the order of their names. It reads pages; each shows one moment,
-// and they follow each other. An error is the last pair.
+// List yields the leases whose names start with prefix and that are held or cooling, ordered by
+// name. It reads page by page. Each page is consistent in itself, but later pages may show a later
+// state. An error ends the sequence.
 func (c *Client) List(ctx context.Context, prefix string) iter.Seq2[wire.Lease, error] {
 	return func(yield func(wire.Lease, error) bool) {
 		ctx, cancel := c.untilClosed(ctx)

@@ -10,15 +10,17 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// codeRenewed is that of a renewal which another one has overtaken.
+// codeRenewed is the error code of a renewal that a later renewal has overtaken; see
+// [unrenewedHeader].
 const codeRenewed = "renewed"
 
-// Refresh changes the TTL of the lease, rounded up to whole milliseconds, and renews it. Errors: a
-// *[LostError], [ErrUnknown], [ErrUnavailable], a [FieldError]. The call ends when the lease ends.
+// Refresh changes the TTL of the lease, rounded up to whole milliseconds, and renews the lease. The
+// errors include a *[LostError], [ErrUnknown], [ErrUnavailable] and a [FieldError]. The call ends
+// when the lease ends.
 //
 // A shorter TTL counts from the moment it is sent. After an error it keeps counting until a later
 // Refresh or [Lease.SetValue] succeeds, because a proxy may have delivered a copy of the request
-// other than the one that was refused.
+// other than the copy that was refused.
 func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 	if err := checkNewTTL(ttl); err != nil {
 		return err
@@ -30,9 +32,9 @@ func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 	return l.changeError(err)
 }
 
-// SetValue publishes another value with the lease, at most 4 KiB, and renews it by
-// that. Errors: a *[LostError]; [ErrUnknown] if the value may or may not have been
-// set; [ErrUnavailable] if it was not. The call ends when the lease ends.
+// SetValue publishes a new value of at most 4 KiB with the lease, and renews the lease. The error
+// is a *[LostError] if the lease is lost, [ErrUnknown] if the value may or may not have been set,
+// and [ErrUnavailable] if it was not set. The call ends when the lease ends.
 func (l *Lease) SetValue(ctx context.Context, value string) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -61,7 +63,7 @@ func (l *Lease) changeError(err error) error {
 	return cmp.Or(l.Err(), err)
 }
 
-// renew sends a renewal for a caller, who may change the TTL and the value by it.
+// renew sends a renewal that the program has requested, which may change the TTL and the value.
 func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, error) {
 	ttl := time.Duration(min(max(r.TTLMillis, -maxMillis), maxMillis)) * time.Millisecond
 	if err := checkNewTTL(ttl); ttl != 0 && err != nil {
@@ -79,7 +81,7 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 	case <-ctx.Done():
 		return wire.Grant{}, cancelled(ctx)
 	}
-	if l.changeUnknown { // what is on its way from before is refused after this one
+	if l.changeUnknown { // a plain renewal makes servers refuse earlier changes still in flight
 		if g, err := l.sendChange(ctx, wire.RenewRequest{Name: l.name, Holder: r.Holder, Token: l.token}); err != nil {
 			return g, err
 		}
@@ -98,8 +100,9 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 	return g, nil
 }
 
-// send sends a renewal until it is not overtaken. What overtakes it may be a try of its own
-// whose answer was lost. Then the outcome is unknown unless a later one succeeds.
+// sendChange sends a renewal, and retries while the server refuses it because another renewal has
+// overtaken it. The overtaking renewal may be an earlier attempt of this same change whose response
+// was lost. In that case the outcome is unknown unless a later attempt succeeds.
 func (l *Lease) sendChange(ctx context.Context, renew wire.RenewRequest) (wire.Grant, error) {
 	r, err := renewRequest(renew)
 	if err != nil {
@@ -131,8 +134,8 @@ func (l *Lease) sendChange(ctx context.Context, renew wire.RenewRequest) (wire.G
 	}
 }
 
-// askTTL records that a TTL is about to be sent, unless it is 0. A server may count by it from
-// now on.
+// requestTTL records that a new TTL is about to be sent. A server may use that TTL from now on. A
+// ttl of 0 is ignored.
 func (l *Lease) requestTTL(ttl time.Duration) {
 	if ttl == 0 {
 		return

@@ -14,42 +14,42 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// renewer keeps the leases of a client alive. One goroutine, which runs as long as
-// there is a lease, looks after all of them: each has a time at which something
-// must be done about it, and the heap has the earliest of them on top.
+// renewer keeps the leases of a client alive. One goroutine handles all of them, and runs as long
+// as there is a lease. Each lease has a time at which it next needs attention, and a heap keeps the
+// earliest time on top.
 //
 //	       ┌──────────────────────────── its time comes ◀─┐
 //	       ▼                                              │
-//	due for renewal ──▶ in a batch, on its way ──▶ renewed: again at TTL/3
-//	       │                    │        ├───────▶ no word in TTL/4: again at once
-//	       │                    │        ├───────▶ it failed: again in a moment
+//	due for renewal ──▶ in a batch, in flight ───▶ renewed: renew again at TTL/3
+//	       │                    │        ├───────▶ no response in TTL/4: renew again now
+//	       │                    │        ├───────▶ failed: renew again after a backoff
 //	       │                    │        └───────▶ refused: lost
 //	       └── deadline ────────┴──▶ lost
 //
-// Leases that are due together, or will be in a moment, are renewed by one request.
-// Each request has a goroutine of its own, so that one that is stuck delays no
-// other. One that is not answered in TTL/4 goes on beside the next: a cluster that is
-// slow has renewed the lease all the same, and a late answer proves it. Close to
-// the deadline there are further renewals, see lastcall.go.
+// Leases that are due at about the same time are renewed by one request. Each request has its own
+// goroutine, so a stuck request does not delay the others. A request without a response after TTL/4
+// stays in flight alongside the next request, because a slow cluster may still renew the lease, and
+// a late response proves that it did. Close to the deadline there are additional renewals; see
+// [finalRenewals].
 type renewer struct {
 	client *Client
-	wake   chan struct{} // the top of the heap has changed
+	wake   chan struct{} // signals that the top of the heap has changed
 
-	mu      sync.Mutex // guards what follows, and the plan of each lease
+	mu      sync.Mutex // guards the fields below, and the schedule of each lease
 	leases  leaseHeap
-	byName  map[string]*Lease // the same ones: of two grants of one lease the older is over
+	byName  map[string]*Lease // the same leases; only the newest grant of each name is kept
 	running bool
 	closed  bool
 }
 
-// plan is when a lease is renewed next, and what is under way for it.
+// schedule holds the renewer's state for one lease.
 type schedule struct {
-	at        time.Time       // when something must be done
-	covered   time.Time       // the latest renewal stands in for the last calls up to this time
-	inFlight  bool            // a renewal has been sent, and is not overdue
-	batches   []*renewalBatch // that it is in, the latest last
-	failures  int             // since the last confirmed renewal
-	heapIndex int             // in the heap, -1 if it is not there
+	at        time.Time       // when the lease next needs attention
+	covered   time.Time       // the latest renewal replaces the final renewals up to this time
+	inFlight  bool            // a renewal has been sent, and has not timed out
+	batches   []*renewalBatch // batches in flight that contain the lease, oldest first
+	failures  int             // number of failures since the last confirmed renewal
+	heapIndex int             // position in the heap, or -1
 	added     bool            // the renewer has accepted the lease, now or earlier
 }
 
@@ -57,24 +57,25 @@ func newRenewer(c *Client) *renewer {
 	return &renewer{client: c, wake: make(chan struct{}, 1), byName: make(map[string]*Lease)}
 }
 
-// renewAt is when to renew a lease that was confirmed by a request sent at sent: at
-// TTL/3, or up to a fifth of that earlier, at random, so that leases which were
-// acquired together do not stay together.
+// renewAt returns when to renew a lease whose latest confirmed request was sent at sent. The
+// renewal is due after TTL/3, less a random amount of up to a fifth of that, so that the renewals
+// of leases that were acquired together spread out over time.
 func renewAt(sent time.Time, ttl time.Duration) time.Time {
 	third := ttl / 3
 	return sent.Add(third - rand.N(third/5+1))
 }
 
-// retryAt is when to try again after a failure. The jitter is that of the batch, so that
-// its leases stay together.
+// retryAt returns when to retry after a failure. All leases of a batch have the same jitter, so
+// that they can share the next request too.
 func retryAt(now time.Time, failures int, ttl time.Duration, jitter float64) time.Time {
 	return now.Add(min(backoffWith(failures-1, jitter), ttl/10))
 }
 
-// batchWindow is how much earlier than its time a lease may be renewed, if others are.
+// batchWindow returns how much earlier a lease may be renewed to share a request with others.
 func batchWindow(ttl time.Duration) time.Duration { return ttl / 15 }
 
-// add starts renewing a lease. It refuses to once the client is closed.
+// add starts renewing a lease, and ends an older grant of the same name. It fails if the client is
+// closed or has a grant of that name that is at least as new.
 func (r *renewer) add(l *Lease) error {
 	older, err := r.replace(l)
 	if older != nil {
@@ -83,7 +84,8 @@ func (r *renewer) add(l *Lease) error {
 	return err
 }
 
-// replace is add, and returns the older grant of the same lease, which is over.
+// replace is the part of add that runs under the mutex. It returns the older grant that l replaces,
+// if any.
 func (r *renewer) replace(l *Lease) (older *Lease, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -118,7 +120,7 @@ func (r *renewer) remove(l *Lease) bool {
 	return l.schedule.added
 }
 
-// removeLocked takes a lease out. A request that has no other left is given up.
+// removeLocked removes a lease, and cancels each of its batches that has no other lease left.
 func (r *renewer) removeLocked(l *Lease) {
 	if l == nil {
 		return
@@ -137,7 +139,7 @@ func (r *renewer) removeLocked(l *Lease) {
 	l.schedule.batches = nil
 }
 
-// close lists the leases that are renewed. No more are taken.
+// close makes the renewer refuse new leases, and returns the leases that it currently renews.
 func (r *renewer) close() []*Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -174,8 +176,9 @@ func (r *renewer) run() {
 	}
 }
 
-// dueNow takes from the heap what is due: leases that are lost, and others to renew. next is
-// when something is due again; there are no more if no lease is left.
+// takeDue handles the leases whose time has come. It returns the leases that have passed their
+// deadline, the batches to send, and the time at which the next lease is due. more is false if no
+// lease is left.
 func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch, next time.Time, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,10 +196,10 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 		}
 		if !now.Before(end) {
 			lost = append(lost, l)
-			heap.Pop(&r.leases) // expire does the rest
+			heap.Pop(&r.leases) // Lease.expire completes the removal
 			continue
 		}
-		if now.Before(l.schedule.at) && !l.schedule.at.Before(end) { // only its deadline is left, but leases behind it may join the batch
+		if now.Before(l.schedule.at) && !l.schedule.at.Before(end) { // only the deadline remains; later leases may still join the batch
 			expiring = append(expiring, heap.Pop(&r.leases).(*Lease))
 			continue
 		}
@@ -215,10 +218,10 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 	return lost, r.batchesLocked(now, due), r.leases[0].schedule.at, true
 }
 
-// finished records what came of a lease in a batch, and plans its next renewal.
+// finished records the result of one lease in a batch, and schedules its next renewal.
 func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	b.report(l, result.err)
-	l.renewed(result) // if that ends the lease it is removed
+	l.renewed(result) // removes the lease if the result ends it
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i := slices.Index(l.schedule.batches, b)
@@ -230,7 +233,7 @@ func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	b.live--
 	from, ttl := l.basis()
 	switch {
-	case !latest || !l.schedule.inFlight: // another one has been sent, or is about to be
+	case !latest || !l.schedule.inFlight: // a newer renewal has been sent, or is about to be
 		r.rescheduleLocked(l, l.schedule.at)
 	case result.err == nil:
 		l.schedule.inFlight, l.schedule.failures = false, 0
@@ -251,8 +254,8 @@ func (r *renewer) renewEarlier(l *Lease) {
 	}
 }
 
-// moveLocked plans the next step for a lease at a time, or at its next last call or its deadline
-// if that is earlier.
+// rescheduleLocked schedules a lease for the given time, or for its next final renewal or its
+// deadline if that is earlier.
 func (r *renewer) rescheduleLocked(l *Lease, at time.Time) {
 	from, ttl := l.basis()
 	l.schedule.at = earlier(at, nextFinalRenewal(l.schedule.covered, from, ttl))
@@ -262,7 +265,7 @@ func (r *renewer) rescheduleLocked(l *Lease, at time.Time) {
 	}
 }
 
-// leaseHeap is ordered by the time at which something must be done.
+// leaseHeap orders leases by the time at which they next need attention.
 type leaseHeap []*Lease
 
 func (h leaseHeap) Len() int           { return len(h) }
@@ -288,37 +291,38 @@ func (h *leaseHeap) Pop() any {
 	return l
 }
 
-// find returns the lease of that name which is renewed, nil if there is none.
+// find returns the lease with that name that is being renewed, or nil.
 func (r *renewer) find(name string) *Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byName[name]
 }
 
-// maxSingles is how many renewals go out at the same time to servers that do not know
-// renew-many.
+// maxSingleRenewals is how many single renewals run concurrently after a server has refused a
+// renew-many request.
 const maxSingleRenewals = 32
 
-// batch is leases that are renewed by one request.
+// renewalBatch is a group of leases that are renewed by one request.
 type renewalBatch struct {
 	renewer *renewer
 	leases  []*Lease
 	ctx     context.Context
 	cancel  context.CancelFunc
-	live    int     // of its leases, those that are not over; guarded by the renewer's mutex
-	jitter  float64 // of the backoff after a failure, see retryAt
-	// persistence is allAtOnce if one of the leases is close to its deadline, else oneRound.
+	live    int     // number of leases that await the result; guarded by the renewer's mutex
+	jitter  float64 // jitter of the backoff after a failure; see retryAt
+	// retryMode is broadcastOnce if any lease is close to its deadline, and oneRound otherwise.
 	retryMode retryMode
 	failed    sync.Once // reports one failure, even if the leases are renewed one by one
 }
 
-// batchesLocked divides leases into batches. Their names are distinct within one.
+// batchesLocked divides leases into batches that each fit into one request. The leases must have
+// distinct names.
 func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
 	for len(due) > 0 {
 		var later []*Lease
 		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), retryMode: oneRound}, 0
 		for i, l := range due {
-			// Of the body: {"name":"…","token":18446744073709551615},
+			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
 			if bytes += len(l.name) + 41; len(b.leases) == maxRenewals || bytes > maxBatchBytes {
 				later = append(later, due[i:]...)
 				break
@@ -335,15 +339,15 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 			l.schedule.batches = append(l.schedule.batches, b)
 		}
 		b.live = len(b.leases)
-		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // later an answer proves nothing
+		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // a later response would be useless
 		all, due = append(all, b), later
 	}
 	return all
 }
 
-// run asks each server at most once. When to ask again is up to the renewer, which
-// sends new batches anyway: if each also repeated itself, there would soon be several
-// for each lease, all asking servers that are down.
+// run sends the batch to each server at most once. Retrying is left to the renewer, which sends new
+// batches anyway. If each batch also retried, every lease would soon have several batches in
+// flight, all calling servers that are down.
 func (b *renewalBatch) run() {
 	defer b.cancel()
 	if len(b.leases) == 1 {
@@ -358,8 +362,8 @@ func (b *renewalBatch) run() {
 	resp, err := b.renewer.client.api.renewMany(b.ctx, many, b.retryMode)
 	switch {
 	case err != nil && refusesBatch(err):
-		// This server does not know the call, or something is wrong with one of the
-		// renewals, for which the others should not suffer.
+		// The server does not support renew-many, or one renewal is invalid and must not make the
+		// others fail.
 		inParallel(maxSingleRenewals, b.leases, b.renewOne)
 	default:
 		for i, l := range b.leases {
@@ -387,7 +391,7 @@ func (b *renewalBatch) report(l *Lease, err error) {
 	})
 }
 
-// refusesAll reports whether the server has refused a whole batch and will again.
+// refusesBatch reports whether the server has refused a whole batch and would refuse it again.
 func refusesBatch(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Status >= 400 && e.Status < 500 && e.Status != http.StatusTooManyRequests
@@ -399,7 +403,7 @@ func (b *renewalBatch) renewOne(l *Lease) {
 	b.renewer.finished(l, b, renewalResult{sent, g.TTLMillis, g.Index, err})
 }
 
-// resultOf returns what came of one renewal in a batch that was sent at sent.
+// resultOf returns the result of renewal i in a batch that was sent at sent.
 func resultOf(resp wire.RenewMany, i int, sent time.Time) renewalResult {
 	r := resp.Results[i]
 	if r.Renewed {

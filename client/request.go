@@ -15,52 +15,54 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// request is one call in a form that can be sent any number of times.
+// request describes one call in a form that can be sent any number of times.
 type request struct {
 	method string
-	path   string // escaped, with its query
+	path   string // escaped, including the query
 	body   []byte // nil for a read
-	// call is its name in a batch. Empty: it must be sent alone.
+	// batchKey is the JSON key of the call in a batch. If it is empty, the call is never batched.
 	batchKey string
 	// got504 is set once a server has responded to an attempt with 504 (outcome unknown).
 	got504 bool
-	// requestID of an acquire, for the errors.
+	// requestID is the ID of an acquire. It is copied into errors.
 	requestID string
-	// notIdempotent: it must not be sent again after a try whose outcome is unknown.
+	// notIdempotent forbids a retry after an attempt whose outcome is unknown.
 	notIdempotent bool
-	// wait is how long the server may wait before it answers. The first try sets waitUntil,
-	// and waitBody returns the body for what is left. A request without waitBody does not join
-	// the queue, and its wait only extends the time for retries.
+	// wait is how long the server may wait before it responds, and [API.retry] sets waitUntil from
+	// it. waitBody returns the body for the remaining wait. A request without waitBody does not
+	// join the queue, and its wait only extends the time for retries.
 	wait      time.Duration
 	waitUntil time.Time
 	waitBody  func(left time.Duration) []byte
-	// queueing is set together with waitBody.
+	// waitState is set together with waitBody.
 	waitState *waitState
-	// deadline of all tries together.
+	// deadline limits all attempts together.
 	deadline time.Time
-	// leaderOnly: no other node answers this call, so who answers it leads.
+	// leaderOnly is set if only the leader can serve the call, so a server that does is the leader.
 	leaderOnly bool
-	// unrenewedSince refuses a renewal of a grant that was renewed after this index. 0: none.
+	// unrenewedSince, unless it is 0, makes the server refuse a renewal if the grant was renewed
+	// after this log index.
 	unrenewedSince uint64
-	// isRenewal: a lease is lost if this is not answered soon.
+	// isRenewal is set if a lease will be lost unless the request gets a response soon.
 	isRenewal bool
-	// endsGrant: a retry may find the grant ended by an earlier try.
+	// endsGrant is set if a retry may find that an earlier attempt has ended the grant.
 	endsGrant bool
-	// persistence says whether the call retries, or leaves that to its caller.
+	// retryMode says whether the call retries, or leaves that to its caller.
 	retryMode retryMode
-	// fits reports whether this is an answer to the request, and decodes it. Nil: any is.
+	// matches decodes a successful response and reports whether it belongs to this request. If
+	// matches is nil, every response does.
 	matches func(*response) bool
-	// anyCluster: the answer of a server counts, whichever cluster it belongs to.
+	// anyCluster accepts the response regardless of the cluster to which the server belongs.
 	anyCluster bool
 	// cluster, if set, is the only cluster that may apply the request, even if the client moves.
 	cluster string
-	// named is set if the caller has chosen the server, and so its scheme.
+	// serverChosen is set if the caller has chosen the server, and therefore the URL scheme.
 	serverChosen bool
 	// stream, if set, describes a successful response that is returned unread.
 	stream *streamOptions
 }
 
-// fits returns the check of an answer of one type.
+// matchJSON returns a function for request.matches that decodes a T and passes it to check.
 func matchJSON[T any](check func(T) bool) func(*response) bool {
 	return func(a *response) bool {
 		if value, decoded := a.value.(T); decoded {
@@ -78,7 +80,7 @@ func matchJSON[T any](check func(T) bool) func(*response) bool {
 // writes reports whether the request may change something.
 func (r request) writes() bool { return r.body != nil }
 
-// left is how much of the wait is left.
+// waitLeft returns the remaining wait.
 func (r request) waitLeft() time.Duration {
 	if r.waitBody == nil {
 		return 0
@@ -114,37 +116,38 @@ func (r request) httpRequest(ctx context.Context, url, key string) (*http.Reques
 	return req, nil
 }
 
-// A renewal may change the TTL and the value of a grant. Its tries can be held up in the
-// network, and one that arrives late must not undo what was changed since:
+// unrenewedHeader keeps changes to a grant in order. A renewal may change the TTL and the value of
+// the grant. An attempt can be delayed in the network, and must not undo a later change when it
+// finally arrives:
 //
-//	"old", try 1 ──────────── held up ───────────────────────▶ refused
-//	"old", try 2 ──▶ applied at 12
-//	                   "new", unrenewed since 12 ──▶ applied at 17
+//	"old", attempt 1 ──────────── delayed ───────────────────────▶ refused
+//	"old", attempt 2 ──▶ applied at 12
+//	                       "new", unrenewed since 12 ──▶ applied at 17
 //
-// So each names the latest index at which this client knows the grant to have been
-// renewed, and a server refuses it if there was a later one. That may also be one of the
-// renewer's, which go on meanwhile; then the change is made again. Servers of a version
-// that does not know the header take them as they come.
+// Each change therefore carries the log index of the latest renewal that the client knows of, and
+// the server refuses the change if there was a later renewal. That may also be a routine renewal in
+// the background, in which case the client sends the change again. Older servers ignore the header
+// and apply changes in the order of arrival.
 const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 
-// namePath returns the escaped path of a lease or register. The slashes of its name
-// stay.
+// namePath returns the escaped path of a lease or register. Slashes in the name are not escaped.
 func namePath(prefix, name string) string { return (&url.URL{Path: prefix + name}).EscapedPath() }
 
 func get(path string, query url.Values) request {
 	if len(query) > 0 {
-		// Encode writes a space as "+", which a server refuses, since some programs mean a plus.
+		// Encode writes a space as "+". A server rejects "+", because some programs mean a plus
+		// sign.
 		path += "?" + strings.ReplaceAll(query.Encode(), "+", "%20")
 	}
 	return request{method: http.MethodGet, path: path}
 }
 
-// post returns the request of a write, which only a leader answers. The texts are
-// the strings in its body.
+// post returns the request for a write, which only the leader can serve. texts are the strings in
+// the body, which must be valid UTF-8.
 func post(path string, body any, texts ...string) (request, error) {
 	for _, text := range texts {
-		// The JSON encoder would put other characters in their place, in silence,
-		// and so speak of another holder or name.
+		// The JSON encoder would silently replace invalid bytes, so the request would refer to a
+		// different holder or name.
 		if !utf8.ValidString(text) {
 			return request{}, fmt.Errorf("%q is not valid UTF-8", text)
 		}

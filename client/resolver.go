@@ -23,16 +23,17 @@ var errLookupPending = errors.New("the DNS lookup of its name has not finished")
 // resolver looks up host names and remembers the results, so that a slow name server delays only
 // the first connection to a host.
 //
-// Each new connection starts a lookup or joins the one in progress. A lookup does not belong to any
-// caller: it continues when they time out, and a later attempt uses its result. A failed lookup
-// keeps the previous addresses, unless the name no longer exists. Closing the API cancels the
-// lookups in progress, which then change nothing; a caller that still waits starts another.
+// Each new connection starts a lookup or joins the lookup in progress. A lookup does not belong to
+// any caller: it continues when the callers time out, and a later attempt uses its result. A failed
+// lookup keeps the previous addresses, unless the name no longer exists. Closing the API cancels
+// the lookups in progress, which then change nothing; a caller that still waits starts a new
+// lookup.
 type resolver struct {
 	lookupHost func(ctx context.Context, name string) ([]string, error)
 	// changed receives the new addresses of a name. It is called with mu held.
 	changed func(name string, ips []string)
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	ips     map[string][]string
 	pending map[string]*lookup
 }
@@ -137,8 +138,8 @@ func isIP(name string) bool {
 	return err == nil
 }
 
-// isOneHost reports whether the addresses of a name are taken for a single machine, which has at
-// most one IPv4 and one IPv6 address.
+// isOneHost reports whether the addresses of a name are assumed to belong to a single machine,
+// which has at most one IPv4 and one IPv6 address.
 func isOneHost(ips []string) bool {
 	return len(ips) < 2 || len(ips) == 2 && strings.Contains(ips[0], ":") != strings.Contains(ips[1], ":")
 }

@@ -13,20 +13,20 @@ import (
 	"time"
 )
 
-// maxAnswer bounds an answer in bytes. A full page of leases with values of the
-// largest size, every byte of them escaped, is below it.
+// maxResponseSize limits a response body, in bytes. It is larger than a full page of leases whose
+// values have the maximum size and consist only of escaped bytes.
 const maxResponseSize = 64 << 20
 
-// usualAnswer is how much room is made for an answer because its header says so.
+// maxPreallocation limits the buffer that is allocated in advance because of Content-Length.
 const maxPreallocation = 256 << 10
 
-// answer is an HTTP response that has been read to its end, unless it is a stream.
+// response is an HTTP response that has been read completely, unless it is a stream.
 type response struct {
 	status   int
 	location string
 	origin   origin
 	body     []byte
-	value    any           // what the body says, nil if it is not decoded
+	value    any           // the decoded body, or nil if it has not been decoded
 	stream   io.ReadCloser // the unread body, if the request asked for a stream and got it
 }
 
@@ -43,7 +43,7 @@ func readResponse(resp *http.Response, err error) (response, error) {
 	}
 	defer resp.Body.Close()
 	var text bytes.Buffer
-	text.Grow(int(min(max(resp.ContentLength, 0), maxPreallocation)) + bytes.MinRead) // not step by step
+	text.Grow(int(min(max(resp.ContentLength, 0), maxPreallocation)) + bytes.MinRead) // avoids repeated growth
 	if _, err := text.ReadFrom(io.LimitReader(resp.Body, maxResponseSize)); err != nil {
 		return response{}, err
 	}
@@ -51,23 +51,25 @@ func readResponse(resp *http.Response, err error) (response, error) {
 	return response{status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body), body: body}, nil
 }
 
-// verdict is what a try tells about the request. It decides what follows.
+// verdict is what an attempt reveals about its request. It determines whether the call retries.
 type verdict int
 
 const (
-	// answered: the cluster has said what came of the request. That is the result.
+	// definitive means that the cluster has reported success or a refusal. The call ends.
 	definitive verdict = iota
-	// nothing: it had no effect, as after a 503 or without a connection. The next server
-	// is asked.
+	// noEffect means that the attempt changed nothing, as after a 503 or a failure to connect. The
+	// call retries at the next server.
 	noEffect
-	// unknown: it may or may not have had an effect, as when the connection broke after it
-	// was sent. The next server is asked, unless the request must not be repeated.
+	// unknownEffect means that the attempt may or may not have had an effect, as when the
+	// connection broke after the request was sent. The call retries at the next server, unless the
+	// request is not idempotent.
 	unknownEffect
-	// notLeasehold: something that is no leasehold server has answered.
+	// notLeasehold means that something other than a leasehold server has responded.
 	notLeasehold
 )
 
-// outcome is what came of a try. Without an answer, and after a refusal, there is an err.
+// outcome is the result of an attempt. err is set if there was no response. Once the outcome has
+// been classified, err is also set if the response is not a success.
 type outcome struct {
 	response
 	verdict    verdict
@@ -75,8 +77,7 @@ type outcome struct {
 	redirected bool // another server received the request first
 }
 
-// redirect returns the base URL of the server that a redirect points at, and the
-// whole URL.
+// redirectTarget returns the base URL of the server that a redirect points to, and the full URL.
 func (a response) redirectTarget(from string) (server, target string, ok bool) {
 	base, err := url.Parse(from)
 	if err != nil {
@@ -93,7 +94,8 @@ func (a response) redirectTarget(from string) (server, target string, ok bool) {
 	return (&url.URL{Scheme: to.Scheme, User: to.User, Host: to.Host}).String(), to.String(), true
 }
 
-// judged returns the outcome of an exchange after its response, if there is one, has been judged.
+// classified returns the outcome with its response classified. An outcome that already has an error
+// is returned unchanged.
 func (o outcome) classified(server string, r request) outcome {
 	if o.err != nil {
 		return o
@@ -101,9 +103,9 @@ func (o outcome) classified(server string, r request) outcome {
 	return o.classify(server, r)
 }
 
-// judge says what the answer of a server means for the request. Another service may have
-// got the address of a node, so a success counts only if it fits the request. A header with
-// the name of the product would say less: a proxy may drop it.
+// classify determines what a server's response means for the request. Another service may have
+// taken over the address of a node, so a success counts only if its body matches the request. A
+// header that names the product would be less reliable, because a proxy may drop it.
 func (a response) classify(server string, r request) outcome {
 	if a.status >= 200 && a.status <= 299 {
 		if r.stream != nil && a.stream == nil {
@@ -128,11 +130,11 @@ func (a response) classify(server string, r request) outcome {
 	case known && e.Code == codeUnknown && r.writes():
 		return outcome{response: a, verdict: unknownEffect, err: e}
 	case known && a.status == http.StatusInternalServerError && r.writes():
-		// Something broke in the node, and nobody knows whether before the entry was on its way.
+		// The node had an internal error, possibly after it had proposed the log entry.
 		e.Code, e.Detail = codeUnknown, fmt.Sprintf("%s: %s; the request may or may not have taken effect", e.Code, e.Detail)
 		return outcome{response: a, verdict: unknownEffect, err: e}
 	case !known && (a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout):
-		// Something on the way to the server lost the request or its answer.
+		// A proxy lost the request or its response.
 		return lostResponse(server, r, errors.New(e.Detail))
 	case !known:
 		return outcome{response: a, verdict: notLeasehold, err: e}
@@ -140,7 +142,7 @@ func (a response) classify(server string, r request) outcome {
 	return outcome{response: a, verdict: definitive, err: e}
 }
 
-// lostAnswer is the outcome of a request that was sent, and whose answer did not come.
+// lostResponse returns the outcome of a request that was sent but got no response.
 func lostResponse(server string, r request, cause error) outcome {
 	if r.writes() {
 		return outcome{verdict: unknownEffect, err: outcomeUnknown(server, cause)}
@@ -148,7 +150,7 @@ func lostResponse(server string, r request, cause error) outcome {
 	return outcome{verdict: noEffect, err: unreachable(server, cause)}
 }
 
-// excerpt returns the start of a body that is not what it should be.
+// excerpt returns the start of an unexpected body, for an error message.
 func excerpt(body []byte) string {
 	const most = 200
 	if len(body) > most {
@@ -164,7 +166,7 @@ func decode(body []byte, into any, server string) error {
 	return nil
 }
 
-// streaming describes a response whose body is returned to the caller unread.
+// streamOptions describes a response whose body is returned to the caller unread.
 type streamOptions struct {
 	// ctx bounds the reading of the body. The context of an attempt bounds only the wait for the header.
 	ctx         context.Context
@@ -209,7 +211,7 @@ func (s *streamOptions) roundTrip(hc *http.Client, req *http.Request) (response,
 // context.DeadlineExceeded if no data arrives for idleTimeout.
 type streamBody struct {
 	body        io.ReadCloser
-	ctx         context.Context // of the HTTP request
+	ctx         context.Context // context of the HTTP request
 	end         func(cause error)
 	idleTimeout time.Duration
 }

@@ -14,16 +14,16 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// persistence is how a call goes through the servers.
+// retryMode determines in what order, and how often, a call contacts the servers.
 type retryMode int
 
 const (
-	untilDefinitive retryMode = iota // one server after the other, in round after round
-	oneRound                         // one server after the other, once; the caller retries
+	untilDefinitive retryMode = iota // one server after another, in repeated rounds
+	oneRound                         // one server after another, once; the caller retries
 	broadcastOnce                    // all servers concurrently, once; see [API.broadcast]
 )
 
-// call makes a request to whichever server can serve it, and decodes the answer.
+// call sends a request to whichever server can serve it, and decodes the response.
 func call[T any](ctx context.Context, api *API, r request) (T, error) {
 	a, err := api.retry(ctx, r)
 	into, decoded := a.value.(T)
@@ -33,8 +33,8 @@ func call[T any](ctx context.Context, api *API, r request) (T, error) {
 	return into, decode(a.body, &into, api.Leader())
 }
 
-// retry asks the servers, the leader first, in round after round, until the cluster has
-// answered the request or time is up.
+// retry sends a request to the servers in turn, starting with the leader. It repeats such rounds
+// until it has a definitive response or the time is up.
 func (api *API) retry(ctx context.Context, r request) (response, error) {
 	if api.closed.Load() {
 		return response{}, ErrClosed
@@ -53,7 +53,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 	var failures failureLog
 	pause := backoffTimer{api.servers.nextLeader()}
 	outage := newOutageTimer(ctx, r)
-	first := true // the context of that try also has the deadline of the call, see tryContext
+	first := true // ctx gets the call's deadline only after the first attempt; see attemptContext
 	for round := 0; ; round++ {
 		order, otherServices := api.servers.order(), 0
 		for _, server := range order {
@@ -89,9 +89,9 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 				return response{}, failures.err(ctx, r)
 			}
 			if o.verdict == notLeasehold {
-				// Another service may have the address now. Asking again is useless if all
-				// servers are like that, and wrong if it may have passed on a request that must
-				// not be repeated.
+				// Another service may have taken over the address. Retrying is useless if that is
+				// true of all servers. It is wrong if the service may have forwarded a request that
+				// is not idempotent.
 				if otherServices++; failures.unknown == nil && (r.notIdempotent || otherServices == len(order)) {
 					return response{}, o.err
 				}
@@ -103,12 +103,12 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 	}
 }
 
-// hedge makes a try at a server, and others where others can answer sooner. Tries that are
-// over without an answer of the cluster are added to t.
+// hedgedAttempt makes an attempt at one server. If that server is slow to respond, hedgedAttempt
+// may make concurrent attempts at others; see hedge.go. It adds failed attempts to failures.
 func (api *API) hedgedAttempt(ctx context.Context, server string, r request, failures *failureLog) outcome {
-	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as is known
+	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as the client knows
 	if r.notIdempotent && !onlyServer && !api.servers.respondedWithin(maxSearchPause) {
-		// It cannot be sent a second time, so look where it should go before it is.
+		// The request cannot be sent twice, so find the leader before sending it.
 		searchCtx, cancel := context.WithDeadline(ctx, r.deadline)
 		if leader := api.findLeader(searchCtx).leader; leader != "" {
 			server = leader
@@ -133,7 +133,7 @@ func (api *API) hedgedAttempt(ctx context.Context, server string, r request, fai
 		cancel()
 	})
 	o := api.attempt(attemptCtx, server, r)
-	if timer.Stop() { // the usual case
+	if timer.Stop() { // the usual case: the attempt ended before hedging began
 		failures.add(o)
 		return o
 	}
@@ -149,8 +149,9 @@ func (api *API) hedgedAttempt(ctx context.Context, server string, r request, fai
 // errAttemptTimeout is the cause when the client's own timeout ends an attempt.
 var errAttemptTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
 
-// tryContext bounds an attempt, also by the deadline of the whole call. A call that succeeds at
-// the first attempt then needs one context instead of two, which is a good part of its cost.
+// attemptContext limits an attempt by its own timeout and by the deadline of the whole call. A call
+// that succeeds at the first attempt then needs one context instead of two, which saves a
+// significant part of its cost.
 func (api *API) attemptContext(ctx context.Context, r request) (context.Context, context.CancelFunc) {
 	deadline := time.Now().Add(api.attemptTimeout + r.waitLeft())
 	if r.deadline.Before(deadline) {
@@ -162,12 +163,12 @@ func (api *API) attemptContext(ctx context.Context, r request) (context.Context,
 	return context.WithDeadlineCause(ctx, deadline, errAttemptTimeout)
 }
 
-// refusal returns what a refusal means to the caller.
+// interpretRefusal turns a server's refusal into the error that the caller receives.
 func (r request) interpretRefusal(e *Error) *Error {
 	switch {
 	case r.waitBody != nil && (e.Code == "held" || e.Code == "cooling"):
-		// A wait that is over by the time that a server can serve it is refused as if the
-		// request did not wait.
+		// If the wait has run out before the request reaches the leader, the leader refuses it like
+		// a request that does not wait.
 		e.Code, e.Detail = "wait_timeout", "the wait is over: "+e.Detail
 	case r.endsGrant && e.otherAttemptOpen && e.Code == "lease_lost" && e.How == "":
 		return &Error{Server: e.Server, Problem: wire.Problem{
@@ -190,24 +191,24 @@ func refusedBeforeLog(status int) bool {
 	return status >= 400 && status < 500
 }
 
-// tries keeps the errors of the failed tries of one call.
+// failureLog records the failed attempts of one call.
 type failureLog struct {
-	// unknown is the last try whose outcome is unknown. It is never forgotten: that
-	// a later try had no effect does not tell what came of this one.
+	// unknown is the error of the last attempt whose outcome is unknown. It is never cleared,
+	// because the failure of a later attempt does not reveal the outcome of that attempt.
 	unknown *Error
-	// abandoned: a try was given up before its outcome was known.
+	// abandoned is set if an attempt was cancelled before its outcome was known.
 	abandoned bool
 	// redirected is set if a server redirected a request. A former leader does that to a waiter, which
 	// keeps its position in the queue.
 	redirected bool
-	// refused is the last answer of a server that cannot serve. It says more than
-	// a server that is not there.
+	// refused is the last response of a server that could not serve the request. It is more
+	// informative than a connection error.
 	refused *Error
-	// unanswered has the last error of each server that gave no answer.
+	// noResponse has the last error of each server that did not respond.
 	noResponse map[string]*Error
 }
 
-// add records a try, unless it was answered.
+// add records the outcome of an attempt. A definitive outcome is not a failure.
 func (failures *failureLog) add(o outcome) {
 	failures.redirected = failures.redirected || o.redirected
 	switch {
@@ -217,7 +218,7 @@ func (failures *failureLog) add(o outcome) {
 	case o.err.Status != 0:
 		failures.refused = o.err
 	case failures.noResponse[o.err.source] == nil || !errors.Is(o.err, context.DeadlineExceeded):
-		// That time ran out says less than what had been wrong before.
+		// A timeout does not replace an earlier error, which is more informative.
 		if failures.noResponse == nil {
 			failures.noResponse = make(map[string]*Error)
 		}
@@ -225,27 +226,28 @@ func (failures *failureLog) add(o outcome) {
 	}
 }
 
-// err is the error of a call that has no answer of the cluster. It is one of its own, for the
-// caller may have been told an earlier one while the call goes on, see [WithTrouble].
+// err returns the error of a call that got no definitive response. It always returns a new Error,
+// because the caller may still hold an error that was reported while the call continued; see
+// [WithTrouble].
 func (failures *failureLog) err(ctx context.Context, r request) error {
 	e := &Error{unsent: failures.unknown == nil && failures.refused == nil && (!failures.redirected || r.waitBody == nil)}
 	switch {
 	case failures.unknown != nil:
 		*e = *failures.unknown
 	case errors.Is(ctx.Err(), context.Canceled):
-		// The caller stopped waiting while nothing had happened yet.
+		// The caller cancelled the call before any attempt had an effect.
 		e.Code, e.Detail = codeCancelled, context.Cause(ctx).Error()
 	case failures.refused != nil:
 		*e = *failures.refused
 	default:
 		e.Code, e.Detail = codeUnreachable, failures.reasons()
 	}
-	e.RequestID = r.requestID // which an error from a hedged try does not have
+	e.RequestID = r.requestID // the error of a hedged attempt lacks the request ID
 	e.Cause = errors.Join(e.Cause, context.Cause(ctx))
 	return e
 }
 
-// reasons says for every server why it gave no answer.
+// reasons describes, for every server, why it did not respond.
 func (failures *failureLog) reasons() string {
 	if len(failures.noResponse) == 0 {
 		return "time was up before a server was asked"
@@ -257,17 +259,17 @@ func (failures *failureLog) reasons() string {
 	return strings.Join(why, "; ")
 }
 
-// The backoff after a round in which no server could serve grows from minBackoff to
-// maxBackoff: short enough to find a new leader soon after its election. What a server
-// says in Retry-After is the usual length of an election, and to wait for all of it each
-// time would double the gap that a failover makes.
+// The backoff after a round in which no server could serve the request grows from minBackoff to
+// maxBackoff. That is short enough to find a new leader soon after its election. The client ignores
+// Retry-After, which is the usual length of an election: waiting that long each time would double
+// the interruption that a leader change causes.
 const (
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = 500 * time.Millisecond
 )
 
-// backoff returns the pause before the next round. Half of it is jitter, so that clients do
-// not come back all at once.
+// backoff returns the pause before the next round. Half of it is jitter, so that clients do not all
+// retry at the same moment.
 func backoff(round int) time.Duration { return backoffWith(round, rand.Float64()) }
 
 func backoffWith(round int, jitter float64) time.Duration {
@@ -275,7 +277,7 @@ func backoffWith(round int, jitter float64) time.Duration {
 	return time.Duration(float64(d) * (1 + jitter) / 2)
 }
 
-// sleep returns false if ctx ended first.
+// sleep waits for d. It returns false if ctx has ended.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -287,12 +289,13 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// pauses are the backoffs of one call. The one in which another call finds a new leader ends
-// early: the cluster recognises a retry only until the others have ended 1,024 more grants. That
-// happens once, or a leader that is known by two names could keep the call from ever pausing.
+// backoffTimer pauses one call between its rounds. A pause ends early when another call finds a new
+// leader, because the cluster recognizes a retry only until 1,024 more grants have ended. Only one
+// pause per call ends early. Otherwise a leader that is known under two names could keep the call
+// from ever pausing.
 type backoffTimer struct{ newLeader <-chan struct{} }
 
-// after waits before the next round. It returns false if ctx ended first.
+// wait pauses before the next round. It returns false if ctx has ended.
 func (p *backoffTimer) wait(ctx context.Context, round int) bool {
 	select {
 	case <-time.After(backoff(round)):
@@ -303,25 +306,25 @@ func (p *backoffTimer) wait(ctx context.Context, round int) bool {
 	return ctx.Err() == nil
 }
 
-// troubleAfter is how long a request that waits may find no server that serves it before
-// that is reported, and reported again. A failover takes less.
+// reportOutageAfter is how long no server may serve a waiting request before the client reports the
+// outage. It is also the interval between reports. A leader change takes less time.
 const reportOutageAfter = 5 * time.Second
 
 type troubleKey struct{}
 
-// WithTrouble returns a context for calls that wait for a lease, whose wait may be long, or
-// [Forever]. If for some seconds no server can serve such a call, tell is called with the
-// reason, and every few seconds again as long as that lasts. The call goes on. Without it a
-// wrong address looks like a lease that is held.
+// WithTrouble returns a context that reports outages to calls that wait for a lease, possibly for a
+// long time or [Forever]. If no server can serve such a call for several seconds, report is called
+// with the reason, and again every few seconds while the outage lasts. The call continues. Without
+// such reports, a wrong server address looks like a lease that is held.
 func WithTrouble(ctx context.Context, report func(error)) context.Context {
 	return context.WithValue(ctx, troubleKey{}, report)
 }
 
-// trouble measures for how long no server has served a request that waits.
+// outageTimer measures how long no server has served a waiting request.
 type outageTimer struct {
-	report       func(error) // nil if nobody wants to know
+	report       func(error) // nil if the caller wants no reports
 	since        time.Time
-	attemptStart time.Time // when the latest try began
+	attemptStart time.Time // when the latest attempt began
 }
 
 func newOutageTimer(ctx context.Context, r request) outageTimer {
@@ -334,8 +337,9 @@ func newOutageTimer(ctx context.Context, r request) outageTimer {
 
 func (failures *outageTimer) attemptStarted() { failures.attemptStart = time.Now() }
 
-// failed is called after a try that was not answered. One that lasted longer than a health
-// check takes to fail has waited at a healthy server.
+// attemptFailed is called after an attempt without a definitive response. An attempt that lasted
+// longer than a health check takes to fail was waiting at a healthy server, so its time does not
+// count as an outage.
 func (failures *outageTimer) attemptFailed(why func() error) {
 	if time.Since(failures.attemptStart) > healthInterval+healthTimeout {
 		failures.since = time.Now()

@@ -11,32 +11,33 @@ import (
 )
 
 const (
-	// searchTimeout is how long a server may take to say how it sees itself. It does
-	// so without asking others, so one that takes longer is paused or cut off.
+	// searchTimeout is how long a server may take to report its status. A server does that without
+	// contacting other nodes, so a server that takes longer is paused or unreachable.
 	searchTimeout = 400 * time.Millisecond
-	// searchGrace is how long a search goes on after it has found a leader: one that
-	// was replaced and does not know it yet may be quicker than its successor.
+	// searchGrace is how long a search continues after it has found a leader. A former leader that
+	// does not yet know that it was replaced may respond faster than its successor.
 	searchGrace = 30 * time.Millisecond
 )
 
-// search asks all servers at the same time who leads. Calls that look for the
-// leader at the same time share one.
+// search finds the leader by requesting the status of all servers concurrently. Calls that look for
+// the leader at the same time share one search.
 type search struct {
-	callers  int  // calls; guarded by the API's mutex
-	detached bool // it continues without calls; guarded by the API's mutex
+	callers  int  // number of calls that wait for the search; guarded by the API's mutex
+	detached bool // the search continues without callers; guarded by the API's mutex
 	cancel   context.CancelFunc
-	done     chan struct{} // closed when found is set
+	done     chan struct{} // closed when result is set
 	result   searchResult
 }
 
-// found is the result of a search.
+// searchResult is what a search has found.
 type searchResult struct {
-	leader string // base URL of the server that says it leads, in the latest term
+	leader string // base URL of the server that claims to be the leader in the highest term
 	term   uint64
-	alive  []string // the servers that have answered
+	alive  []string // the servers of the pinned cluster that have responded
 }
 
-// find makes a search or joins one. It finds nothing if ctx ends first.
+// findLeader starts a search or joins the search in progress. The result is empty if ctx ends
+// first.
 func (api *API) findLeader(ctx context.Context) searchResult {
 	s := api.joinSearch()
 	defer api.leaveSearch(s)
@@ -48,8 +49,8 @@ func (api *API) findLeader(ctx context.Context) searchResult {
 	}
 }
 
-// awaitFirstSearch waits for a search that can settle the home, and reports whether it has ended.
-// The search continues if ctx ends first.
+// awaitFirstSearch waits for a search that can settle the cluster pin, and reports whether the
+// search has ended. The search continues if ctx ends first.
 func (api *API) awaitFirstSearch(ctx context.Context) bool {
 	s := api.joinSearch()
 	defer api.leaveSearch(s)
@@ -64,7 +65,7 @@ func (api *API) awaitFirstSearch(ctx context.Context) bool {
 	}
 }
 
-// dropKeptSearch makes the search in progress end with its last call, or now if it has none.
+// dropDetachedSearch makes the search in progress end with its last caller, or now if it has none.
 func (api *API) dropDetachedSearch() {
 	api.mu.Lock()
 	defer api.mu.Unlock()
@@ -82,7 +83,7 @@ func (api *API) joinSearch() *search {
 		s.callers++
 		return s
 	}
-	// Not with the caller's context: others may join.
+	// The search does not use the caller's context, because other calls may join it.
 	ctx, cancel := context.WithTimeout(context.Background(), searchTimeout)
 	s := &search{callers: 1, cancel: cancel, done: make(chan struct{})}
 	api.search = s
@@ -96,7 +97,7 @@ func (api *API) joinSearch() *search {
 	return s
 }
 
-// leaveSearch ends the search with the last call that shared it, unless it is kept.
+// leaveSearch ends the search when its last caller leaves, unless the search is detached.
 func (api *API) leaveSearch(s *search) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
@@ -105,7 +106,7 @@ func (api *API) leaveSearch(s *search) {
 	}
 }
 
-// endSearchLocked sees to it that nobody joins a search that is over.
+// endSearchLocked cancels a search and ensures that no further call joins it.
 func (api *API) endSearchLocked(s *search) {
 	s.cancel()
 	if api.search == s {
@@ -113,7 +114,7 @@ func (api *API) endSearchLocked(s *search) {
 	}
 }
 
-// view is how a server sees itself.
+// serverStatus is the result of one status request.
 type serverStatus struct {
 	server string
 	status wire.Status
@@ -121,10 +122,10 @@ type serverStatus struct {
 	err    error
 }
 
-// askAll asks the servers, and those that they name as their leader.
+// runSearch requests the status of all known servers, and of any leader that they name.
 func (api *API) runSearch(ctx context.Context) searchResult {
 	defer func() {
-		if !errors.Is(ctx.Err(), context.Canceled) { // else its callers have left it half way
+		if !errors.Is(ctx.Err(), context.Canceled) { // a cancelled search is incomplete
 			api.pin.searchEnded()
 		}
 	}()
@@ -170,7 +171,7 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 		}
 		before := f.leader
 		f = api.evaluate(seen)
-		// A leader may be that of another cluster until enough have answered.
+		// Until enough servers have responded, the leader may belong to another cluster.
 		if f.leader != "" && (f.leader != before || grace == nil) && !api.pin.mayChange(len(requested)-responses-1) {
 			grace = time.After(searchGrace)
 		}
@@ -178,8 +179,8 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 	return f
 }
 
-// evaluate returns what the servers of our cluster have said. Which cluster that is may have
-// become clear with the last answer.
+// evaluate summarizes the statuses from the pinned cluster. It considers all statuses again,
+// because the latest response may have changed the pin.
 func (api *API) evaluate(seen []serverStatus) (f searchResult) {
 	for _, v := range seen {
 		if api.pin.refusal(v.server, v.origin) != nil {
@@ -197,7 +198,7 @@ func sameHost(server string) func(string) bool {
 	return func(other string) bool { return host(withoutIP(other)) == host(server) }
 }
 
-// viewOf asks one server how it sees itself.
+// fetchStatus requests the status of one server.
 func (api *API) fetchStatus(ctx context.Context, server string) serverStatus {
 	r := get("/v1/status", nil)
 	o := api.roundTrip(ctx, server, server+r.path, r)

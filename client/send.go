@@ -15,20 +15,23 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Every request, including a snapshot and a watch, takes the path in this file:
+// Every attempt, including that of a snapshot or a watch, takes the path in this file:
 //
-//	try            follows a redirect, and records who leads and who has failed
-//	exchange       lets the request share a batch with others
-//	exchangeAlone  checks that the response comes from the client's cluster and life
-//	roundTrip      checks that the server may be contacted, adds the key and reads the response
+//	attempt    follows a redirect, and records which server leads and which has failed
+//	dispatch   lets batch.go or longwait.go wrap exchange, if the request needs that
+//	exchange   checks that the response comes from the pinned cluster
+//	roundTrip  checks that the server may be contacted, adds the API key, and does the HTTP request
+//
+// Two kinds of requests start further down. A request for one particular server follows no redirect
+// and starts at dispatch. Leader searches, probes and health checks start at roundTrip.
 
 // balancerAttempts is how many requests one round sends to the given servers, in total, while they
 // respond with redirects that cannot be followed. A load balancer may pick the leader next time.
 const balancerAttempts = 8
 
-// try sends a request to one server, and to the leader that it names. At most one redirect is
-// followed: a second one means that leadership is moving, and the call retries in the next round.
-// The context is the attempt's, see [API.tryContext].
+// attempt sends a request to one server, and follows a redirect to the leader. It follows at most
+// one redirect: a second redirect means that leadership is moving, and the call retries in the next
+// round. ctx limits this attempt only; see [API.attemptContext].
 func (api *API) attempt(ctx context.Context, server string, r request) outcome {
 	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
@@ -53,7 +56,7 @@ func (api *API) attempt(ctx context.Context, server string, r request) outcome {
 	o.redirected = redirected
 	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
-		// The caller has left or has run out of time, which says nothing about the server.
+		// The caller has cancelled or run out of time, which says nothing about the server.
 	case o.verdict != definitive:
 		api.servers.failed(server)
 	case r.leaderOnly:
@@ -63,8 +66,9 @@ func (api *API) attempt(ctx context.Context, server string, r request) outcome {
 	return o
 }
 
-// tryAmong is [API.try] for one server of a broadcast. It follows no redirect to another of these
-// servers, which would make the leader commit the renewal once for each follower.
+// broadcastAttempt is [API.attempt] for one server of a broadcast. It does not follow a redirect to
+// another server of the broadcast, because the leader would then commit the renewal once for each
+// follower.
 func (api *API) broadcastAttempt(ctx context.Context, server string, servers []string, r request) outcome {
 	o := api.dispatch(ctx, server, server+r.path, r)
 	if o.err != nil {
@@ -81,7 +85,7 @@ func (api *API) broadcastAttempt(ctx context.Context, server string, servers []s
 	return o
 }
 
-// redirectRefused is the error of an attempt that ended at a follower.
+// redirectRefused returns the error of an attempt whose redirect the client must not follow.
 func redirectRefused(server, leader string, why error) *Error {
 	return &Error{Server: withoutIP(server), Problem: wire.Problem{
 		Status: http.StatusTemporaryRedirect, Code: "not_leader",
@@ -89,10 +93,11 @@ func redirectRefused(server, leader string, why error) *Error {
 	}}
 }
 
-// exchange sends the request to a URL and reads the answer, which is not judged yet. Without
-// one there is an error, and the verdict says whether the request can have had an effect.
+// dispatch passes a request to [API.exchange], either directly, as part of a batch, or as a wait
+// that may need several connections. It does not classify the response. If there is no response,
+// the outcome has an error, and its verdict says whether the request may have had an effect.
 func (api *API) dispatch(ctx context.Context, server, target string, r request) outcome {
-	if err := ctx.Err(); err != nil { // a shared request would not notice it
+	if err := ctx.Err(); err != nil { // a batch would be sent despite the ended context
 		return api.notSent(server, err)
 	}
 	if r.waitState != nil {
@@ -104,7 +109,8 @@ func (api *API) dispatch(ctx context.Context, server, target string, r request) 
 	return api.exchange(ctx, server, target, r)
 }
 
-// exchangeAlone is exchange with an HTTP request of its own.
+// exchange makes one HTTP request, and accepts the response only if it comes from the pinned
+// cluster; see cluster_pin.go.
 func (api *API) exchange(ctx context.Context, server, target string, r request) outcome {
 	if r.anyCluster {
 		return api.roundTrip(ctx, server, target, r)
@@ -122,8 +128,9 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 		if errors.Is(err, errPinUndecided) { // the server may well be a member
 			return lostResponse(server, r, errPinUndecided)
 		}
-		// Another life, or an older node of another cluster, may have applied the request. That
-		// has no effect at home, but the client may move there before the next attempt.
+		// Another life of the cluster, or an older node of another cluster, may have applied the
+		// request. That has no effect on the pinned cluster, but the client may move to the other
+		// cluster before the next attempt.
 		if r.notIdempotent && o.status == http.StatusOK {
 			return lostResponse(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
 		}
@@ -179,7 +186,7 @@ func (api *API) httpClientFor(req *http.Request) *http.Client {
 	return api.dialer.clientFor(req.URL.Hostname(), ip.Username())
 }
 
-// notSent is the outcome of a request that did not get a connection.
+// notSent returns the outcome of a request that did not get a connection.
 func (api *API) notSent(server string, cause error) outcome {
 	if errors.Is(cause, context.DeadlineExceeded) && api.dialer != nil && api.dialer.isWaitingFor(hostname(server)) {
 		cause = errLookupPending
@@ -187,16 +194,15 @@ func (api *API) notSent(server string, cause error) outcome {
 	return outcome{verdict: noEffect, err: unreachable(server, cause)}
 }
 
-// connTrace records whether a request got a connection at all. Until then nothing has been
-// sent.
+// connTrace records whether a request got a connection. Nothing is sent before that.
 type connTrace struct{ got atomic.Bool }
 
 func (c *connTrace) trace() *httptrace.ClientTrace {
 	return &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { c.got.Store(true) }}
 }
 
-// neverConnected reports whether err came before there was a connection. With a transport
-// that does not trace its connections nobody knows, and the answer is no.
+// neverConnected reports whether err is known to have occurred before there was a connection. If
+// the transport does not trace its connections, that is known only for dial errors.
 func (c *connTrace) neverConnected(err error, traced bool) bool {
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {

@@ -15,31 +15,32 @@ import (
 	"leasehold/utf8text"
 )
 
-// servers is the list of servers to ask, and which of them is taken for the
+// serverList holds the servers that the client knows, and which of them it believes to be the
 // leader.
 type serverList struct {
-	given     []string // base URLs; never changes
-	scheme    string   // of a server that is known by its address
+	given     []string // base URLs from Config.Servers; never changes
+	scheme    string   // URL scheme for a server that is known only as host:port
 	onlyGiven bool     // discovery is off
 	onlyHTTPS bool     // every given server uses TLS
 
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	// split has, for each given server, the servers that it stands for: itself, or one for each IP
 	// address of its name.
 	split map[string][]string
-	// ranked are the given ones and the members that a leader has told of, in the order
-	// in which to ask: one that failed goes to the end, so that a silent one does not delay
-	// every call.
+	// ranked holds the given servers and the discovered members, in the order in which to contact
+	// them. A server that fails moves to the end, so that a silent server does not delay every
+	// call.
 	ranked []string
-	// learned is when a leader was asked for the members last, and who led then.
+	// discoveredAt is when the members were last requested, and discoveredFrom is the leader that
+	// received that request.
 	discoveredAt   time.Time
 	discoveredFrom string
-	// leader is the base URL of the server that answered for the cluster last,
-	// or that others named. Empty while unknown. It need not be a given one.
+	// leader is the base URL of the server that last responded as the leader, or that another
+	// server named as the leader. It is empty while unknown, and need not be a given server.
 	leader      string
-	respondedAt time.Time // when the leader answered last
-	respondedBy string    // who led then
-	// newLeader is closed, and replaced, when another server than that answers as the leader.
+	respondedAt time.Time // when a leader last responded
+	respondedBy string    // the leader that responded at that time
+	// newLeader is closed and replaced when a server other than respondedBy responds as the leader.
 	newLeader chan struct{}
 }
 
@@ -106,7 +107,7 @@ func (s *serverList) setIPs(name string, ips []string) {
 	}
 }
 
-// behind returns the servers that a given server stands for.
+// expand returns the servers that a given server stands for.
 func (s *serverList) expand(given string) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +117,7 @@ func (s *serverList) expand(given string) []string {
 // isSingle reports whether one server was given, and it is one host.
 func (s *serverList) isSingle() bool { return len(s.given) == 1 && len(s.expand(s.given[0])) == 1 }
 
-// order returns the servers in the order in which to ask them: the leader first.
+// order returns the servers in the order in which to contact them, with the leader first.
 func (s *serverList) order() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,7 +133,7 @@ func (s *serverList) order() []string {
 	return order
 }
 
-// all returns the servers that were given, and then those that were learned.
+// all returns the given servers, followed by the discovered servers.
 func (s *serverList) all() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,14 +155,14 @@ func (s *serverList) currentLeader() string {
 	return s.leader
 }
 
-// setLeader: another server says that this one leads.
+// setLeader records that another server has named this server as the leader.
 func (s *serverList) setLeader(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leader = server
 }
 
-// leaderAnswered: the server has answered as a leader does.
+// leaderResponded records that the server has served a request that only a leader can serve.
 func (s *serverList) leaderResponded(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,22 +173,22 @@ func (s *serverList) leaderResponded(server string) {
 	}
 }
 
-// nextLeader returns a channel that is closed when a new leader has answered a call.
+// nextLeader returns a channel that is closed when a new leader has responded to a call.
 func (s *serverList) nextLeader() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.newLeader
 }
 
-// answeredWithin reports whether the leader has answered within d.
+// respondedWithin reports whether the leader has responded within d.
 func (s *serverList) respondedWithin(d time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.leader != "" && !s.respondedAt.IsZero() && time.Since(s.respondedAt) < d
 }
 
-// failed forgets that the server leads, and puts it last. It leaves a newer hint
-// alone, which another call may have learned meanwhile.
+// failed moves a server to the end of the order, and forgets that it is the leader. If another call
+// has learned of a different leader in the meantime, that leader is kept.
 func (s *serverList) failed(server string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,14 +208,15 @@ func (s *serverList) forgetLeader() {
 }
 
 const (
-	// learnAgain is how often a leader is asked for the members, and learnFirst when the
-	// first one is: few clients that end at once need them.
+	// discoveryInterval is how often the same leader is asked for the members. discoveryDelay is
+	// the time before the first request, and the minimum between any two requests. Short-lived
+	// clients rarely need the members.
 	discoveryInterval = time.Minute
 	discoveryDelay    = time.Second
 )
 
-// learnMembers asks a leader that has just answered for the members, if it is time: they
-// may all have been replaced since the client was given its list of servers.
+// discoverMembers requests the members from a leader that has just responded, if a refresh is due.
+// All members may have been replaced since the client was given its list of servers.
 func (api *API) discoverMembers(leader string) {
 	if api.background == nil || !api.servers.shouldRefreshMembers(leader) || !api.background.enter() {
 		return
@@ -228,7 +230,8 @@ func (api *API) discoverMembers(leader string) {
 	}()
 }
 
-// shouldRefreshMembers reports whether to ask a leader for the members, once for all callers.
+// shouldRefreshMembers reports whether to request the members from a leader. Only one of several
+// concurrent callers gets true.
 func (s *serverList) shouldRefreshMembers(leader string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -240,7 +243,8 @@ func (s *serverList) shouldRefreshMembers(leader string) bool {
 	return true
 }
 
-// learn puts members behind the servers that were given, and drops those that are gone.
+// setMembers appends new members to the known servers, and drops discovered servers that are no
+// longer members.
 func (s *serverList) setMembers(from string, members []wire.Member) {
 	base, err := url.Parse(from)
 	if err != nil || len(members) == 0 {
@@ -263,9 +267,9 @@ func (s *serverList) setMembers(from string, members []wire.Member) {
 }
 
 // A server is identified by its base URL, which has no trailing slash. If a given name has several
-// IP addresses, each address is a server of its own, and its base URL carries the address in the
-// user part: https://10.0.0.2@all.example:8001. [API.httpClientFor] removes that part and connects to the
-// address, so TLS and the Host header still use the name.
+// IP addresses, each address is a separate server, and its base URL carries the address in the user
+// part: https://10.0.0.2@all.example:8001. [API.httpClientFor] removes that part and returns a
+// client that connects to the address, so TLS and the Host header still use the name.
 
 // parseServer returns the base URL of a server.
 func parseServer(server, scheme string) (string, error) {

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// State of a [Lease].
+// State is the state of a [Lease].
 type State int
 
-// The states. See the diagram in the package's documentation.
+// The states of a lease. The package documentation has a diagram of the transitions.
 const (
-	// Held: the server cannot have granted the lease to anybody else by expiry.
+	// Held means that the server cannot have expired the lease and granted it to another holder.
 	Held State = iota
-	// Uncertain: the same, but a renewal is overdue. The lease will be lost soon
-	// unless one is confirmed: begin nothing new.
+	// Uncertain gives the same guarantee as Held, but a renewal is overdue. The lease will be lost
+	// soon unless a renewal is confirmed, so do not start new work.
 	Uncertain
-	// Lost for good. Stop.
+	// Lost means that the lease is permanently lost. Stop the work that it protects.
 	Lost
-	// Released: given back by [Lease.Release].
+	// Released means that this process has ended the lease with [Lease.Release] or [Lease.Drop].
 	Released
 )
 
@@ -36,10 +36,10 @@ func (s State) String() string {
 	return "unknown"
 }
 
-// State of the lease at this moment.
+// State returns the state of the lease at this moment.
 func (l *Lease) State() State {
 	l = l.orNotAcquired()
-	_ = l.Err() // ends it if it is late
+	_ = l.Err() // ends the lease if its deadline has passed
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.stateLocked()
@@ -57,10 +57,11 @@ func (l *Lease) stateLocked() State {
 	return Held
 }
 
-// watcher notifies the callers of Changed. The state of a lease changes in two ways: time passes,
-// which the timer notices, or [Lease.update] changes the lease. The timer may be late, so a caller
-// can see the state Uncertain while seen is still Held. An update therefore compares the states
-// both before and after its change. Otherwise a renewal would hide that the lease was uncertain.
+// stateNotifier notifies the callers of Changed. The state of a lease changes in two ways: time
+// passes, which the timer notices, or [Lease.update] changes the lease. The timer may be late, so a
+// caller can see the state Uncertain while seen is still Held. An update therefore compares the
+// states both before and after its change. Otherwise a renewal would hide that the lease was
+// uncertain.
 type stateNotifier struct {
 	changed chan struct{} // nil if Changed has not been called since the last change
 	seen    State         // the state when the channel was made
@@ -92,9 +93,9 @@ func (l *Lease) WaitHeld(ctx context.Context) error {
 	}
 }
 
-// Changed returns a channel that is closed when State changes: when the lease becomes
-// uncertain, when it is held again, and when it ends. Get the channel first, then call
-// State, then wait. After a change there is a new channel.
+// Changed returns a channel that is closed when State changes: when the lease becomes uncertain,
+// when it is held again, and when it ends. To miss no change, get the channel first, then call
+// State, and then wait. After a change, call Changed again for a new channel.
 func (l *Lease) Changed() <-chan struct{} {
 	l = l.orNotAcquired()
 	_ = l.Err() // ends the lease if its deadline has passed
@@ -120,7 +121,7 @@ func (l *Lease) update(change func()) {
 	l.notifyLocked()
 }
 
-// notify is called by the timer of the watcher.
+// notify is called by the timer of the stateNotifier.
 func (l *Lease) notify() {
 	_ = l.Err()
 	l.mu.Lock()

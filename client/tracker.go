@@ -70,11 +70,11 @@ func (c *Client) ownLease(name string, token uint64) *Lease {
 	return nil
 }
 
-// lostToNewer is the loss of a lease that was granted again, with another token.
+// lostToNewer returns the error for a lease that was granted again with another token.
 func lostToNewer(l *Lease, token uint64, how string) *LostError {
 	e := &LostError{Name: l.name, Token: l.token, How: how, Detail: fmt.Sprintf("the lease was granted anew, with token %d", token)}
 	if how != "" {
-		e.Index = token // one entry ended the one and made the other
+		e.Index = token // the same log entry ended the old grant and made the new grant
 	}
 	return e
 }

@@ -13,47 +13,46 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// minStream is the shortest usual stream. After a shorter one the next server is asked, but
-// with a backoff after each round.
+// minStream is the shortest duration of a stream that counts as healthy. A shorter stream counts as
+// a failure, and the watch backs off after each round of failures.
 const minStream = time.Second
 
-// WatchOptions of a [API.Watch].
+// WatchOptions configures [API.Watch].
 type WatchOptions struct {
-	// Prefix of the names of leases and registers. Changes of leader concern every
-	// lease and always come.
+	// Prefix selects the leases and registers whose names start with it. Leader changes concern
+	// every lease, so they are always delivered.
 	Prefix string
-	// Name of the one lease or register that is wanted, instead of a prefix.
+	// Name, if set, selects a single lease or register, and replaces Prefix.
 	Name string
-	// Since is the index after which events are wanted: that of a list, or of the
-	// last event that was seen; 0 for all from the first entry on. Nil means from
-	// now on, where now is that of the server that answers first.
+	// Since is the log index after which events are wanted, such as the index of a list or of the
+	// last event that was seen. 0 selects all events from the first entry on. If Since is nil, the
+	// watch starts at the current index of the first server that responds.
 	Since *uint64
-	// Until, if set, ends the watch once all events up to this index have been given: up
-	// to the index of a read, for example, for what has happened so far.
+	// Until, if set, ends the watch once all events up to this index have been delivered. For
+	// example, the index of a read selects everything that has happened so far.
 	Until *uint64
-	// Moved, if set, is called when the watch goes on at a server after another one
-	// was lost, with the reason for that. The two may be the same.
+	// Moved, if set, is called when the watch resumes after it has lost a stream. It receives the
+	// new server, which may be the same as before, and the reason for the loss.
 	Moved func(server string, why error)
 }
 
-// Watch returns what happens in the cluster, in the order of the log, each event
-// once. It goes on until the loop over it ends, ctx ends, Until is reached, or there is
-// an error, which is then the last pair.
+// Watch yields each matching event exactly once, in log order. It continues until the caller leaves
+// the loop, ctx ends, Until is reached, or an error occurs. An error ends the sequence.
 //
-// Any server will do, for all have the same log. When one dies, goes silent or is
-// cut off from the others, the watch goes on at the next, after the last entry
-// whose events have been given. The events of one entry come together: there are
-// no others between them, and they are given only once all of them are there.
+// Any server can serve a watch, because all servers have the same log. If the server crashes, falls
+// silent or is cut off from the others, the watch resumes at the next server, after the last log
+// entry whose events were delivered. The events of one entry are delivered consecutively, and only
+// once all of them have arrived.
 //
-// If the cluster is created anew its events are gone. A watch from now on then goes on with
-// the first event of the new one; any other ends with [ErrCompacted], as it does when no
-// server keeps the events that it has come to.
+// If the cluster is recreated, its events are gone. A watch without Since then continues with the
+// first event of the new cluster. Any other watch ends with [ErrCompacted], as it does when no
+// server still has the events that it needs next.
 func (api *API) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event, error] {
 	return api.watch(ctx, o, false)
 }
 
-// watch is [API.Watch]. With needLeader it leaves a server that knows no leader, where nothing
-// can happen.
+// watch is [API.Watch]. With needLeader, it leaves even its only server if that server knows no
+// leader, because no new events can occur there.
 func (api *API) watch(ctx context.Context, o WatchOptions, needLeader bool) iter.Seq2[wire.Event, error] {
 	return func(yield func(wire.Event, error) bool) {
 		if api.closed.Load() {
@@ -71,26 +70,26 @@ func (api *API) watch(ctx context.Context, o WatchOptions, needLeader bool) iter
 	}
 }
 
-// watch is one run of a Watch.
+// watch is the state of one Watch loop.
 type watch struct {
 	api        *API
 	prefix     string
-	name       string // if set, events of others are left out
+	name       string // if set, events about other names are dropped
 	moved      func(string, error)
 	yield      func(wire.Event, error) bool
 	until      *uint64
-	needLeader bool // servers that know none are left
-	ended      bool // by the loop over it, or because it has reached until
+	needLeader bool // leave a server that knows no leader, even if it is the only server
+	ended      bool // the caller has left the loop, or the watch has reached until
 
-	// index up to which all events have been yielded, or were not asked for. It is not
-	// known before the first heartbeat of a watch from now on.
+	// index is the log index up to which all wanted events have been yielded. For a watch without
+	// Since, it is unknown until the first heartbeat.
 	index      uint64
 	indexKnown bool
-	sinceGiven bool // the caller has named it
-	// cluster that the index belongs to; empty while unknown.
+	sinceGiven bool // the caller has set Since
+	// cluster is the ID of the cluster to which index belongs, or "" while it is unknown.
 	cluster string
 
-	lost *Error // why the stream before this one is over; nil for the first
+	lost *Error // why the previous stream ended; nil during the first stream
 }
 
 // stopAtUntil ends the watch if it has reached its last index.
@@ -100,7 +99,7 @@ func (w *watch) stopAtUntil() {
 	}
 }
 
-// follow goes from stream to stream. It returns nil when the watch has ended.
+// follow opens one stream after another. It returns nil if the watch has ended normally.
 func (w *watch) follow(ctx context.Context) error {
 	var failed failureLog
 	var compacted *Error
@@ -132,10 +131,10 @@ func (w *watch) follow(ctx context.Context) error {
 			failures, compacted, failed = 0, nil, failureLog{}
 		}
 		if compacted != nil && w.index >= compacted.Index {
-			compacted = nil // another server has kept what was missing
+			compacted = nil // another server had the missing events
 		}
 		if errors.Is(err, ErrCompacted) {
-			compacted = err // but another server may keep more
+			compacted = err // another server may still have the events
 		} else {
 			failed.add(outcome{verdict: noEffect, err: err})
 		}
@@ -145,13 +144,14 @@ func (w *watch) follow(ctx context.Context) error {
 		if e := w.roundFailed(&failed, compacted, err, time.Since(lastAlive)); e != nil {
 			return e
 		}
-		sleep(ctx, backoff(failures/len(servers)-1)) // if ctx ends the next stream does at once
+		sleep(ctx, backoff(failures/len(servers)-1)) // if ctx ends, the next stream fails immediately
 	}
 	return nil
 }
 
-// roundFailed returns the error that ends the watch after every server has failed, nil if it
-// goes on. last is the error of the latest stream, silent for how long none has sent anything.
+// roundFailed is called after every server has failed. It returns the error that ends the watch, or
+// nil if the watch continues. last is the error of the latest stream, and silent is how long no
+// server has sent anything.
 func (w *watch) roundFailed(failed *failureLog, compacted, last *Error, silent time.Duration) error {
 	switch {
 	case compacted != nil:
@@ -164,7 +164,7 @@ func (w *watch) roundFailed(failed *failureLog, compacted, last *Error, silent t
 	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: failed.reasons()}, Cause: last.Cause}
 }
 
-// filter leaves out of an entry the events about other names than the one that is wanted.
+// filter removes from a log entry the events that concern a name other than w.name.
 func (w *watch) filter(entry []wire.Event) []wire.Event {
 	if w.name == "" {
 		return entry
