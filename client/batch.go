@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-	"leasehold/lease"
 	"leasehold/strictjson"
 )
 
@@ -48,6 +47,10 @@ const (
 	// larger call must not cause the rest of a batch to be refused.
 	maxBatchCallSize = 30 << 10
 )
+
+// maxBatchBytes keeps the body of a batch or a renew-many request below the server's limit of 64
+// KiB.
+const maxBatchBytes = 60 << 10
 
 // batcher gathers the calls to one URL into batches.
 type batcher struct {
@@ -452,10 +455,3 @@ func readRelease(r *strictjson.Reader) (*wire.Release, error) {
 		return err
 	})
 }
-
-// maxBatchBytes keeps the body of a batch or a renew-many request below the server's limit of 64
-// KiB.
-const (
-	maxRenewals   = lease.MaxRenewals
-	maxBatchBytes = 60 << 10
-)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/lease"
 )
 
 // renewer keeps the leases of a client alive. One goroutine handles all of them, and runs as long
@@ -323,7 +324,7 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), retryMode: oneRound}, 0
 		for i, l := range due {
 			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
-			if bytes += len(l.name) + 41; len(b.leases) == maxRenewals || bytes > maxBatchBytes {
+			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {
 				later = append(later, due[i:]...)
 				break
 			}
