@@ -79,7 +79,7 @@ func TestRun_List_PageThatDoesNotLeadOn_IsAnError(t *testing.T) {
 	server := handle(t, func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, 200, wire.Leases{Leases: []wire.Lease{{Name: "a"}}, Next: "a"})
 	})
-	run(t, server, "list").expect(t, exitError, "a", "does not lead on")
+	run(t, server, "list").expect(t, exitError, "a", "pagination does not advance")
 }
 
 // An empty list says so to people, and is empty for programs.

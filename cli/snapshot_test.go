@@ -186,7 +186,7 @@ func TestSnapshot_Save_KeepsTheOldOne(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}},
 		{"cut by a proxy", "the snapshot is damaged", func(w http.ResponseWriter, _ *http.Request) { w.Write(half(good)) }},
-		{"another service", "answered 200 OK: <html>", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") }},
+		{"another service", "responded with 200 OK: <html>", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") }},
 		{"refused", "forbidden", func(w http.ResponseWriter, _ *http.Request) {
 			answer(w, http.StatusForbidden, wire.Problem{Status: http.StatusForbidden, Code: "forbidden", Detail: "no"})
 		}},

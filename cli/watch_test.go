@@ -120,7 +120,7 @@ func TestWatch_JSON_Moves(t *testing.T) {
 	if len(got) != 2 || got[0] != granted || got[1] != ledBy {
 		t.Errorf("got %+v", got)
 	}
-	if !strings.Contains(r.stderr, "now watching "+second+" ("+first+": it has ended the stream)") {
+	if !strings.Contains(r.stderr, "now watching "+second+" ("+first+": the server ended the stream)") {
 		t.Errorf("stderr: %s", r.stderr)
 	}
 	if got := fmt.Sprint(*asked); got != "[/v1/events?since=7]" {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"pgregory.net/rapid"
 	"reflect"
 	"slices"
 	"strings"
@@ -17,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"pgregory.net/rapid"
 
 	"leasehold/httpapi/wire"
 	"leasehold/lease"

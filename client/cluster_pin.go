@@ -40,7 +40,7 @@ import (
 // Calls share the first search and the member probe. Both continue when the calls leave, so that
 // callers with short timeouts succeed eventually. Closing the API ends both without a decision.
 
-var errPinUndecided = errors.New("it responded before the other servers had confirmed its cluster")
+var errPinUndecided = errors.New("the response arrived before the other servers had confirmed which cluster to use")
 
 // memberProbeTimeout is how long a member may stay silent before it counts as gone.
 const memberProbeTimeout = 2 * time.Second
@@ -255,9 +255,9 @@ func (p *clusterPin) refusal(server string, from origin) *Error {
 	if from.cluster == "" || from.matches(p.origin) {
 		return nil
 	}
-	detail := fmt.Sprintf("%s: is a node of cluster %s, not of cluster %s", host(server), from.cluster, cmp.Or(p.required, p.origin.cluster))
+	detail := fmt.Sprintf("%s: the node belongs to cluster %s, not to cluster %s", host(server), from.cluster, cmp.Or(p.required, p.origin.cluster))
 	if from.cluster == p.origin.cluster {
-		detail = fmt.Sprintf("%s: belongs to life %s of the cluster, not to life %s", host(server), from.life, p.origin.life)
+		detail = fmt.Sprintf("%s: the node belongs to life %s of the cluster, not to life %s", host(server), from.life, p.origin.life)
 	}
 	return &Error{Problem: wire.Problem{Code: codeUnreachable, Detail: detail}, Server: withoutIP(server), source: server}
 }

@@ -472,7 +472,7 @@ func TestAPI_NodeOfAnotherCluster_IsNamed(t *testing.T) {
 		}
 		gone = true
 		_, err := api.Lease(t.Context(), "x", Linearizable)
-		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "c:3: is a node of cluster c2, not of cluster c1") {
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "c:3: the node belongs to cluster c2, not to cluster c1") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -74,7 +74,7 @@ type Config struct {
 // Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if len(c.Servers) == 0 {
-		return errors.New("no server is given")
+		return errors.New("no servers are configured")
 	}
 	for _, server := range c.Servers {
 		if _, err := parseServer(server, "http"); err != nil {
@@ -88,7 +88,7 @@ func (c Config) Validate() error {
 		return fmt.Errorf("try timeout %v is negative", c.TryTimeout)
 	}
 	if c.TLS != nil && c.HTTPClient != nil {
-		return errors.New("TLS and HTTPClient are given: it is the transport of the HTTPClient that has to know whom to trust")
+		return errors.New("TLS and HTTPClient cannot both be set: configure TLS in the transport of HTTPClient")
 	}
 	if _, err := parseKey(c.Key); err != nil {
 		return err
@@ -129,7 +129,7 @@ func parseKey(text string) (string, error) {
 		return "", fmt.Errorf("the key %w", err)
 	}
 	if !isToken(key) {
-		return "", errors.New("the key has a space or another character that no key has")
+		return "", errors.New("invalid API key: must be printable ASCII without spaces")
 	}
 	return key, nil
 }

@@ -113,7 +113,7 @@ func TestAPI_NameWithSeveralAddresses_ReportsEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := machines{t, nil, always(0, "10.0.0.1", "10.0.0.2")}.client(Config{Servers: []string{"all.test:1"}})
 		_, err := api.Lease(t.Context(), "x", "")
-		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "all.test:1 (10.0.0.1): no answer in time; all.test:1 (10.0.0.2): ") {
+		if !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "all.test:1 (10.0.0.1): no response in time; all.test:1 (10.0.0.2): ") {
 			t.Errorf("got %v", err)
 		}
 	})

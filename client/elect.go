@@ -22,7 +22,7 @@ type ElectOptions struct {
 	StepDown <-chan struct{}
 }
 
-var errSteppedDown = errors.New("it was asked to step down")
+var errSteppedDown = errors.New("the leader was asked to step down")
 
 // minTerm is the shortest term that counts as normal. Shorter terms are followed by a growing
 // pause, so that a lead function that returns immediately does not overload the cluster.
@@ -41,7 +41,7 @@ const minTerm = time.Second
 // A Wait in the options limits each campaign. When it runs out, Elect returns [ErrWaitTimeout].
 func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) error {
 	if lead == nil {
-		return errors.New("there is nothing to lead with: lead is nil")
+		return errors.New("elect: the lead function is nil")
 	}
 	if o.Wait == 0 {
 		o.Wait = Forever

@@ -50,7 +50,7 @@ var (
 	ErrCompacted = errors.New("the events are no longer kept")
 	// ErrWaitTimeout means that the request has waited for the whole requested time and has left
 	// the queue.
-	ErrWaitTimeout = errors.New("the wait is over")
+	ErrWaitTimeout = errors.New("the wait timed out")
 
 	// ErrReleased means that this process has released the lease; see [Lease.Release].
 	ErrReleased = errors.New("the lease was released")
@@ -204,7 +204,7 @@ func unexpectedResponse(server string, status int, what string) *Error {
 	return &Error{
 		Problem: wire.Problem{
 			Status: status, Code: codeUnexpected,
-			Detail: fmt.Sprintf("%s: answered %d %s: %s", host(server), status, http.StatusText(status), what),
+			Detail: fmt.Sprintf("%s: responded with %d %s: %s", host(server), status, http.StatusText(status), what),
 		},
 		Server: withoutIP(server),
 	}
@@ -214,9 +214,9 @@ func unexpectedResponse(server string, status int, what string) *Error {
 func describeCause(cause error) string {
 	switch {
 	case errors.Is(cause, io.EOF), errors.Is(cause, io.ErrUnexpectedEOF):
-		return "the connection broke before its answer"
+		return "the connection closed before the response was complete"
 	case errors.Is(cause, context.DeadlineExceeded):
-		return "no answer in time"
+		return "no response in time"
 	}
 	innermost := cause
 	for e := cause; e != nil; e = errors.Unwrap(e) {

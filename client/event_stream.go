@@ -84,7 +84,7 @@ func (s *eventStream) checkCluster(cluster string) (*Error, verdict) {
 		return nil, definitive
 	}
 	recreated := &Error{Server: withoutIP(s.server), source: s.server, Problem: wire.Problem{
-		Code: codeUnreachable, Detail: fmt.Sprintf("cluster %s is gone, cluster %s was created in its place", w.cluster, cluster),
+		Code: codeUnreachable, Detail: fmt.Sprintf("cluster %s has been replaced by the new cluster %s", w.cluster, cluster),
 	}}
 	if w.sinceGiven {
 		recreated.Status, recreated.Code = http.StatusGone, "compacted"
@@ -124,14 +124,14 @@ func (s *eventStream) event(ev wire.Event) *Error {
 	w := s.watch
 	switch {
 	case !w.indexKnown:
-		return unexpectedResponse(s.server, http.StatusOK, "an event came before the first heartbeat")
+		return unexpectedResponse(s.server, http.StatusOK, "an event arrived before the first heartbeat")
 	case ev.Index <= w.index:
 		return nil
 	case w.until != nil && ev.Index > *w.until: // the entry at until had no matching event
 		w.ended = true
 		return nil
 	case len(s.entry) > 0 && s.entry[0].Index != ev.Index:
-		return unexpectedResponse(s.server, http.StatusOK, fmt.Sprintf("more of index %d was announced, but index %d came", s.entry[0].Index, ev.Index))
+		return unexpectedResponse(s.server, http.StatusOK, fmt.Sprintf("expected more events of index %d, but received index %d", s.entry[0].Index, ev.Index))
 	}
 	if s.entry = append(s.entry, ev); ev.More {
 		return nil
@@ -168,7 +168,7 @@ func (s *eventStream) heartbeat(ctx context.Context, beat wire.Heartbeat) (*Erro
 		s.leaderAt, s.sawLeader = now, true
 	case now.Sub(s.leaderAt) >= leaderTimeout && (w.needLeader || len(w.api.servers.all()) > 1):
 		return &Error{
-			Problem: wire.Problem{Code: "no_leader", Detail: fmt.Sprintf("%s: has known no leader for %v", host(s.server), leaderTimeout)},
+			Problem: wire.Problem{Code: "no_leader", Detail: fmt.Sprintf("%s: the node has had no leader for %v", host(s.server), leaderTimeout)},
 			Server:  withoutIP(s.server), source: s.server,
 		}, noEffect
 	}
@@ -181,7 +181,7 @@ func (s *eventStream) lost(cause error) *Error {
 	case errors.Is(cause, context.DeadlineExceeded):
 		cause = fmt.Errorf("no heartbeat for %v", heartbeatTimeout)
 	case s.lasted > 0 && errors.Is(cause, io.EOF):
-		cause = errors.New("it has ended the stream")
+		cause = errors.New("the server ended the stream")
 	case s.lasted > 0 && errors.Is(cause, io.ErrUnexpectedEOF):
 		cause = errors.New("the connection broke")
 	}
@@ -246,7 +246,7 @@ func (f *frameReader) next() (frame, error) {
 
 func (f frame) decode(into any) error {
 	if err := json.Unmarshal(f.data, into); err != nil {
-		return fmt.Errorf("the data of event %q is not what it should be: %s", f.event, excerpt(f.data))
+		return fmt.Errorf("invalid data in event %q: %s", f.event, excerpt(f.data))
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func ExampleClient_Elect_stepDown() {
 		return nil
 	})
 	// Output:
-	// term 1 ends: it was asked to step down
+	// term 1 ends: the leader was asked to step down
 	// term 2 ends: context canceled
 }
 

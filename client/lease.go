@@ -393,7 +393,7 @@ func lostByTimeout(name string, token uint64, ago time.Duration, cause error) *L
 	e := &LostError{Name: name, Token: token, Cause: cause}
 	e.Detail = fmt.Sprintf("no renewal was confirmed for %v", ago.Round(time.Millisecond))
 	if cause != nil {
-		e.Detail += "; the last try: " + cause.Error()
+		e.Detail += "; the last attempt failed: " + cause.Error()
 	}
 	return e
 }

@@ -164,7 +164,7 @@ const (
 	healthTimeout  = 2 * time.Second
 )
 
-var errUnhealthy = errors.New("the server does not answer any more")
+var errUnhealthy = errors.New("the server has stopped responding")
 
 // healthCheck checks one server, for all requests that wait there.
 type healthCheck struct {

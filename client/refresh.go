@@ -49,7 +49,7 @@ const minNewTTL = 25 * time.Millisecond
 
 func checkNewTTL(ttl time.Duration) error {
 	if ttl < minNewTTL {
-		return &FieldError{Field: "TTL", Detail: fmt.Sprintf("is %v, it must be at least %v", ttl, minNewTTL)}
+		return &FieldError{Field: "TTL", Detail: fmt.Sprintf("is %v, but must be at least %v", ttl, minNewTTL)}
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ const (
 	refreshWait = 50 * time.Millisecond
 )
 
-var errLookupPending = errors.New("the DNS lookup of its name has not finished")
+var errLookupPending = errors.New("the DNS lookup of the host name has not finished")
 
 // resolver looks up host names and remembers the results, so that a slow name server delays only
 // the first connection to a host.

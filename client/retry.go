@@ -169,11 +169,11 @@ func (r request) interpretRefusal(e *Error) *Error {
 	case r.waitBody != nil && (e.Code == "held" || e.Code == "cooling"):
 		// If the wait has run out before the request reaches the leader, the leader refuses it like
 		// a request that does not wait.
-		e.Code, e.Detail = "wait_timeout", "the wait is over: "+e.Detail
+		e.Code, e.Detail = "wait_timeout", "the wait timed out: "+e.Detail
 	case r.endsGrant && e.otherAttemptOpen && e.Code == "lease_lost" && e.How == "":
 		return &Error{Server: e.Server, Problem: wire.Problem{
 			Code:   codeUnknown,
-			Detail: "the grant is over, but the cluster no longer knows whether an earlier try of this request has ended it",
+			Detail: "the grant has ended, but the cluster no longer knows whether an earlier attempt of this request ended it",
 		}}
 	case r.writes() && e.otherAttemptOpen && refusedBeforeLog(e.Status):
 		e.becomeUnknown()
@@ -250,7 +250,7 @@ func (failures *failureLog) err(ctx context.Context, r request) error {
 // reasons describes, for every server, why it did not respond.
 func (failures *failureLog) reasons() string {
 	if len(failures.noResponse) == 0 {
-		return "time was up before a server was asked"
+		return "the call timed out before any server was contacted"
 	}
 	var why []string
 	for _, server := range slices.Sorted(maps.Keys(failures.noResponse)) {

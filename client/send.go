@@ -15,7 +15,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Every attempt, including that of a snapshot or a watch, takes the path in this file:
+// Every attempt, even for a snapshot or a watch, takes the path in this file:
 //
 //	attempt    follows a redirect, and records which server leads and which has failed
 //	dispatch   lets batch.go or longwait.go wrap exchange, if the request needs that
@@ -37,7 +37,7 @@ func (api *API) attempt(ctx context.Context, server string, r request) outcome {
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
 		leader, target, ok := o.redirectTarget(server + r.path)
 		if !ok {
-			return outcome{verdict: definitive, err: unexpectedResponse(server, o.status, "it names no server to ask instead")}
+			return outcome{verdict: definitive, err: unexpectedResponse(server, o.status, "the redirect has no valid Location header")}
 		}
 		redirected = true
 		err := api.servers.checkRedirect(server, leader, *api.key.Load())

@@ -213,7 +213,7 @@ func TestAPI_Strangers(t *testing.T) {
 				}
 				begun := time.Now()
 				alone := n.client(t, Config{Servers: []string{"a:1"}})
-				if err := writes[what](t.Context(), alone); err == nil || !strings.Contains(err.Error(), fmt.Sprint("answered ", service.status)) || time.Since(begun) != 0 {
+				if err := writes[what](t.Context(), alone); err == nil || !strings.Contains(err.Error(), fmt.Sprint("responded with ", service.status)) || time.Since(begun) != 0 {
 					t.Errorf("%s, nobody but %v: %v after %v", what, service, err, time.Since(begun))
 				}
 			}

@@ -65,7 +65,7 @@ func newServerList(config Config) (*serverList, error) {
 }
 
 var (
-	errNotGiven  = errors.New("discovery is off, and it is not one of the given servers")
+	errNotGiven  = errors.New("discovery is off, and the address is not one of the configured servers")
 	errPlaintext = errors.New("the key would be sent without TLS")
 )
 
@@ -274,11 +274,11 @@ func (s *serverList) setMembers(from string, members []wire.Member) {
 // parseServer returns the base URL of a server.
 func parseServer(server, scheme string) (string, error) {
 	bad := func(why string) (string, error) {
-		return "", fmt.Errorf("server %q: %s; a server is written host:port, http://host:port or https://host:port", server, why)
+		return "", fmt.Errorf("server %q: %s; use the form host:port, http://host:port or https://host:port", server, why)
 	}
 	text, err := utf8text.Value(server) // it may come from a file or a variable
 	if err != nil {
-		return bad("it " + err.Error())
+		return bad("the address " + err.Error())
 	}
 	if !strings.Contains(text, "://") {
 		text = scheme + "://" + text
@@ -289,11 +289,11 @@ func parseServer(server, scheme string) (string, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return bad("it cannot be read as an address")
+		return bad("invalid address")
 	case u.Scheme != "http" && u.Scheme != "https":
-		return bad("its scheme is " + u.Scheme)
+		return bad("unsupported scheme " + u.Scheme)
 	case u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return bad("it has more than a host and a port")
+		return bad("the address has more than a host and a port")
 	}
 	host, port, err := net.SplitHostPort(u.Host)
 	if err != nil || host == "" || port == "" {

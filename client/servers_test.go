@@ -205,7 +205,7 @@ func TestAPI_ClusterID_OverridesTheMajority(t *testing.T) {
 			t.Errorf("served by %q, %v", got, err)
 		}
 		gone.Store(true)
-		if got, err := call(api); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "cluster c2, not of cluster c1") {
+		if got, err := call(api); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "cluster c2, not to cluster c1") {
 			t.Errorf("after the cluster was replaced: served by %q, %v", got, err)
 		}
 		if _, err := api.Status(t.Context(), "x:1"); !errors.Is(err, ErrUnavailable) {

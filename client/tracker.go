@@ -52,7 +52,7 @@ func (t leaseTracker) sawRenewals(holder string, resp wire.RenewMany, sent time.
 
 func (t leaseTracker) sawRevoke(revoked wire.Revoke, reason string) {
 	if l := t.client.ownLease(revoked.Name, revoked.Token); l != nil {
-		l.end(&LostError{Name: l.name, Token: l.token, How: "revoked", Index: revoked.Index, Detail: "this client has revoked it: " + reason})
+		l.end(&LostError{Name: l.name, Token: l.token, How: "revoked", Index: revoked.Index, Detail: "this client revoked the grant: " + reason})
 	}
 }
 
@@ -72,7 +72,7 @@ func (c *Client) ownLease(name string, token uint64) *Lease {
 
 // lostToNewer returns the error for a lease that was granted again with another token.
 func lostToNewer(l *Lease, token uint64, how string) *LostError {
-	e := &LostError{Name: l.name, Token: l.token, How: how, Detail: fmt.Sprintf("the lease was granted anew, with token %d", token)}
+	e := &LostError{Name: l.name, Token: l.token, How: how, Detail: fmt.Sprintf("the lease was granted again, with token %d", token)}
 	if how != "" {
 		e.Index = token // the same log entry ended the old grant and made the new grant
 	}

@@ -268,7 +268,7 @@ func TestAPI_Watch_Ends(t *testing.T) {
 		began = time.Now()
 		for body, want := range map[string]string{
 			`{"code":"invalid_argument","detail":"prefix is bad"}`: "invalid_argument: prefix is bad",
-			`<html>`: "unexpected: a:1: answered 400 Bad Request: <html>",
+			`<html>`: "unexpected: a:1: responded with 400 Bad Request: <html>",
 		} {
 			if _, _, err = watching(t, network{"a:1": respond(400, body)}, WatchOptions{}, 1, "a:1"); err.Error() != want {
 				t.Errorf("got %v, want %s", err, want)
