@@ -1,7 +1,7 @@
 package expiry
 
-// Delivered is the end of a connection whose client has received its grant.
+// Delivered means that a connection ended after its client had received the grant.
 //
-// Deprecated: The keeper forgets a request when it is granted, so the way in which its
-// connections end after that has no effect.
+// Deprecated: The keeper forgets a request as soon as it is granted, so it no longer matters how
+// the connections of that request end.
 const Delivered End = "delivered"

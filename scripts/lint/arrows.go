@@ -29,7 +29,7 @@ var arrows = map[string][]string{
 	"cluster":      {"cluster/expiry", "cluster/disk", "fsm", "keys", "transport"},
 	"metrics":      {"cluster"},
 	"fsm":          {"lease"},
-	"transport":    {"transport/faulty", "certs"},
+	"transport":    {"transport/faulty", "transport/memory", "certs"},
 	"lease":        {},
 	"client":       {"httpapi/wire", "lease", "strictjson"},
 
@@ -49,6 +49,7 @@ var arrows = map[string][]string{
 	"supervise":          {"client", "supervise/quit", "supervise/proctree"},
 	"supervise/quit":     {},
 	"supervise/proctree": {},
+	"cli/quit":           {"supervise/quit"}, // deprecated
 
 	// What can lie between a node and its network: the faults of a lab, or no network.
 	"transport/faulty":   {"faults/lab", "transport/deadline"},
