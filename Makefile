@@ -10,7 +10,7 @@ TYPED_PYTHON := scripts/memory.py
 # still run, without it.
 RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
 
-.PHONY: help build dist test check sim swarm fuzz mutants cluster stop demo lab labs bench torture lint fmt clean \
+.PHONY: help build dist test check apidiff sim swarm fuzz mutants cluster stop demo lab labs bench torture lint fmt clean \
 	test-packages test-processes test-examples check-shortened check-others
 
 help: ## list these commands
@@ -55,8 +55,11 @@ SHORTENED = grep -rE --include='*_test.go' --exclude-dir=examples '^func Test|te
 	awk -F: '$$2 ~ /^func Test/ { name = substr($$2, 6, index($$2, "(") - 6); next } name { print name, $$1; name = "" }'
 
 check: ## run the tests that make test shortens as long as they are: more seeds, mutants, torture; processes and the simulation with the race detector; httpapi under TLS; the page in Chromium
-	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others
+	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others apidiff
 	go test -count=1 -run TestUpgrade ./torture -upgrade
+
+apidiff: ## check that the Go API of the released commits still works
+	scripts/apidiff.sh
 
 check-shortened:
 	go test -timeout 20m -run "^($$($(SHORTENED) | cut -d ' ' -f 1 | paste -s -d '|' -))$$" \
