@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# Runs every linter, even after one has failed. Start it with `make lint`, because the Makefile sets
+# the variables below. Linters that cannot be built with Go are skipped if they are not installed.
+set -uo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
+
+read -ra gofumpt <<<"${GOFUMPT:?run this script with make lint}"
+read -ra staticcheck <<<"${STATICCHECK:?run this script with make lint}"
+read -ra python <<<"${TYPED_PYTHON:?run this script with make lint}"
+
+# check TITLE DIRECTORY COMMAND...
+failed=0
+check() {
+  echo "lint: $1"
+  (cd "$2" && "${@:3}") || failed=1
+}
+
+echo 'lint: gofumpt'
+unformatted=$("${gofumpt[@]}" -l .) || failed=1
+if [[ $unformatted ]]; then
+  printf 'These files are not formatted. Run make fmt.\n%s\n' "$unformatted"
+  failed=1
+fi
+
+for module in . examples web/browser bench/peers; do
+  check "vet in $module" "$module" go vet ./...
+  check "staticcheck in $module" "$module" "${staticcheck[@]}" ./...
+done
+
+check 'imports and calls' . go run ./scripts/lint
+
+if command -v shellcheck >/dev/null; then
+  check shellcheck . shellcheck -x scripts/*.sh scripts/labs/*.sh docs/clients/*.sh .ci/run
+else
+  echo 'lint: shellcheck is not installed, so the shell scripts are not checked'
+fi
+
+if command -v ruff >/dev/null && command -v mypy >/dev/null; then
+  check ruff . ruff check --no-cache "${python[@]}"
+  check mypy . mypy --strict --cache-dir /dev/null "${python[@]}"
+else
+  echo 'lint: ruff or mypy is not installed, so the Python code is not checked'
+fi
+
+exit "$failed"

@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Runs the simulation (torture/sim) with the seeds from 1 to SEEDS, rounded up to an even number.
+#
+#   scripts/sim.sh SEEDS
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+seeds=${1:-}
+if [[ ! $seeds =~ ^[0-9]+$ ]]; then
+  echo "sim.sh: invalid number of seeds \"$seeds\". For example, run: make sim SEEDS=2000" >&2
+  exit 2
+fi
+half=$(((seeds + 1) / 2))
+
+# run FIRST: simulates half of the seeds, starting at FIRST. A synctest bubble gains nothing from a
+# second processor, so there are two processes with one processor each. Collecting garbage less
+# often makes them a quarter faster, and costs about 1 GB per process.
+run() {
+  GOMAXPROCS=1 GOGC=800 ../../bin/sim.test -test.run 'TestSim$' -test.v -test.timeout 0 -seed "$1" -seeds "$half"
+}
+
+echo "Simulating $seeds seeds, two at a time. This takes about $(((seeds + 11) / 12)) minutes on two cores; a better estimate follows."
+go test -c -o bin/sim.test ./torture/sim
+cd torture/sim
+
+failed=0
+run 1 &
+first=$!
+run $((half + 1)) || failed=1
+wait "$first" || failed=1
+exit "$failed"

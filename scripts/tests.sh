@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Selects tests for the Makefile. The flags are passed to `go test`.
+#
+#   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages
+#   scripts/tests.sh shortened                        list the tests that -short shortens or skips
+#   scripts/tests.sh only [FLAG...]                   run the tests listed on standard input
+#
+# A list has one line for each test, with its name and its file.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# Import paths contain no spaces, so the lists of packages can be split into words.
+# shellcheck disable=SC2086
+go_test() {
+  local packages=$1
+  shift
+  echo go test "$@" $packages
+  exec go test "$@" $packages
+}
+
+case ${1:-} in
+except)
+  # shellcheck disable=SC2086
+  excluded=$(go list $2)
+  packages=$(go list -e ./... | grep -vxF "$excluded")
+  go_test "$packages" "${@:3}"
+  ;;
+shortened)
+  # A test counts if testing.Short or rapid.Check, which also obeys -short, appears between its
+  # first line and the next test. The examples are a separate module.
+  grep -rE --include='*_test.go' --exclude-dir=examples '^func Test|testing[.]Short|rapid[.]Check' . |
+    awk -F: '
+      $2 ~ /^func Test/ { name = substr($2, 6, index($2, "(") - 6); next }
+      name { print name, $1; name = "" }'
+  ;;
+only)
+  list=$(cat)
+  [[ $list ]] || { echo 'tests.sh: the list of tests is empty' >&2 && exit 1; }
+  names=$(cut -d ' ' -f 1 <<<"$list" | paste -s -d '|' -)
+  packages=$(cut -d ' ' -f 2 <<<"$list" | xargs -n 1 dirname | sort -u)
+  go_test "$packages" "${@:2}" -run "^($names)\$"
+  ;;
+*)
+  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...]" >&2
+  exit 2
+  ;;
+esac
