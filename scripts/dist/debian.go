@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// debian packs the folder deploy/deb, the unit and the program.
+// debian builds a Debian package from the directory deploy/deb, the systemd unit and the binary.
 func (r release) debian(t target, binary string) error {
 	root, err := os.MkdirTemp("", "leasehold-deb-")
 	if err != nil {
@@ -54,7 +54,7 @@ func copyFile(from, to string, mode fs.FileMode) error {
 	return os.WriteFile(to, content, mode)
 }
 
-// plainModes makes the package the same whatever the umask is here.
+// plainModes sets every mode to 0755 or 0644, so that the package does not depend on the umask.
 func plainModes(root string) error {
 	return filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {
@@ -71,8 +71,8 @@ func plainModes(root string) error {
 	})
 }
 
-// debianVersion is one by which Debian tells what is newer: v1.0.0-rc.1 comes before
-// v1.0.0, and a commit without a tag before every release.
+// debianVersion converts a version so that Debian sorts it correctly: v1.0.0-rc.1 comes before
+// v1.0.0, and a plain commit hash comes before every release.
 func debianVersion(version string) string {
 	number := strings.TrimPrefix(version, "v")
 	if !regexp.MustCompile(`^\d+\.\d+\.\d+`).MatchString(number) {

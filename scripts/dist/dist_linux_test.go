@@ -75,7 +75,7 @@ func checkArchive(t *testing.T, r release) {
 // has put it.
 func checkUnit(t *testing.T, unit, program string) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("NOT CHECKED: the unit, for there is no systemd-analyze here")
+		t.Skip("NOT CHECKED: the unit, because systemd-analyze is not installed")
 	}
 	file := filepath.Join(t.TempDir(), "leasehold.service")
 	if err := os.WriteFile(file, []byte(strings.ReplaceAll(unit, "/usr/bin/leasehold", program)), 0o600); err != nil {
@@ -125,7 +125,7 @@ func checkImage(t *testing.T, image string) {
 		}
 	}
 	if _, err := exec.LookPath("skopeo"); err != nil {
-		t.Skip("NOT CHECKED: whether others can read the image, for there is no skopeo here")
+		t.Skip("NOT CHECKED: whether other tools can read the image, because skopeo is not installed")
 	}
 	for _, form := range []string{"oci-archive:", "docker-archive:"} {
 		if said := output(t, exec.Command("skopeo", "inspect", form+image)); !strings.Contains(said, `"Architecture": "`+runtime.GOARCH) {
@@ -136,7 +136,7 @@ func checkImage(t *testing.T, image string) {
 
 func checkDebian(t *testing.T, file string) {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		t.Skip("NOT CHECKED: the Debian package, for there is no dpkg-deb here")
+		t.Skip("NOT CHECKED: the Debian package, because dpkg-deb is not installed")
 	}
 	if got := output(t, exec.Command("dpkg-deb", "--field", file, "Version", "Architecture")); got != "Version: 1.2.3~rc.1\nArchitecture: "+runtime.GOARCH+"\n" {
 		t.Errorf("got %q", got)
@@ -153,7 +153,7 @@ func checkDebian(t *testing.T, file string) {
 func TestDebianVersion(t *testing.T) {
 	rising := []string{"3f2a1b0", "v0.1.0-rc.1", "v0.1.0", "v0.1.0-4-g3f2a1b0", "v0.2.0"}
 	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Skip("NOT CHECKED: there is no dpkg here")
+		t.Skip("NOT CHECKED: dpkg is not installed")
 	}
 	for i := range rising[1:] {
 		older, newer := debianVersion(rising[i]), debianVersion(rising[i+1])
@@ -166,7 +166,7 @@ func TestDebianVersion(t *testing.T) {
 // What cannot be part of the name of a file or an image is refused.
 func TestNewRelease_Version(t *testing.T) {
 	for _, bad := range []string{"", "release/1", "-v", "v1 2", "v1+x"} {
-		if _, err := newRelease(t.TempDir(), bad); err == nil || !strings.Contains(err.Error(), "the version is") {
+		if _, err := newRelease(t.TempDir(), bad); err == nil || !strings.Contains(err.Error(), "invalid version") {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

@@ -10,10 +10,11 @@ import (
 	"strings"
 )
 
-// licences collects those of all that is in the program. Most of them ask for it.
+// licences concatenates the license texts of all modules in the binary. Most licenses require that
+// their text is distributed with it.
 func licences() ([]byte, error) {
 	list := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}} {{.Version}}\t{{.Dir}}{{end}}", ".")
-	// The modules of the largest build: some are for one system alone.
+	// Some modules are used on only one operating system. The Linux build has the most modules.
 	list.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")
 	list.Stderr = os.Stderr
 	out, err := list.Output()
@@ -33,10 +34,10 @@ func licences() ([]byte, error) {
 		if !found {
 			continue
 		}
-		// Debian keeps the licence of Go elsewhere, and links to it.
+		// In Debian's Go package, the license file is a symbolic link.
 		files, _ := filepath.Glob(filepath.Join(dir, "[Ll][Ii][Cc][Ee][Nn][SsCc][Ee]*"))
 		if len(files) == 0 {
-			return nil, fmt.Errorf("%s has no licence in %s", name, dir)
+			return nil, fmt.Errorf("find the license of %s: no license file in %s", name, dir)
 		}
 		for _, file := range files {
 			text, err := os.ReadFile(file)

@@ -1,6 +1,8 @@
-// Command dist builds what a release consists of, in the folder dist (`make dist`). It
-// needs Go alone, and the Debian packages need dpkg-deb. The same commit, built by the
-// same Go, gives the same bytes.
+// Command dist builds the files of a release in the directory dist: archives, container images,
+// Debian packages and their checksums. Run it with "make dist".
+//
+// It needs only Go, except that the Debian packages need dpkg-deb. The build is reproducible: the
+// same commit and the same version of Go produce the same bytes.
 package main
 
 import (
@@ -16,12 +18,12 @@ import (
 	"time"
 )
 
-// release is what all files of it have in common.
+// release holds the values that all files of a release share.
 type release struct {
-	folder   string // where they go
+	folder   string // output directory
 	version  string
 	made     time.Time
-	licences []byte // of leasehold and of all that is linked into it
+	licences []byte // license texts of leasehold and of every module that is linked into it
 }
 
 type target struct{ os, arch string }
@@ -30,7 +32,7 @@ var targets = []target{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64
 
 func main() {
 	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: go run ./scripts/dist VERSION, in the top folder")
+		fmt.Fprintln(os.Stderr, "usage: go run ./scripts/dist VERSION (in the root of the repository)")
 		os.Exit(2)
 	}
 	r, err := newRelease("dist", os.Args[1])
@@ -46,7 +48,7 @@ func main() {
 func newRelease(folder, version string) (release, error) {
 	r := release{folder: folder, version: version}
 	if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]*$`).MatchString(version) {
-		return r, fmt.Errorf("the version is %q; in names of files and images it can only have A-Z a-z 0-9 . -", version)
+		return r, fmt.Errorf("invalid version %q: must start with a letter or digit and contain only letters, digits, dots and hyphens", version)
 	}
 	var err error
 	if r.made, err = sourceTime(); err != nil {
@@ -68,7 +70,7 @@ func (r release) buildAll() error {
 	return r.writeSums()
 }
 
-// build makes all files for one kind of machine.
+// build writes all files for one operating system and architecture.
 func (r release) build(t target) error {
 	work, err := os.MkdirTemp("", "leasehold-dist-")
 	if err != nil {
@@ -78,7 +80,7 @@ func (r release) build(t target) error {
 	binary := filepath.Join(work, "leasehold")
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags", "-s -w -X leasehold/cli.released="+r.version, "-o", binary, ".")
-	// What else the environment says of the build would be in the bytes.
+	// Reset the caller's build settings, which would otherwise change the binary.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+t.os, "GOARCH="+t.arch, "GOFLAGS=", "GOAMD64=", "GOARM64=")
 	if err := do(build); err != nil {
 		return err
@@ -90,7 +92,7 @@ func (r release) build(t target) error {
 		return err
 	}
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		fmt.Fprintf(os.Stderr, "dist: NO DEBIAN PACKAGE for %s, there is no dpkg-deb here\n", t.arch)
+		fmt.Fprintf(os.Stderr, "dist: SKIPPED the Debian package for %s, because dpkg-deb is not installed\n", t.arch)
 		return nil
 	}
 	return r.debian(t, binary)
@@ -105,7 +107,7 @@ func (r release) image(t target, binary string) error {
 		"--time", strconv.FormatInt(r.made.Unix(), 10), "--out", r.file("_"+t.arch+".image.tar"), binary, licences))
 }
 
-// file names one of the files in dist.
+// file returns the path of the output file whose name ends with rest.
 func (r release) file(rest string) string {
 	return filepath.Join(r.folder, "leasehold_"+r.version+rest)
 }
@@ -118,27 +120,27 @@ func do(c *exec.Cmd) error {
 	return nil
 }
 
-// sourceTime is that of the commit, or what SOURCE_DATE_EPOCH says, as for other builds
-// that can be repeated.
+// sourceTime returns the timestamp for all files. It is SOURCE_DATE_EPOCH, the usual variable for
+// reproducible builds, or else the time of the commit.
 func sourceTime() (time.Time, error) {
 	seconds := os.Getenv("SOURCE_DATE_EPOCH")
 	if seconds == "" {
 		out, err := exec.Command("git", "log", "-1", "--format=%ct").Output()
 		if err != nil {
-			out = []byte("0") // a folder without its history
+			out = []byte("0") // there is no git history
 		}
 		seconds = strings.TrimSpace(string(out))
 	}
 	n, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("SOURCE_DATE_EPOCH is %q, it must be a number of seconds", seconds)
+		return time.Time{}, fmt.Errorf("invalid SOURCE_DATE_EPOCH %q: must be a number of seconds", seconds)
 	}
 	return time.Unix(n, 0).UTC(), nil
 }
 
-// writeSums lists the files as `sha256sum -c` reads them.
+// writeSums writes the checksums of all files in the format that "sha256sum -c" reads.
 func (r release) writeSums() error {
-	files, err := os.ReadDir(r.folder) // in order
+	files, err := os.ReadDir(r.folder) // sorted by name
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// tarball packs the program, the licences, and what deploy has for those who run it.
+// tarball writes an archive with the binary, the licenses and the files for operators in deploy.
 func (r release) tarball(t target, binary string) error {
 	var out bytes.Buffer
 	z := gzip.NewWriter(&out)

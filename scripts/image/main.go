@@ -1,10 +1,10 @@
-// Command image writes a container image with nothing but leasehold in it, without a
-// base image and without docker:
+// Command image writes a container image that contains only leasehold. It needs neither a base
+// image nor Docker:
 //
 //	go run ./scripts/image --arch amd64 --tag leasehold:v1.0.0 --out leasehold.image.tar BINARY [LICENSES]
 //
-// The file is an OCI layout and a docker archive at once. Both list the same blobs, the
-// first in index.json, the second in manifest.json:
+// The output is both an OCI layout and a Docker archive. The two formats refer to the same blobs,
+// OCI from index.json and Docker from manifest.json:
 //
 //	index.json ──▶ manifest ──▶ config, layer ◀── manifest.json
 package main
@@ -24,8 +24,8 @@ import (
 	"time"
 )
 
-// user is whom the program runs as: nobody whom a machine already knows. The folder
-// /data is theirs, and so is a volume that is first used there.
+// user is the ID under which the program runs, chosen so that no account on the host has it. This
+// user owns the directory /data, and therefore also a new volume that is mounted there.
 const user = 65532
 
 type object = map[string]any
@@ -34,7 +34,7 @@ func main() {
 	arch := flag.String("arch", "amd64", "`GOARCH` of the binary")
 	tag := flag.String("tag", "leasehold:dev", "the `NAME:TAG` of the image")
 	out := flag.String("out", "image.tar", "the `FILE` to write")
-	made := flag.Int64("time", 0, "when it was made, in `SECONDS` since 1970")
+	made := flag.Int64("time", 0, "the creation time, in `SECONDS` since 1970")
 	flag.Parse()
 	if flag.NArg() < 1 || flag.NArg() > 2 {
 		fmt.Fprintln(os.Stderr, "usage: image [flags] BINARY [LICENSES]")
@@ -62,7 +62,7 @@ func fail(err error) {
 	os.Exit(1)
 }
 
-// build puts an image together. files are the binary and, if there are any, licences.
+// build assembles an image. files contains the binary and, optionally, the license texts.
 func build(arch, tag string, made time.Time, files [][]byte) ([]byte, error) {
 	layer := archive{made: made}
 	layer.add(tar.Header{Name: "data/", Mode: 0o700, Uid: user, Gid: user}, nil)
@@ -104,7 +104,8 @@ func build(arch, tag string, made time.Time, files [][]byte) ([]byte, error) {
 	return image.close()
 }
 
-// archive is a tar in which everything has the same time. Its first error counts.
+// archive is a tar file whose entries all have the same timestamp. It collects errors, and close
+// returns them.
 type archive struct {
 	made time.Time
 	data bytes.Buffer
@@ -122,7 +123,7 @@ func (a *archive) add(h tar.Header, content []byte) {
 	a.err = errors.Join(a.err, err)
 }
 
-// blob adds a file that is named after its hash, and gives what others refer to it by.
+// blob adds a file that is named after its hash, and returns the OCI descriptor of that file.
 func (a *archive) blob(mediaType string, content []byte) object {
 	descriptor := object{"mediaType": mediaType, "digest": digest(content), "size": len(content)}
 	a.add(tar.Header{Name: path(descriptor), Mode: 0o644}, content)

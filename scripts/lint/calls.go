@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// calls are functions that do harm in a part of the code, tests aside. To name one is
-// enough, for a function that is stored can be called later.
+// calls lists the functions that are forbidden in parts of the code. Tests are exempt. Any reference
+// to such a function is a violation, because a stored function can be called later.
 var calls = []struct {
 	rule      string
 	functions *regexp.Regexp
@@ -18,26 +18,26 @@ var calls = []struct {
 	{
 		"clock", regexp.MustCompile(`^time\.(Now|Since|Until|After|AfterFunc|NewTimer|NewTicker|Tick|Sleep)$`),
 		func(s *source) bool { return s.pkg != "lease" && s.pkg != "fsm" },
-		"the state machine must not know the time: each node would see another one, and their states would part",
+		"the state machine must not read the clock: each node would see a different time, and their states would diverge",
 	},
 	{
 		"panic", regexp.MustCompile(`^panic$`),
 		func(s *source) bool { return slices.Contains(mayPanic, s.path) },
-		"a panic ends the node and all leases wait for an election; return an error, or add the file to mayPanic in scripts/lint/calls.go",
+		"a panic crashes the node, and all leases then wait for an election; return an error, or add the file to mayPanic in scripts/lint/calls.go",
 	},
 	{
 		"exit", regexp.MustCompile(`^os\.Exit$|^log\.(Fatal|Panic)`),
-		isProgram, "only main and cli may end the process: elsewhere it would skip every deferred clean-up of the callers",
+		isProgram, "only main and cli may exit the process, because exiting skips the deferred calls of all callers; return an error",
 	},
 	{
 		"print", regexp.MustCompile(`^fmt\.Print(f|ln)?$`),
-		isProgram, "only main and cli talk to the terminal: a library returns values and a server logs",
+		isProgram, "only main and cli may print to the terminal; return a value or write to the log",
 	},
 }
 
-// mayPanic are files that panic where it is the agreed way (http.ErrAbortHandler drops a
-// connection), or for what cannot happen unless this code is wrong: a command that is none,
-// an answer that is no JSON.
+// mayPanic lists the files that may panic, either by convention (http.ErrAbortHandler drops a
+// connection) or on a programming error, such as an unknown command type or a response that cannot
+// be encoded as JSON.
 var mayPanic = []string{
 	"fence/middleware.go", "fsm/command.go",
 	"httpapi/response.go", "httpapi/events.go", "httpapi/lab.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
@@ -60,8 +60,9 @@ func (s *source) checkCalls() {
 	})
 }
 
-// function is what a node names: a function of a package, like time.Now, or a call of one
-// that is built in. A local variable that hides a package would mislead it.
+// function returns the name of the function that a syntax node refers to: a qualified name such as
+// time.Now, or the name in an unqualified call such as panic(x). It has no type information, so it
+// mistakes a local variable that shadows a package for that package.
 func (s *source) function(n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.SelectorExpr:
@@ -76,13 +77,13 @@ func (s *source) function(n ast.Node) string {
 	return ""
 }
 
-// checkSleeps looks for tests that wait for real time. In a bubble of testing/synctest
-// sleeping takes none. Which function calls which is not followed, so in files with bubbles
-// helpers and stored functions may sleep; the body of a test may not, nor that of a subtest
-// or of a new goroutine.
+// checkSleeps reports tests that sleep in real time. Sleeping is allowed in a testing/synctest
+// bubble, where time is virtual. The check does not follow calls, so in a file that imports synctest
+// it assumes that helpers and stored functions run in a bubble. It still checks the body of each
+// test, and the subtests and goroutines that the body starts directly.
 func (s *source) checkSleeps() {
 	bubbles := s.imports["synctest"] != ""
-	runsHere := make(map[ast.Expr]bool) // function literals
+	runsHere := make(map[ast.Expr]bool) // function literals that run outside a bubble
 	ast.Inspect(s.tree, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
@@ -98,7 +99,7 @@ func (s *source) checkSleeps() {
 			return !bubbles || runsHere[n]
 		case *ast.SelectorExpr:
 			if s.function(n) == "time.Sleep" {
-				s.found(n, "sleep", "a test that waits for real time is slow, and fails on a busy machine; use testing/synctest, or wait for the event itself with a deadline")
+				s.found(n, "sleep", "a test that sleeps in real time is slow and fails on a busy machine; use testing/synctest, or wait for the event itself with a deadline")
 			}
 		}
 		return true

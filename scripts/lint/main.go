@@ -1,8 +1,11 @@
-// Command lint checks what the compiler does not: that packages import each other only
-// along the arrows (arrows.go), and that functions are not used where they do harm
-// (calls.go). It prints a line for each finding, and exits 1 if there are any.
+// Command lint enforces two kinds of project rules: which package may import which (arrows.go),
+// and where certain functions may be used (calls.go). It prints one line for each violation, and
+// exits with code 1 if there are any.
 //
-//	go run ./scripts/lint [FOLDER OF THE MODULE]
+//	go run ./scripts/lint [MODULE DIRECTORY]
+//
+// General-purpose linters cannot replace it. They see only the files for the current operating
+// system, and they cannot distinguish a sleep inside a synctest bubble from a real sleep.
 package main
 
 import (
@@ -34,13 +37,13 @@ func main() {
 	}
 }
 
-// source is one parsed file of the module, whichever system it is for.
+// source is one parsed file of the module. Build constraints are ignored.
 type source struct {
-	path, pkg string // relative to the module, whose top is "main"
+	path, pkg string // relative to the module; the root package is "main"
 	test      bool
 	fset      *token.FileSet
 	tree      *ast.File
-	imports   map[string]string // paths by the names that the file has for them
+	imports   map[string]string // import paths by their local names
 	findings  []string
 }
 
@@ -48,8 +51,7 @@ func (s *source) found(at ast.Node, rule, format string, args ...any) {
 	s.findings = append(s.findings, fmt.Sprintf("%s:%d: %s: ", s.path, s.fset.Position(at.Pos()).Line, rule)+fmt.Sprintf(format, args...))
 }
 
-// lint checks the files of a module, but not those of another one inside it. It stops at a
-// file that is not Go.
+// lint checks the files of a module and skips nested modules. It stops at the first syntax error.
 func lint(module fs.FS) (findings []string, err error) {
 	return findings, fs.WalkDir(module, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -89,7 +91,7 @@ func parse(module fs.FS, name string) (*source, error) {
 	}
 	for _, spec := range s.tree.Imports {
 		imported, _ := strconv.Unquote(spec.Path.Value)
-		known := path.Base(imported) // true of the standard library, and that is all we look for
+		known := path.Base(imported) // correct for the standard library, which is all that calls.go needs
 		if spec.Name != nil {
 			known = spec.Name.Name
 		}
