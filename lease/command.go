@@ -53,9 +53,9 @@ type Acquire struct {
 	// Reclaim replaces a live grant of the same holder with a new grant. It is meant for a process
 	// that has restarted under the same holder name.
 	Reclaim bool
-	// ReclaimToken, if it is not 0, limits Reclaim to the grant of that token. If that grant is
-	// not live, the command is an ordinary acquire. The field is not stored in the log: the
-	// leader calls [Table.ResolveReclaim] first.
+	// ReclaimToken, if not 0, restricts Reclaim to the grant with that token. If that grant is not
+	// live, the command is an ordinary acquire. The field is not stored in the log, so the leader
+	// calls [Table.ResolveReclaim] before it proposes the command.
 	ReclaimToken uint64
 }
 

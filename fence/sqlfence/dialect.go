@@ -46,9 +46,10 @@ func (d Dialect) FenceTable() string {
 	if d == SQLite {
 		return create
 	}
-	// The default search_path begins with the role's own schema, and IF NOT EXISTS looks only
-	// there. A new table in that schema would hide a shared table that the role was granted.
-	// Any other schema at the front of the path was chosen deliberately, for example per tenant.
+	// The default search_path begins with the role's own schema, and IF NOT EXISTS checks only that
+	// schema. A new table there would hide a shared table that the role has access to. If the path
+	// begins with any other schema, that was a deliberate choice, for example one schema per
+	// tenant.
 	return `DO $$ BEGIN
 IF current_schema() = current_user AND has_table_privilege(to_regclass('` + defaultMarks + `'), 'UPDATE') THEN
   RETURN;
