@@ -30,8 +30,8 @@ type credentials struct {
 
 func (a *credentials) flags() []urfave.Flag {
 	return []urfave.Flag{
-		&urfave.PathFlag{Name: "key-file", Destination: &a.keyFile, DefaultText: "the key in $" + keyVariable, Usage: "the `FILE` with the key to send"},
-		&urfave.PathFlag{Name: "ca", Destination: &a.ca, DefaultText: "$" + caVariable, Usage: "speak TLS with nodes that the authority in `FILE` has signed"},
+		&urfave.PathFlag{Name: "key-file", Destination: &a.keyFile, DefaultText: "the key in $" + keyVariable, Usage: "read the API key from `FILE`"},
+		&urfave.PathFlag{Name: "ca", Destination: &a.ca, DefaultText: "$" + caVariable, Usage: "use TLS, and trust the CA certificate in `FILE`"},
 	}
 }
 
@@ -83,15 +83,15 @@ func (a *access) flags() []urfave.Flag {
 	return append([]urfave.Flag{
 		&urfave.StringSliceFlag{
 			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or " + defaultServers,
-			Usage: "nodes to ask, as `HOST:PORT`, several with commas or by repeating the flag",
+			Usage: "contact the node at `HOST:PORT`; for several nodes, use commas or repeat the flag",
 		},
 		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID` (cluster_id in leasehold status --json)"},
 		&urfave.BoolFlag{Name: "no-discovery", Destination: &a.noDiscovery, Usage: "contact only the addresses in --server, which must reach the leader; for use behind a proxy"},
 		&urfave.GenericFlag{
 			Name: "timeout", Value: &a.timeout,
-			Usage: "how long to go on asking while no node can serve, as `DURATION`",
+			Usage: "keep retrying for `DURATION` while no node can serve the request",
 		},
-		&urfave.BoolFlag{Name: "json", Destination: &a.json, Usage: "print JSON, one object a line"},
+		&urfave.BoolFlag{Name: "json", Destination: &a.json, Usage: "print JSON, one object per line"},
 	}, a.credentials.flags()...)
 }
 

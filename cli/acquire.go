@@ -30,22 +30,24 @@ type acquireFlags struct {
 func (p *program) acquireCommand() *urfave.Command {
 	f := &acquireFlags{access: newAccess(), ttl: defaultTTL}
 	wait := waitFlag(&f.wait)
-	wait.Usage += ", at most 10m"
+	wait.Usage += " (at most 10m)"
 	return &urfave.Command{
 		Name:      "acquire",
-		Usage:     "ask for a lease",
+		Usage:     "acquire a lease",
 		UsageText: "leasehold acquire [--holder HOLDER] [--ttl 10s] [--wait 1m] [--value TEXT] [--request-id ID] [--lock-delay 5s] [--reclaim] NAME",
-		Description: "Prints the grant with its fencing token, and leaves the lease held: renew it before its TTL is over.\n" +
-			"With --wait it stands in the queue of the lease, for first come is first served, and keeps its place when\n" +
-			"the leader changes. Exits 75 if the lease is not to be had, at once or in that time.",
+		Description: `Prints the grant and its fencing token. The lease stays held after the command exits, so
+renew it before its TTL expires. With --wait, the request joins the lease's first-come,
+first-served queue, and keeps its position across a leader change.
+
+Exits with 75 if the lease is not available, or does not become available within --wait.`,
 		Flags: append([]urfave.Flag{
 			holderFlag(&f.holder),
 			ttlFlag(&f.ttl),
 			wait,
 			valueFlag(&f.value),
-			&urfave.StringFlag{Name: "request-id", Destination: &f.requestID, DefaultText: "random", Usage: "`ID` of this attempt; repeat it to learn an outcome that was lost"},
+			&urfave.StringFlag{Name: "request-id", Destination: &f.requestID, DefaultText: "random", Usage: "the request `ID`; retry with the same ID if the outcome is unknown"},
 			lockDelayFlag(&f.lockDelay),
-			&urfave.BoolFlag{Name: "reclaim", Destination: &f.reclaim, Usage: "take over from an older grant of the same holder"},
+			&urfave.BoolFlag{Name: "reclaim", Destination: &f.reclaim, Usage: "if this holder already holds the lease, replace that grant with a new one"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.acquire(c, f) },
 	}

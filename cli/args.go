@@ -21,7 +21,7 @@ import (
 // follows it is another command.
 var runsCommand = []string{"exec", "elect"}
 
-const dashesMissing = "one NAME is expected, and then -- before the command"
+const dashesMissing = "expected one NAME, followed by -- and the command"
 
 // completionFlag ends a line that the shell wants completed.
 const completionFlag = "--generate-bash-completion"

@@ -30,28 +30,32 @@ func (p *program) benchCommand() *urfave.Command {
 	f := &benchFlags{access: newAccess(), duration: 5000, ttl: 60_000, every: 50}
 	return &urfave.Command{
 		Name:      "bench",
-		Usage:     "measure how many operations the cluster does",
+		Usage:     "measure the throughput and latency of a cluster",
 		UsageText: "leasehold bench [--clients 16] [--programs N] [--duration 5s] [--work cycle|renew|queue|poll] [--hold 0s] [--poll-every 50ms] [--ttl 60s] [--warmup 1s] [--json]",
-		Description: "Each client has one connection to the leader, and a lease of its own or one that all want. With --programs the\n" +
-			"clients are goroutines of that many Go programs instead, and those of one program share requests. An operation is\n" +
-			"  cycle   an acquire and a release of one's own lease\n" +
-			"  renew   a renewal of one's own lease, which was acquired before\n" +
-			"  queue   a turn with the lease that all want: wait for it in its queue, hold it, release it\n" +
-			"  poll    the same without the queue: ask again and again until it happens to be free\n" +
-			"\n" +
-			"Closed loop: a client begins an operation when the one before has ended, so a slow server is also asked\n" +
-			"less, and the latencies are those of this many clients, not of a fixed rate of arrivals. An operation that\n" +
-			"fails is tried again until it succeeds, and its latency runs from the first try: a failover shows in max.\n" +
-			"Latencies are exact to 1 %, the largest is exact.",
+		Description: `Each client has its own connection to the leader. With --programs, the clients are instead
+goroutines in that many instances of the Go client, and the goroutines of one instance share
+batched requests. --work selects what one operation is:
+  cycle  acquire and release the client's own lease
+  renew  renew the client's own lease, which it acquired in advance
+  queue  wait in the queue of one shared lease, hold the lease, and release it
+  poll   like queue, but retry until the lease is free instead of waiting in the queue
+
+The benchmark is a closed loop: a client starts an operation when its previous operation has
+ended. A slow server therefore gets fewer requests, and the latencies apply to this number
+of clients, not to a fixed request rate.
+
+A failed operation is retried until it succeeds, and its latency counts from the first
+attempt, so a failover shows up in "max". Percentiles are accurate to 1%, and "max" is
+exact.`,
 		Flags: append([]urfave.Flag{
-			&urfave.IntFlag{Name: "clients", Value: 16, Destination: &f.clients, Usage: "how many work at the same time"},
-			&urfave.IntFlag{Name: "programs", Destination: &f.programs, Usage: "divide the clients among `N` programs that use the Go client; 0: none does"},
-			&urfave.GenericFlag{Name: "duration", Value: &f.duration, Usage: "how long to measure, as `DURATION`"},
-			&urfave.DurationFlag{Name: "warmup", Value: time.Second, Destination: &f.warmup, Usage: "how long to work before that, as `DURATION`"},
-			&urfave.StringFlag{Name: "work", Value: bench.WorkCycle, Destination: &f.work, Usage: strings.Join(bench.Works, ", ")},
-			&urfave.DurationFlag{Name: "hold", Destination: &f.hold, Usage: "queue, poll: how long a turn lasts, as `DURATION`"},
-			&urfave.GenericFlag{Name: "poll-every", Value: &f.every, Usage: "poll: how long to pause before asking again, as `DURATION`, give or take a half"},
-			&urfave.GenericFlag{Name: "ttl", Value: &f.ttl, Usage: "the TTL of the leases, as `DURATION`"},
+			&urfave.IntFlag{Name: "clients", Value: 16, Destination: &f.clients, Usage: "run `N` clients concurrently"},
+			&urfave.IntFlag{Name: "programs", Destination: &f.programs, Usage: "divide the clients among `N` instances of the Go client; 0 does not use the Go client"},
+			&urfave.GenericFlag{Name: "duration", Value: &f.duration, Usage: "measure for `DURATION`"},
+			&urfave.DurationFlag{Name: "warmup", Value: time.Second, Destination: &f.warmup, Usage: "run for `DURATION` before measuring"},
+			&urfave.StringFlag{Name: "work", Value: bench.WorkCycle, Destination: &f.work, Usage: "the `KIND` of operation: " + strings.Join(bench.Works, ", ")},
+			&urfave.DurationFlag{Name: "hold", Destination: &f.hold, Usage: "hold the lease for `DURATION` in each operation (queue and poll only)"},
+			&urfave.GenericFlag{Name: "poll-every", Value: &f.every, Usage: "pause for `DURATION`, plus or minus 50%, between attempts (poll only)"},
+			&urfave.GenericFlag{Name: "ttl", Value: &f.ttl, Usage: "use a TTL of `DURATION` for the leases"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.bench(c, f) },
 	}
@@ -63,15 +67,15 @@ func (p *program) bench(c *urfave.Context, f *benchFlags) error {
 	}
 	switch {
 	case f.clients <= 0 || f.clients > 100_000:
-		return usagef(c, "--clients %d is not from 1 to 100000", f.clients)
+		return usagef(c, "invalid --clients %d: must be from 1 to 100000", f.clients)
 	case f.programs < 0 || f.programs > f.clients:
-		return usagef(c, "--programs %d is not from 0 to the number of clients, %d", f.programs, f.clients)
+		return usagef(c, "invalid --programs %d: must be from 0 to the number of clients (%d)", f.programs, f.clients)
 	case f.warmup < 0:
-		return usagef(c, "--warmup %v is negative", f.warmup)
+		return usagef(c, "invalid --warmup %v: must not be negative", f.warmup)
 	case f.hold < 0:
-		return usagef(c, "--hold %v is negative", f.hold)
+		return usagef(c, "invalid --hold %v: must not be negative", f.hold)
 	case !slices.Contains(bench.Works, f.work):
-		return usagef(c, "--work %q is none of %s", f.work, strings.Join(bench.Works, ", "))
+		return usagef(c, "invalid --work %q: must be one of %s", f.work, strings.Join(bench.Works, ", "))
 	}
 	cfg, err := p.config(c, f.access)
 	if err != nil {
@@ -105,7 +109,7 @@ func (p *program) bench(c *urfave.Context, f *benchFlags) error {
 		return err
 	}
 	if result.Operations == 0 {
-		return errors.New("no operation succeeded in the time measured")
+		return errors.New("no operation succeeded during the measurement")
 	}
 	return nil
 }

@@ -14,13 +14,17 @@ func (p *program) certCommand() *urfave.Command {
 	var dir string
 	return &urfave.Command{
 		Name:      "cert",
-		Usage:     "make the certificate of a node",
-		UsageText: "leasehold cert --out FOLDER HOST…",
-		Description: "The first HOST is that of the node's --address, others are further names or IP addresses of it. A certificate lasts a\n" +
-			"year; the same command makes the next, which the node takes within a second. ca.pem, which signs them, and its key are\n" +
-			"made with the first one. Whoever has ca-key.pem can make nodes: keep it off the nodes.",
+		Usage:     "create a TLS certificate for a node",
+		UsageText: "leasehold cert --out DIR HOST…",
+		Description: `The first HOST must be the host in the node's --address. Further HOSTs are other names or IP
+addresses of the node. The certificate is valid for one year. Run the same command again to
+renew it; the node loads the new certificate within a second.
+
+The first run also creates the certificate authority (CA) that signs the certificates:
+ca.pem and ca-key.pem. Anyone who has ca-key.pem can act as a node, so do not copy it to the
+nodes.`,
 		Flags: []urfave.Flag{
-			&urfave.PathFlag{Name: "out", Value: ".", Destination: &dir, Usage: "the `FOLDER` of the certificates"},
+			&urfave.PathFlag{Name: "out", Value: ".", Destination: &dir, Usage: "write the certificates to `DIR`"},
 		},
 		Action: func(c *urfave.Context) error { return p.cert(c, dir) },
 	}
@@ -38,7 +42,7 @@ func (p *program) cert(c *urfave.Context, dir string) error {
 		return err
 	}
 	if issued.Shortened {
-		fmt.Fprintf(p.stderr, "leasehold: the certificate lasts less than a year, because its CA expires at %s. Replace the CA before then.\n",
+		fmt.Fprintf(p.stderr, "leasehold: the certificate is valid for less than a year, because its CA expires at %s. Replace the CA before then.\n",
 			issued.NotAfter.Format(time.RFC3339))
 	}
 	_, err = fmt.Fprintf(p.stdout, "%s\n%s-key.pem\n", issued.File, strings.TrimSuffix(issued.File, ".pem"))

@@ -17,17 +17,23 @@ func (p *program) electCommand() *urfave.Command {
 	f := &runFlags{access: newAccess(), ttl: defaultTTL}
 	return &urfave.Command{
 		Name:  "elect",
-		Usage: "run a command as leader, again and again",
+		Usage: "take part in a leader election, and run a command while elected",
 		UsageText: "leasehold elect [--ttl 10s] [--wait 20s] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]\n" +
 			"leasehold elect --observe NAME",
-		Description: "Campaigns for the lease for ever, and runs the command while it holds the lease. After a lost lease, and after a command\n" +
-			"that exits 0, it campaigns again; any other exit code of the command is its own. With --wait it gives up, with 75, if a\n" +
-			"campaign takes longer than that. While no server answers it goes on asking, and says so after --timeout.\n" +
-			underLease + "\n" +
-			"With --observe it only prints who has the lease and with which value, now and whenever that changes; with --json one\n" +
-			"object a line.",
+		Description: `Waits for the lease NAME, and runs COMMAND while holding it. This is called a campaign. If
+the lease is lost or COMMAND exits with 0, elect campaigns again. If no server responds, it
+keeps retrying, and prints a warning after --timeout.
+
+With --observe, elect runs nothing. It prints the current holder and value of the lease, and
+then every change.
+
+` + supervisionHelp + `
+
+If COMMAND exits with a code other than 0, elect exits with that code. It exits with 75 if
+it has waited for the lease longer than --wait. Codes 125 and above are the same as for
+exec.`,
 		Flags: append([]urfave.Flag{
-			&urfave.BoolFlag{Name: "observe", Destination: &f.observe, Usage: "show the leader as it changes, and run nothing"},
+			&urfave.BoolFlag{Name: "observe", Destination: &f.observe, Usage: "print the holder whenever it changes, and run no command"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.elect(c, f) },
 	}
@@ -107,7 +113,7 @@ func (p *program) observe(c *urfave.Context, f *runFlags) error {
 			if exitCode(err) == exitUsage || isKeyRefused(err) {
 				break
 			}
-			fmt.Fprintf(p.stderr, "leasehold: %s; looking again\n", printable(err.Error()))
+			fmt.Fprintf(p.stderr, "leasehold: %s; retrying\n", printable(err.Error()))
 			continue
 		}
 		if err := p.printHolding(f, seen); errors.Is(err, syscall.EPIPE) {

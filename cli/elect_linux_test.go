@@ -132,7 +132,7 @@ func TestElect_Leftovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = syscall.Kill(leftover, syscall.SIGKILL) }()
-	if code := p.code(t); code != 3 || !strings.Contains(p.stderr.String(), "cannot be killed") {
+	if code := p.code(t); code != 3 || !strings.Contains(p.stderr.String(), "could not be killed") {
 		t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
 	}
 	if strings.Count(p.stderr.String(), "leading") != 1 || s.lease(t, "a").State != "held" {
@@ -148,7 +148,7 @@ func TestElect_ObserveFailsWhenItsKeyIsRefused(t *testing.T) {
 	s.until(t, "it serves", func() bool { return strings.Contains(s.stderr.String(), "serving") })
 	r := run(t, s.address, "elect", "--observe", "x")
 	r.expect(t, exitUnavailable, "", "unauthenticated")
-	if strings.Contains(r.stderr, "looking again") {
+	if strings.Contains(r.stderr, "; retrying") {
 		t.Errorf("it announces a retry: %s", r.stderr)
 	}
 }

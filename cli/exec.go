@@ -35,14 +35,22 @@ func (f *runFlags) options() client.AcquireOptions {
 	return client.AcquireOptions{TTL: f.ttl.duration(), Wait: f.wait.duration(), Value: f.value, LockDelay: f.lockDelay.duration()}
 }
 
-// underLease is what both commands say of the command that they run.
-const underLease = "The command runs as if it had been started without leasehold, with LEASEHOLD_NAME, _TOKEN, _HOLDER and _CLUSTER_ID in its\n" +
-	"environment. Signals to leasehold alone are passed on; a second TERM or INT kills all. When the command has ended, all that it\n" +
-	"has started and left is killed, and then the lease is released. When the lease is lost, or about to be, all get a TERM,\n" +
-	"and a KILL in time to be dead before the lease could be granted to another because it has expired. (A revoke hands it\n" +
-	"over at once; --lock-delay is for that.) The same by a second process, if leasehold itself is stopped or killed. On\n" +
-	"Linux \"all\" are the command and its descendants, daemons too; elsewhere, its process group. What others start for it\n" +
-	"(systemd-run, at, docker) is not covered: only what compares the token can refuse that."
+// supervisionHelp is the part of the help that exec and elect share.
+const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEHOLD_NAME, LEASEHOLD_TOKEN,
+LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A signal that is sent
+only to leasehold is forwarded, and a second SIGTERM or SIGINT kills all of COMMAND's
+processes. When COMMAND exits, leasehold kills its remaining processes and then releases the
+lease.
+
+If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
+early enough to be gone before the lease expires. A helper process does this if leasehold
+itself is paused or killed. A revoked lease, however, can go to the next holder immediately;
+use --lock-delay to prevent that.
+
+On Linux, COMMAND's processes are all its descendants, including daemons. On other systems,
+they are its process group. leasehold cannot stop work that another service starts for
+COMMAND (systemd-run, at, docker); only a resource that checks the fencing token can reject
+that work.`
 
 func (p *program) execCommand() *urfave.Command {
 	f := &runFlags{access: newAccess(), ttl: defaultTTL}
@@ -50,9 +58,17 @@ func (p *program) execCommand() *urfave.Command {
 		Name:      "exec",
 		Usage:     "run a command while holding a lease",
 		UsageText: "leasehold exec [--ttl 10s] [--wait 20s] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]",
-		Description: underLease + "\n" +
-			"Exits with the code of the command, 128+n if signal n ended it, 126 or 127 if it cannot be run, 75 if the lease is\n" +
-			"not to be had, 123 if it was lost, 125 if leasehold failed: no server was reached, or the key was refused, say.",
+		Description: `Acquires the lease NAME, runs COMMAND, and renews the lease until COMMAND exits.
+
+` + supervisionHelp + `
+
+Exits with the exit code of COMMAND, or:
+  75        the lease was not acquired
+  123       the lease was lost
+  125       leasehold failed, for example because no server was reachable
+            or the API key was rejected
+  126, 127  COMMAND could not be started
+  128+n     signal n ended COMMAND`,
 		Flags:  f.flags(),
 		Action: func(c *urfave.Context) error { return p.exec(c, f) },
 	}
@@ -123,7 +139,7 @@ func (p *program) runArguments(c *urfave.Context, f *runFlags) (name string, com
 	case len(args) == 0:
 		return "", nil, usagef(c, "the NAME of a lease is missing")
 	case len(args) == 1:
-		return "", nil, usagef(c, "the command is missing; it follows after --")
+		return "", nil, usagef(c, "the command is missing; put it after --")
 	case args[1] != "--":
 		return "", nil, usagef(c, dashesMissing)
 	case len(args) == 2, args[2] == "":
@@ -170,18 +186,18 @@ func resultError(r supervise.Result, release error) error {
 	asCommand := func(why error) error { return &exitStatus{code: r.Code, signal: r.Signal, cause: why} }
 	switch {
 	case r.Lost != nil && !r.Gone:
-		return &exitStatus{code: exitLost, cause: fmt.Errorf("%w; some processes of the command cannot be killed, and go on", r.Lost)}
+		return &exitStatus{code: exitLost, cause: fmt.Errorf("%w; some of the command's processes could not be killed and are still running", r.Lost)}
 	case r.Lost != nil:
 		return &exitStatus{code: exitLost, cause: fmt.Errorf("%w; the command has ended", r.Lost)}
 	case !r.Gone:
-		return asCommand(errors.New("the command has ended, but some of its processes cannot be killed and go on, " +
-			"so the lease is not released; it ends by its TTL"))
+		return asCommand(errors.New("the command has ended, but some of its processes could not be killed and are still running, " +
+			"so the lease was not released and will expire after its TTL"))
 	case errors.Is(release, client.ErrLost) && r.Code == 0:
-		return &exitStatus{code: exitLost, cause: fmt.Errorf("%w; the command had ended by then", release)}
+		return &exitStatus{code: exitLost, cause: fmt.Errorf("%w; the command had already ended", release)}
 	case errors.Is(release, client.ErrLost):
-		return asCommand(fmt.Errorf("the command has ended, but: %w", release))
+		return asCommand(fmt.Errorf("the command has ended, but the release failed: %w", release))
 	case release != nil:
-		return asCommand(fmt.Errorf("the command has ended, but no server has confirmed the release; its lease ends by its TTL at the latest: %w", release))
+		return asCommand(fmt.Errorf("the command has ended, but no server confirmed the release, so the lease may stay held until its TTL expires: %w", release))
 	case r.Code != 0:
 		return asCommand(nil)
 	}
@@ -191,7 +207,7 @@ func resultError(r supervise.Result, release error) error {
 // helperCommands are those that exec and elect start as processes of their own.
 func (p *program) helperCommands() []*urfave.Command {
 	hidden := func(name string, run func(args []string) error) *urfave.Command {
-		return &urfave.Command{Name: name, Usage: "for use by exec and elect", Hidden: true, Action: func(c *urfave.Context) error {
+		return &urfave.Command{Name: name, Usage: "internal helper process of exec and elect", Hidden: true, Action: func(c *urfave.Context) error {
 			err := run(c.Args().Slice())
 			if errors.Is(err, supervise.ErrNotByHand) {
 				return &usageError{message: err.Error()}

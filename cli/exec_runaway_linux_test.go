@@ -149,7 +149,7 @@ func TestExec_Runaways(t *testing.T) {
 		}
 		r.dead(t, time.Now().Add(ttl))
 		r.exits(t, exitLost)
-		if said := r.stderr.String(); !strings.Contains(said, "revoked") || strings.Contains(said, "cannot be killed") {
+		if said := r.stderr.String(); !strings.Contains(said, "revoked") || strings.Contains(said, "could not be killed") {
 			t.Errorf("%s: stderr %q", r.lease, said)
 		}
 	}))

@@ -150,9 +150,9 @@ func (p *program) report(err error) {
 	}
 	switch problem.Code {
 	case "unauthenticated":
-		fmt.Fprintf(p.stderr, "the key of a command is that of --key-file or %s\n", keyVariable)
+		fmt.Fprintf(p.stderr, "pass an API key with --key-file or %s\n", keyVariable)
 	case "tls_required":
-		fmt.Fprintf(p.stderr, "commands speak TLS with --ca or %s\n", caVariable)
+		fmt.Fprintf(p.stderr, "to use TLS, pass the CA certificate with --ca or %s\n", caVariable)
 	}
 	if l := problem.Lease; l != nil && l.Holder != "" {
 		fmt.Fprintf(p.stderr, "the lease is held by %s, token %d\n", printable(l.Holder), l.Token)
@@ -162,14 +162,14 @@ func (p *program) report(err error) {
 	}
 	if again := new(repeatableError); errors.As(err, &again) && errors.Is(err, client.ErrUnknown) && problem.RequestID != "" {
 		fmt.Fprintf(p.stderr, "request id: %s\n", problem.RequestID)
-		fmt.Fprintln(p.stderr, "to learn the outcome, repeat the command with this --request-id and the same --holder")
+		fmt.Fprintln(p.stderr, "to find out whether the lease was acquired, run the command again with this --request-id and the same --holder")
 	}
 }
 
 // hintServers says how to name the servers, if that may be why none answers.
 func (p *program) hintServers(err error) {
 	if p.usesDefaults && errors.Is(err, client.ErrUnavailable) {
-		fmt.Fprintf(p.stderr, "these are the servers that are asked unless --server or %s names others\n", serversVariable)
+		fmt.Fprintf(p.stderr, "these are the default servers; use --server or %s to name others\n", serversVariable)
 	}
 }
 

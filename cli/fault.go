@@ -21,12 +21,15 @@ func (p *program) faultCommand() *urfave.Command {
 	f := &scheduleFlags{access: newAccess()}
 	c := &urfave.Command{
 		Name:      "fault",
-		Usage:     "make something go wrong in a node that runs with --lab",
+		Usage:     "inject a fault into a node that runs in lab mode (serve --lab)",
 		UsageText: "leasehold fault KIND --server HOST:PORT --for DURATION …\nleasehold fault list | heal [ID]\nleasehold fault --schedule FILE",
-		Description: "Every fault is that of one node, and heals by itself. docs/FAULTS.md says what each kind does. A schedule has\n" +
-			"one fault a line, with a time and a node, and is played against the whole cluster.",
+		Description: `A fault is injected into one node, and heals (ends) automatically after the time given by
+--for. docs/FAULTS.md describes each kind of fault.
+
+With --schedule, the command injects a series of faults into the whole cluster. Each line of
+the schedule is one fault, with a start time and a node.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "schedule", Destination: &f.file, Usage: "play the schedule in this `FILE`, - for standard input"},
+			&urfave.StringFlag{Name: "schedule", Destination: &f.file, Usage: "inject the faults listed in `FILE` (\"-\" for standard input)"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error {
 			if !c.IsSet("schedule") {
@@ -43,18 +46,18 @@ func (p *program) faultCommand() *urfave.Command {
 }
 
 var faultUsage = map[faults.Kind]string{
-	faults.Cut:          "let nothing pass to or from other nodes, or clients",
-	faults.Jam:          "keep back what is sent over the connections that there are",
-	faults.Delay:        "let everything arrive later",
-	faults.Loss:         "lose packets, which TCP then sends again",
-	faults.DropReply:    "carry requests out, and close their connections without an answer",
-	faults.SlowFsync:    "make every write to the disk slow",
-	faults.DiskFull:     "leave no room on the disk; the node stops at its next write",
-	faults.ClockRate:    "let the lease clock run too fast or too slowly",
-	faults.ClockStall:   "let the lease clock stand still, as in a pause",
-	faults.WallShift:    "put the wall clock forward or back",
-	faults.LateExpiry:   "let timers of leases outlive the leadership that set them",
-	faults.LateProposal: "let the thread of the leader that ends leases stand still again and again",
+	faults.Cut:          "block all traffic to or from other nodes or clients",
+	faults.Jam:          "hold back data on existing connections; new connections work",
+	faults.Delay:        "delay network traffic",
+	faults.Loss:         "drop packets, which TCP then retransmits",
+	faults.DropReply:    "process requests, but close their connections without a response",
+	faults.SlowFsync:    "slow down every disk write",
+	faults.DiskFull:     "simulate a full disk; the node stops at its next write",
+	faults.ClockRate:    "make the lease clock, which measures TTLs, run too fast or too slowly",
+	faults.ClockStall:   "stop the lease clock, as if the process were paused",
+	faults.WallShift:    "set the wall clock forward or back",
+	faults.LateExpiry:   "keep a leader's expiry timers running after it has lost leadership",
+	faults.LateProposal: "repeatedly pause the leader's goroutine that expires leases",
 }
 
 // faultFlags are the fields of a fault, and the node that gets it.
@@ -72,25 +75,25 @@ type faultFlags struct {
 func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 	switch field {
 	case "peers":
-		return &urfave.StringSliceFlag{Name: "peers", Destination: &f.peers, DefaultText: "all other nodes", Usage: "the `NODES` at the other end, or clients for all who speak HTTP"}
+		return &urfave.StringSliceFlag{Name: "peers", Destination: &f.peers, DefaultText: "all other nodes", Usage: "affect only the links to these `NODES`; \"clients\" means all HTTP clients"}
 	case "direction":
-		return &urfave.StringFlag{Name: "direction", Destination: &f.direction, DefaultText: "both", Usage: "`out`: what this node sends; in: what it receives; both"}
+		return &urfave.StringFlag{Name: "direction", Destination: &f.direction, DefaultText: "both", Usage: "the `DIRECTION` of the affected traffic: out (sent by this node), in or both"}
 	case "delay_ms":
-		return &urfave.GenericFlag{Name: "delay", Value: &f.delay, Usage: "how much later, as `DURATION`"}
+		return &urfave.GenericFlag{Name: "delay", Value: &f.delay, Usage: "the `DURATION` of the delay"}
 	case "jitter_ms":
-		return &urfave.GenericFlag{Name: "jitter", Value: &f.jitter, Usage: "up to so much more, at random, as `DURATION`"}
+		return &urfave.GenericFlag{Name: "jitter", Value: &f.jitter, Usage: "add a random delay of up to `DURATION`"}
 	case "percent":
-		of := "of packets that are lost, `1 to 100`"
+		usage := "drop `PERCENT` of the packets (1 to 100)"
 		if kind == faults.ClockRate {
-			of = "of true time, `50 to 200`"
+			usage = "run the clock at `PERCENT` of real time (50 to 200)"
 		}
-		return &urfave.Int64Flag{Name: "percent", Destination: &f.percent, Usage: of}
+		return &urfave.Int64Flag{Name: "percent", Destination: &f.percent, Usage: usage}
 	case "count":
-		return &urfave.Int64Flag{Name: "count", Destination: &f.count, Usage: "drop so `MANY` answers"}
+		return &urfave.Int64Flag{Name: "count", Destination: &f.count, Usage: "drop `N` responses"}
 	case "path":
-		return &urfave.StringFlag{Name: "path", Destination: &f.path, DefaultText: "all that write", Usage: "of requests to this `PATH` only, such as /v1/acquire"}
+		return &urfave.StringFlag{Name: "path", Destination: &f.path, DefaultText: "all write requests", Usage: "affect only requests to `PATH`, such as /v1/acquire"}
 	default:
-		return &urfave.GenericFlag{Name: "shift", Value: &f.shift, Usage: "how far the wall clock is ahead, as `DURATION`, such as 1h or -30m"}
+		return &urfave.GenericFlag{Name: "shift", Value: &f.shift, Usage: "shift the wall clock by `DURATION`, such as 1h or -30m"}
 	}
 }
 
@@ -108,9 +111,9 @@ func (s *shift) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	switch {
 	case err != nil:
-		return errors.New("a shift is written like 1h, -30m or 1.5s")
+		return errors.New("must be a duration such as 1h, -30m or 1.5s")
 	case d%time.Millisecond != 0:
-		return errors.New("a shift is in whole milliseconds")
+		return errors.New("must be a whole number of milliseconds")
 	}
 	*s = shift(d.Milliseconds())
 	return nil
@@ -130,7 +133,7 @@ func (p *program) faultKindCommand(kind faults.Kind) *urfave.Command {
 		Name:    string(kind),
 		Aliases: aliases(kind),
 		Usage:   faultUsage[kind],
-		Flags:   []urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &f.last, Usage: "how long, as `DURATION` up to " + faults.MaxDuration.String()}},
+		Flags:   []urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &f.last, Usage: "end the fault after `DURATION`, at most " + faults.MaxDuration.String()}},
 	}
 	usage := "leasehold fault " + string(kind) + " --server HOST:PORT --for DURATION"
 	for i, name := range names {
@@ -193,7 +196,7 @@ func (p *program) beginFault(c *urfave.Context, f *faultFlags, kind faults.Kind,
 func (p *program) oneServer(c *urfave.Context, a *access) (string, error) {
 	servers := p.addresses(a)
 	if len(servers) != 1 {
-		return "", usagef(c, "a fault is that of one node; say which with --server HOST:PORT")
+		return "", usagef(c, "a fault applies to one node; select it with --server HOST:PORT")
 	}
 	return servers[0], nil
 }
@@ -202,9 +205,9 @@ func (p *program) faultListCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:        "list",
-		Usage:       "show what is made to go wrong, in all nodes",
+		Usage:       "list the active faults of all nodes",
 		UsageText:   "leasehold fault list [--server HOST:PORT,…]",
-		Description: "Asks the given nodes and the members they know of, as status does. Exits 0 if any node answers.",
+		Description: `Queries the given nodes and all members that they know. Exits with 0 if any node responds.`,
 		Flags:       a.flags(),
 		Action:      func(c *urfave.Context) error { return p.listFaults(c, a) },
 	}
@@ -246,7 +249,7 @@ func (p *program) printFaults(nodes []node) error {
 		case n.err != nil:
 			t.row(cmp.Or(n.ID, "?"), "-", "unreachable: "+why(n.err), "-")
 		case !n.status.Lab:
-			t.row(n.ID, "-", "none, it was not started with --lab", "-")
+			t.row(n.ID, "-", "none (not started with --lab)", "-")
 		case len(n.status.Faults) == 0:
 			t.row(n.ID, "-", "none", "-")
 		}
@@ -261,10 +264,11 @@ func (p *program) faultHealCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:      "heal",
-		Usage:     "end faults now",
+		Usage:     "end faults early",
 		UsageText: "leasehold fault heal [--server HOST:PORT,…] [ID]",
-		Description: "Ends all faults of the given nodes, or the one with that ID of the one node that is given. It cannot reach a\n" +
-			"node that is cut off from clients; such a fault ends when its time is over.",
+		Description: `Ends all faults of the given nodes. With an ID, it ends only that fault, and --server must
+name one node. The command cannot reach a node that is cut off from clients; such a fault
+ends when its duration has elapsed.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.healFaults(c, a) },
 	}
@@ -272,7 +276,7 @@ func (p *program) faultHealCommand() *urfave.Command {
 
 func (p *program) healFaults(c *urfave.Context, a *access) error {
 	if c.NArg() > 1 {
-		return usagef(c, "one ID is expected, but there are %d", c.NArg())
+		return usagef(c, "expected at most one fault ID, got %d arguments", c.NArg())
 	}
 	id, servers := c.Args().First(), p.addresses(a)
 	if id != "" {
@@ -330,7 +334,7 @@ func (p *program) playSchedule(c *urfave.Context, f *scheduleFlags) error {
 	}
 	for i, step := range steps {
 		if step.Kind.OfProcess() {
-			return usagef(c, "--schedule: step %d is %s on %s, which takes one who can start and stop the process; this command plays what nodes do to themselves", i+1, step.Kind, step.Node)
+			return usagef(c, "--schedule: step %d (%s on %s) needs control of the node's process; run this schedule with \"leasehold torture --schedule\"", i+1, step.Kind, step.Node)
 		}
 	}
 	cl, err := p.client(c, f.access)
@@ -372,7 +376,7 @@ func (p *program) readSchedule(c *urfave.Context, file string) (faults.Schedule,
 		return faults.ReadSchedule(f)
 	})
 	if err == nil && len(steps) == 0 {
-		err = errors.New("there is no step in it")
+		err = errors.New("the schedule has no steps")
 	}
 	if err != nil {
 		err = acceptable(c, fmt.Errorf("--schedule: %w", err))

@@ -66,7 +66,7 @@ func TestFault_Processes(t *testing.T) {
 		t.Errorf("it ended with %d", code)
 	}
 	said := nodes[old].stderr.String()
-	for _, line := range []string{"THIS NODE IS A LAB", `FAULT begins: id=f1 what="cut to and from all nodes for 5m0s"`, `FAULT healed: id=f1`, `why="this node is stopping"`} {
+	for _, line := range []string{"LAB MODE: anyone", `FAULT begins: id=f1 what="cut to and from all nodes for 5m0s"`, `FAULT healed: id=f1`, `why="this node is stopping"`} {
 		if !strings.Contains(said, line) {
 			t.Errorf("its log lacks %q", line)
 		}

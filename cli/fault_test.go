@@ -110,7 +110,7 @@ func TestFault_CutLeader(t *testing.T) {
 	t.Parallel()
 	x := startLab(t)
 	old := x.leader()
-	x.said(old, "THIS NODE IS A LAB")
+	x.said(old, "LAB MODE: anyone")
 	x.fault(old, "cut", "--for", "5m").expect(t, exitDone, "f1: cut to and from all nodes for 5m0s\n", "")
 	next := x.leader(old)
 	r := run(t, x.all, "acquire", "--holder", "h", "--ttl", "1h", "--json", "jobs/a")
@@ -123,7 +123,7 @@ func TestFault_CutLeader(t *testing.T) {
 	}
 	run(t, x.all, "fault", "list").expect(t, exitDone, "f1  cut to and from all nodes for 5m0s", "")
 	run(t, x.all, "fault", "list", "--json").expect(t, exitDone, `{"node":"`+next+`","faults":[]}`, "")
-	run(t, x.all, "status").expect(t, exitDone, old+" is a lab (--lab) with the fault f1: cut", "")
+	run(t, x.all, "status").expect(t, exitDone, old+" is in lab mode (--lab) and has the fault f1: cut", "")
 	run(t, x.all, "fault", "heal").expect(t, exitDone, old+": healed f1, cut to and from all nodes", "")
 	x.nodes[old].until(t, "it has caught up", func() bool { return x.status(old).Leases == 1 })
 	x.said(old, `FAULT healed: id=f1 what="cut to and from all nodes for 5m0s" why="by request"`)
@@ -237,10 +237,10 @@ func TestFault_Schedule_Refused(t *testing.T) {
 	server := dead(t)
 	run(t, server, "fault", "--schedule", file).expect(t, exitUsage, "", "no such file")
 	for text, want := range map[string]string{
-		"":                                      "there is no step in it",
+		"":                                      "the schedule has no steps",
 		`{"at_ms":0,"node":"n1","fault":"cut"}`: "line 1: duration_ms must be a whole number from 1 to 600000",
 		"\n{}":                                  "line 2: at_ms is missing",
-		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"leader","fault":"kill"}`:     "step 2 is kill on leader, which takes one who can start and stop the process",
+		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"leader","fault":"kill"}`:     "step 2 (kill on leader) needs control of the node's process",
 		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"n1","fault":"no","peers":1}`: "line 2: peers must be a list of strings",
 	} {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -251,7 +251,7 @@ func TestFault_Schedule_Refused(t *testing.T) {
 	if err := os.WriteFile(file, []byte(`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run(t, server, "fault", "--schedule", file).expect(t, exitUnavailable, "", "no node answers")
+	run(t, server, "fault", "--schedule", file).expect(t, exitUnavailable, "", "no node responded")
 }
 
 // A command line that cannot be understood says what is missing, and asks nobody.
@@ -259,13 +259,13 @@ func TestFault_Usage(t *testing.T) {
 	server := dead(t)
 	for _, tc := range []struct{ args, want string }{
 		{"", "a command is missing"},
-		{"burn", `there is no command "burn"`},
+		{"burn", `unknown command "burn"`},
 		{"cut", "--for is missing"},
 		{"cut --for 11m", "duration_ms must be a whole number from 1 to 600000, not 660000"},
-		{"cut --for 5", "a duration is written like"},
+		{"cut --for 5", "must be a duration such as"},
 		{"cut --for 1s --direction up", "direction must be out, in or both"},
 		{"cut --for 1s --peers n2,n2", "peers contains n2 twice"},
-		{"cut --for 1s n2", "no arguments are expected"},
+		{"cut --for 1s n2", "unexpected arguments"},
 		{"cut --for 1s --delay 5ms", "flag provided but not defined: --delay"},
 		{"delay --for 1s", "--delay is missing"},
 		{"loss --for 1s", "--percent is missing"},
@@ -273,17 +273,17 @@ func TestFault_Usage(t *testing.T) {
 		{"clock_rate --for 1s --percent 300", "percent must be a whole number from 50 to 200"},
 		{"drop_reply --for 1s --count 1 --path x", "path must be"},
 		{"wall_shift --for 1s --shift 25h", "shift_ms must be"},
-		{"wall_shift --for 1s --shift -1us", "whole milliseconds"},
-		{"heal f1 f2", "one ID is expected"},
-		{"heal f1 --server a:1,b:2", "a fault is that of one node"},
-		{"cut --for 1s --server a:1,b:2", "a fault is that of one node"},
-		{"list x", "no arguments are expected"},
+		{"wall_shift --for 1s --shift -1us", "whole number of milliseconds"},
+		{"heal f1 f2", "expected at most one fault ID"},
+		{"heal f1 --server a:1,b:2", "a fault applies to one node"},
+		{"cut --for 1s --server a:1,b:2", "a fault applies to one node"},
+		{"list x", "unexpected arguments"},
 	} {
 		run(t, server, append([]string{"fault"}, strings.Fields(tc.args)...)...).expect(t, exitUsage, "", tc.want)
 	}
 	run(t, server, "fault", "cut", "--for", "1s").expect(t, exitUnavailable, "", "unreachable")
 	run(t, server, "fault", "heal").expect(t, exitUnavailable, "", "unreachable")
-	run(t, server, "fault", "list").expect(t, exitUnavailable, "unreachable", "no node answers")
+	run(t, server, "fault", "list").expect(t, exitUnavailable, "unreachable", "no node responded")
 }
 
 // A node that was not started with --lab takes no faults.
@@ -293,7 +293,7 @@ func TestFault_NoLab(t *testing.T) {
 	s := start(t, filepath.Join(t.TempDir(), "data"), address)
 	run(t, address, "fault", "cut", "--for", "1s").expect(t, exitError, "", "forbidden: forbidden: node n1 was not started with --lab")
 	run(t, address, "fault", "heal").expect(t, exitError, "", "was not started with --lab")
-	run(t, address, "fault", "list").expect(t, exitDone, "none, it was not started with --lab", "")
+	run(t, address, "fault", "list").expect(t, exitDone, "none (not started with --lab)", "")
 	if strings.Contains(s.stderr.String(), "LAB") {
 		t.Error("it says that it is a lab")
 	}

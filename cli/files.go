@@ -32,7 +32,7 @@ func readFile(ctx context.Context, name string, most int64) ([]byte, error) {
 			return nil, err
 		}
 		if int64(len(text)) > most {
-			return nil, fmt.Errorf("%s is too long: at most %d KiB are read", name, most>>10)
+			return nil, fmt.Errorf("%s is too large: the limit is %d KiB", name, most>>10)
 		}
 		if text, err = utf8text.Plain(text); err != nil {
 			return nil, fmt.Errorf("%s %w", name, err)

@@ -85,7 +85,7 @@ func TestCert_ReportsTheExpiryOfItsCA(t *testing.T) {
 			t.Fatalf("with a new CA: %+v", r)
 		}
 		time.Sleep(9*year + time.Hour)
-		run(t, "", "cert", "--out", dir, "n1").expect(t, exitDone, "n1.pem", "lasts less than a year")
+		run(t, "", "cert", "--out", dir, "n1").expect(t, exitDone, "n1.pem", "is valid for less than a year")
 		time.Sleep(year)
 		run(t, "", "cert", "--out", dir, "n2").expect(t, exitError, "", "has expired")
 		if _, err := os.Stat(filepath.Join(dir, "n2.pem")); err == nil {

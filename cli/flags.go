@@ -25,7 +25,7 @@ func oneNameOf(c *urfave.Context, what string) (string, error) {
 	case 0:
 		return "", usagef(c, "the NAME of a %s is missing", what)
 	default:
-		return "", usagef(c, "one NAME is expected, but there are %d: %q", c.NArg(), c.Args().Slice())
+		return "", usagef(c, "expected one NAME, got %d: %q", c.NArg(), c.Args().Slice())
 	}
 	name := c.Args().First()
 	return name, acceptable(c, lease.CheckName(name))
@@ -41,7 +41,7 @@ func noArguments(c *urfave.Context) error {
 	case "false", "off", "no", "0": // a boolean flag does not consume the next word
 		hint = "; to turn a flag off, write --FLAG=false"
 	}
-	return usagef(c, "no arguments are expected, but there are: %q%s", c.Args().Slice(), hint)
+	return usagef(c, "unexpected arguments: %q%s", c.Args().Slice(), hint)
 }
 
 // required refuses an empty flag. (The library's own check prints the whole help.)
@@ -68,11 +68,11 @@ func (m *millis) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	switch {
 	case err != nil:
-		return errors.New("a duration is written like 500ms, 10s or 1m30s")
+		return errors.New("must be a duration such as 500ms, 10s or 1m30s")
 	case d <= 0:
-		return errors.New("a duration is more than 0")
+		return errors.New("must be greater than 0")
 	case d%time.Millisecond != 0:
-		return errors.New("a duration is in whole milliseconds")
+		return errors.New("must be a whole number of milliseconds")
 	}
 	*m = millis(d.Milliseconds())
 	return nil
@@ -97,7 +97,7 @@ type token uint64
 func (t *token) Set(text string) error {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n == 0 {
-		return errors.New("a token is a positive whole number")
+		return errors.New("must be a positive whole number")
 	}
 	*t = token(n)
 	return nil
@@ -124,11 +124,11 @@ func (b *byteSize) Set(text string) error {
 	factor, known := byteUnits[strings.TrimSpace(unit)]
 	switch {
 	case !known || errors.Is(err, strconv.ErrSyntax):
-		return errors.New("a size is a whole number with an optional unit, such as 65536, 500MB or 2GiB")
+		return errors.New("must be a whole number with an optional unit, such as 65536, 500MB or 2GiB")
 	case err != nil || count > math.MaxInt64/factor:
 		return errors.New("the size is too large")
 	case count == 0:
-		return errors.New("a size must be more than 0")
+		return errors.New("must be greater than 0")
 	}
 	*b = byteSize(count * factor)
 	return nil
@@ -143,7 +143,7 @@ type logIndex struct{ given *uint64 }
 func (i *logIndex) Set(text string) error {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return errors.New("an index is a whole number, 0 or more")
+		return errors.New("must be a whole number, 0 or greater")
 	}
 	i.given = &n
 	return nil
@@ -159,23 +159,23 @@ func (i *logIndex) String() string {
 // The flags of an acquire, which several commands make.
 
 func holderFlag(holder *string) urfave.Flag {
-	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "host-pid-random", Usage: "who asks, as `HOLDER`"}
+	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "host-pid-random", Usage: "acquire the lease under the name `HOLDER`"}
 }
 
 func ttlFlag(ttl *millis) urfave.Flag {
-	return &urfave.GenericFlag{Name: "ttl", Value: ttl, Usage: "how long the grant lasts without renewal, as `DURATION`"}
+	return &urfave.GenericFlag{Name: "ttl", Value: ttl, Usage: "the time to live: the grant expires after `DURATION` unless it is renewed"}
 }
 
 func waitFlag(wait *millis) *urfave.GenericFlag {
-	return &urfave.GenericFlag{Name: "wait", Value: wait, Usage: "stand in the queue for up to `DURATION`"}
+	return &urfave.GenericFlag{Name: "wait", Value: wait, Usage: "if the lease is held, wait in its queue for up to `DURATION`"}
 }
 
 func valueFlag(value *string) urfave.Flag {
-	return &urfave.StringFlag{Name: "value", Destination: value, Usage: "`TEXT` to publish with the grant, such as an address"}
+	return &urfave.StringFlag{Name: "value", Destination: value, Usage: "publish `TEXT` with the grant, for example the holder's address"}
 }
 
 func lockDelayFlag(delay *millis) urfave.Flag {
-	return &urfave.GenericFlag{Name: "lock-delay", Value: delay, Usage: "keep the lease closed for `DURATION` after this grant has expired or was revoked, at most 1m"}
+	return &urfave.GenericFlag{Name: "lock-delay", Value: delay, Usage: "if this grant expires or is revoked, nobody can acquire the lease for `DURATION` (at most 1m)"}
 }
 
 // grantFlags name a grant, for renew and release.
@@ -208,7 +208,7 @@ func grantUsage(command, more string) string {
 }
 
 func staleFlag(stale *bool) urfave.Flag {
-	return &urfave.BoolFlag{Name: "stale", Destination: stale, Usage: "take the answer of any node, however old, such as without a quorum"}
+	return &urfave.BoolFlag{Name: "stale", Destination: stale, Usage: "read from any node, even without a quorum; the result may be out of date"}
 }
 
 func consistency(stale bool) client.Consistency {

@@ -14,7 +14,7 @@ func TestByteSize_ParsesUnits(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"": "whole number", "MB": "whole number", "-1": "whole number", "1.5GB": "whole number", "5Mb": "whole number",
-		"0": "more than 0", "9000000TiB": "too large", "99999999999999999999": "too large",
+		"0": "greater than 0", "9000000TiB": "too large", "99999999999999999999": "too large",
 	} {
 		if err := new(byteSize).Set(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error with %q", text, err, want)

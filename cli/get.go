@@ -20,7 +20,7 @@ func (p *program) getCommand() *urfave.Command {
 		Name:        "get",
 		Usage:       "show a lease",
 		UsageText:   "leasehold get [--stale] NAME",
-		Description: "A free lease is shown too, with how its last grant ended if that is still known.",
+		Description: `For a free lease, the output shows how its last grant ended, if the cluster still remembers.`,
 		Flags:       append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
 		Action:      func(c *urfave.Context) error { return p.get(c, f) },
 	}
@@ -51,7 +51,7 @@ func (p *program) printLease(l wire.Lease, now time.Time) error {
 	t.row("name", l.Name)
 	t.row("state", l.State)
 	if l.CoolingSince != 0 {
-		t.row("reopens", fmt.Sprintf("%s: a lock delay of %v runs since index %d", reopens(l), millis(l.LockDelayMillis), l.CoolingSince))
+		t.row("reopens", fmt.Sprintf("%s: a lock delay of %v started at index %d", reopens(l), millis(l.LockDelayMillis), l.CoolingSince))
 	}
 	if l.Token != 0 {
 		t.row("holder", l.Holder)
@@ -112,9 +112,9 @@ func staleness(s wire.StaleRead) string {
 	if s.Leader != nil {
 		leader = "the leader is " + s.Leader.ID
 	}
-	contact := "never heard from one"
+	contact := "no contact with a leader yet"
 	if s.LastContactMillis != nil {
-		contact = "heard from " + span(time.Duration(*s.LastContactMillis)*time.Millisecond) + " ago"
+		contact = "last contact " + span(time.Duration(*s.LastContactMillis)*time.Millisecond) + " ago"
 	}
 	return fmt.Sprintf("applied up to index %d; %s, %s", s.AppliedIndex, leader, contact)
 }

@@ -20,7 +20,7 @@ func TestRun_Get_Stale_SaysHowOld(t *testing.T) {
 			Stale: true, AppliedIndex: 40, Leader: &wire.Node{ID: "n2"}, LastContactMillis: new(int64(65_000)),
 		}})
 	})
-	run(t, server, "get", "a", "--stale").expect(t, exitDone, "applied up to index 40; the leader is n2, heard from 1m5s ago", "")
+	run(t, server, "get", "a", "--stale").expect(t, exitDone, "applied up to index 40; the leader is n2, last contact 1m5s ago", "")
 	run(t, server, "get", "a", "--stale", "--json").expect(t, exitDone, `"stale":true`, "")
 }
 
@@ -48,7 +48,7 @@ func TestRun_CoolingLease(t *testing.T) {
 		}
 	})
 	run(t, server, "get", "jobs/a").expect(t, exitDone,
-		"state    cooling\nreopens  in 1.9s: a lock delay of 5s runs since index 18\nwaiters  2\n"+
+		"state    cooling\nreopens  in 1.9s: a lock delay of 5s started at index 18\nwaiters  2\n"+
 			"last     token 12 of h, revoked 2h30m ago at index 18\n         an operator revoked it at index 18: stuck\n", "")
 	run(t, server, "get", "jobs/b").expect(t, exitDone, "ttl         10s\nlock_delay  5s\nremaining   7s\n", "")
 	r := run(t, server, "list")

@@ -13,19 +13,21 @@ func (p *program) gradeCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "grade",
 		Category:  labs,
-		Usage:     "put the results of labs together",
-		UsageText: "leasehold grade [--json] FOLDER…",
-		Description: "Each FOLDER has the results of one student, and its name is taken for the student's. Labs leave them in data/labs:\n" +
-			"collect that folder from each student under another name. What a lab says can be changed by hand, so this is for\n" +
-			"an overview, not for an examination.",
-		Flags:  []urfave.Flag{&urfave.BoolFlag{Name: "json", Destination: &asJSON, Usage: "print one JSON object with all that is known"}},
+		Usage:     "summarize the lab results of students",
+		UsageText: "leasehold grade [--json] DIR…",
+		Description: `Each DIR holds the results of one student, and its name is used as the student's name. The
+labs write their results to data/labs, so copy that directory from each student under a
+different name.
+
+Students can edit the result files. Use this command for an overview, not for an exam.`,
+		Flags:  []urfave.Flag{&urfave.BoolFlag{Name: "json", Destination: &asJSON, Usage: "print one JSON object with all details"}},
 		Action: func(c *urfave.Context) error { return p.grade(c, asJSON) },
 	}
 }
 
 func (p *program) grade(c *urfave.Context, asJSON bool) error {
 	if !c.Args().Present() {
-		return usagef(c, "a FOLDER with results is missing; labs leave them in data/labs")
+		return usagef(c, "the DIR with a student's results is missing; the labs write their results to data/labs")
 	}
 	read := func(name string) ([]byte, error) { return readFile(c.Context, name, maxRecord) }
 	var all []grade.Student

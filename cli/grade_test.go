@@ -58,13 +58,13 @@ func TestGrade_Refuses(t *testing.T) {
 		code  int
 		says  string
 	}{
-		{nil, 1, "has no results of labs"},
+		{nil, 1, "contains no lab results"},
 		{map[string]string{"a.json": `{"lab":`}, 1, "a.json"},
-		{map[string]string{"a.json": `{"name":"package"}`}, 1, "a.json: this is not the result of a lab"},
-		{map[string]string{"a.json": `{"lab":"x","verdict":"excellent"}`}, 1, "a.json: this is not the result of a lab"},
+		{map[string]string{"a.json": `{"name":"package"}`}, 1, "a.json: not a lab result"},
+		{map[string]string{"a.json": `{"lab":"x","verdict":"excellent"}`}, 1, "a.json: not a lab result"},
 	} {
 		run(t, "", "grade", results(t, "x", tt.files)).expect(t, tt.code, "", tt.says)
 	}
-	run(t, "", "grade").expect(t, 2, "", "a FOLDER with results is missing")
+	run(t, "", "grade").expect(t, 2, "", "the DIR with a student's results is missing")
 	run(t, "", "grade", filepath.Join(t.TempDir(), "nobody")).expect(t, 1, "", "nobody")
 }

@@ -27,26 +27,34 @@ func (p *program) holdCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "hold",
 		Category:  labs,
-		Usage:     "hold a lease, and tell what the holder believes",
+		Usage:     "hold a lease and print what the holder believes",
 		UsageText: "leasehold hold [--ttl 10s] [--wait 1m] [--holder HOLDER] [--for 30s] [--count REGISTER [--work 300ms] [--unfenced]] NAME",
-		Description: "Acquires the lease, renews it, and prints a line whenever the holder learns something. It believes that it holds the\n" +
-			"lease from the line \"held\" to the line \"lost\" or \"released\". Stop it (kill -STOP) for longer than its TTL, and wake it\n" +
-			"(kill -CONT), to see a holder that is wrong.\n" +
-			"With --count it works, as many programs do: it reads a number, works for a while, writes the number plus one, and\n" +
-			"begins again. It looks at its lease before each round and never within one: a round that has come to its work always\n" +
-			"ends with a write. The write brings its token and names the lease; with --unfenced neither. Of a write it tells the\n" +
-			"index at which it landed, and when it was sent: one that was under way as the holder was stopped is told of late.\n" +
-			"With --json one object a line: \"at\" is the wall time, as in the events of the log, and \"clock_ms\" can be compared\n" +
-			"between processes of one machine. leasehold timeline draws these lines.\n" +
-			"Exits 0 after --for, 128+n after signal n, 123 if the lease is lost, 75 if it is not to be had.",
+		Description: `Acquires the lease, renews it, and prints a line whenever the holder learns something. The
+holder believes that it holds the lease from the "held" line until the "lost" or "released"
+line. To see a holder that is wrong, pause it (kill -STOP) for longer than its TTL, and then
+resume it (kill -CONT).
+
+With --count, the holder increments a counter in rounds: it reads a number from a register,
+works for a while, and writes the number plus one. Like many real programs, it checks its
+lease only between rounds, so a round that has started its work always ends with a write.
+The write carries the fencing token and the lease name, unless --unfenced is given. The line
+for a write shows its log index and when it was sent, because a write that is in flight
+during a pause is reported late.
+
+With --json, each line is one object. "at" is the wall-clock time, as in the cluster's
+events, and "clock_ms" can be compared between processes on one machine. "leasehold
+timeline" draws these lines.
+
+Exits with 0 after --for, 75 if the lease was not acquired, 123 if it was lost, and 128+n
+after signal n.`,
 		Flags: append([]urfave.Flag{
 			holderFlag(&f.holder),
 			ttlFlag(&f.ttl),
 			waitFlag(&f.wait),
-			&urfave.GenericFlag{Name: "for", Value: &f.lasting, DefaultText: "until it is stopped", Usage: "give the lease back after `DURATION`"},
-			&urfave.StringFlag{Name: "count", Destination: &f.register, Usage: "count in `REGISTER` while the lease is held"},
+			&urfave.GenericFlag{Name: "for", Value: &f.lasting, DefaultText: "hold until stopped", Usage: "release the lease after `DURATION`"},
+			&urfave.StringFlag{Name: "count", Destination: &f.register, Usage: "increment a counter in `REGISTER` while holding the lease"},
 			&urfave.GenericFlag{Name: "work", Value: &f.work, Usage: "work for `DURATION` between reading and writing"},
-			&urfave.BoolFlag{Name: "unfenced", Destination: &f.unfenced, Usage: "write without the token, so that nothing is checked"},
+			&urfave.BoolFlag{Name: "unfenced", Destination: &f.unfenced, Usage: "write without the fencing token, so that the register checks nothing"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.hold(c, f) },
 	}

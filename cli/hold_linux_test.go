@@ -232,14 +232,14 @@ func TestHold_Refuses(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"a --count text", exitError, `register text holds "one", which is no number`},
+		{"a --count text", exitError, `cannot increment register text: its value "one" is not a number`},
 		{"taken", exitNotAcquired, "held by w1"},
 		{"taken --wait 50ms", exitNotAcquired, ""},
 		{"", exitUsage, "the NAME of a lease is missing"},
 		{"a --work 1s", exitUsage, "--work needs --count"},
 		{"--unfenced a", exitUsage, "--unfenced needs --count"},
 		{"a --count b//c", exitUsage, "--count: "},
-		{"a --for 0s", exitUsage, "more than 0"},
+		{"a --for 0s", exitUsage, "greater than 0"},
 		{"a --holder=", exitUsage, "holder"},
 		{"a --server " + dead(t) + " --timeout 100ms", exitUnavailable, ""},
 	} {

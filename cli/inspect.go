@@ -59,13 +59,14 @@ func (p *program) inspectCommand() *urfave.Command {
 	f := &inspectFlags{}
 	return &urfave.Command{
 		Name:      "inspect",
-		Usage:     "decode the data folder of a node",
-		UsageText: "leasehold inspect --data FOLDER [--from INDEX] [--limit N]",
-		Description: "Shows whose folder it is, its Raft log and its snapshots, and changes nothing. The log of a node that runs\n" +
-			"is read from the node itself, since it has the file open.",
+		Usage:     "show the contents of a node's data directory",
+		UsageText: "leasehold inspect --data DIR [--from INDEX] [--limit N]",
+		Description: `Shows which node the directory belongs to, its Raft log and its snapshots. The command
+changes nothing. If the node is running, it has the log open, so the command requests the
+log from the node.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "the `FOLDER` of the node"},
-			&urfave.Uint64Flag{Name: "from", Destination: &f.from, Usage: "begin with the log entry at `INDEX`", DefaultText: "the first"},
+			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "the node's data directory `DIR`"},
+			&urfave.Uint64Flag{Name: "from", Destination: &f.from, Usage: "start at the log entry with this `INDEX`", DefaultText: "the first entry"},
 			&urfave.IntFlag{Name: "limit", Destination: &f.limit, Value: inspectPage, Usage: "show at most `N` log entries"},
 			&urfave.BoolFlag{Name: "json", Destination: &f.json, Usage: "print one JSON object, with the leases and registers in each snapshot"},
 		}, f.flags()...),
@@ -78,7 +79,7 @@ func (p *program) inspect(c *urfave.Context, f *inspectFlags) error {
 		return err
 	}
 	if f.limit < 1 || f.limit > inspectPage {
-		return usagef(c, "--limit %d is not from 1 to %d", f.limit, inspectPage)
+		return usagef(c, "invalid --limit %d: must be from 1 to %d", f.limit, inspectPage)
 	}
 	in, err := cluster.Inspect(f.data, f.from, f.limit)
 	if err != nil {
@@ -87,7 +88,7 @@ func (p *program) inspect(c *urfave.Context, f *inspectFlags) error {
 	shown := inspectionOf(in)
 	if in.InUse {
 		if shown.Log, err = p.runningLog(c.Context, in.Identity.Address, f); err != nil {
-			return fmt.Errorf("data folder %s is in use, and the node that should have it open cannot be asked: %w", f.data, err)
+			return fmt.Errorf("data directory %s is in use, and requesting the log from its node failed: %w", f.data, err)
 		}
 	}
 	if f.json {

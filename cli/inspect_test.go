@@ -198,7 +198,7 @@ func TestInspect_Refuses(t *testing.T) {
 	s := open(t, u.path)
 	text, _ := inspect(t, u.path)
 	s.Close()
-	text.expect(t, exitUnavailable, "", "data folder "+u.path+" is in use, and the node that should have it open cannot be asked: unreachable: "+u.address)
+	text.expect(t, exitUnavailable, "", "data directory "+u.path+" is in use, and requesting the log from its node failed: unreachable: "+u.address)
 }
 
 // A log entry shows all its fields, also a value that looks like no value.

@@ -12,16 +12,20 @@ func (p *program) keyCommand() *urfave.Command {
 	var file string
 	return &urfave.Command{
 		Name:      "key",
-		Usage:     "make a key for a client, and add it to the file of keys",
+		Usage:     "create an API key and add it to the keys file",
 		UsageText: "leasehold key --keys FILE NAME read | write [PREFIX] | admin",
-		Description: "Prints the new key once; the file stores only its hash. A client sends the key with --key-file or LEASEHOLD_KEY.\n" +
-			"Put the same file on every node (serve --keys); a node reloads it within a second. To withdraw a key, delete its line.\n" +
-			"Keep the file private, because it also lets a node join the cluster.\n" +
-			"  read           everything but a snapshot\n" +
-			"  write PREFIX   read, and leases and registers whose names begin with PREFIX; without one, all\n" +
-			"  admin          everything",
+		Description: `Prints the new key once; the file stores only its hash. A client sends the key with
+--key-file or LEASEHOLD_KEY. The permissions are:
+  read          read everything except snapshots
+  write PREFIX  read, and change the leases and registers whose names begin with PREFIX
+                (all names if PREFIX is omitted)
+  admin         do everything
+
+Put the same file on every node ("leasehold serve --keys"). A node reloads it within a
+second. To withdraw a key, delete its line. Keep the file private, because it also lets a
+node join the cluster.`,
 		Flags: []urfave.Flag{
-			&urfave.PathFlag{Name: "keys", Destination: &file, Usage: "the `FILE` of keys; it is made if it is missing"},
+			&urfave.PathFlag{Name: "keys", Destination: &file, Usage: "add the key to `FILE`, which is created if necessary"},
 		},
 		Action: func(c *urfave.Context) error { return p.key(c, file) },
 	}
@@ -32,7 +36,7 @@ func (p *program) key(c *urfave.Context, file string) error {
 		return err
 	}
 	if c.NArg() < 2 {
-		return usagef(c, "the NAME of the key and what it may do are expected")
+		return usagef(c, "expected the NAME of the key and its permission: read, write [PREFIX] or admin")
 	}
 	words := c.Args().Slice()
 	_, secret, err := keys.Add(file, words[0], words[1:]...)

@@ -31,7 +31,7 @@ func TestKeys(t *testing.T) {
 		code           int
 		stdout, stderr string
 	}{
-		{"list", exitError, "", "unauthenticated: this node requires an API key; send the key in the header X-Leasehold-Key\nthe key of a command is that of --key-file or LEASEHOLD_KEY\n"},
+		{"list", exitError, "", "unauthenticated: this node requires an API key; send the key in the header X-Leasehold-Key\npass an API key with --key-file or LEASEHOLD_KEY\n"},
 		{"status", exitError, "refuses", "unauthenticated: "},
 		{"list --key-file " + keys, exitUsage, "", "has several lines"},
 		{"list --key-file none", exitUsage, "", "--key-file: open none"},

@@ -24,12 +24,15 @@ func (p *program) listCommand() *urfave.Command {
 	f := &listFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:      "list",
-		Usage:     "show the leases that are held or cooling",
+		Usage:     "list the leases that are held or in a lock delay",
 		UsageText: "leasehold list [--prefix PREFIX] [--stale]",
-		Description: fmt.Sprintf("In the order of their names, read in pages of %d. Each page shows one moment; the pages follow each other.\n"+
-			"With --json: one lease a line.", pageSize),
+		Description: `Lists leases by name. A lease in a lock delay (see "leasehold acquire --help") has the state
+"cooling". With --json, each line is one lease.
+
+The list is read in pages of ` + number(pageSize) + ` leases.
+Each page is consistent, but leases may change between two pages.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "only names that start with `PREFIX`"},
+			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "list only leases whose names start with `PREFIX`"},
 			staleFlag(&f.stale),
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.list(c, f) },

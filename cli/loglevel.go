@@ -16,19 +16,20 @@ import (
 func (p *program) logLevelCommand() *urfave.Command {
 	a, last := newAccess(), millis((10 * time.Minute).Milliseconds())
 	return &urfave.Command{
-		Name:        "log-level",
-		Usage:       "let nodes log more for a while",
-		UsageText:   "leasehold log-level [--server HOST:PORT,…] [--for DURATION] " + strings.Join(httpapi.LogLevels, "|"),
-		Description: "Changes the given nodes. Their usual level comes back by itself.",
-		Flags:       append([]urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &last, Usage: "how long, as `DURATION` from 1s to 24h"}}, a.flags()...),
-		Action:      func(c *urfave.Context) error { return p.setLogLevel(c, a, last) },
+		Name:      "log-level",
+		Usage:     "change the log level of nodes temporarily",
+		UsageText: "leasehold log-level [--server HOST:PORT,…] [--for DURATION] " + strings.Join(httpapi.LogLevels, "|"),
+		Description: `Changes the log level of the nodes in --server. They return to their configured level after
+the time given by --for.`,
+		Flags:  append([]urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &last, Usage: "keep the new level for `DURATION` (1s to 24h)"}}, a.flags()...),
+		Action: func(c *urfave.Context) error { return p.setLogLevel(c, a, last) },
 	}
 }
 
 func (p *program) setLogLevel(c *urfave.Context, a *access, last millis) error {
 	level := c.Args().First()
 	if c.NArg() != 1 || !slices.Contains(httpapi.LogLevels, level) {
-		return usagef(c, "one level is expected, of %s", strings.Join(httpapi.LogLevels, ", "))
+		return usagef(c, "expected one log level: %s", strings.Join(httpapi.LogLevels, ", "))
 	}
 	cl, err := p.client(c, a)
 	if err != nil {

@@ -16,10 +16,13 @@ func (p *program) membersCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:      "members",
-		Usage:     "show the members, and whether the cluster can lose one more",
+		Usage:     "show the members, and how many more failures the cluster tolerates",
 		UsageText: "leasehold members [--server HOST:PORT,…]",
-		Description: "As the leader sees them. BEHIND is how many committed entries a node lacks.\n" +
-			"A node joins by itself when it is started with --join, or with the id and the address of a member that was removed.",
+		Description: `Shows the leader's view of the members. SUFFRAGE says whether a member votes, ANSWERS
+whether it responds to the leader, and BEHIND how many committed log entries it lacks.
+
+There is no command to add a member. A node joins when it is started with --join, or with
+the ID and address of a member that was removed.`,
 		Flags:       a.flags(),
 		Action:      func(c *urfave.Context) error { return p.members(c, a) },
 		Subcommands: []*urfave.Command{p.removeMemberCommand()},
@@ -30,10 +33,10 @@ func (p *program) removeMemberCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:      "remove",
-		Usage:     "take a member out of the cluster, for good",
+		Usage:     "remove a member from the cluster permanently",
 		UsageText: "leasehold members remove ID",
-		Description: "The process of the node ends with code 78. To join again it needs an empty folder.\n" +
-			"Refused if the cluster could stop for good by it.",
+		Description: `The removed node exits with code 78, and needs an empty data directory to join again. The
+leader refuses a removal that could leave the cluster permanently without a quorum.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.removeMember(c, a) },
 	}
@@ -101,7 +104,7 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 // faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.
 func faultToleranceNote(c wire.Cluster) string {
 	if c.Voters == 0 {
-		return "the node that answers is in no cluster yet; leasehold status says what it waits for"
+		return "the node that responded is not in a cluster yet; \"leasehold status\" shows what it is waiting for"
 	}
 	answer := 0
 	var silent []string
@@ -114,26 +117,26 @@ func faultToleranceNote(c wire.Cluster) string {
 			silent = append(silent, m.ID)
 		}
 	}
-	text := fmt.Sprintf("%d voters, %d answer, a majority is %d: ", c.Voters, answer, c.Majority)
+	text := fmt.Sprintf("%d voters, %d reachable, a majority is %d: ", c.Voters, answer, c.Majority)
 	switch spare := answer - c.Majority; {
 	case spare < 0:
-		return text + "nothing is granted until more are back"
+		return text + "no lease can be granted until more voters are reachable"
 	case spare == 0:
 		text += "one more failure stops the cluster"
 	case spare == 1:
-		text += "one may fail"
+		text += "the cluster tolerates 1 more failure"
 	default:
-		text += fmt.Sprintf("%d may fail", spare)
+		text += fmt.Sprintf("the cluster tolerates %d more failures", spare)
 	}
 	if len(silent) > 0 {
-		text += fmt.Sprintf(". If %s is lost for good: leasehold members remove %s", strings.Join(silent, " or "), silent[0])
+		text += fmt.Sprintf(". If %s is permanently lost, run: leasehold members remove %s", strings.Join(silent, " or "), silent[0])
 	}
 	return text
 }
 
 func (p *program) removeMember(c *urfave.Context, a *access) error {
 	if c.NArg() != 1 {
-		return usagef(c, "give the id of one member; leasehold members lists them")
+		return usagef(c, "expected the ID of one member; \"leasehold members\" lists the IDs")
 	}
 	cl, err := p.client(c, a)
 	if err != nil {

@@ -13,7 +13,7 @@ func TestMembers_NoClusterYet(t *testing.T) {
 	n1 := begin(t, filepath.Join(t.TempDir(), "data"), address, "--cluster", "n1="+address+",n2="+other)
 	n1.until(t, "it waits for n2", func() bool { return strings.Contains(n1.stderr.String(), "waiting for n2") })
 	r := run(t, address, "members")
-	r.expect(t, exitDone, "is in no cluster yet; leasehold status says what it waits for", "")
+	r.expect(t, exitDone, "is not in a cluster yet; \"leasehold status\" shows what it is waiting for", "")
 	if strings.Contains(r.stdout, "majority") {
 		t.Errorf("it says:\n%s", r.stdout)
 	}

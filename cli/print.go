@@ -98,7 +98,7 @@ func (p *program) printGrant(a *access, g wire.Grant) error {
 	t.field("value", g.Value)
 	t.row("request_id", g.RequestID)
 	if g.Replayed {
-		t.row("replayed", "yes: this grant was made earlier, and its TTL runs from then")
+		t.row("replayed", "yes: an earlier attempt created this grant, and its TTL counts from then")
 	}
 	t.row("cluster_id", g.ClusterID)
 	t.row("term", number(g.Term))

@@ -18,10 +18,11 @@ import (
 func (p *program) registerCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "register",
-		Usage:     "write and read a value that refuses stale tokens",
+		Usage:     "write or read a register, a value protected by fencing tokens",
 		UsageText: "leasehold register put|get …",
-		Description: "A register is a resource that fencing protects, built in. It remembers the highest token that came with a write\n" +
-			"and refuses a lower one. It stays for good.",
+		Description: `A register is a built-in example of a resource that fencing protects. It remembers the
+highest token of any write, and rejects writes with a lower token. Registers cannot be
+deleted.`,
 		Subcommands: []*urfave.Command{p.registerPutCommand(), p.registerGetCommand()},
 		Action:      p.noSubcommand,
 	}
@@ -39,13 +40,16 @@ func (p *program) registerPutCommand() *urfave.Command {
 		Name:      "put",
 		Usage:     "write a value",
 		UsageText: "leasehold register put [--token TOKEN] [--lease LEASE] NAME VALUE",
-		Description: "With --token it is refused if the register has seen a higher token. With --lease too it is refused unless that\n" +
-			"is the live token of that lease. With neither nothing is checked: such a write is not fenced. A refused write\n" +
-			"exits 1. The VALUE - stands for all of standard input, a newline at its end too; after a -- a value may begin\n" +
-			"with a dash.",
+		Description: `With --token, the write is rejected if the register has seen a higher token. With --lease as
+well, it is also rejected unless the token belongs to the current grant of that lease.
+Without these flags, the write is not fenced: nothing is checked. Exits with 1 if the write
+is rejected.
+
+If VALUE is "-", the value is all of standard input, including a final newline. To pass a
+value that begins with a dash, put "--" before it.`,
 		Flags: append([]urfave.Flag{
 			&urfave.GenericFlag{Name: "token", Value: &f.token, Usage: "the fencing `TOKEN` of the writer"},
-			&urfave.StringFlag{Name: "lease", Destination: &f.lease, Usage: "the `LEASE` that must be held under that token"},
+			&urfave.StringFlag{Name: "lease", Destination: &f.lease, Usage: "require that the token belongs to the current grant of `LEASE`"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.registerPut(c, f) },
 	}
@@ -53,7 +57,7 @@ func (p *program) registerPutCommand() *urfave.Command {
 
 func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	if c.NArg() != 2 {
-		return usagef(c, "a NAME and a VALUE are expected, but there are %d arguments", c.NArg())
+		return usagef(c, "expected a NAME and a VALUE, got %d arguments", c.NArg())
 	}
 	name, value := c.Args().Get(0), c.Args().Get(1)
 	if err := acceptable(c, lease.CheckName(name)); err != nil {
@@ -83,7 +87,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	defer cl.Close()
 	written, err := cl.PutRegister(c.Context, name, wire.WriteRequest{Value: value, Token: uint64(f.token), Lease: f.lease})
 	if errors.Is(err, client.ErrUnknown) {
-		return fmt.Errorf("%w\nto learn it: leasehold register get %s", err, name)
+		return fmt.Errorf("%w\nto see whether the value was written, run: leasehold register get %s", err, name)
 	}
 	if err != nil {
 		return err
@@ -100,7 +104,7 @@ func readValue(ctx context.Context, stdin io.Reader) (string, error) {
 		return io.ReadAll(io.LimitReader(stdin, lease.MaxValueLen+1))
 	})
 	if err != nil && ctx.Err() == nil {
-		err = fmt.Errorf("standard input cannot be read: %w", err)
+		err = fmt.Errorf("read standard input: %w", err)
 	}
 	return string(value), err
 }
@@ -111,7 +115,7 @@ func (p *program) printWritten(w wire.Write) error {
 	t.row("verdict", w.Verdict)
 	switch {
 	case !w.Fenced:
-		t.row("fenced", "no: it came without a token, so nothing was checked")
+		t.row("fenced", "no: the write had no token, so nothing was checked")
 	case w.Lease != "":
 		t.row("fenced", fmt.Sprintf("by token %d, which is live for %s", w.Token, w.Lease))
 	default:
@@ -133,12 +137,13 @@ func highest(token uint64) string {
 func (p *program) registerGetCommand() *urfave.Command {
 	f := &getFlags{access: newAccess()}
 	return &urfave.Command{
-		Name:        "get",
-		Usage:       "show a value and the latest writes",
-		UsageText:   "leasehold register get [--stale] NAME",
-		Description: fmt.Sprintf("Shows the last %d writes with their verdicts, the refused ones too, oldest first.", lease.WritesKept),
-		Flags:       append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
-		Action:      func(c *urfave.Context) error { return p.registerGet(c, f) },
+		Name:      "get",
+		Usage:     "show the value and the latest writes",
+		UsageText: "leasehold register get [--stale] NAME",
+		Description: `Shows the value and the last ` + number(lease.WritesKept) + ` writes, oldest first.
+Rejected writes are included.`,
+		Flags:  append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
+		Action: func(c *urfave.Context) error { return p.registerGet(c, f) },
 	}
 }
 

@@ -35,7 +35,7 @@ func TestRun_Register(t *testing.T) {
 		{"acquire --holder w2 jobs/a", 0, "token       8\n", ""},
 		{"register put config/a four --token 8 --lease jobs/a", 0, "writes         3 accepted, 1 refused\n", ""},
 		{"register put --token 1 config/a five", 1, "", "leasehold: stale_token: token is stale\n"},
-		{"register put config/a six", 0, "fenced         no: it came without a token, so nothing was checked\nhighest token  8\n", ""},
+		{"register put config/a six", 0, "fenced         no: the write had no token, so nothing was checked\nhighest token  8\n", ""},
 		{"register put --json config/a -- -7", 0, `{"name":"config/a","value":"-7","index":12,"token":0,"lease":"","fenced":false,"verdict":"accepted",`, ""},
 		{"register get config/a", 0, "value          -7\nhighest token  8\nwrites         5 accepted, 2 refused\n", ""},
 		{"register get config/a", 0, "\nINDEX  TOKEN  LEASE   VERDICT      WHEN\n2      1      jobs/a  accepted     2h30m ago\n", ""},
@@ -80,7 +80,7 @@ func TestRun_RegisterPut_StandardInput(t *testing.T) {
 	}
 	put(t.Context(), strings.NewReader(value+"x")).expect(t, exitUsage, "", "leasehold register put: value: is 4097 bytes long")
 	put(t.Context(), strings.NewReader("\xff")).expect(t, exitUsage, "", "leasehold register put: value: is not valid UTF-8")
-	put(t.Context(), broken{}).expect(t, exitError, "", "standard input cannot be read: it is broken")
+	put(t.Context(), broken{}).expect(t, exitError, "", "read standard input: it is broken")
 	if got := node.table.Register("a").Accepted; got != 1 {
 		t.Errorf("%d writes, want 1", got)
 	}
@@ -105,28 +105,28 @@ func TestRun_RegisterAndRevoke_UsageErrors(t *testing.T) {
 	server := handle(t, func(http.ResponseWriter, *http.Request) { asked = true })
 	for _, tt := range []struct{ line, stderr string }{
 		{"register", "leasehold register: a command is missing\nsee leasehold register --help\n"},
-		{"register nosuch", `leasehold register: there is no command "nosuch"`},
+		{"register nosuch", `leasehold register: unknown command "nosuch"`},
 		{"register --json put a v", "leasehold register: flag provided but not defined: --json"},
-		{"register put", "leasehold register put: a NAME and a VALUE are expected, but there are 0 arguments\nsee leasehold register put --help\n"},
-		{"register put a", "but there are 1 arguments"},
-		{"register put a b c", "but there are 3 arguments"},
+		{"register put", "leasehold register put: expected a NAME and a VALUE, got 0 arguments\nsee leasehold register put --help\n"},
+		{"register put a", "got 1 arguments"},
+		{"register put a b c", "got 3 arguments"},
 		{"register put a//b v", "leasehold register put: name: "},
 		{"register put a v --lease b", "leasehold register put: --lease needs the --token of its grant"},
 		{"register put a v --token 1 --lease b//c", "leasehold register put: --lease: "},
 		{"register put a v --token 1 --lease=", "leasehold register put: --lease: "},
-		{"register put a v --token 0", "flag --token: a token is a positive whole number"},
+		{"register put a v --token 0", "flag --token: must be a positive whole number"},
 		{"register put a v --token", "leasehold register put: flag needs an argument: --token"},
 		{"register put a v --nosuch", "leasehold register put: flag provided but not defined: --nosuch"},
 		{"register put a " + strings.Repeat("v", 4097), "leasehold register put: value: is 4097 bytes long"},
 		{"register get", "leasehold register get: the NAME of a register is missing"},
-		{"register get a b", "leasehold register get: one NAME is expected, but there are 2"},
+		{"register get a b", "leasehold register get: expected one NAME, got 2"},
 		{"revoke a --token 1", "leasehold revoke: --reason is missing"},
 		{"revoke a --reason r", "leasehold revoke: --token is missing"},
 		{"revoke --token 1 --reason r", "leasehold revoke: the NAME of a lease is missing"},
 		{"revoke a --token 1 --reason=", "leasehold revoke: reason: is empty"},
 		{"revoke a --token 1 --reason " + strings.Repeat("r", 256), "leasehold revoke: reason: is 256 bytes long"},
 		{"requests", "leasehold requests: the ID of a request is missing"},
-		{"requests a b", "leasehold requests: one request ID is expected, but there are 2"},
+		{"requests a b", "leasehold requests: expected one request ID, got 2"},
 		{"requests a/b", "leasehold requests: request_id: "},
 	} {
 		t.Run(tt.line, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TestRun_RegisterPut_UnknownOutcome(t *testing.T) {
 		answer(w, 504, wire.Problem{Code: "outcome_unknown", Detail: "leadership was lost"})
 	})
 	run(t, server, "register", "put", "a", "v").
-		expect(t, exitError, "", "leasehold: outcome_unknown: leadership was lost\nto learn it: leasehold register get a\n")
+		expect(t, exitError, "", "leasehold: outcome_unknown: leadership was lost\nto see whether the value was written, run: leasehold register get a\n")
 	if puts != 1 {
 		t.Errorf("it was sent %d times, want once", puts)
 	}
@@ -173,5 +173,5 @@ func TestRun_Register_Help(t *testing.T) {
 		r := run(t, dead(t), strings.Fields(line)...)
 		r.expect(t, exitDone, "leasehold register", "")
 	}
-	run(t, dead(t), "register", "--help").expect(t, exitDone, "show a value and the latest writes", "")
+	run(t, dead(t), "register", "--help").expect(t, exitDone, "show the value and the latest writes", "")
 }

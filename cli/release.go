@@ -17,10 +17,10 @@ func (p *program) releaseCommand() *urfave.Command {
 	f := &releaseFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:      "release",
-		Usage:     "give a lease back",
+		Usage:     "release a lease",
 		UsageText: grantUsage("release", ""),
-		Description: "Releasing again what was released is a success.\n" +
-			"Exits 123 if the grant of the token ended in another way.",
+		Description: `Releasing the same grant again succeeds. Exits with 123 if the grant with this token ended
+in another way, for example by expiry.`,
 		Flags:  append(f.grant.flags(), f.flags()...),
 		Action: func(c *urfave.Context) error { return p.release(c, f) },
 	}

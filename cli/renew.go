@@ -20,15 +20,15 @@ type renewFlags struct {
 func (p *program) renewCommand() *urfave.Command {
 	f := &renewFlags{access: newAccess()}
 	more := []urfave.Flag{
-		&urfave.GenericFlag{Name: "ttl", Value: &f.ttl, DefaultText: "as it is", Usage: "a new TTL for the grant, as `DURATION`"},
-		&urfave.StringFlag{Name: "value", Destination: &f.value, DefaultText: "as it is", Usage: "a new `TEXT` to publish"},
-		&urfave.BoolFlag{Name: "keep", Destination: &f.keep, Usage: "go on renewing until this command is stopped, which leaves the grant as it is"},
+		&urfave.GenericFlag{Name: "ttl", Value: &f.ttl, DefaultText: "unchanged", Usage: "change the TTL of the grant to `DURATION`"},
+		&urfave.StringFlag{Name: "value", Destination: &f.value, DefaultText: "unchanged", Usage: "change the published value to `TEXT`"},
+		&urfave.BoolFlag{Name: "keep", Destination: &f.keep, Usage: "keep renewing until this command is stopped; stopping it does not release the lease"},
 	}
 	return &urfave.Command{
 		Name:        "renew",
-		Usage:       "keep a grant alive for its whole TTL from now",
+		Usage:       "renew a lease, which restarts its TTL",
 		UsageText:   grantUsage("renew", "[--ttl 10s] [--value TEXT] [--keep] "),
-		Description: "Exits 123 if the grant of the token is over.",
+		Description: `Exits with 123 if the grant with this token has ended.`,
 		Flags:       append(append(f.grant.flags(), more...), f.flags()...),
 		Action:      func(c *urfave.Context) error { return p.renew(c, f) },
 	}

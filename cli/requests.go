@@ -14,10 +14,11 @@ func (p *program) requestsCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:      "requests",
-		Usage:     "show what became of an acquire",
+		Usage:     "show the outcome of an acquire request",
 		UsageText: "leasehold requests ID",
-		Description: "Looks for the request id among the grants that are live, the queues, and the latest grants that ended. The same\n" +
-			"id for another lease, or by another holder, is another request, so there may be several.",
+		Description: `Looks up a request ID among the current grants, the waiters, and the grants that ended most
+recently. There may be several results, because the same ID with another lease or holder is
+a different request.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.requests(c, a) },
 	}
@@ -28,7 +29,7 @@ func (p *program) requests(c *urfave.Context, a *access) error {
 		return usagef(c, "the ID of a request is missing")
 	}
 	if c.NArg() != 1 {
-		return usagef(c, "one request ID is expected, but there are %d", c.NArg())
+		return usagef(c, "expected one request ID, got %d", c.NArg())
 	}
 	id := c.Args().First()
 	if err := acceptable(c, lease.CheckRequestID(id)); err != nil {
@@ -51,7 +52,7 @@ func (p *program) requests(c *urfave.Context, a *access) error {
 
 func (p *program) printRequests(known []wire.Request) error {
 	if len(known) == 0 {
-		_, err := fmt.Fprintf(p.stdout, "nothing is known of this request: it holds nothing, waits for nothing, and made none of the last %d grants that ended\n", lease.EndedKept)
+		_, err := fmt.Fprintf(p.stdout, "unknown request: it holds no lease, is in no queue, and created none of the last %d grants that ended\n", lease.EndedKept)
 		return err
 	}
 	t := newTable(p.stdout)

@@ -30,7 +30,7 @@ func TestRun_Requests(t *testing.T) {
 	run(t, server, "requests", "r 1").expect(t, exitDone, table, "")
 	run(t, server, "requests", "--json", "r 1").expect(t, exitDone, `{"name":"jobs/b","holder":"h","state":"queued","token":0,"index":9}`+"\n", "")
 	known = []wire.Request{}
-	run(t, server, "requests", "r 1").expect(t, exitDone, "nothing is known of this request", "")
+	run(t, server, "requests", "r 1").expect(t, exitDone, "unknown request: it holds no lease", "")
 	if r := run(t, server, "requests", "r 1", "--json"); r.stdout != "" || r.code != exitDone {
 		t.Errorf("JSON of an empty list is %q, code %d; want nothing", r.stdout, r.code)
 	}

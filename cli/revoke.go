@@ -22,12 +22,15 @@ func (p *program) revokeCommand() *urfave.Command {
 		Name:      "revoke",
 		Usage:     "take a lease away from its holder",
 		UsageText: "leasehold revoke --token TOKEN --reason TEXT NAME",
-		Description: "For operators. The holder learns it, with the reason, when it next renews or releases; until then it believes\n" +
-			"that it holds the lease, so what it writes must be fenced. Revoking again what was revoked is a success.\n" +
-			"Exits 123 if the token is not live and was not revoked.",
+		Description: `This command is for operators. The holder finds out, and sees the reason, when it next
+renews or releases the lease. Until then it believes that it holds the lease, so its writes
+must be protected by the fencing token.
+
+Revoking the same grant again succeeds. Exits with 123 if the token belongs to neither the
+current grant nor a revoked grant.`,
 		Flags: append([]urfave.Flag{
-			&urfave.GenericFlag{Name: "token", Value: &f.token, Usage: "the fencing `TOKEN` of the grant, as get shows it"},
-			&urfave.StringFlag{Name: "reason", Destination: &f.reason, Usage: "`TEXT` that says why, for the holder and for the record"},
+			&urfave.GenericFlag{Name: "token", Value: &f.token, Usage: "the fencing `TOKEN` of the grant, as shown by \"leasehold get\""},
+			&urfave.StringFlag{Name: "reason", Destination: &f.reason, Usage: "the reason, as `TEXT` that is shown to the holder and stored in the log"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.revoke(c, f) },
 	}

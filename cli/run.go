@@ -63,10 +63,20 @@ func (p *program) run(ctx context.Context, args []string) error {
 func (p *program) app() *urfave.App {
 	app := &urfave.App{
 		Name:  "leasehold",
-		Usage: "leases with fencing tokens, agreed on by Raft",
-		Description: "Exit codes: 0 done · 1 error, an unknown outcome among them · 2 usage · 75 not acquired, the lease is held ·\n" +
-			"123 the lease is lost · 125 no server could be reached, or none could serve · 128+n ended by signal n ·\n" +
-			"exec and elect: that of the command, 126 or 127 if it cannot be run, 125 for every failure of leasehold",
+		Usage: "a Raft-based lease server with fencing tokens",
+		Description: `A lease is a named lock that expires unless its holder renews it within the time to live
+(TTL). Each grant of a lease has a fencing token, a number that is higher than all earlier
+tokens. Run "leasehold COMMAND --help" for the details of a command.
+
+Exit codes:
+  0      success
+  1      error, including a request that may or may not have been applied
+  2      invalid command line
+  75     the lease was not acquired, because it is held
+  123    the lease was lost
+  125    no server was reachable, or none could serve the request
+  128+n  ended by signal n
+The commands exec, elect, serve and torture list their own exit codes in their help.`,
 		Version: version(),
 		Commands: []*urfave.Command{
 			p.serveCommand(p.serve),
@@ -135,7 +145,7 @@ func configure(c *urfave.Command, above ...string) {
 // noCommand is reached when the first argument is not a command.
 func (p *program) noCommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
-		return &usageError{message: fmt.Sprintf("there is no command %q", name)}
+		return &usageError{message: fmt.Sprintf("unknown command %q", name)}
 	}
 	return &usageError{message: "a command is missing"}
 }
@@ -144,7 +154,7 @@ func (p *program) noCommand(c *urfave.Context) error {
 // of them.
 func (p *program) noSubcommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
-		return usagef(c, "there is no command %q", name)
+		return usagef(c, "unknown command %q", name)
 	}
 	return usagef(c, "a command is missing")
 }

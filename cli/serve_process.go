@@ -56,7 +56,7 @@ func newNodeLog(to io.Writer) *nodeLog {
 
 // Write never waits.
 func (l *nodeLog) Write(line []byte) (int, error) {
-	if l.missing > 0 && l.offer(fmt.Appendf(nil, "%d lines are missing here: nobody read this log\n", l.missing)) {
+	if l.missing > 0 && l.offer(fmt.Appendf(nil, "%d log lines were dropped here, because the log was not read fast enough\n", l.missing)) {
 		l.missing = 0
 	}
 	if !l.offer(bytes.Clone(line)) {
@@ -197,13 +197,13 @@ func notifySystemd(ctx context.Context, socket string, node *cluster.Node, logge
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
-		logger.Warn("systemd does not learn that this node has started", "error", err)
+		logger.Warn("cannot notify systemd that this node has started", "error", err)
 		return
 	}
 	defer conn.Close()
 	tell := func(state string) {
 		if _, err := conn.Write([]byte(state)); err != nil {
-			logger.Warn("systemd does not hear from this node", "state", state, "error", err)
+			logger.Warn("cannot send the status to systemd", "state", state, "error", err)
 		}
 	}
 	tell("READY=1\nSTATUS=" + oneLineStatus(node))

@@ -179,7 +179,7 @@ func TestNodeLog_SlowReader(t *testing.T) {
 	}
 	fmt.Fprintln(log, "last")
 	log.close()
-	if text := read.String(); !strings.HasSuffix(text, "7 lines are missing here: nobody read this log\nlast\n") {
+	if text := read.String(); !strings.HasSuffix(text, "7 log lines were dropped here, because the log was not read fast enough\nlast\n") {
 		t.Errorf("it ends with %q", text[max(0, len(text)-200):])
 	}
 }

@@ -83,7 +83,7 @@ func TestServe_UsageErrors(t *testing.T) {
 		{"--address h:1 --data d", "--id is missing"},
 		{"--id n1 --data d", "--address is missing"},
 		{"--id n1 --address h:1", "--data is missing"},
-		{own + "extra", "no arguments are expected"},
+		{own + "extra", "unexpected arguments"},
 		{"--id n=1 --address h:1 --data d", `"n=1" is no node id`},
 		{"--id n1 --address h --data d", `the address of node n1 is "h", it must be HOST:PORT`},
 		{"--id n1 --address :1 --data d", `the address of node n1 is ":1", which stands for every address`},
@@ -101,11 +101,11 @@ func TestServe_UsageErrors(t *testing.T) {
 		{own + "--cluster n2=h:2,n3=h:3", "the cluster list does not contain this node (n1): n2=h:2,n3=h:3"},
 		{own + "--cluster n1=h:1,n2=h:2", "the cluster list gives n1 the address h:1, but it was started with 10.0.0.1:8001"},
 		{own + "--min-ttl 2s --max-ttl 1s", "the greatest TTL (1s) is less than the least TTL (2s)"},
-		{own + "--min-ttl 1500us", "whole milliseconds"},
+		{own + "--min-ttl 1500us", "whole number of milliseconds"},
 		{own + "--max-leases 0", "it must be at least 1"},
 		{own + "--snapshot-threshold 0", "the snapshot threshold is 0"},
 		{own + "--heartbeat-timeout 2s --election-timeout 1s", "the election timeout (1s) is less than the heartbeat timeout (2s)"},
-		{own + "--tls-cert c --tls-key k", "--tls-cert, --tls-key and --tls-ca go together"},
+		{own + "--tls-cert c --tls-key k", "--tls-cert, --tls-key and --tls-ca must be used together"},
 		{own + "--log-level loud", `--log-level "loud"`},
 	} {
 		_, err := parseServe(t, tt.line)

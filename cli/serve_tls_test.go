@@ -50,7 +50,7 @@ func TestTLS(t *testing.T) {
 		stdout, stderr string
 	}{
 		{"acquire --holder w1 jobs/a" + ca, exitDone, "token       4\n", ""},
-		{"list", exitError, "", "tls_required: scheme must be https, because this node requires TLS\ncommands speak TLS with --ca or LEASEHOLD_CA\n"},
+		{"list", exitError, "", "tls_required: scheme must be https, because this node requires TLS\nto use TLS, pass the CA certificate with --ca or LEASEHOLD_CA\n"},
 		{"status", exitError, "refuses", "tls_required: "},
 		{"status" + ca, exitDone, "leader", ""},
 		{"list --ca none", exitUsage, "", "--ca: open none"},

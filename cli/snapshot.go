@@ -21,7 +21,7 @@ import (
 func (p *program) snapshotCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:        "snapshot",
-		Usage:       "back up a cluster, and make a new one of a backup",
+		Usage:       "back up a cluster, or restore a backup",
 		UsageText:   "leasehold snapshot save|inspect|restore …",
 		Subcommands: []*urfave.Command{p.snapshotSaveCommand(), p.snapshotInspectCommand(), p.snapshotRestoreCommand()},
 		Action:      p.noSubcommand,
@@ -85,7 +85,7 @@ const standardStream = "-"
 // oneFile returns the only argument of a command, which names a backup.
 func oneFile(c *urfave.Context) (string, error) {
 	if c.NArg() != 1 || c.Args().First() == "" {
-		return "", usagef(c, "one FILE is expected, but there are %d", c.NArg())
+		return "", usagef(c, "expected one FILE, got %d", c.NArg())
 	}
 	return c.Args().First(), nil
 }
@@ -100,14 +100,17 @@ func (p *program) snapshotSaveCommand() *urfave.Command {
 	f := &snapshotSaveFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:      "save",
-		Usage:     "write a backup into a file",
-		UsageText: "leasehold snapshot save [--stale | --data FOLDER] FILE",
-		Description: "Gets the state from the leader, and gives FILE its name when it can be read back. A file that is there is replaced.\n" +
-			"If a majority is permanently lost, --data reads the state from the data directory of a stopped node.\n" +
-			"If FILE is -, the backup is checked and then written to standard output, and the summary to standard error.",
+		Usage:     "write a backup to a file",
+		UsageText: "leasehold snapshot save [--stale | --data DIR] FILE",
+		Description: `Downloads the state from the leader. FILE is created, or replaced, only after the backup has
+been read back and checked. If a majority of the nodes is permanently lost, use --data to
+read the state from the data directory of a stopped node.
+
+If FILE is "-", the checked backup is written to standard output, and the summary to
+standard error.`,
 		Flags: append([]urfave.Flag{
-			&urfave.BoolFlag{Name: "stale", Destination: &f.stale, Usage: "take what any node has, also without a leader"},
-			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "read the `FOLDER` of a stopped node instead"},
+			&urfave.BoolFlag{Name: "stale", Destination: &f.stale, Usage: "download from any node, even without a leader; the backup may be out of date"},
+			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "read the data directory `DIR` of a stopped node instead of contacting a server"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.snapshotSave(c, f) },
 	}
@@ -121,7 +124,7 @@ func (p *program) snapshotSave(c *urfave.Context, f *snapshotSaveFlags) error {
 	write := func(out io.Writer) error { return p.download(c, f, out) }
 	if c.IsSet("data") {
 		if f.stale || c.IsSet("server") {
-			return usagef(c, "--data reads a folder and asks no server; give it alone")
+			return usagef(c, "--data cannot be combined with --server or --stale, because it contacts no server")
 		}
 		state, err := cluster.BackupOf(f.data)
 		if err != nil {
@@ -181,9 +184,9 @@ func (p *program) snapshotInspectCommand() *urfave.Command {
 	var asJSON bool
 	return &urfave.Command{
 		Name:        "inspect",
-		Usage:       "show what a backup holds, and whether it is whole",
+		Usage:       "check a backup and summarize its contents",
 		UsageText:   "leasehold snapshot inspect FILE",
-		Description: "If FILE is -, the backup is read from standard input.",
+		Description: `If FILE is "-", the backup is read from standard input.`,
 		Flags:       []urfave.Flag{&urfave.BoolFlag{Name: "json", Destination: &asJSON, Usage: "print one JSON object"}},
 		Action: func(c *urfave.Context) error {
 			path, err := oneFile(c)
@@ -222,16 +225,20 @@ func (p *program) snapshotRestoreCommand() *urfave.Command {
 	to := &cluster.Restoration{}
 	return &urfave.Command{
 		Name:      "restore",
-		Usage:     "make the data folder of a cluster of one from a backup",
-		UsageText: "leasehold snapshot restore --id ID --address HOST:PORT --data NEW [--above TOKEN] FILE",
-		Description: "All leases are revoked, registers keep their values, and tokens go on above all that were ever granted. For that the\n" +
-			"clock of this machine has to be right. Stop the nodes of the old cluster first; then start this one, and others\n" +
-			"on empty directories with --join. If FILE is -, the backup is read from standard input.",
+		Usage:     "create the data directory of a one-node cluster from a backup",
+		UsageText: "leasehold snapshot restore --id ID --address HOST:PORT --data DIR [--above TOKEN] FILE",
+		Description: `All leases are revoked, and registers keep their values. New fencing tokens are higher than
+all tokens that the old cluster granted, provided that the clock of this machine is correct.
+
+Stop all nodes of the old cluster first. Then start the restored node, and start the other
+nodes with --join and empty data directories.
+
+If FILE is "-", the backup is read from standard input.`,
 		Flags: []urfave.Flag{
-			&urfave.StringFlag{Name: "id", Destination: &to.Node.ID, Usage: "the `ID` of the node"},
-			&urfave.StringFlag{Name: "address", Destination: &to.Node.Address, Usage: "the `HOST:PORT` where clients and the other nodes reach it"},
-			&urfave.StringFlag{Name: "data", Destination: &to.Path, Usage: "a `FOLDER` that is empty, or does not exist"},
-			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "after a clock was wrong: a `TOKEN` beyond every one that your resources have seen"},
+			&urfave.StringFlag{Name: "id", Destination: &to.Node.ID, Usage: "the `ID` of the restored node"},
+			&urfave.StringFlag{Name: "address", Destination: &to.Node.Address, Usage: "the `HOST:PORT` at which clients and other nodes reach the restored node"},
+			&urfave.StringFlag{Name: "data", Destination: &to.Path, Usage: "the new data directory `DIR`, which must be empty or not exist"},
+			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "start new tokens above `TOKEN`; if a clock was wrong, give a value above every token that your resources have seen"},
 		},
 		Action: func(c *urfave.Context) error { return p.snapshotRestore(c, to) },
 	}
@@ -253,7 +260,7 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s is the data folder of %s now, a cluster of one. Its tokens begin after %d.\n"+
-		"Restore on this node only; the others join it on empty data directories, with --join.\n", to.Path, to.Node.ID, begin)
+	_, err = fmt.Fprintf(p.stdout, "%s is now the data directory of %s, a one-node cluster. Its tokens start after %d.\n"+
+		"Restore on this node only. Start the other nodes with --join and empty data directories.\n", to.Path, to.Node.ID, begin)
 	return err
 }

@@ -33,7 +33,7 @@ func save(t *testing.T, server, file string, flags ...string) (b backup) {
 func restore(t *testing.T, file, data, address string) {
 	t.Helper()
 	run(t, "", "snapshot", "restore", "--id", "n1", "--address", address, "--data", data, file).
-		expect(t, exitDone, data+" is the data folder of n1 now", "")
+		expect(t, exitDone, data+" is now the data directory of n1", "")
 }
 
 // A backup is restored, and the cluster is lost and restored from the same backup again. Each
@@ -199,8 +199,8 @@ func TestSnapshot_Save_KeepsTheOldOne(t *testing.T) {
 	}
 	run(t, dead(t), "snapshot", "save", "--timeout", "1s", file).expect(t, exitUnavailable, "", "connection refused")
 	run(t, "", "snapshot", "save", "--data", u.path, dir).expect(t, exitError, "", dir+" exists, and is not a file")
-	run(t, "", "snapshot", "save", "--data", u.path, "--stale", file).expect(t, exitUsage, "", "give it alone")
-	run(t, "", "snapshot", "save").expect(t, exitUsage, "", "one FILE is expected")
+	run(t, "", "snapshot", "save", "--data", u.path, "--stale", file).expect(t, exitUsage, "", "--data cannot be combined with --server or --stale")
+	run(t, "", "snapshot", "save").expect(t, exitUsage, "", "expected one FILE")
 	before.unchanged(t, dir)
 }
 

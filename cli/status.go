@@ -15,11 +15,14 @@ func (p *program) statusCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:      "status",
-		Usage:     "show every node as it sees itself",
+		Usage:     "show the status that each node reports",
 		UsageText: "leasehold status [--server HOST:PORT,…]",
-		Description: "Asks the given nodes and the members they know of. A node that does not answer has a row too.\n" +
-			"Nodes that have applied the same index have the same hash. Exits 0 if any node responds, but 1 if\n" +
-			"the nodes belong to different lives of one cluster, as after a restore on more than one node.",
+		Description: `Queries the given nodes and all members that they know. A node that does not respond also
+gets a row. Nodes that have applied the same log index have the same state hash.
+
+Exits with 0 if any node responds. Exits with 1 if the nodes belong to different lives of
+one cluster. Each restore from a backup starts a new life, so this happens if, for example,
+a backup was restored on more than one node.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.status(c, a) },
 	}
@@ -108,11 +111,11 @@ func (p *program) printNodes(nodes []node) error {
 // labNotes says of a lab what is made to go wrong in it.
 func labNotes(s wire.Status) (notes []string) {
 	if s.Lab && len(s.Faults) == 0 {
-		return []string{s.ID + " is a lab (--lab), without faults at the moment"}
+		return []string{s.ID + " is in lab mode (--lab) and has no active faults"}
 	}
 	for _, f := range s.Faults {
 		left := span(time.Duration(f.RemainingMillis) * time.Millisecond)
-		notes = append(notes, fmt.Sprintf("%s is a lab (--lab) with the fault %s: %s, %s left", s.ID, f.ID, f.Fault, left))
+		notes = append(notes, fmt.Sprintf("%s is in lab mode (--lab) and has the fault %s: %s, %s left", s.ID, f.ID, f.Fault, left))
 	}
 	return notes
 }
@@ -126,7 +129,7 @@ func otherClusters(nodes []node) (remarks []string) {
 		case first == nil:
 			first = &nodes[i].status
 		case n.status.ClusterID != first.ClusterID:
-			remarks = append(remarks, fmt.Sprintf("%s at %s is of another cluster than %s: a lease of the one is not a lease of the other; name the nodes of one cluster only",
+			remarks = append(remarks, fmt.Sprintf("%s at %s belongs to a different cluster than %s, and clusters do not share leases; list only the nodes of one cluster",
 				n.ID, n.Address, first.ID))
 		}
 	}
@@ -148,7 +151,7 @@ func replacedLeaders(nodes []node) (remarks []string) {
 			return n.status.ClusterID == old.status.ClusterID && (n.status.LifeID == old.status.LifeID || n.status.LifeID == "" || old.status.LifeID == "")
 		})]
 		if old.status.Term < latest.status.Term {
-			remarks = append(remarks, fmt.Sprintf("%s was replaced by %s, which leads in term %d, and has not heard of it yet; it can grant nothing",
+			remarks = append(remarks, fmt.Sprintf("%s was replaced by %s, the leader of term %d, but has not noticed yet; it cannot grant leases",
 				old.ID, latest.ID, latest.status.Term))
 		}
 	}

@@ -73,8 +73,8 @@ func TestRun_Status_TwoLeaders_HaveARemark(t *testing.T) {
 		return address
 	}
 	n1, n2, m1 := node("n1", "c1", 3), node("n2", "c1", 4), node("m1", "c2", 2)
-	run(t, n1+","+n2, "status").expect(t, exitDone, "n1 was replaced by n2, which leads in term 4, and has not heard of it yet", "")
-	if r := run(t, n2+","+m1, "status"); strings.Contains(r.stdout, "replaced") || !strings.Contains(r.stdout, "n2 at "+n2+" is of another cluster than m1") {
+	run(t, n1+","+n2, "status").expect(t, exitDone, "n1 was replaced by n2, the leader of term 4, but has not noticed yet", "")
+	if r := run(t, n2+","+m1, "status"); strings.Contains(r.stdout, "replaced") || !strings.Contains(r.stdout, "n2 at "+n2+" belongs to a different cluster than m1") {
 		t.Errorf("with two clusters:\n%s", r.stdout)
 	}
 	if r := run(t, n2, "status"); strings.Contains(r.stdout, "replaced") || strings.Contains(r.stdout, "cluster") {
@@ -114,9 +114,9 @@ func TestRun_Status_SilentNode(t *testing.T) {
 		answer(w, 200, wire.Status{ID: "n1", Address: address, Role: "follower"})
 	}), "http://")
 	r := run(t, silent+","+address, "status", "--timeout", "2s")
-	r.expect(t, exitDone, "n1  "+address+"  follower", "not every node has answered yet; waiting up to 2s")
-	r.expect(t, exitDone, silent+": no answer in 2s\n", "")
-	run(t, silent, "status", "--timeout", "50ms").expect(t, exitUnavailable, silent+": no answer in 50ms\n", "unreachable: no node answers")
+	r.expect(t, exitDone, "n1  "+address+"  follower", "some nodes have not responded yet; waiting up to 2s")
+	r.expect(t, exitDone, silent+": no response within 2s\n", "")
+	run(t, silent, "status", "--timeout", "50ms").expect(t, exitUnavailable, silent+": no response within 50ms\n", "unreachable: no node responded")
 }
 
 // A node that calls itself by another address than the one it was asked at, as

@@ -25,20 +25,24 @@ func (p *program) stopwatchCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "stopwatch",
 		Category:  labs,
-		Usage:     "measure how long nobody is served when the leader dies",
+		Usage:     "measure how long the cluster is unavailable when the leader fails",
 		UsageText: "leasehold stopwatch [--outages N] [--for 1m] [--heartbeat-timeout 500ms] [--json]",
-		Description: "Sends the leader a request that needs a majority every 2 ms, and all other nodes too as soon as it stops serving.\n" +
-			"Reports each gap between two successful responses. Killing the leader is up to you. A gap is\n" +
-			"  an outage  if there is a new term after it: nobody led, and another node was elected. It is marked as a\n" +
-			"             fast failover if the leader crashed and was replaced within the heartbeat timeout\n" +
-			"  a stall    if the term is the same: the leader, its disk or this program was slow or paused\n" +
-			"  a handover if there is a new term, but no crash and no time for a timer to expire: the leader transferred leadership\n" +
-			"Within a term, gaps shorter than half the heartbeat timeout are not reported. The command ends after N outages, after\n" +
-			"the time of --for, or when you stop it. It then compares the outages with a model of Raft's timers.",
+		Description: `Every 2 ms, sends the leader a request that needs a quorum. When the leader stops serving,
+the requests go to all nodes. You stop or kill the leader yourself. The command reports each
+gap between two successful responses as one of:
+  outage    the term changed: there was no leader until a new one was elected. An outage is
+            a fast failover if the leader crashed and was replaced within the heartbeat timeout
+  stall     the term did not change: the leader, its disk or this program was slow or paused
+  handover  the term changed without a crash, and before any timeout could expire:
+            the leader transferred leadership
+
+Within one term, gaps shorter than half the heartbeat timeout are not reported. The command
+ends when --outages or --for is reached, or when you stop it. It then compares the outages
+with a model of Raft's timers.`,
 		Flags: append([]urfave.Flag{
-			&urfave.IntFlag{Name: "outages", Destination: &f.outages, DefaultText: "no end", Usage: "end after `N` outages"},
-			&urfave.GenericFlag{Name: "for", Value: &f.limit, Usage: "end after `DURATION`"},
-			&urfave.GenericFlag{Name: "heartbeat-timeout", Value: &f.heartbeatTimeout, Usage: "the `DURATION` that the nodes were started with"},
+			&urfave.IntFlag{Name: "outages", Destination: &f.outages, DefaultText: "no limit", Usage: "stop after `N` outages"},
+			&urfave.GenericFlag{Name: "for", Value: &f.limit, Usage: "stop after `DURATION`"},
+			&urfave.GenericFlag{Name: "heartbeat-timeout", Value: &f.heartbeatTimeout, Usage: "the heartbeat timeout that the nodes were started with, as a `DURATION`"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.stopwatch(c, f) },
 	}
@@ -49,7 +53,7 @@ func (p *program) stopwatch(c *urfave.Context, f *stopwatchFlags) error {
 		return err
 	}
 	if f.outages < 0 || c.IsSet("outages") && f.outages == 0 {
-		return usagef(c, "--outages %d is not 1 or more", f.outages)
+		return usagef(c, "invalid --outages %d: must be at least 1", f.outages)
 	}
 	cfg, err := p.config(c, f.access)
 	if err != nil {
@@ -87,7 +91,7 @@ func (p *program) printGap(g stopwatch.Gap) error {
 	var err error
 	switch g.Event {
 	case stopwatch.Ready:
-		_, err = fmt.Fprintf(p.stdout, "%s leads in term %d. Now stop it, and see.\n", g.Leader, g.Term)
+		_, err = fmt.Fprintf(p.stdout, "%s leads in term %d. Stop or kill it now to measure the gap.\n", g.Leader, g.Term)
 	case stopwatch.Stall:
 		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  %s still leads in term %d\n", g.Event, g.GapMillis, g.Leader, g.Term)
 	default:
@@ -108,7 +112,7 @@ func (p *program) printSummary(s stopwatch.Summary) error {
 		t.row("stalls", number(s.Stalls))
 	}
 	if s.Unended > 0 {
-		t.row("unended", fmt.Sprintf("nobody has been served for %.0f ms", s.Unended))
+		t.row("unended", fmt.Sprintf("no request has been served for %.0f ms", s.Unended))
 	}
 	if s.Outages > 0 {
 		t.row("median", fmt.Sprintf("%.0f ms", s.Median))

@@ -45,7 +45,7 @@ func (p *program) askNodes(ctx context.Context, a *access, cl *client.API) []nod
 	case nodes := <-answers:
 		return nodes
 	case <-time.After(noticeAfter):
-		fmt.Fprintf(p.stderr, "not every node has answered yet; waiting up to %v\n", limit)
+		fmt.Fprintf(p.stderr, "some nodes have not responded yet; waiting up to %v\n", limit)
 		return <-answers
 	}
 }
@@ -57,7 +57,7 @@ type timeoutError struct {
 }
 
 func (e *timeoutError) Error() string {
-	return fmt.Sprintf("%s: no answer in %v", withoutScheme(e.server), e.limit)
+	return fmt.Sprintf("%s: no response within %v", withoutScheme(e.server), e.limit)
 }
 
 func (e *timeoutError) Unwrap() error { return context.DeadlineExceeded }
@@ -65,7 +65,7 @@ func (e *timeoutError) Unwrap() error { return context.DeadlineExceeded }
 // unreachableCluster: no node answered. The table has said so for each.
 type unreachableCluster struct{ cause error }
 
-func (e *unreachableCluster) Error() string   { return "unreachable: no node answers" }
+func (e *unreachableCluster) Error() string   { return "unreachable: no node responded" }
 func (e *unreachableCluster) Unwrap() []error { return []error{client.ErrUnavailable, e.cause} }
 
 // node is a node of a survey.
@@ -183,7 +183,7 @@ func guardRemarks(nodes []node) (remarks []string) {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
 	name := func(n node) string {
 		if n.status.Keys == "" {
-			return "no file of keys"
+			return "no keys file"
 		}
 		return "the keys " + n.status.Keys
 	}
@@ -192,7 +192,7 @@ func guardRemarks(nodes []node) (remarks []string) {
 			remarks = append(remarks, n.ID+": "+n.status.Warning)
 		}
 		if n.status.Keys != nodes[0].status.Keys {
-			remarks = append(remarks, fmt.Sprintf("%s has %s, %s has %s: give every node the same file (--keys), or clients may be locked out when another node leads, and without TLS Raft connections need no credential",
+			remarks = append(remarks, fmt.Sprintf("%s has %s, but %s has %s: give every node the same --keys file. Otherwise clients may be locked out after a leader change, and without TLS, Raft connections are not authenticated",
 				nodes[0].ID, name(nodes[0]), n.ID, name(n)))
 		}
 	}

@@ -29,17 +29,20 @@ func (p *program) timelineCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "timeline",
 		Category:  labs,
-		Usage:     "draw who held a lease, and who believed so",
+		Usage:     "draw who held a lease, and who believed that they held it",
 		UsageText: "leasehold timeline [--svg FILE] [--mermaid FILE] [--name LEASE] [--since INDEX] HOLD.jsonl…",
-		Description: "Puts together what several leasehold hold --json have printed and what the log says. Without a FILE to draw to, the\n" +
-			"story is told in lines. The last line is always for how many milliseconds more than one believed that it held the\n" +
-			"lease. With --json one object, with that and all else; its \"lost_updates\" says by how much a counter is short in\n" +
-			"the end. All holders must have run on one machine, and that of the log.",
+		Description: `Combines the output of several "leasehold hold --json" commands with the events in the
+cluster's log. All holders and the cluster must have run on the same machine.
+
+Without --svg or --mermaid, the timeline is printed as text. The last line,
+belief_overlap_ms, is the time during which more than one holder believed that it held the
+lease. With --json, the output is one object with all the data; its "lost_updates" is the
+number of increments that are missing from the final counter.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "svg", Destination: &f.svg, Usage: "write a picture for a browser to `FILE`"},
-			&urfave.StringFlag{Name: "mermaid", Destination: &f.mermaid, Usage: "write a sequence diagram for Markdown to `FILE`"},
-			&urfave.StringFlag{Name: "name", Destination: &f.name, Usage: "of which `LEASE`, if there are lines about several"},
-			&urfave.GenericFlag{Name: "since", Value: &f.since, DefaultText: "the first grant", Usage: "read the log from after `INDEX` on"},
+			&urfave.StringFlag{Name: "svg", Destination: &f.svg, Usage: "write an SVG image to `FILE`"},
+			&urfave.StringFlag{Name: "mermaid", Destination: &f.mermaid, Usage: "write a Mermaid sequence diagram, for use in Markdown, to `FILE`"},
+			&urfave.StringFlag{Name: "name", Destination: &f.name, Usage: "draw this `LEASE`, if the files mention several leases"},
+			&urfave.GenericFlag{Name: "since", Value: &f.since, DefaultText: "the first grant", Usage: "read the events after log index `INDEX`"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.timeline(c, f) },
 	}
@@ -47,7 +50,7 @@ func (p *program) timelineCommand() *urfave.Command {
 
 func (p *program) timeline(c *urfave.Context, f *timelineFlags) error {
 	if !c.Args().Present() {
-		return usagef(c, "a file with the lines of leasehold hold --json is missing")
+		return usagef(c, "expected at least one file with the output of \"leasehold hold --json\"")
 	}
 	if c.IsSet("name") {
 		if err := lease.CheckName(f.name); err != nil {
@@ -115,13 +118,13 @@ func readLines(ctx context.Context, file string) (lines []timeline.Line, err err
 		var l timeline.Line
 		err := json.Unmarshal(one, &l)
 		if err == nil && (l.Event == "" || l.Holder == "" || l.Token == 0) {
-			err = errors.New("it has no event, holder or token")
+			err = errors.New("the event, holder or token is missing")
 		}
 		if err != nil && i == len(all)-1 && len(lines) > 0 {
 			break
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s, line %d is none of leasehold hold --json: %w", file, i+1, err)
+			return nil, fmt.Errorf("%s, line %d is not output of \"leasehold hold --json\": %w", file, i+1, err)
 		}
 		lines = append(lines, l)
 	}
@@ -132,7 +135,7 @@ func readLines(ctx context.Context, file string) (lines []timeline.Line, err err
 // up to now.
 func (p *program) eventsFor(c *urfave.Context, f *timelineFlags, lines []timeline.Line) ([]wire.Event, error) {
 	if len(lines) == 0 {
-		return nil, errors.New("there is no line of leasehold hold --json in these files")
+		return nil, errors.New("the files contain no output of \"leasehold hold --json\"")
 	}
 	since := lines[0].Token
 	for _, l := range lines {

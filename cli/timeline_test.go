@@ -56,12 +56,12 @@ func TestTimeline_Refuses(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"", "", exitUsage, "a file with the lines of leasehold hold --json is missing"},
-		{"", file, exitError, "there is no line"},
-		{"hello\nyou\n", file, exitError, "line 1 is none of leasehold hold --json"},
-		{"{}\n{}\n", file, exitError, "it has no event, holder or token"},
+		{"", "", exitUsage, `expected at least one file with the output of "leasehold hold --json"`},
+		{"", file, exitError, "the files contain no output"},
+		{"hello\nyou\n", file, exitError, `line 1 is not output of "leasehold hold --json"`},
+		{"{}\n{}\n", file, exitError, "the event, holder or token is missing"},
 		{"\xff\xfe{\x00", file, exitError, file + " is encoded in UTF-16"},
-		{"\ufeff{}\n{}\n", file, exitError, "it has no event, holder or token"},
+		{"\ufeff{}\n{}\n", file, exitError, "the event, holder or token is missing"},
 		{"", file + ".not", exitError, "no such file"},
 		{"", "--name a//b " + file, exitUsage, "--name: "},
 		{`{"event":"held","name":"x","holder":"a","token":4,"at":"2026-12-17T06:02:08.356Z","clock_ms":1}`, file, exitUnavailable, ""},

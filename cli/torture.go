@@ -37,23 +37,31 @@ func (p *program) tortureCommand() *urfave.Command {
 	f, d := new(tortureFlags), torture.DefaultConfig()
 	return &urfave.Command{
 		Name:      "torture",
-		Usage:     "put a cluster of real processes to the test, and judge it",
-		UsageText: "leasehold torture [--nodes 3|5] [--duration 40s] [--faults SET] [--seed N] [--out FOLDER]\nleasehold torture --schedule FILE\nleasehold torture check FOLDER…",
-		Description: "Starts nodes on this machine, lets clients work on them while they are killed, paused, cut off and more, and holds\n" +
-			"what the clients saw against what leasehold promises. The last 15 s are without faults. What is known of the run is\n" +
-			"left in a folder, with a report for people. docs/VERIFICATION.md says how to read it. Peers such as etcd and Redis\n" +
-			"are judged by examples/torture-against.\n\n" +
-			"Fault sets:\n" + setList() +
-			"\nExit codes: 0 all that was checked holds · 1 a promise was broken · 2 inconclusive · 3 the tool itself failed",
+		Usage:     "test a cluster of real processes under faults",
+		UsageText: "leasehold torture [--nodes 3|5] [--duration 40s] [--faults SET] [--seed N] [--out DIR]\nleasehold torture --schedule FILE\nleasehold torture check DIR…",
+		Description: `Starts nodes on this machine and runs clients against them while the nodes are killed,
+paused, partitioned and so on. The last 15 s are free of faults. The command then checks the
+history that the clients observed against leasehold's guarantees.
+
+The history and a report are saved in a directory; docs/VERIFICATION.md explains how to read
+them. To test other systems, such as etcd and Redis, use examples/torture-against.
+
+Fault sets:
+` + setList() + `
+Exit codes:
+  0  all checked guarantees hold
+  1  a guarantee was violated
+  2  the result is inconclusive
+  3  the command itself failed`,
 		Flags: []urfave.Flag{
-			&urfave.Uint64Flag{Name: "seed", Destination: &f.seed, DefaultText: "drawn", Usage: "`SEED` of all chance in the faults and in the work of the clients"},
-			&urfave.IntFlag{Name: "nodes", Value: d.Nodes, Destination: &f.nodes, Usage: "3 or 5"},
-			&urfave.DurationFlag{Name: "duration", Value: d.Duration, Destination: &f.duration, Usage: "how long the clients work, as `DURATION`"},
-			&urfave.StringFlag{Name: "faults", Value: d.Faults, Destination: &f.faults, Usage: "a fault `SET`"},
-			&urfave.StringFlag{Name: "schedule", Destination: &f.schedule, Usage: "play the faults of this `FILE` instead, such as the schedule.jsonl of another run"},
-			&urfave.StringFlag{Name: "out", Destination: &f.out, DefaultText: "a new one in the system's temporary folder", Usage: "an empty or new `FOLDER` for what is known of the run"},
-			&urfave.IntFlag{Name: "port", Destination: &f.port, DefaultText: "free ones", Usage: "`PORT` of the first node, the others have those that follow"},
-			&urfave.BoolFlag{Name: "black-box", Destination: &f.blackBox, Usage: "check the answers without the log as well; else one seed in ten does"},
+			&urfave.Uint64Flag{Name: "seed", Destination: &f.seed, DefaultText: "random", Usage: "the random `SEED` for the faults and the clients' operations"},
+			&urfave.IntFlag{Name: "nodes", Value: d.Nodes, Destination: &f.nodes, Usage: "start `N` nodes, 3 or 5"},
+			&urfave.DurationFlag{Name: "duration", Value: d.Duration, Destination: &f.duration, Usage: "run the clients for `DURATION`"},
+			&urfave.StringFlag{Name: "faults", Value: d.Faults, Destination: &f.faults, Usage: "the `SET` of faults to inject, from the list above"},
+			&urfave.StringFlag{Name: "schedule", Destination: &f.schedule, Usage: "inject the faults listed in `FILE` instead of a set, such as the schedule.jsonl of another run"},
+			&urfave.StringFlag{Name: "out", Destination: &f.out, DefaultText: "a new temporary directory", Usage: "save the history and the report in `DIR`, which must be empty or not exist"},
+			&urfave.IntFlag{Name: "port", Destination: &f.port, DefaultText: "any free ports", Usage: "the `PORT` of the first node; the other nodes use the following ports"},
+			&urfave.BoolFlag{Name: "black-box", Destination: &f.blackBox, Usage: "also check the responses without using the Raft log; one seed in ten does this anyway"},
 		},
 		Action:      func(c *urfave.Context) error { return p.torture(c, f) },
 		Subcommands: []*urfave.Command{p.tortureCheckCommand()},
@@ -73,7 +81,7 @@ func (p *program) torture(c *urfave.Context, f *tortureFlags) error {
 	// A panic would end the process with 2, which is a verdict. This way it aborts.
 	debug.SetTraceback("crash")
 	if c.NArg() > 0 {
-		return usagef(c, "there is no command %q", c.Args().First())
+		return usagef(c, "unknown command %q", c.Args().First())
 	}
 	cfg, err := p.tortureConfig(c, f)
 	if err != nil {
@@ -107,7 +115,7 @@ func (p *program) tortureConfig(c *urfave.Context, f *tortureFlags) (torture.Con
 			return cfg, err
 		}
 		if c.IsSet("faults") {
-			return cfg, usagef(c, "--faults and --schedule exclude each other")
+			return cfg, usagef(c, "--faults and --schedule cannot be used together")
 		}
 		cfg.Schedule = schedule
 		command += " --schedule " + f.schedule
@@ -165,11 +173,11 @@ func (p *program) tortureCheckCommand() *urfave.Command {
 	var out string
 	return &urfave.Command{
 		Name:      "check",
-		Usage:     "judge again what is known of a run, without running anything",
-		UsageText: "leasehold torture check [--black-box] FOLDER|HISTORY…",
+		Usage:     "check the saved history of an earlier run again",
+		UsageText: "leasehold torture check [--black-box] DIR|HISTORY…",
 		Flags: []urfave.Flag{
-			&urfave.BoolFlag{Name: "black-box", Destination: &blackBox, Usage: "check the answers without the log as well"},
-			&urfave.StringFlag{Name: "report", Destination: &out, Usage: "write the report of the one run to this `FILE`"},
+			&urfave.BoolFlag{Name: "black-box", Destination: &blackBox, Usage: "also check the responses without using the Raft log"},
+			&urfave.StringFlag{Name: "report", Destination: &out, Usage: "write the report to `FILE`; only one run may be given"},
 		},
 		Action: func(c *urfave.Context) error { return p.tortureCheck(c, out, blackBox) },
 	}
@@ -179,7 +187,7 @@ func (p *program) tortureCheckCommand() *urfave.Command {
 func (p *program) tortureCheck(c *urfave.Context, report string, blackBox bool) error {
 	debug.SetTraceback("crash")
 	if c.NArg() == 0 || report != "" && c.NArg() > 1 {
-		return usagef(c, "the folder of a run is expected, or several; with --report one")
+		return usagef(c, "expected the directories of one or more runs, or exactly one with --report")
 	}
 	worst := check.Holds
 	for _, path := range c.Args().Slice() {

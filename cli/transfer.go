@@ -9,18 +9,19 @@ import (
 func (p *program) transferCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
-		Name:        "transfer",
-		Usage:       "have another node lead",
-		UsageText:   "leasehold transfer [ID]",
-		Description: "Without an ID, the first voter that confirms the log takes over. Holders keep their leases.",
-		Flags:       a.flags(),
-		Action:      func(c *urfave.Context) error { return p.transfer(c, a) },
+		Name:      "transfer",
+		Usage:     "transfer leadership to another node",
+		UsageText: "leasehold transfer [ID]",
+		Description: `Without an ID, the first voter that confirms the latest log entries becomes the leader.
+Holders keep their leases.`,
+		Flags:  a.flags(),
+		Action: func(c *urfave.Context) error { return p.transfer(c, a) },
 	}
 }
 
 func (p *program) transfer(c *urfave.Context, a *access) error {
 	if c.NArg() > 1 || c.NArg() == 1 && c.Args().First() == "" { // an empty variable of a script
-		return usagef(c, "give the id of one node, or none")
+		return usagef(c, "expected one node ID, or no argument")
 	}
 	cl, err := p.client(c, a)
 	if err != nil {

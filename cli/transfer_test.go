@@ -6,5 +6,5 @@ import (
 
 // An empty variable of a script is no wish to have any node lead.
 func TestTransfer_EmptyID(t *testing.T) {
-	run(t, dead(t), "transfer", "").expect(t, exitUsage, "", "leasehold transfer: give the id of one node, or none\n")
+	run(t, dead(t), "transfer", "").expect(t, exitUsage, "", "leasehold transfer: expected one node ID, or no argument\n")
 }

@@ -36,9 +36,9 @@ func (p *program) versionCommand() *urfave.Command {
 	a := newAccess()
 	return &urfave.Command{
 		Name:        "version",
-		Usage:       "show the version of this program, and of servers",
+		Usage:       "show the version of this program and of servers",
 		UsageText:   "leasehold version [--server HOST:PORT,…]",
-		Description: "Servers are asked only if --server names them.",
+		Description: `Servers are queried only if --server is given.`,
 		Flags:       a.flags(),
 		Action:      func(c *urfave.Context) error { return p.version(c, a) },
 	}

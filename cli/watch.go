@@ -27,14 +27,17 @@ func (p *program) watchCommand() *urfave.Command {
 	f := &watchFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:      "watch",
-		Usage:     "show what happens, as it happens",
+		Usage:     "print events as they happen",
 		UsageText: "leasehold watch [--prefix PREFIX] [--since INDEX]",
-		Description: "One line an event, until you stop it, in the order of the log: time, index, kind, name, holder, token, and why.\n" +
-			"When its server dies it goes on at another one, without a gap. With --json: one event a line; what one entry of\n" +
-			"the log did has the same index, and \"more\" but for the last of it.",
+		Description: `Prints one line per event, in log order, until you stop it. The columns are time, log index,
+kind, name, holder, token and explanation. If the server fails, the command continues on
+another server and misses no event.
+
+With --json, each line is one event. Events from the same log entry have the same index, and
+all but the last have "more": true.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "only names that start with `PREFIX`, and changes of leader"},
-			&urfave.GenericFlag{Name: "since", Value: &f.since, Usage: "begin after `INDEX`, 0 for the first entry, instead of now"},
+			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "show only leader changes and events for names that start with `PREFIX`"},
+			&urfave.GenericFlag{Name: "since", Value: &f.since, Usage: "start after log index `INDEX` instead of now; 0 starts at the first entry"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.watch(c, f) },
 	}

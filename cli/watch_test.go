@@ -152,8 +152,8 @@ func TestWatch_Errors(t *testing.T) {
 		answer(w, 410, wire.Problem{Code: "compacted", Detail: "list the leases", Index: 40})
 	})
 	run(t, gone, "watch", "--since", "3").expect(t, exitError, "", "compacted: list the leases")
-	run(t, gone, "watch", "--since", "-3").expect(t, exitUsage, "", "an index is a whole number")
-	run(t, gone, "watch", "--since", "0x3").expect(t, exitUsage, "", "an index is a whole number")
-	run(t, gone, "watch", "jobs/a").expect(t, exitUsage, "", "no arguments are expected")
+	run(t, gone, "watch", "--since", "-3").expect(t, exitUsage, "", "must be a whole number")
+	run(t, gone, "watch", "--since", "0x3").expect(t, exitUsage, "", "must be a whole number")
+	run(t, gone, "watch", "jobs/a").expect(t, exitUsage, "", "unexpected arguments")
 	run(t, dead(t), "watch", "--timeout", "50ms").expect(t, exitUnavailable, "", "unreachable")
 }

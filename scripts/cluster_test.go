@@ -206,12 +206,12 @@ func TestCluster_Members(t *testing.T) {
 
 	c.write(t, "n2/thesis.txt")
 	c.do(t, "replace", "n2").expect(t, 1, "n2 stays", "n2/thesis.txt")
-	c.do(t, "remove", "n2").expect(t, 0, "n2 stays, because there are other files in it", "removed n2", "4 voters, 4 answer")
-	c.do(t, "remove", "leader").expect(t, 0, "3 voters, 3 answer")
-	c.do(t, "add").expect(t, 0, "spare: takes the place", "3 voters, 3 answer")
+	c.do(t, "remove", "n2").expect(t, 0, "n2 stays, because there are other files in it", "removed n2", "4 voters, 4 reachable")
+	c.do(t, "remove", "leader").expect(t, 0, "3 voters, 3 reachable")
+	c.do(t, "add").expect(t, 0, "spare: takes the place", "3 voters, 3 reachable")
 	c.do(t, "remove", "n2").expect(t, 1, "the nodes are n1 n3 n4 n5")
 	c.do(t, "kill", "n5").expect(t, 0)
-	c.do(t, "replace", "n5").expect(t, 0, "n5 starts at ", "3 voters, 3 answer")
+	c.do(t, "replace", "n5").expect(t, 0, "n5 starts at ", "3 voters, 3 reachable")
 	c.do(t, "restart").expect(t, 0, " leads at ")
 	c.do(t, "stop").expect(t, 0)
 	c.do(t, "wipe").expect(t, 0, "deleted the cluster")
@@ -251,9 +251,9 @@ func TestCluster_Members_LostDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.do(t, "start", "n3").expect(t, 1, "n3 is a member with another data folder", "members remove n3")
-	c.do(t, "remove", "n3").expect(t, 0, "removed n3", "2 voters, 2 answer")
-	c.do(t, "add").expect(t, 0, "n3 starts at ", "3 voters, 3 answer")
+	c.do(t, "remove", "n3").expect(t, 0, "removed n3", "2 voters, 2 reachable")
+	c.do(t, "add").expect(t, 0, "n3 starts at ", "3 voters, 3 reachable")
 	servers := "127.0.0.1:" + c.port[:len(c.port)-1]
 	c.run(t, program, "members", "remove", "n3", "--server", servers+"1,"+servers+"2").expect(t, 0)
-	c.do(t, "replace", "n3").expect(t, 0, "n3 starts at ", "3 voters, 3 answer")
+	c.do(t, "replace", "n3").expect(t, 0, "n3 starts at ", "3 voters, 3 reachable")
 }

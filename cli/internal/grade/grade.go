@@ -68,7 +68,7 @@ func Read(dir string, readFile func(name string) ([]byte, error)) (Student, erro
 		g.Results = append(g.Results, r)
 	}
 	if len(g.Results) == 0 {
-		return g, fmt.Errorf("%s has no results of labs", dir)
+		return g, fmt.Errorf("%s contains no lab results", dir)
 	}
 	return g, nil
 }
@@ -82,7 +82,7 @@ func readResult(readFile func(name string) ([]byte, error), file string) (r Resu
 		return r, fmt.Errorf("%s: %w", file, err)
 	}
 	if r.Lab == "" || !slices.Contains([]string{"passed", "failed", "inconclusive"}, r.Verdict) {
-		return r, fmt.Errorf("%s: %w", file, errors.New("this is not the result of a lab"))
+		return r, fmt.Errorf("%s: %w", file, errors.New("not a lab result"))
 	}
 	return r, nil
 }

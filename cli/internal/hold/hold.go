@@ -109,7 +109,7 @@ func (h *holder) end(why error) error {
 		last.Event, last.How, last.Index, last.Why = timeline.Lost, lost.How, lost.Index, lost.Detail
 		why = lost
 	case err != nil:
-		last.Why = "no server has confirmed it, so it ends by its TTL at the latest: " + err.Error()
+		last.Why = "no server confirmed the release, so the lease may stay held until its TTL expires: " + err.Error()
 	}
 	h.report(last)
 	_ = h.lease.Release() // a server may still count a lost one as ours
@@ -132,7 +132,7 @@ func (h *holder) round(ctx context.Context) error {
 	value := cmp.Or(reg.Value, "0")
 	count, err := strconv.ParseUint(value, 10, 64)
 	if err != nil {
-		return fmt.Errorf("register %s holds %s, which is no number to count on from", name, strconv.Quote(value))
+		return fmt.Errorf("cannot increment register %s: its value %s is not a number", name, strconv.Quote(value))
 	}
 	read := h.counterLine(timeline.Read, value)
 	read.Index = reg.Index
