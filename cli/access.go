@@ -15,14 +15,14 @@ import (
 // defaultServers are the nodes of the cluster that scripts/cluster.sh starts.
 const defaultServers = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003"
 
-// The variables that stand in for flags which are not given.
+// These environment variables are used when the corresponding flag is not given.
 const (
 	serversVariable = "LEASEHOLD_SERVER"
 	keyVariable     = "LEASEHOLD_KEY"
 	caVariable      = "LEASEHOLD_CA"
 )
 
-// credentials are what the nodes may ask of a command, and by what it knows them.
+// credentials are the flags for the API key and for the CA that verifies the nodes.
 type credentials struct {
 	keyFile string
 	ca      string
@@ -35,7 +35,7 @@ func (a *credentials) flags() []urfave.Flag {
 	}
 }
 
-// addTo gives them to a client.
+// addTo reads the API key and the CA certificate, and sets them in cfg.
 func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(string) string) (err error) {
 	if cfg.Key, err = readKey(ctx, "--key-file", a.keyFile, env); err != nil {
 		return err
@@ -49,7 +49,7 @@ func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(st
 	}
 	if ca == "" {
 		if len(cfg.Servers) > 0 && strings.HasPrefix(cfg.Servers[0], "https://") {
-			cfg.TLS = new(tls.Config) // with the authorities of this machine
+			cfg.TLS = new(tls.Config) // trust the system's CAs
 		}
 		return nil
 	}
@@ -65,7 +65,8 @@ func (a *credentials) addTo(ctx context.Context, cfg *client.Config, env func(st
 	return nil
 }
 
-// access is how a command reaches the cluster, and how it prints what it learns.
+// access holds the flags that all client commands share: how to reach the cluster, and the output
+// format.
 type access struct {
 	credentials
 	servers     urfave.StringSlice
@@ -95,12 +96,12 @@ func (a *access) flags() []urfave.Flag {
 	}, a.credentials.flags()...)
 }
 
-// addresses returns the servers to ask.
+// addresses returns the servers from --server, from the environment, or the defaults.
 func (p *program) addresses(a *access) []string {
 	if given := a.servers.Value(); len(given) > 0 {
 		return given
 	}
-	list, _ := readVariable(p.env, serversVariable) // config has reported the error
+	list, _ := readVariable(p.env, serversVariable) // program.config reports this error
 	if list == "" {
 		list, p.usesDefaults = defaultServers, true
 	}
@@ -111,16 +112,16 @@ func (p *program) addresses(a *access) []string {
 	return addresses
 }
 
-// config is how to reach the cluster, for a client.
+// config returns the client configuration that the flags and the environment describe.
 func (p *program) config(c *urfave.Context, a *access) (client.Config, error) {
 	if _, err := readVariable(p.env, serversVariable); err != nil && len(a.servers.Value()) == 0 {
-		return client.Config{}, acceptable(c, err)
+		return client.Config{}, asUsageError(c, err)
 	}
 	if c.IsSet("cluster-id") && a.clusterID == "" { // an unset variable must not turn the check off
 		return client.Config{}, usagef(c, "--cluster-id is empty")
 	}
 	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration(), ClusterID: a.clusterID, DisableDiscovery: a.noDiscovery}
-	return cfg, acceptable(c, a.addTo(c.Context, &cfg, p.env))
+	return cfg, asUsageError(c, a.addTo(c.Context, &cfg, p.env))
 }
 
 // client returns a client for the cluster. The caller closes it.
@@ -130,7 +131,7 @@ func (p *program) client(c *urfave.Context, a *access) (*client.API, error) {
 		return nil, err
 	}
 	cl, err := client.NewAPI(cfg)
-	return cl, acceptable(c, err)
+	return cl, asUsageError(c, err)
 }
 
 // holderClient returns a client that holds leases. The caller closes it.
@@ -141,5 +142,5 @@ func (p *program) holderClient(c *urfave.Context, a *access, holder string) (*cl
 	}
 	cfg.Holder = holder
 	cl, err := client.New(cfg)
-	return cl, acceptable(c, err)
+	return cl, asUsageError(c, err)
 }

@@ -14,10 +14,11 @@ import (
 	"leasehold/lease"
 )
 
-// defaultTTL of a grant asked for on the command line.
+// defaultTTL is the default of --ttl.
 const defaultTTL = millis(10_000)
 
-// withdrawTimeout is how long an interrupted acquire tries to release a grant that it may have got.
+// withdrawTimeout is how long an interrupted acquire tries to release a grant that it may have
+// received.
 const withdrawTimeout = 2 * time.Second
 
 type acquireFlags struct {
@@ -62,9 +63,9 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 		f.holder = client.NewHolder()
 	}
 	if c.IsSet("request-id") {
-		err = acceptable(c, lease.CheckRequestID(f.requestID))
+		err = asUsageError(c, lease.CheckRequestID(f.requestID))
 	}
-	err = cmp.Or(err, acceptable(c, lease.CheckHolder(f.holder)), acceptable(c, lease.CheckValue(f.value)))
+	err = cmp.Or(err, asUsageError(c, lease.CheckHolder(f.holder)), asUsageError(c, lease.CheckValue(f.value)))
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,7 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 	}
 	grant, err := cl.Acquire(c.Context, request)
 	if failure, ok := errors.AsType[*client.Error](err); ok && c.Context.Err() != nil && !c.IsSet("request-id") {
-		// Nobody else knows the request ID, so nobody will use its grant.
+		// The request ID was generated here, so no retry can ever use its grant.
 		request.RequestID = failure.RequestID
 		ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
 		defer cancel()
@@ -96,7 +97,7 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 	}
 	if err := p.printGrant(f.access, grant); err != nil {
 		if !c.IsSet("request-id") {
-			// Nobody knows the token, and nobody can ask for it.
+			// The user has seen neither the token nor the request ID, and so cannot use the grant.
 			ctx, cancel := context.WithTimeout(context.Background(), f.timeout.duration())
 			defer cancel()
 			_, _ = cl.Release(ctx, wire.ReleaseRequest{Name: name, Holder: grant.Holder, Token: grant.Token})
@@ -106,7 +107,7 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 	return nil
 }
 
-// repeatableError is an error of a command that can be given again with the same request id.
+// repeatableError marks an error after which the user can retry with the same request ID.
 type repeatableError struct{ error }
 
 func (e *repeatableError) Unwrap() error { return e.error }

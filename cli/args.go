@@ -8,22 +8,22 @@ import (
 	urfave "github.com/urfave/cli/v2"
 )
 
-// The library stops looking for flags at the first argument that is not one, so
-// that "release NAME --token 7" would leave --token among the arguments. The
-// whole line is put in order here, before the library sees it:
+// urfave/cli stops parsing flags at the first argument that is not a flag, so "release NAME --token
+// 7" would leave --token among the arguments. This file reorders the command line before the
+// library sees it:
 //
 //	release jobs/a --token 7 --json   →   release --token 7 --json -- jobs/a
 //
-// It is done once for all commands, by their flag definitions: only those tell
-// whether the word after a flag is its value. What follows a "--" is never a flag.
+// The reordering uses the command's flag definitions, because only they say whether the word after
+// a flag is its value. A word after "--" is never a flag.
 
-// runsCommand are the commands for which a "--" also divides their arguments: what
-// follows it is another command.
+// runsCommand lists the commands that run another command. For them, "--" also separates the lease
+// name from that command.
 var runsCommand = []string{"exec", "elect"}
 
 const dashesMissing = "expected one NAME, followed by -- and the command"
 
-// completionFlag ends a line that the shell wants completed.
+// completionFlag is the last argument when the shell requests completions.
 const completionFlag = "--generate-bash-completion"
 
 // interspersed puts the flags of the command in args before its arguments.
@@ -32,10 +32,9 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 		return []string{app.Name}, nil
 	}
 	if args[len(args)-1] == completionFlag {
-		return args, nil // the library completes what stands before the cursor
+		return args, nil // the library completes the words before the cursor
 	}
-	// Flags of leasehold itself take no values, so the first word without a dash
-	// is the command.
+	// Global flags take no values, so the first word without a dash is the command.
 	commands, at := app.Commands, 0
 	var command *urfave.Command
 	var path []string
@@ -66,8 +65,8 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 	return ordered, nil
 }
 
-// split tells the flags of a command, with their values, from its arguments. Its
-// path is its name after those of the commands above it.
+// split separates a command's flags and their values from its arguments. path is the full name of
+// the command, such as "register put".
 func split(command *urfave.Command, path string, words []string) (flags, rest []string, err error) {
 	for len(words) > 0 {
 		word := words[0]
@@ -80,7 +79,7 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 		case !isFlag(word):
 			rest = append(rest, word)
 		case isHelp(word):
-			// Alone, because the library takes an argument beside it for a topic.
+			// Drop all other words, because the library would treat an argument as a help topic.
 			return []string{"--help"}, nil, nil
 		case !takesValue(command, word):
 			flags = append(flags, word)
@@ -96,21 +95,21 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 		}
 	}
 	if len(rest) > 1 && slices.Contains(runsCommand, command.Name) {
-		// Some of the flags are those of the other command, and unknown here.
+		// Without "--", flags that are meant for the other command would be parsed as ours.
 		return nil, nil, &usageError{command: path, message: dashesMissing}
 	}
 	return flags, rest, nil
 }
 
-// isFlag: a lone dash is an argument.
+// isFlag reports whether word is a flag. A lone dash is an argument.
 func isFlag(word string) bool { return len(word) > 1 && word[0] == '-' }
 
 func isHelp(word string) bool {
 	return word == "--help" || word == "-help" || word == "-h" || word == "--h"
 }
 
-// takesValue reports whether the word after this flag belongs to it. An unknown
-// flag takes none; the library then says that it is unknown.
+// takesValue reports whether the word after this flag is its value. An unknown flag takes no value,
+// and the library reports it later.
 func takesValue(command *urfave.Command, word string) bool {
 	name := strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-")
 	if strings.Contains(name, "=") {

@@ -83,13 +83,13 @@ func (p *program) bench(c *urfave.Context, f *benchFlags) error {
 	}
 	cl, err := client.NewAPI(cfg)
 	if err != nil {
-		return acceptable(c, err)
+		return asUsageError(c, err)
 	}
 	defer cl.Close()
 	programs := make([]*client.API, f.programs)
 	for i := range programs {
 		if programs[i], err = client.NewAPI(cfg); err != nil {
-			return acceptable(c, err)
+			return asUsageError(c, err)
 		}
 		defer programs[i].Close()
 	}
@@ -100,7 +100,7 @@ func (p *program) bench(c *urfave.Context, f *benchFlags) error {
 	if result == nil {
 		return err
 	}
-	// What was measured until a signal, or an error, is worth printing.
+	// Print the partial result even after a signal or an error.
 	print := p.printBench
 	if f.json {
 		print = func(r *bench.Result) error { return p.printJSON(r) }

@@ -35,7 +35,7 @@ func (p *program) cert(c *urfave.Context, dir string) error {
 		return usagef(c, "the HOST of the node is missing")
 	}
 	if err := certs.CheckHosts(c.Args().Slice()...); err != nil {
-		return acceptable(c, err)
+		return asUsageError(c, err)
 	}
 	issued, err := certs.Issue(dir, c.Args().Slice()...)
 	if err != nil {

@@ -1,26 +1,27 @@
-// Package cli is the leasehold command line: flags in, calls of package client,
-// tables or JSON out. There is one file per subcommand.
+// Package cli implements the leasehold command line. It parses flags, calls package client, and
+// prints tables or JSON. Each command has a file of the same name; acquire.go is a typical one to
+// start with. The logic of the commands for labs is in the packages under internal.
 //
-//	Main ──▶ Run ──▶ interspersed ──▶ urfave/cli ──▶ the subcommand's action
-//	signals  exit    flags may stand   parses flags   returns an error, and Run
-//	         code    after the name    by command     turns it into text and code
+//	Main ──▶ program.run ──▶ interspersed ──▶ urfave/cli ──▶ the command's action
 //
-// Three nouns: a program is one run, with its outputs and environment; a
-// usageError is a command line that cannot be understood; a serveFlags is what
-// the flags of serve say.
+// Main catches signals, and interspersed moves flags in front of arguments. An action returns an
+// error, which exit.go turns into a message and an exit code.
+//
+// The serve command has three files: serve.go has its flags, serve_run.go starts and stops the
+// node, and serve_process.go handles logging, memory limits and systemd.
 //
 // Exit codes:
 //
-//	  0  done
-//	  1  another error, an unknown outcome among them
-//	  2  the command line, or an argument in it, is not acceptable
-//	 75  not acquired, the lease is held
-//	 78  serve: the node was removed, its data is a stale copy, or its state has diverged
-//	123  the lease is lost: the token, or the request id, names a grant that is over
-//	125  no server could be reached, or none could serve
-//	128+n ended by signal n
+//	0      success
+//	1      error, including a request that may or may not have been applied
+//	2      invalid command line
+//	75     the lease was not acquired, because it is held
+//	78     serve: the node was removed, its data is a stale copy, or its state has diverged
+//	123    the lease was lost: the grant with this token or request ID has ended
+//	125    no server was reachable, or none could serve the request
+//	128+n  ended by signal n
 //
-// exec and elect exit as the command that they run does, with 128+n if signal n
-// ended it, 126 or 127 if it cannot be run, 123 if its lease was lost, and 125 for
-// every failure of leasehold. Package supervise runs such a command.
+// exec and elect exit with the code of the command that they run, 128+n if signal n ended it, 126
+// or 127 if it could not be started, 123 if its lease was lost, and 125 for any failure of
+// leasehold itself. Package supervise runs that command.
 package cli

@@ -57,21 +57,21 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 		fmt.Fprintf(p.stderr, "leasehold: %s; campaigning again\n", printable(err.Error()))
 	}}
 	defer p.warnIfUnavailable(c.Context, cl)()
-	// Ended by a signal, or with the reason why there is to be no other campaign.
+	// ctx ends on a signal, or with the reason why no further campaign may start.
 	ctx, end := context.WithCancelCause(c.Context)
 	defer end(nil)
-	var stopped error // of the command that ran when a stop came
+	var stopped error // the outcome of the command, which is returned if a signal stopped the election
 	err = cl.Elect(ctx, name, options, func(_ context.Context, l *client.Lease) error {
 		fmt.Fprintf(p.stderr, "leasehold: leading %s with token %d\n", l.Name(), l.Token())
 		result, err := supervise.Run(l, p.signals, command)
 		switch {
 		case err != nil:
 			return err
-		case !result.Gone: // it must not run beside its own leftovers
-			end(resultError(result, giveBack(l, result)))
+		case !result.Gone: // a new run must not overlap with processes left from this run
+			end(resultError(result, releaseIfGone(l, result)))
 			return nil
 		case result.Lost != nil:
-			if l.Err() == nil { // it is not lost yet, and is given back
+			if l.Err() == nil { // the lease is about to be lost, and Elect releases it
 				options.OnError(result.Lost)
 			}
 			return l.Err()
@@ -130,10 +130,10 @@ func isKeyRefused(err error) bool {
 	return ok && (problem.Status == http.StatusUnauthorized || problem.Status == http.StatusForbidden)
 }
 
-// holding is a line of elect --observe --json.
+// holding is one line of the output of elect --observe --json.
 type holding struct {
 	Name      string `json:"name"`
-	Holder    string `json:"holder"` // empty: nobody has it
+	Holder    string `json:"holder"` // empty if the lease is not held
 	Token     uint64 `json:"token"`
 	Value     string `json:"value"`
 	ClusterID string `json:"cluster_id"`

@@ -13,7 +13,7 @@ import (
 	"leasehold/supervise"
 )
 
-// runFlags are those of exec and elect, which run a command under a lease.
+// runFlags are the flags of exec and elect, which run a command under a lease.
 type runFlags struct {
 	*access
 	holder, value        string
@@ -94,28 +94,28 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 	if err == nil {
 		return cl.Close()
 	}
-	_ = cl.Close() // and with it, whatever an acquire that was stopped has left
+	_ = cl.Close() // also releases a grant that an interrupted acquire may have received
 	return runError(err)
 }
 
-// runOnce runs a command under a lease, and gives the lease back.
+// runOnce runs a command under a lease, and then releases the lease.
 func (p *program) runOnce(l *client.Lease, command []string) error {
 	result, err := supervise.Run(l, p.signals, command)
 	if err != nil {
 		return err
 	}
 	if result.Lost == nil {
-		return resultError(result, giveBack(l, result))
+		return resultError(result, releaseIfGone(l, result))
 	}
-	// Reported before the lease is given back, which takes a while if no server answers.
+	// Report the loss first, because the release takes a while if no server responds.
 	p.report(resultError(result, nil))
-	_ = giveBack(l, result)
+	_ = releaseIfGone(l, result)
 	return &exitStatus{code: exitLost}
 }
 
-// giveBack releases the lease of a command that has ended, unless a part of it goes
-// on.
-func giveBack(l *client.Lease, result supervise.Result) error {
+// releaseIfGone releases the lease of a command that has ended. If some of the command's processes are
+// still running, it only stops renewing, so that the lease expires.
+func releaseIfGone(l *client.Lease, result supervise.Result) error {
 	if result.Gone {
 		return l.Release()
 	}
@@ -123,8 +123,8 @@ func giveBack(l *client.Lease, result supervise.Result) error {
 	return nil
 }
 
-// runError is the error of exec or elect. What is neither the command's nor about the
-// lease is a failure of leasehold.
+// runError returns the error for exec or elect. An error that concerns neither the command nor the
+// lease is a failure of leasehold, and gets exit code 125.
 func runError(err error) error {
 	if _, decided := errors.AsType[*exitStatus](err); !decided && exitCode(err) == exitError {
 		return &exitStatus{code: exitUnavailable, cause: err}
@@ -132,7 +132,8 @@ func runError(err error) error {
 	return err
 }
 
-// runArguments returns the name of the lease and the command, which exists.
+// runArguments returns the name of the lease and the command, after checking that the command
+// exists.
 func (p *program) runArguments(c *urfave.Context, f *runFlags) (name string, command []string, err error) {
 	args := c.Args().Slice()
 	switch {
@@ -149,20 +150,20 @@ func (p *program) runArguments(c *urfave.Context, f *runFlags) (name string, com
 	if err := p.checkRun(c, f, name); err != nil {
 		return "", nil, err
 	}
-	// A typing error should fail before the wait for the lease.
+	// A mistyped command should fail before the wait for the lease.
 	return name, command, supervise.CheckCommand(command[0])
 }
 
-// checkRun checks what the command line says about the lease.
+// checkRun validates the lease name, holder and value, and generates a holder if none was given.
 func (p *program) checkRun(c *urfave.Context, f *runFlags, name string) error {
 	if !c.IsSet("holder") {
 		f.holder = client.NewHolder()
 	}
-	return cmp.Or(acceptable(c, lease.CheckName(name)), acceptable(c, lease.CheckHolder(f.holder)), acceptable(c, lease.CheckValue(f.value)))
+	return cmp.Or(asUsageError(c, lease.CheckName(name)), asUsageError(c, lease.CheckHolder(f.holder)), asUsageError(c, lease.CheckValue(f.value)))
 }
 
-// warnIfUnavailable warns somebody who waits for a lease if no server can serve. The wait
-// itself goes on: it is for as long as was asked. end ends the check.
+// warnIfUnavailable prints a warning if no server can serve requests while the user waits for a
+// lease. The wait itself continues. Calling end cancels the check.
 func (p *program) warnIfUnavailable(ctx context.Context, cl *client.Client) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
@@ -179,10 +180,10 @@ func (p *program) warnIfUnavailable(ctx context.Context, cl *client.Client) (end
 	}
 }
 
-// resultError is the error for a command after the release of its lease, nil if all went
-// well.
+// resultError combines the result of a command and the error from releasing its lease. It returns
+// nil if both succeeded.
 func resultError(r supervise.Result, release error) error {
-	// Leasehold ends as the command did.
+	// asCommand makes leasehold exit with the same code or signal as the command.
 	asCommand := func(why error) error { return &exitStatus{code: r.Code, signal: r.Signal, cause: why} }
 	switch {
 	case r.Lost != nil && !r.Gone:
@@ -204,7 +205,7 @@ func resultError(r supervise.Result, release error) error {
 	return nil
 }
 
-// helperCommands are those that exec and elect start as processes of their own.
+// helperCommands returns the hidden commands that exec and elect start as helper processes.
 func (p *program) helperCommands() []*urfave.Command {
 	hidden := func(name string, run func(args []string) error) *urfave.Command {
 		return &urfave.Command{Name: name, Usage: "internal helper process of exec and elect", Hidden: true, Action: func(c *urfave.Context) error {

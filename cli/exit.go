@@ -28,26 +28,25 @@ const (
 	exitSignal      = supervise.ExitSignal
 )
 
-// usageError is a command line that cannot be understood.
+// usageError reports an invalid command line.
 type usageError struct {
-	command string // empty: of leasehold itself
+	command string // empty if the error is not specific to a command
 	message string
 }
 
 func (e *usageError) Error() string { return e.message }
 
-// usagef returns the usage error of the command that runs.
+// usagef returns a usage error for the running command.
 func usagef(c *urfave.Context, format string, args ...any) error {
 	command := strings.TrimPrefix(c.Command.HelpName, c.App.Name+" ") // "register put"
 	return &usageError{command: command, message: fmt.Sprintf(format, args...)}
 }
 
-// exitStatus is an error with an exit code of its own. It is reported only if it
-// has a cause.
+// exitStatus is an error that sets the exit code. It is printed only if it has a cause.
 type exitStatus struct {
 	code   int
 	cause  error
-	signal syscall.Signal // by which to end instead of to exit, 0 if by none
+	signal syscall.Signal // if not 0, the process ends by this signal instead of exiting
 }
 
 func (e *exitStatus) Error() string {
@@ -59,7 +58,8 @@ func (e *exitStatus) Error() string {
 
 func (e *exitStatus) Unwrap() error { return e.cause }
 
-// stoppedError is the end of a command that goes on until it is stopped.
+// stoppedError means that the user stopped a command that runs until it is stopped. It is not
+// printed.
 type stoppedError struct{ cause error }
 
 func (e *stoppedError) Error() string { return e.cause.Error() }
@@ -73,7 +73,8 @@ func markStopped(ctx context.Context, err error) error {
 	return err
 }
 
-// endingSignal returns the signal by which this process is to end, 0 if it is to exit.
+// endingSignal returns the signal by which this process should end, or 0 if it should exit
+// normally.
 func endingSignal(err error) syscall.Signal {
 	if status, ok := errors.AsType[*exitStatus](err); ok {
 		return status.signal
@@ -107,9 +108,9 @@ func exitCode(err error) int {
 	case errors.As(err, &signalled):
 		return exitSignal + int(signalled.Signal)
 	case errors.As(err, &usage) && strings.HasPrefix(usage.command, "torture"):
-		return exitNoVerdict // for there 2 is a verdict
+		return exitNoVerdict // torture uses 2 for a verdict
 	case errors.As(err, &usage), errors.As(err, &exiter):
-		// The library gives its own exit errors for help on unknown topics only.
+		// The library returns an ExitCoder only when help is requested for an unknown topic.
 		return exitUsage
 	case errors.Is(err, lease.ErrHeld), errors.Is(err, lease.ErrCooling), errors.Is(err, client.ErrWaitTimeout):
 		return exitNotAcquired
@@ -123,14 +124,14 @@ func exitCode(err error) int {
 	return exitError
 }
 
-// report writes an error for a person to read.
+// report prints an error, followed by hints on what to do next.
 func (p *program) report(err error) {
 	var stopped *stoppedError
 	if errors.As(err, &stopped) || endingSignal(err) == syscall.SIGPIPE {
-		return // the user has stopped it, and knows
+		return // the user stopped the command and needs no message
 	}
 	if status, ok := err.(*exitStatus); ok && status.cause == nil {
-		return // it is that of a command, which has reported its own errors
+		return // the command that was run has reported its own errors
 	}
 	var usage *usageError
 	if errors.As(err, &usage) {
@@ -166,15 +167,14 @@ func (p *program) report(err error) {
 	}
 }
 
-// hintServers says how to name the servers, if that may be why none answers.
+// hintServers explains how to name other servers if the default servers are unavailable.
 func (p *program) hintServers(err error) {
 	if p.usesDefaults && errors.Is(err, client.ErrUnavailable) {
 		fmt.Fprintf(p.stderr, "these are the default servers; use --server or %s to name others\n", serversVariable)
 	}
 }
 
-// flagNames finds the flags in messages of the flag package, which knows them
-// with one dash only.
+// flagNames matches flag names in the messages of package flag, which writes them with one dash.
 var flagNames = regexp.MustCompile(`(flag |defined: |argument: )-(\w)`)
 
 // badBoolean matches the flag package's message about a boolean, which does not name the valid values.

@@ -60,18 +60,18 @@ var faultUsage = map[faults.Kind]string{
 	faults.LateProposal: "repeatedly pause the leader's goroutine that expires leases",
 }
 
-// faultFlags are the fields of a fault, and the node that gets it.
+// faultFlags holds the fields of a fault and the node to inject it into.
 type faultFlags struct {
 	*access
-	peers               urfave.StringSlice
-	direction           string
-	last, delay, jitter millis
-	shift               shift
-	percent, count      int64
-	path                string
+	peers                   urfave.StringSlice
+	direction               string
+	duration, delay, jitter millis
+	shift                   shift
+	percent, count          int64
+	path                    string
 }
 
-// flag for a field of a fault.
+// flag returns the flag that sets a field of a fault.
 func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 	switch field {
 	case "peers":
@@ -99,7 +99,7 @@ func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 
 func (f *faultFlags) fault(kind faults.Kind) faults.Fault {
 	return faults.Fault{
-		Kind: kind, Peers: f.peers.Value(), Direction: faults.Direction(f.direction), DurationMillis: int64(f.last),
+		Kind: kind, Peers: f.peers.Value(), Direction: faults.Direction(f.direction), DurationMillis: int64(f.duration),
 		DelayMillis: int64(f.delay), JitterMillis: int64(f.jitter), Percent: f.percent, Count: f.count, Path: f.path, ShiftMillis: int64(f.shift),
 	}
 }
@@ -133,7 +133,7 @@ func (p *program) faultKindCommand(kind faults.Kind) *urfave.Command {
 		Name:    string(kind),
 		Aliases: aliases(kind),
 		Usage:   faultUsage[kind],
-		Flags:   []urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &f.last, Usage: "end the fault after `DURATION`, at most " + faults.MaxDuration.String()}},
+		Flags:   []urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &f.duration, Usage: "end the fault after `DURATION`, at most " + faults.MaxDuration.String()}},
 	}
 	usage := "leasehold fault " + string(kind) + " --server HOST:PORT --for DURATION"
 	for i, name := range names {
@@ -151,7 +151,7 @@ func (p *program) faultKindCommand(kind faults.Kind) *urfave.Command {
 	return c
 }
 
-// aliases: the vocabulary has underscores, command lines often have dashes.
+// aliases returns the name of a fault kind with dashes in place of underscores, if it has any.
 func aliases(kind faults.Kind) []string {
 	if dashed := strings.ReplaceAll(string(kind), "_", "-"); dashed != string(kind) {
 		return []string{dashed}
@@ -169,7 +169,7 @@ func (p *program) beginFault(c *urfave.Context, f *faultFlags, kind faults.Kind,
 		}
 	}
 	fault := f.fault(kind)
-	if err := acceptable(c, fault.Validate()); err != nil {
+	if err := asUsageError(c, fault.Validate()); err != nil {
 		return err
 	}
 	server, err := p.oneServer(c, f.access)
@@ -192,7 +192,7 @@ func (p *program) beginFault(c *urfave.Context, f *faultFlags, kind faults.Kind,
 	return err
 }
 
-// oneServer is the node that a fault is for.
+// oneServer returns the node that a fault applies to, or an error if several are named.
 func (p *program) oneServer(c *urfave.Context, a *access) (string, error) {
 	servers := p.addresses(a)
 	if len(servers) != 1 {
@@ -222,7 +222,7 @@ func (p *program) listFaults(c *urfave.Context, a *access) error {
 		return err
 	}
 	defer cl.Close()
-	nodes := p.askNodes(c.Context, a, cl)
+	nodes := p.surveyNodes(c.Context, a, cl)
 	answered := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
 	if a.json {
 		lists := make([]wire.Faults, len(answered))
@@ -236,7 +236,7 @@ func (p *program) listFaults(c *urfave.Context, a *access) error {
 		return err
 	}
 	if len(answered) == 0 {
-		return noneAnswered(c.Context, nodes)
+		return noResponseError(c.Context, nodes)
 	}
 	return nil
 }
@@ -247,7 +247,7 @@ func (p *program) printFaults(nodes []node) error {
 	for _, n := range nodes {
 		switch {
 		case n.err != nil:
-			t.row(cmp.Or(n.ID, "?"), "-", "unreachable: "+why(n.err), "-")
+			t.row(cmp.Or(n.ID, "?"), "-", "unreachable: "+errorDetail(n.err), "-")
 		case !n.status.Lab:
 			t.row(n.ID, "-", "none (not started with --lab)", "-")
 		case len(n.status.Faults) == 0:
@@ -344,20 +344,20 @@ func (p *program) playSchedule(c *urfave.Context, f *scheduleFlags) error {
 	defer cl.Close()
 	player := &schedule.Player{
 		API: cl, Addresses: make(map[string]string),
-		Leader: func(ctx context.Context) string { return latestLeader(p.askNodes(ctx, f.access, cl)) },
+		Leader: func(ctx context.Context) string { return latestLeader(p.surveyNodes(ctx, f.access, cl)) },
 		Injected: func(step faults.Step, id string, fault wire.Fault) error {
 			return p.printStep(f.access, step, id, fault)
 		},
 		Failed: func(err error) { fmt.Fprintln(p.stderr, err) },
 	}
-	nodes := p.askNodes(c.Context, f.access, cl)
+	nodes := p.surveyNodes(c.Context, f.access, cl)
 	for _, n := range nodes {
 		if n.ID != "" {
 			player.Addresses[n.ID] = n.Address
 		}
 	}
 	if len(player.Addresses) == 0 {
-		return noneAnswered(c.Context, nodes)
+		return noResponseError(c.Context, nodes)
 	}
 	return player.Run(c.Context, steps)
 }
@@ -379,7 +379,7 @@ func (p *program) readSchedule(c *urfave.Context, file string) (faults.Schedule,
 		err = errors.New("the schedule has no steps")
 	}
 	if err != nil {
-		err = acceptable(c, fmt.Errorf("--schedule: %w", err))
+		err = asUsageError(c, fmt.Errorf("--schedule: %w", err))
 	}
 	return steps, err
 }

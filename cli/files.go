@@ -11,28 +11,28 @@ import (
 	"leasehold/utf8text"
 )
 
-// How long the files may be that users name, in bytes.
+// Size limits, in bytes, for the files that users name.
 const (
 	maxKeyFile = 4 << 10
 	maxCAFile  = 1 << 20
-	maxRecord  = 256 << 20 // of a hold or a lab
+	maxRecord  = 256 << 20 // the output of hold, or the result of a lab
 )
 
-// readFile reads a text file of at most that many bytes, and removes its byte-order mark. The file
-// may be a pipe, as with <(…).
-func readFile(ctx context.Context, name string, most int64) ([]byte, error) {
+// readFile reads a text file of at most limit bytes, and removes its byte-order mark. The file may
+// be a pipe, as with <(…).
+func readFile(ctx context.Context, name string, limit int64) ([]byte, error) {
 	return interruptible(ctx, func() ([]byte, error) {
 		f, err := os.Open(name)
 		if err != nil {
 			return nil, err
 		}
 		defer f.Close()
-		text, err := io.ReadAll(io.LimitReader(f, most+1))
+		text, err := io.ReadAll(io.LimitReader(f, limit+1))
 		if err != nil {
 			return nil, err
 		}
-		if int64(len(text)) > most {
-			return nil, fmt.Errorf("%s is too large: the limit is %d KiB", name, most>>10)
+		if int64(len(text)) > limit {
+			return nil, fmt.Errorf("%s is too large: the limit is %d KiB", name, limit>>10)
 		}
 		if text, err = utf8text.Plain(text); err != nil {
 			return nil, fmt.Errorf("%s %w", name, err)
@@ -72,7 +72,7 @@ func readKey(ctx context.Context, flag, file string, env func(string) string) (s
 	return key, checkKey(flag+": "+file, key)
 }
 
-// checkKey explains why the text from a source cannot be a key, without showing the text.
+// checkKey returns an error if key cannot be an API key. The error does not reveal the key.
 func checkKey(source, key string) error {
 	const want = `it must contain only the key that "leasehold key" printed`
 	if strings.ContainsAny(key, "\r\n") {
@@ -86,8 +86,8 @@ func checkKey(source, key string) error {
 	return nil
 }
 
-// interruptible does not outlast the signal that ends the command. To open a file, and to read
-// it, may take for ever.
+// interruptible calls read, but returns early if ctx ends. Opening or reading a file, such as a
+// pipe, can block forever.
 func interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	type result struct {
 		value T

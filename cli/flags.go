@@ -28,10 +28,10 @@ func oneNameOf(c *urfave.Context, what string) (string, error) {
 		return "", usagef(c, "expected one NAME, got %d: %q", c.NArg(), c.Args().Slice())
 	}
 	name := c.Args().First()
-	return name, acceptable(c, lease.CheckName(name))
+	return name, asUsageError(c, lease.CheckName(name))
 }
 
-// noArguments refuses arguments to a command that takes none.
+// noArguments returns a usage error if the command was given arguments.
 func noArguments(c *urfave.Context) error {
 	if !c.Args().Present() {
 		return nil
@@ -44,7 +44,8 @@ func noArguments(c *urfave.Context) error {
 	return usagef(c, "unexpected arguments: %q%s", c.Args().Slice(), hint)
 }
 
-// required refuses an empty flag. (The library's own check prints the whole help.)
+// required returns a usage error if the flag is not set. The library's own check would print the
+// whole help text.
 func required(c *urfave.Context, flag string) error {
 	if !c.IsSet(flag) {
 		return usagef(c, "--%s is missing", flag)
@@ -52,16 +53,17 @@ func required(c *urfave.Context, flag string) error {
 	return nil
 }
 
-// acceptable makes a usage error of a failed check, unless a signal has ended it.
-func acceptable(c *urfave.Context, err error) error {
+// asUsageError converts the error of a failed check to a usage error. If a signal interrupted the
+// check, it returns the signal's error instead.
+func asUsageError(c *urfave.Context, err error) error {
 	if err == nil {
 		return nil
 	}
 	return cmp.Or(context.Cause(c.Context), usagef(c, "%v", err))
 }
 
-// millis is a duration on the command line: written as Go writes it, more than
-// zero, and in whole milliseconds, which is the unit of the API.
+// millis is the value of a duration flag, in Go's syntax. It must be positive and a whole number of
+// milliseconds, which is the unit of the API.
 type millis int64
 
 func (m *millis) Set(text string) error {
@@ -81,7 +83,7 @@ func (m *millis) Set(text string) error {
 func (m millis) String() string {
 	switch {
 	case m > math.MaxInt64/millis(time.Millisecond):
-		return strconv.FormatInt(int64(m), 10) + "ms" // a server's, too long for a Duration
+		return strconv.FormatInt(int64(m), 10) + "ms" // a value from a server that would overflow a Duration
 	case m == 0:
 		return ""
 	}
@@ -90,8 +92,8 @@ func (m millis) String() string {
 
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
-// token is a fencing token on the command line. Only decimal: the library would
-// take 010 for 8.
+// token is the value of a flag for a fencing token. It is always decimal, whereas the library would
+// parse 010 as 8.
 type token uint64
 
 func (t *token) Set(text string) error {
@@ -136,8 +138,8 @@ func (b *byteSize) Set(text string) error {
 
 func (b *byteSize) String() string { return strconv.FormatInt(int64(*b), 10) }
 
-// logIndex is a place in the log on the command line. Unlike a token it may be 0,
-// and 0 is not the same as none.
+// logIndex is the value of a flag for a log index. Unlike a token, it may be 0, which differs from
+// not being set.
 type logIndex struct{ given *uint64 }
 
 func (i *logIndex) Set(text string) error {
@@ -156,7 +158,7 @@ func (i *logIndex) String() string {
 	return strconv.FormatUint(*i.given, 10)
 }
 
-// The flags of an acquire, which several commands make.
+// The following flags are shared by the commands that acquire a lease.
 
 func holderFlag(holder *string) urfave.Flag {
 	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "host-pid-random", Usage: "acquire the lease under the name `HOLDER`"}
@@ -178,7 +180,7 @@ func lockDelayFlag(delay *millis) urfave.Flag {
 	return &urfave.GenericFlag{Name: "lock-delay", Value: delay, Usage: "if this grant expires or is revoked, nobody can acquire the lease for `DURATION` (at most 1m)"}
 }
 
-// grantFlags name a grant, for renew and release.
+// grantFlags identify a grant, for renew and release.
 type grantFlags struct {
 	holder string
 	token  token
@@ -191,7 +193,7 @@ func (g *grantFlags) flags() []urfave.Flag {
 	}
 }
 
-// check returns the name of the lease if the command line names a grant.
+// check validates the flags that identify a grant, and returns the name of the lease.
 func (g *grantFlags) check(c *urfave.Context) (name string, err error) {
 	if err := cmp.Or(required(c, "holder"), required(c, "token")); err != nil {
 		return "", err
@@ -199,10 +201,10 @@ func (g *grantFlags) check(c *urfave.Context) (name string, err error) {
 	if name, err = oneName(c); err != nil {
 		return "", err
 	}
-	return name, acceptable(c, lease.CheckHolder(g.holder))
+	return name, asUsageError(c, lease.CheckHolder(g.holder))
 }
 
-// grantUsage is the form of renew and release.
+// grantUsage returns the usage line of renew or release.
 func grantUsage(command, more string) string {
 	return fmt.Sprintf("leasehold %s --holder HOLDER --token TOKEN %sNAME", command, more)
 }

@@ -84,7 +84,7 @@ func (p *program) printLease(l wire.Lease, now time.Time) error {
 	return t.flush()
 }
 
-// reopens says when the lock delay of a cooling lease is over.
+// reopens describes when the lock delay of a cooling lease ends.
 func reopens(l wire.Lease) string {
 	if l.RemainingMillis == nil {
 		return "in ?" // only the leader knows
@@ -92,10 +92,10 @@ func reopens(l wire.Lease) string {
 	return "in " + remaining(l.RemainingMillis)
 }
 
-// lastGrant says how the last grant of a lease ended.
+// lastGrant describes how the last grant of a lease ended.
 func lastGrant(l wire.Last, now time.Time) string {
 	text := fmt.Sprintf("token %d", l.Token)
-	if l.Holder != "" { // else it is no longer known
+	if l.Holder != "" { // empty if the cluster no longer remembers the holder
 		text += fmt.Sprintf(" of %s, %s", l.Holder, l.How)
 	} else {
 		text += " ended"
@@ -106,7 +106,7 @@ func lastGrant(l wire.Last, now time.Time) string {
 	return text + fmt.Sprintf(" at index %d", l.Index)
 }
 
-// staleness says how old an answer may be.
+// staleness describes how far out of date a stale read may be.
 func staleness(s wire.StaleRead) string {
 	leader := "no leader is known"
 	if s.Leader != nil {

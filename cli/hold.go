@@ -16,8 +16,8 @@ type holdFlags struct {
 	*access
 	holder    string
 	ttl, wait millis
-	lasting   millis // 0: for ever
-	register  string // of the counter, "" if it is to count nothing
+	duration  millis // 0 means no limit
+	register  string // the register of the counter; empty means no counting
 	work      millis
 	unfenced  bool
 }
@@ -51,7 +51,7 @@ after signal n.`,
 			holderFlag(&f.holder),
 			ttlFlag(&f.ttl),
 			waitFlag(&f.wait),
-			&urfave.GenericFlag{Name: "for", Value: &f.lasting, DefaultText: "hold until stopped", Usage: "release the lease after `DURATION`"},
+			&urfave.GenericFlag{Name: "for", Value: &f.duration, DefaultText: "hold until stopped", Usage: "release the lease after `DURATION`"},
 			&urfave.StringFlag{Name: "count", Destination: &f.register, Usage: "increment a counter in `REGISTER` while holding the lease"},
 			&urfave.GenericFlag{Name: "work", Value: &f.work, Usage: "work for `DURATION` between reading and writing"},
 			&urfave.BoolFlag{Name: "unfenced", Destination: &f.unfenced, Usage: "write without the fencing token, so that the register checks nothing"},
@@ -60,7 +60,7 @@ after signal n.`,
 	}
 }
 
-// check returns the name of the lease.
+// check validates the flags, and returns the name of the lease.
 func (f *holdFlags) check(c *urfave.Context) (name string, err error) {
 	if name, err = oneName(c); err != nil {
 		return "", err
@@ -68,7 +68,7 @@ func (f *holdFlags) check(c *urfave.Context) (name string, err error) {
 	if !c.IsSet("holder") {
 		f.holder = client.NewHolder()
 	}
-	if err := acceptable(c, lease.CheckHolder(f.holder)); err != nil {
+	if err := asUsageError(c, lease.CheckHolder(f.holder)); err != nil {
 		return "", err
 	}
 	if !c.IsSet("count") {
@@ -101,7 +101,7 @@ func (p *program) hold(c *urfave.Context, f *holdFlags) error {
 		return err
 	}
 	return markStopped(c.Context, hold.Run(c.Context, cl.API(), l, hold.Config{
-		Duration: f.lasting.duration(), Register: f.register, Work: f.work.duration(), Unfenced: f.unfenced,
+		Duration: f.duration.duration(), Register: f.register, Work: f.work.duration(), Unfenced: f.unfenced,
 		Report: func(l timeline.Line) error { return p.printHoldLine(f, l) },
 	}))
 }

@@ -15,8 +15,8 @@ import (
 	"leasehold/lease"
 )
 
-// inspectPage is how many entries are shown unless the user says otherwise, and
-// the most that a running node gives at once.
+// inspectPage is the default number of log entries to show. It is also the most that a running node
+// returns in one response.
 const inspectPage = 1000
 
 type inspectFlags struct {
@@ -97,7 +97,7 @@ func (p *program) inspect(c *urfave.Context, f *inspectFlags) error {
 	return p.printInspection(shown)
 }
 
-// runningLog asks a node for its own log.
+// runningLog requests the log from a running node.
 func (p *program) runningLog(ctx context.Context, address string, f *inspectFlags) (wire.Log, error) {
 	cfg := client.Config{Servers: []string{address}}
 	if err := f.addTo(ctx, &cfg, p.env); err != nil {
@@ -187,7 +187,7 @@ func (p *program) printInspection(in inspection) error {
 	return t.flush()
 }
 
-// entryDetails writes the fields of an entry that it has, in the API's words.
+// entryDetails formats the fields that are set in a log entry, named as in the API.
 func entryDetails(e wire.LogEntry) string {
 	var parts []string
 	add := func(name, value string) {

@@ -41,7 +41,7 @@ func (p *program) key(c *urfave.Context, file string) error {
 	words := c.Args().Slice()
 	_, secret, err := keys.Add(file, words[0], words[1:]...)
 	if err != nil {
-		return acceptable(c, err)
+		return asUsageError(c, err)
 	}
 	_, err = fmt.Fprintln(p.stdout, secret)
 	return err

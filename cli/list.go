@@ -11,7 +11,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// pageSize is the largest page that a server gives.
+// pageSize is the largest number of leases that a server returns in one response.
 const pageSize = 1000
 
 type listFlags struct {
@@ -84,14 +84,14 @@ func (p *program) printPage(f *listFlags, page wire.Leases, first bool) error {
 	return t.flush()
 }
 
-// leaseRow is the row of a lease. A dash stands for what it does not have.
+// leaseRow returns the table row of a lease. A dash marks a field that does not apply.
 func leaseRow(l wire.Lease, now time.Time) []string {
 	last := "-"
 	if l.Last != nil {
 		last = fmt.Sprintf("%d %s %s", l.Last.Token, cmp.Or(l.Last.How, "ended"), age(now, l.Last.At))
 	}
 	left, waiters := remaining(l.RemainingMillis), number(l.Waiters)
-	if l.Token == 0 { // cooling: what is left is of its lock delay
+	if l.Token == 0 { // the lease is cooling, and left is the rest of its lock delay
 		return []string{l.Name, l.State, "-", "-", "-", left, waiters, "-", "-", last, "-"}
 	}
 	renewed := "never"

@@ -71,13 +71,13 @@ func (p *program) members(c *urfave.Context, a *access) error {
 		t.row(m.ID, m.Address, m.Suffrage, answers, behind, memberNote(m, cluster.Leader))
 	}
 	t.row(faultToleranceNote(cluster))
-	for _, remark := range guardRemarks(p.reachableMembers(c.Context, cl, cluster)) {
+	for _, remark := range securityWarnings(p.reachableMembers(c.Context, cl, cluster)) {
 		t.row(remark)
 	}
 	return t.flush()
 }
 
-// reachableMembers asks those that answer the leader how they see themselves.
+// reachableMembers requests the status of each member that the leader can reach.
 func (p *program) reachableMembers(ctx context.Context, cl *client.API, c wire.Cluster) []node {
 	var addresses []string
 	for _, m := range c.Members {
@@ -85,12 +85,12 @@ func (p *program) reachableMembers(ctx context.Context, cl *client.API, c wire.C
 			addresses = append(addresses, m.Address)
 		}
 	}
-	return askAll(ctx, addresses, cl.Status)
+	return queryAll(ctx, addresses, cl.Status)
 }
 
 func isReachable(m wire.Member) bool { return m.Reachable != nil && *m.Reachable }
 
-// memberNote is what there is to say of a member beside the numbers.
+// memberNote returns the remark at the end of a member's row.
 func memberNote(m wire.Member, leader *wire.Node) string {
 	switch {
 	case leader != nil && leader.ID == m.ID:

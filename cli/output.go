@@ -9,9 +9,8 @@ import (
 	"leasehold/supervise"
 )
 
-// ownStdout is the standard output of this process, for what leasehold itself prints. When
-// its reader has gone, as head does once it has seen enough, that ends the program like
-// a signal: it cleans up first.
+// ownStdout wraps the standard output for what leasehold itself prints. If the reader closes the
+// pipe, as head does, ownStdout treats that as a SIGPIPE, so the program cleans up before it ends.
 type ownStdout struct {
 	file    *os.File
 	signals *supervise.Signals
@@ -26,8 +25,8 @@ func (o *ownStdout) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// exitOnClosedPipe ends a command that prints now and then as soon as nobody reads its output,
-// not when it next has something to print.
+// exitOnClosedPipe makes a long-running command end as soon as the reader of its output closes the
+// pipe, instead of at its next write.
 func (p *program) exitOnClosedPipe() {
 	if o, ok := p.stdout.(*ownStdout); ok {
 		go func() {
@@ -38,8 +37,8 @@ func (p *program) exitOnClosedPipe() {
 	}
 }
 
-// helpOutput is for the texts that the library prints. It keeps the error of a write, which the
-// library ignores, unless the reader has gone: whoever has seen enough of a help text is served.
+// helpOutput is the writer for the library's help texts. It records the first write error, which
+// the library ignores. A closed pipe is not an error, because the reader has seen enough.
 type helpOutput struct {
 	to  io.Writer
 	err error

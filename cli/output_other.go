@@ -4,5 +4,6 @@ package cli
 
 import "os"
 
-// waitForClosedPipe: here it is noticed at the next write.
+// waitForClosedPipe returns false on these systems, where only the next write detects a closed
+// pipe.
 func waitForClosedPipe(*os.File) bool { return false }

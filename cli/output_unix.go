@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waitForClosedPipe returns true when the reading end of a pipe is closed. For other files it
-// never does.
+// waitForClosedPipe blocks until the reading end of a pipe is closed, and then returns true. For a
+// regular file, it never returns true.
 func waitForClosedPipe(file *os.File) bool {
 	for {
-		// Without any events asked for, poll reports errors, and that the other side hung up.
+		// Even if no events are requested, poll reports errors and a closed other end.
 		watched := []unix.PollFd{{Fd: int32(file.Fd())}}
 		_, err := unix.Poll(watched, -1)
 		if err == nil {

@@ -17,11 +17,11 @@ import (
 // printJSON writes a value as one line of JSON.
 func (p *program) printJSON(v any) error { return printLines(p, []any{v}) }
 
-// printLines writes each value as one line of JSON, all of them at once.
+// printLines writes each value as one line of JSON, in a single write.
 func printLines[T any](p *program, values []T) error {
 	var page bytes.Buffer
 	e := json.NewEncoder(&page)
-	e.SetEscapeHTML(false) // it is not for a web page; & should be &
+	e.SetEscapeHTML(false) // the output is not HTML, so & stays &
 	for _, v := range values {
 		if err := e.Encode(v); err != nil {
 			return err
@@ -31,8 +31,8 @@ func printLines[T any](p *program, values []T) error {
 	return err
 }
 
-// table writes rows in columns for a person to read, all of them at once: its writer
-// would write each cell and each gap by itself.
+// table prints rows in aligned columns. It buffers them for a single write, because tabwriter
+// writes each cell and each gap separately.
 type table struct {
 	*tabwriter.Writer
 	page bytes.Buffer
@@ -45,7 +45,7 @@ func newTable(out io.Writer) *table {
 	return t
 }
 
-// row adds a row. Its cells may come from clients and are made printable.
+// row adds a row. Cells may contain text from clients, so row makes them printable.
 func (t *table) row(cells ...string) {
 	for i, cell := range cells {
 		cells[i] = printable(cell)
@@ -53,13 +53,13 @@ func (t *table) row(cells ...string) {
 	fmt.Fprintln(t, strings.Join(cells, "\t"))
 }
 
-// gap ends the columns. What follows has columns of its own.
+// gap adds an empty line. The rows after it are aligned independently.
 func (t *table) gap() {
 	_ = t.Flush() // to memory
 	fmt.Fprintln(t)
 }
 
-// field adds a row of a name and a value, unless there is no value.
+// field adds a row with a name and a value, unless the value is empty.
 func (t *table) field(name, value string) {
 	if value != "" {
 		t.row(name, value)
@@ -73,8 +73,8 @@ func (t *table) flush() error {
 	return err
 }
 
-// printable quotes text that would upset a table or a terminal: a value is
-// whatever its holder published.
+// printable quotes text that could break a table or control a terminal. Holders can publish any
+// text as a value.
 func printable(text string) string {
 	for _, r := range text {
 		if !unicode.IsPrint(r) {
@@ -84,7 +84,7 @@ func printable(text string) string {
 	return text
 }
 
-// printGrant writes the answer to an acquire or a renew.
+// printGrant prints the response to an acquire or a renewal.
 func (p *program) printGrant(a *access, g wire.Grant) error {
 	if a.json {
 		return p.printJSON(g)
@@ -108,7 +108,7 @@ func (p *program) printGrant(a *access, g wire.Grant) error {
 
 func number[N ~uint64 | ~int](n N) string { return fmt.Sprint(n) }
 
-// remaining writes the time that a lease has left, or "?" where it is not known.
+// remaining formats the time that a lease has left, or returns "?" if it is unknown.
 func remaining(ms *int64) string {
 	if ms == nil {
 		return "?"
@@ -116,8 +116,8 @@ func remaining(ms *int64) string {
 	return (time.Duration(*ms) * time.Millisecond).String()
 }
 
-// age writes how long ago a wall-clock time of a server was. Clocks differ
-// between machines, so a time in the future is taken for now.
+// age formats how long ago a server's timestamp was. Clocks differ between machines, so a timestamp
+// in the future counts as now.
 func age(now time.Time, stamp string) string {
 	at, err := time.Parse(time.RFC3339, stamp)
 	if err != nil {
@@ -126,7 +126,7 @@ func age(now time.Time, stamp string) string {
 	return span(now.Sub(at)) + " ago"
 }
 
-// span writes a duration with two units at most: nobody reads more.
+// span formats a duration with at most two units, which is easier to read.
 func span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

@@ -60,7 +60,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 		return usagef(c, "expected a NAME and a VALUE, got %d arguments", c.NArg())
 	}
 	name, value := c.Args().Get(0), c.Args().Get(1)
-	if err := acceptable(c, lease.CheckName(name)); err != nil {
+	if err := asUsageError(c, lease.CheckName(name)); err != nil {
 		return err
 	}
 	if c.IsSet("lease") {
@@ -77,7 +77,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 			return err
 		}
 	}
-	if err := acceptable(c, lease.CheckValue(value)); err != nil {
+	if err := asUsageError(c, lease.CheckValue(value)); err != nil {
 		return err
 	}
 	cl, err := p.client(c, f.access)
@@ -98,7 +98,8 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	return p.printWritten(written)
 }
 
-// readValue reads standard input, as far as a value may be long and one byte more.
+// readValue reads a value from standard input. It reads one byte more than the limit, so that the
+// caller can detect a value that is too long.
 func readValue(ctx context.Context, stdin io.Reader) (string, error) {
 	value, err := interruptible(ctx, func() ([]byte, error) {
 		return io.ReadAll(io.LimitReader(stdin, lease.MaxValueLen+1))

@@ -42,8 +42,8 @@ func (p *program) renew(c *urfave.Context, f *renewFlags) error {
 	request := wire.RenewRequest{
 		Name: name, Holder: f.grant.holder, Token: uint64(f.grant.token), TTLMillis: int64(f.ttl),
 	}
-	if c.IsSet("value") { // also to the empty text
-		if err := acceptable(c, lease.CheckValue(f.value)); err != nil {
+	if c.IsSet("value") { // an empty value also replaces the old value
+		if err := asUsageError(c, lease.CheckValue(f.value)); err != nil {
 			return err
 		}
 		request.Value = &f.value
@@ -64,7 +64,7 @@ func (p *program) renew(c *urfave.Context, f *renewFlags) error {
 	if err != nil {
 		return err
 	}
-	defer l.Drop() // it is for whoever has acquired it to release it
+	defer l.Drop() // releasing the lease is left to whoever acquired it
 	select {
 	case <-l.Done():
 		return l.Err()

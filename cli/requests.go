@@ -32,7 +32,7 @@ func (p *program) requests(c *urfave.Context, a *access) error {
 		return usagef(c, "expected one request ID, got %d", c.NArg())
 	}
 	id := c.Args().First()
-	if err := acceptable(c, lease.CheckRequestID(id)); err != nil {
+	if err := asUsageError(c, lease.CheckRequestID(id)); err != nil {
 		return err
 	}
 	cl, err := p.client(c, a)
@@ -60,7 +60,7 @@ func (p *program) printRequests(known []wire.Request) error {
 	for _, r := range known {
 		state, token := r.State, "-"
 		if r.How != "" {
-			state = r.How // how it ended says that it did
+			state = r.How // a value such as "expired" implies that the grant has ended
 		}
 		if r.Token != 0 {
 			token = number(r.Token)

@@ -38,7 +38,7 @@ current grant nor a revoked grant.`,
 
 func (p *program) revoke(c *urfave.Context, f *revokeFlags) error {
 	name, err := oneName(c)
-	err = cmp.Or(required(c, "token"), required(c, "reason"), err, acceptable(c, lease.CheckReason(f.reason)))
+	err = cmp.Or(required(c, "token"), required(c, "reason"), err, asUsageError(c, lease.CheckReason(f.reason)))
 	if err != nil {
 		return err
 	}

@@ -14,17 +14,17 @@ import (
 	"leasehold/supervise"
 )
 
-// program is one run of the command line.
+// program holds the streams and the environment of one run of the command line.
 type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	env            func(string) string
 	signals        *supervise.Signals
-	usesDefaults   bool // nobody has said where the servers are
+	usesDefaults   bool // no servers were named, so defaultServers are used
 }
 
-// Main runs the command line of this process and gives its exit code. What a signal has
-// ended cleans up, and then ends by that signal.
+// Main runs the command line of this process and returns its exit code. If a signal interrupts the
+// command, Main cleans up and then ends the process by that signal.
 func Main(args []string) int {
 	ctx, signals := supervise.NewSignals(context.Background())
 	signals.Catch()
@@ -36,8 +36,8 @@ func Main(args []string) int {
 	return exitCode(err)
 }
 
-// Run runs the command line args, of which the first is the program's name, and
-// gives the exit code. env looks up environment variables.
+// Run runs the command line args, whose first element is the program name, and returns the exit
+// code. env looks up environment variables.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer, env func(string) string) int {
 	ctx, signals := supervise.NewSignals(ctx)
 	return exitCode((&program{stdin: os.Stdin, stdout: stdout, stderr: stderr, env: env, signals: signals}).run(ctx, args))
@@ -111,7 +111,7 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 		EnableBashCompletion: true,
 		ErrWriter:            p.stderr,
 		Action:               p.noCommand,
-		// Run reports errors and gives the exit code; the library would end the process.
+		// The library's default handler would exit the process. program.run reports errors instead.
 		ExitErrHandler: func(*urfave.Context, error) {},
 		OnUsageError: func(_ *urfave.Context, err error, _ bool) error {
 			return &usageError{message: plainFlagError(err)}
@@ -124,11 +124,11 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 	return app
 }
 
-// configure sets what the library does not pass on from the app to a command and those
-// below it. above are the names of the commands above it.
+// configure applies the settings that a command and its subcommands do not inherit from the app.
+// above holds the names of the parent commands.
 func configure(c *urfave.Command, above ...string) {
 	path := append(slices.Clone(above), c.Name)
-	// Otherwise "get help" shows a help text instead of the lease called help.
+	// Otherwise "get help" would show a help text instead of the lease named "help".
 	c.HideHelpCommand = true
 	c.CustomHelpTemplate = urfave.CommandHelpTemplate
 	if len(c.Subcommands) > 0 {
@@ -142,7 +142,7 @@ func configure(c *urfave.Command, above ...string) {
 	}
 }
 
-// noCommand is reached when the first argument is not a command.
+// noCommand runs when the first argument is not a command.
 func (p *program) noCommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
 		return &usageError{message: fmt.Sprintf("unknown command %q", name)}
@@ -150,8 +150,7 @@ func (p *program) noCommand(c *urfave.Context) error {
 	return &usageError{message: "a command is missing"}
 }
 
-// noSubcommand is reached when what follows a command with subcommands is none
-// of them.
+// noSubcommand runs when a command's subcommand is missing or unknown.
 func (p *program) noSubcommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
 		return usagef(c, "unknown command %q", name)
@@ -159,8 +158,8 @@ func (p *program) noSubcommand(c *urfave.Context) error {
 	return usagef(c, "a command is missing")
 }
 
-// The library has one --help and one --version for all programs of a process, and each run
-// notes its defaults in them. Here a run does so in a copy, and several may go on at once.
+// The library keeps the --help and --version flags in global variables, and every run writes its
+// defaults to them. sharedFlag makes each run write to a copy, so that runs can be concurrent.
 func init() {
 	urfave.HelpFlag = sharedFlag{urfave.HelpFlag.(*urfave.BoolFlag)}
 	urfave.VersionFlag = sharedFlag{urfave.VersionFlag.(*urfave.BoolFlag)}
@@ -173,8 +172,8 @@ func (f sharedFlag) Apply(set *flag.FlagSet) error {
 	return own.Apply(set)
 }
 
-// GetDefaultText: the library leaves out "(default: false)" only for flags of its own type.
+// GetDefaultText suppresses "(default: false)", which the library omits only for its own flag type.
 func (f sharedFlag) GetDefaultText() string { return "" }
 
-// labs is the heading in the help for commands with which one learns.
+// labs is the heading under which the help lists the commands for labs.
 const labs = "Labs"

@@ -22,16 +22,16 @@ import (
 // This file adapts the process of a node to its environment: the reader of its log, the available
 // memory, and systemd.
 
-// logLines is how many lines of a log wait for a reader that is slow, before lines are
-// left out.
+// logLines is the number of log lines that are buffered for a slow reader. Further lines are
+// dropped.
 const logLines = 1000
 
-// nodeLog passes the log of a node on to whoever reads it, at that reader's pace. A node
-// must not wait for one that has stopped reading: a pipe is full after 64 KB, and then a
-// write to it lasts until somebody reads. Nor does it end with a reader that is gone.
+// nodeLog writes a node's log from a separate goroutine, so that the node never waits for the
+// reader. A pipe is full after 64 KB, and a write then blocks until somebody reads. Write errors
+// are ignored, so the node also keeps running if the reader exits.
 type nodeLog struct {
 	lines   chan []byte
-	missing int // lines that were left out last; the logger writes one at a time
+	missing int // lines dropped since the last notice; the logger serializes calls to Write
 	ending  chan struct{}
 	ended   chan struct{}
 }
@@ -54,7 +54,7 @@ func newNodeLog(to io.Writer) *nodeLog {
 	return l
 }
 
-// Write never waits.
+// Write buffers or drops a line. It never blocks.
 func (l *nodeLog) Write(line []byte) (int, error) {
 	if l.missing > 0 && l.offer(fmt.Appendf(nil, "%d log lines were dropped here, because the log was not read fast enough\n", l.missing)) {
 		l.missing = 0
@@ -74,8 +74,7 @@ func (l *nodeLog) offer(line []byte) bool {
 	}
 }
 
-// close writes what is left, if that takes no more than a moment. What is written later
-// is left out.
+// close waits up to a second for the buffered lines to be written. Later lines are dropped.
 func (l *nodeLog) close() {
 	close(l.ending)
 	select {
@@ -126,10 +125,10 @@ func quoteValues(args []any) []any {
 	return args
 }
 
-// relaxGarbageCollector lets the heap of a node grow to five times what is in use, not to
-// twice, before it collects garbage: under load that is a good part of its CPU. From half of
-// the memory of the machine or of its container on it collects as often as it must to stay
-// there. Who has set GOGC or GOMEMLIMIT has decided otherwise.
+// relaxGarbageCollector lets the heap grow to five times the live data, instead of twice, before a
+// collection. Under load, garbage collection takes a large part of a node's CPU time. Once the heap
+// reaches half the memory of the machine or container, the collector runs as often as necessary to
+// stay there. If GOGC or GOMEMLIMIT is set, the function changes nothing.
 func relaxGarbageCollector(env func(string) string) {
 	if env("GOGC") != "" || env("GOMEMLIMIT") != "" {
 		return
@@ -140,7 +139,7 @@ func relaxGarbageCollector(env func(string) string) {
 	}
 }
 
-// memoryLimit returns half of the least memory that one of the sources tells, 0 if none does.
+// memoryLimit returns half of leastMemory.
 func memoryLimit(sources ...memlimit.Provider) int64 { return leastMemory(sources...) / 2 }
 
 // leastMemory returns the smallest amount of memory that a source reports, or 0 if none does.
@@ -171,7 +170,7 @@ func defaultQuota(env func(string) string) int64 {
 	return leastMemory(sources...) / memoryPerStateByte
 }
 
-// socketVariable names the socket on which systemd wants to hear from a service of
+// socketVariable names the socket on which systemd expects notifications from a service of
 // Type=notify; see sd_notify(3).
 const socketVariable = "NOTIFY_SOCKET"
 
@@ -188,9 +187,9 @@ func (p *program) explainServiceFlags(c *urfave.Context, err error) error {
 		err, flagsVariable)
 }
 
-// notifySystemd says that the node has begun to serve, and from then on what it waits for.
-// A node without a leader has begun as well: one that systemd killed for waiting would
-// never see the others.
+// notifySystemd tells systemd that the node has started, and then keeps its status up to date. The
+// node counts as started even without a leader. Otherwise systemd would kill a node that is waiting
+// for its peers.
 func notifySystemd(ctx context.Context, socket string, node *cluster.Node, logger hclog.Logger) {
 	if socket == "" {
 		return
@@ -201,29 +200,29 @@ func notifySystemd(ctx context.Context, socket string, node *cluster.Node, logge
 		return
 	}
 	defer conn.Close()
-	tell := func(state string) {
+	send := func(state string) {
 		if _, err := conn.Write([]byte(state)); err != nil {
 			logger.Warn("cannot send the status to systemd", "state", state, "error", err)
 		}
 	}
-	tell("READY=1\nSTATUS=" + oneLineStatus(node))
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
-	for told := ""; ; {
+	send("READY=1\nSTATUS=" + oneLineStatus(node))
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for sent := ""; ; {
 		select {
-		case <-look.C:
-			if now := oneLineStatus(node); now != told {
-				tell("STATUS=" + now)
-				told = now
+		case <-ticker.C:
+			if now := oneLineStatus(node); now != sent {
+				send("STATUS=" + now)
+				sent = now
 			}
 		case <-ctx.Done():
-			tell("STOPPING=1")
+			send("STOPPING=1")
 			return
 		}
 	}
 }
 
-// oneLineStatus is what `systemctl status` shows of a node.
+// oneLineStatus returns the node's status as `systemctl status` shows it.
 func oneLineStatus(node *cluster.Node) string {
 	if err := node.Ready(); err != nil {
 		return strings.ReplaceAll(err.Error(), "\n", "; ")

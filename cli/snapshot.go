@@ -37,8 +37,8 @@ type backup struct {
 	Leases    int    `json:"leases"`
 	Waiters   int    `json:"waiters"`
 	Registers int    `json:"registers"`
-	// LongestTTLMillis is for how long a holder that reaches nobody may believe in one of these
-	// leases.
+	// LongestTTLMillis is the longest time for which a holder that cannot reach any server may
+	// still believe that it holds one of these leases.
 	LongestTTLMillis int64  `json:"longest_ttl_ms"`
 	StateHash        string `json:"state_hash"`
 }
@@ -50,7 +50,7 @@ func backupOf(t *lease.Table) backup {
 			longest = max(longest, l.Grant.TTL)
 		}
 	}
-	for w := range t.AllWaiters() { // they may have been granted since
+	for w := range t.AllWaiters() { // a waiter may have been granted the lease after the backup
 		longest = max(longest, w.TTL)
 	}
 	e := t.Applied()
@@ -160,7 +160,7 @@ func (p *program) saveToStdout(write func(io.Writer) error, asJSON bool) error {
 	return summary.printBackup(state, asJSON)
 }
 
-// download copies the state of the cluster.
+// download writes a snapshot of the cluster's state to out.
 func (p *program) download(c *urfave.Context, f *snapshotSaveFlags, out io.Writer) error {
 	cl, err := p.client(c, f.access)
 	if err != nil {
@@ -255,7 +255,7 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	}
 	begin, err := cluster.Restore(backup, *to)
 	if _, wrong := errors.AsType[*cluster.RestorationError](err); wrong {
-		return acceptable(c, err)
+		return asUsageError(c, err)
 	}
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func (p *program) status(c *urfave.Context, a *access) error {
 		return err
 	}
 	defer cl.Close()
-	nodes := p.askNodes(c.Context, a, cl)
+	nodes := p.surveyNodes(c.Context, a, cl)
 	print := p.printNodes
 	if a.json {
 		print = p.printNodesJSON
@@ -50,7 +50,7 @@ func (p *program) status(c *urfave.Context, a *access) error {
 			return checkOneLife(nodes)
 		}
 	}
-	return noneAnswered(c.Context, nodes)
+	return noResponseError(c.Context, nodes)
 }
 
 // checkOneLife returns an error if two nodes belong to different lives of the same cluster.
@@ -84,7 +84,7 @@ func (p *program) printNodes(nodes []node) error {
 				role = "refuses"
 			}
 			t.row(id, n.Address, role, "-", "-", "-", "-", "-", "-", "-", "-")
-			notes = append(notes, why(n.err))
+			notes = append(notes, errorDetail(n.err))
 			continue
 		}
 		s := n.status
@@ -102,13 +102,13 @@ func (p *program) printNodes(nodes []node) error {
 		}
 		notes = append(notes, labNotes(s)...)
 	}
-	for _, note := range slices.Concat(slices.Compact(notes), otherClusters(nodes), guardRemarks(nodes), replacedLeaders(nodes)) {
+	for _, note := range slices.Concat(slices.Compact(notes), otherClusters(nodes), securityWarnings(nodes), replacedLeaders(nodes)) {
 		t.row(note)
 	}
 	return t.flush()
 }
 
-// labNotes says of a lab what is made to go wrong in it.
+// labNotes describes the active faults of a node in lab mode.
 func labNotes(s wire.Status) (notes []string) {
 	if s.Lab && len(s.Faults) == 0 {
 		return []string{s.ID + " is in lab mode (--lab) and has no active faults"}
@@ -120,12 +120,13 @@ func labNotes(s wire.Status) (notes []string) {
 	return notes
 }
 
-// otherClusters says which nodes are not of the same cluster as the first that answered.
+// otherClusters reports the nodes that belong to a different cluster than the first node that
+// responded.
 func otherClusters(nodes []node) (remarks []string) {
 	var first *wire.Status
 	for i, n := range nodes {
 		switch {
-		case n.err != nil || n.status.ClusterID == "": // it has none yet
+		case n.err != nil || n.status.ClusterID == "": // no response, or not in a cluster yet
 		case first == nil:
 			first = &nodes[i].status
 		case n.status.ClusterID != first.ClusterID:
@@ -136,8 +137,8 @@ func otherClusters(nodes []node) (remarks []string) {
 	return remarks
 }
 
-// replacedLeaders says which nodes claim to lead although a later leader is known.
-// It is in order: one that was frozen or cut off learns of it in a moment.
+// replacedLeaders reports the nodes that claim to lead although a later term has a leader. That is
+// normal: a leader that was paused or partitioned finds out shortly afterwards.
 func replacedLeaders(nodes []node) (remarks []string) {
 	var leaders []node
 	for _, n := range nodes {
@@ -158,7 +159,7 @@ func replacedLeaders(nodes []node) (remarks []string) {
 	return remarks
 }
 
-// unreachableNode stands in the JSON output for a node that did not answer.
+// unreachableNode is the JSON output for a node that did not respond.
 type unreachableNode struct {
 	ID      string `json:"id,omitempty"`
 	Address string `json:"address"`
@@ -171,7 +172,7 @@ func (p *program) printNodesJSON(nodes []node) error {
 	for i, n := range nodes {
 		objects[i] = n.status
 		if n.err != nil {
-			objects[i] = unreachableNode{n.ID, n.Address, "unreachable", why(n.err)}
+			objects[i] = unreachableNode{n.ID, n.Address, "unreachable", errorDetail(n.err)}
 		}
 	}
 	return printLines(p, objects)

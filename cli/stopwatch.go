@@ -61,7 +61,7 @@ func (p *program) stopwatch(c *urfave.Context, f *stopwatchFlags) error {
 	}
 	cl, err := client.NewAPI(cfg)
 	if err != nil {
-		return acceptable(c, err)
+		return asUsageError(c, err)
 	}
 	defer cl.Close()
 	p.exitOnClosedPipe()
@@ -138,7 +138,7 @@ func (p *program) printSummary(s stopwatch.Summary) error {
 	return p.printBars(s.Bars)
 }
 
-// printBars draws what was measured beside what was to be expected, to one scale.
+// printBars draws the measured and the expected histogram side by side, on the same scale.
 func (p *program) printBars(bars []stopwatch.Bar) error {
 	const longest = 30 // characters
 	most := 0.0

@@ -14,8 +14,9 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// noneAnswered is the error if no node has answered, or none that takes such a question.
-func noneAnswered(ctx context.Context, nodes []node) error {
+// noResponseError returns the error for a survey in which every node failed to respond or rejected the
+// request.
+func noResponseError(ctx context.Context, nodes []node) error {
 	errs := []error{context.Cause(ctx)}
 	for _, n := range nodes {
 		if n.refuses() {
@@ -26,11 +27,11 @@ func noneAnswered(ctx context.Context, nodes []node) error {
 	return &unreachableCluster{errors.Join(errs...)}
 }
 
-// noticeAfter is when a survey says that it is still waiting.
+// noticeAfter is how long a survey runs before it prints that it is still waiting.
 const noticeAfter = 500 * time.Millisecond
 
-// askNodes makes a survey, and tells the user if a node keeps it waiting.
-func (p *program) askNodes(ctx context.Context, a *access, cl *client.API) []node {
+// surveyNodes runs a survey, and prints a notice if a node is slow to respond.
+func (p *program) surveyNodes(ctx context.Context, a *access, cl *client.API) []node {
 	limit := min(a.timeout.duration(), client.DefaultTryTimeout)
 	ask := func(ctx context.Context, server string) (wire.Status, error) {
 		status, err := cl.Status(ctx, server) // the client applies the limit, after its DNS lookup
@@ -50,7 +51,7 @@ func (p *program) askNodes(ctx context.Context, a *access, cl *client.API) []nod
 	}
 }
 
-// timeoutError: a node did not answer in time.
+// timeoutError means that a node did not respond in time.
 type timeoutError struct {
 	server string
 	limit  time.Duration
@@ -62,33 +63,35 @@ func (e *timeoutError) Error() string {
 
 func (e *timeoutError) Unwrap() error { return context.DeadlineExceeded }
 
-// unreachableCluster: no node answered. The table has said so for each.
+// unreachableCluster means that no node responded. Its message omits the causes, which the table
+// has already shown.
 type unreachableCluster struct{ cause error }
 
 func (e *unreachableCluster) Error() string   { return "unreachable: no node responded" }
 func (e *unreachableCluster) Unwrap() []error { return []error{client.ErrUnavailable, e.cause} }
 
-// node is a node of a survey.
+// node is the result of a survey for one node.
 type node struct {
-	wire.Node // as it names itself; without an answer, as others name it
+	wire.Node // from the node's response or, if there is none, from the other nodes
 	status    wire.Status
-	err       error // it did not answer
+	err       error // why the status request failed
 }
 
-// refuses reports whether the node is there, and wants a key or TLS.
+// refuses reports whether the node responded but rejected the request, for example because it
+// requires an API key or TLS.
 func (n node) refuses() bool {
 	problem, ok := errors.AsType[*client.Error](n.err)
 	return ok && problem.Status >= 400 && problem.Status < 500
 }
 
-// survey asks the servers and whatever members they name, each once, in waves:
-// those that an answer names are asked in the next.
+// survey requests the status of the given servers and of every member that they name, once each. It
+// works in waves: the members named in one wave's responses are queried in the next wave.
 func survey(ctx context.Context, servers []string, ask func(context.Context, string) (wire.Status, error)) []node {
 	found := make(map[string]node) // by address
 	names := make(map[string]string)
-	asked := make(map[string]bool) // also under addresses that a node does not call itself by
+	asked := make(map[string]bool) // includes addresses that differ from the one that the node reports
 	for wave := servers; len(wave) > 0; {
-		for _, n := range askAll(ctx, wave, ask) {
+		for _, n := range queryAll(ctx, wave, ask) {
 			found[n.Address] = n
 		}
 		wave = nil
@@ -111,14 +114,14 @@ func survey(ctx context.Context, servers []string, ask func(context.Context, str
 		nodes = append(nodes, n)
 	}
 	slices.SortFunc(nodes, func(a, b node) int {
-		// Those whose name nobody knows come last.
+		// Nodes with an unknown ID come last.
 		return cmp.Or(cmp.Compare(min(len(b.ID), 1), min(len(a.ID), 1)),
 			strings.Compare(a.ID, b.ID), strings.Compare(a.Address, b.Address))
 	})
 	return nodes
 }
 
-func askAll(ctx context.Context, servers []string, ask func(context.Context, string) (wire.Status, error)) []node {
+func queryAll(ctx context.Context, servers []string, ask func(context.Context, string) (wire.Status, error)) []node {
 	nodes := make([]node, len(servers))
 	var wg sync.WaitGroup
 	for i, server := range servers {
@@ -127,7 +130,7 @@ func askAll(ctx context.Context, servers []string, ask func(context.Context, str
 			n := node{status: status, err: err}
 			n.ID, n.Address = status.ID, status.Address
 			if err != nil {
-				// As members are named, or it would be taken for another node.
+				// Use the same form as in member lists, so that the node does not appear twice.
 				n.Address = withoutScheme(server)
 			}
 			nodes[i] = n
@@ -156,8 +159,8 @@ func membersKnownTo(s wire.Status) []wire.Node {
 	return slices.DeleteFunc(members, func(n wire.Node) bool { return n.Address == "" })
 }
 
-// why returns the reason of an error without its code.
-func why(err error) string {
+// errorDetail returns the message of an error without its error code.
+func errorDetail(err error) string {
 	var problem *client.Error
 	if errors.As(err, &problem) {
 		return problem.Detail
@@ -176,10 +179,10 @@ func latestLeader(nodes []node) string {
 	return leader
 }
 
-// guardRemarks says of the nodes that answer which can be reached by whom they should not, and
-// which have another file of keys than the first: after a change of leader clients could be
-// locked out.
-func guardRemarks(nodes []node) (remarks []string) {
+// securityWarnings returns the nodes' own warnings about missing TLS or API keys. It also reports each
+// node whose keys file differs from the first node's, because clients could be locked out after a
+// leader change.
+func securityWarnings(nodes []node) (remarks []string) {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
 	name := func(n node) string {
 		if n.status.Keys == "" {

@@ -103,8 +103,8 @@ func (p *program) printStory(f *timelineFlags, s *timeline.Story) error {
 	return err
 }
 
-// readLines reads what a hold --json has printed. The last line of one that was killed
-// may be cut short.
+// readLines reads the output of hold --json. It ignores a truncated last line, which a killed
+// process may leave.
 func readLines(ctx context.Context, file string) (lines []timeline.Line, err error) {
 	text, err := readFile(ctx, file, maxRecord)
 	if err != nil {
@@ -131,8 +131,7 @@ func readLines(ctx context.Context, file string) (lines []timeline.Line, err err
 	return lines, nil
 }
 
-// eventsFor reads the events of the log from the first grant on that the lines tell of,
-// up to now.
+// eventsFor reads the cluster's events from the first grant that the lines mention until now.
 func (p *program) eventsFor(c *urfave.Context, f *timelineFlags, lines []timeline.Line) ([]wire.Event, error) {
 	if len(lines) == 0 {
 		return nil, errors.New("the files contain no output of \"leasehold hold --json\"")

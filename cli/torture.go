@@ -18,8 +18,8 @@ import (
 	"leasehold/torture/sets"
 )
 
-// exitNoVerdict is the exit code of torture if it comes to no verdict. The verdicts are
-// 0, 1 and 2, so the usual codes for errors and usage would be taken for one.
+// exitNoVerdict is the exit code of torture if it reaches no verdict. The verdicts use 0, 1 and 2,
+// so the usual codes for errors would be mistaken for verdicts.
 const exitNoVerdict = 3
 
 type tortureFlags struct {
@@ -76,9 +76,9 @@ func setList() string {
 	return b.String()
 }
 
-// torture makes a run.
+// torture runs one test and prints its report.
 func (p *program) torture(c *urfave.Context, f *tortureFlags) error {
-	// A panic would end the process with 2, which is a verdict. This way it aborts.
+	// By default a panic exits with 2, which is a verdict. With this setting it aborts instead.
 	debug.SetTraceback("crash")
 	if c.NArg() > 0 {
 		return usagef(c, "unknown command %q", c.Args().First())
@@ -128,7 +128,7 @@ func (p *program) tortureConfig(c *urfave.Context, f *tortureFlags) (torture.Con
 	if cfg.Program, err = os.Executable(); err != nil {
 		return cfg, noVerdict(err)
 	}
-	if err := acceptable(c, cfg.Validate()); err != nil || cfg.Out != "" {
+	if err := asUsageError(c, cfg.Validate()); err != nil || cfg.Out != "" {
 		return cfg, err
 	}
 	if cfg.Out, err = os.MkdirTemp("", fmt.Sprintf("leasehold-torture-%d-", cfg.Seed)); err != nil {
@@ -137,7 +137,7 @@ func (p *program) tortureConfig(c *urfave.Context, f *tortureFlags) (torture.Con
 	return cfg, nil
 }
 
-// printReport prints the verdict and what it rests on.
+// printReport prints the verdict and its evidence.
 func (p *program) printReport(out *torture.Outcome) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", out.Report.Verdict, out.Report.Run.Command)
@@ -183,7 +183,7 @@ func (p *program) tortureCheckCommand() *urfave.Command {
 	}
 }
 
-// tortureCheck judges the runs that are named, and exits with the worst of their verdicts.
+// tortureCheck checks the given runs, and exits with the worst of their verdicts.
 func (p *program) tortureCheck(c *urfave.Context, report string, blackBox bool) error {
 	debug.SetTraceback("crash")
 	if c.NArg() == 0 || report != "" && c.NArg() > 1 {
@@ -209,7 +209,7 @@ func (p *program) tortureCheck(c *urfave.Context, report string, blackBox bool) 
 	return verdictError(worst)
 }
 
-// worse of two verdicts: violated, then inconclusive.
+// worse returns the worse of two verdicts. A violation is worse than an inconclusive result.
 func worse(a, b check.Verdict) check.Verdict {
 	if a == check.IsViolated || b == check.IsViolated {
 		return check.IsViolated

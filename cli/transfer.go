@@ -20,7 +20,7 @@ Holders keep their leases.`,
 }
 
 func (p *program) transfer(c *urfave.Context, a *access) error {
-	if c.NArg() > 1 || c.NArg() == 1 && c.Args().First() == "" { // an empty variable of a script
+	if c.NArg() > 1 || c.NArg() == 1 && c.Args().First() == "" { // probably an unset variable in a script
 		return usagef(c, "expected one node ID, or no argument")
 	}
 	cl, err := p.client(c, a)

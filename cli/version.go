@@ -14,14 +14,13 @@ import (
 // -ldflags "-X leasehold/cli.released=v1.0.0".
 var released string
 
-// version says what this program is: its release, or the commit that it was
-// built from.
+// version returns the release of this program, or the commit that it was built from.
 func version() string {
 	built, _ := debug.ReadBuildInfo()
 	return versionOf(released, built)
 }
 
-// versionOf takes what Go says of the build, nil if it says nothing.
+// versionOf derives the version from Go's build information, which may be nil.
 func versionOf(released string, built *debug.BuildInfo) string {
 	switch {
 	case released != "":

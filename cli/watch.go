@@ -77,14 +77,14 @@ func (p *program) watch(c *urfave.Context, f *watchFlags) error {
 	return nil
 }
 
-// moved reports that a watch goes on at another server. No event is lost by it, so it is no
-// error.
+// moved reports that the watch continues on another server. That is not an error, because no event
+// is lost.
 func (p *program) moved(server string, reason error) {
-	fmt.Fprintf(p.stderr, "now watching %s (%s)\n", withoutScheme(server), printable(why(reason)))
+	fmt.Fprintf(p.stderr, "now watching %s (%s)\n", withoutScheme(server), printable(errorDetail(reason)))
 }
 
-// eventColumns writes events below each other. A table is aligned when its last
-// row is known; here a column is as wide as its widest cell so far.
+// eventColumns prints events in columns as they arrive. Unlike a table, it cannot wait for the last
+// row, so each column is as wide as its widest cell so far.
 type eventColumns struct {
 	w      io.Writer
 	widths [6]int
@@ -116,7 +116,7 @@ func (t *eventColumns) print(ev wire.Event) error {
 	return err
 }
 
-// subject is what an event is about.
+// subject returns the lease, register or node that an event is about.
 func subject(ev wire.Event) string {
 	switch {
 	case ev.Node != "":

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Result is what a lab leaves behind, see scripts/labs/lib.sh.
+// Result is the result file that a lab writes; see scripts/labs/lib.sh.
 type Result struct {
 	Lab        string           `json:"lab"`
 	Protection bool             `json:"protection"`
@@ -23,16 +23,15 @@ type Result struct {
 	Guesses    []Guess          `json:"guesses"`
 }
 
-// Guess is what a student expected. Guess is empty if the lab was run without
-// questions.
+// Guess is a student's prediction. The field Guess is empty if the lab ran without questions.
 type Guess struct {
 	Question string `json:"question"`
 	Guess    string `json:"guess"`
-	Measured *int64 `json:"measured,omitempty"` // where a number was asked for
+	Measured *int64 `json:"measured,omitempty"` // set if the question asked for a number
 	Right    bool   `json:"right"`
 }
 
-// Student are the results of one student.
+// Student holds the results of one student.
 type Student struct {
 	Name    string   `json:"student"`
 	Passed  int      `json:"passed"`  // labs passed with protection
@@ -41,9 +40,10 @@ type Student struct {
 	Results []Result `json:"results"`
 }
 
-// Read reads the results in a dir, in the order of the labs.
+// Read reads one student's results from dir, in the order of the labs. It opens files with
+// readFile.
 func Read(dir string, readFile func(name string) ([]byte, error)) (Student, error) {
-	path, err := filepath.Abs(dir) // "." has a name, too
+	path, err := filepath.Abs(dir) // resolves "." to the directory's name
 	if err != nil {
 		return Student{}, err
 	}
@@ -52,7 +52,7 @@ func Read(dir string, readFile func(name string) ([]byte, error)) (Student, erro
 	if err != nil {
 		return g, err
 	}
-	for _, file := range files { // sorted by name, which begins with the number
+	for _, file := range files { // sorted by name, which begins with the lab's number
 		if !strings.HasSuffix(file.Name(), ".json") {
 			continue
 		}
@@ -87,6 +87,7 @@ func readResult(readFile func(name string) ([]byte, error), file string) (r Resu
 	return r, nil
 }
 
+// Guessed returns the number of correct guesses and the number of guesses made.
 func (r Result) Guessed() (right, asked int) {
 	for _, g := range r.Guesses {
 		if g.Guess != "" {
@@ -99,7 +100,8 @@ func (r Result) Guessed() (right, asked int) {
 	return right, asked
 }
 
-// WithoutProtection is the verdict of the same lab without protection, if it was run.
+// WithoutProtection returns the verdict of the lab's run without protection, or "-" if there was no
+// such run.
 func (g Student) WithoutProtection(lab string) string {
 	for _, r := range g.Results {
 		if r.Lab == lab && !r.Protection {

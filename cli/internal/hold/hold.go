@@ -21,8 +21,8 @@ import (
 const (
 	// checkEvery is how often a holder checks the clock and the state of its lease.
 	checkEvery = 50 * time.Millisecond
-	// MinPause is the shortest pause of the process that is reported. Shorter ones are
-	// usual on a busy machine.
+	// MinPause is the shortest pause of the process that is reported. Shorter pauses are normal on
+	// a busy machine.
 	MinPause = 500 * time.Millisecond
 )
 
@@ -52,11 +52,11 @@ func Run(ctx context.Context, api *client.API, l *client.Lease, cfg Config) erro
 	return h.hold(holding)
 }
 
-// holder holds a lease, and prints what it knows of it. It acts on less than it prints: it
-// notices while it works that the process was paused, or that a renewal is overdue, and goes
-// on working.
+// holder holds a lease and reports what it knows about it. It deliberately acts on less than it
+// reports: if it notices during a round that the process was paused, or that a renewal is overdue,
+// it still finishes the round.
 //
-//	held ──▶ round: read ──▶ work ──▶ write ──▶ is it over? ──▶ lost, or released
+//	held ──▶ round: read ──▶ work ──▶ write ──▶ has the hold ended? ──▶ lost or released
 //	           ▲                                    │ no
 //	           └────────────────────────────────────┘
 type holder struct {
@@ -64,10 +64,10 @@ type holder struct {
 	api    *client.API
 	lease  *client.Lease
 	stop   context.CancelCauseFunc
-	start  int64 // clock_ms
+	start  int64 // clock_ms of the "held" line
 
-	mu      sync.Mutex // guards what follows, and the output
-	checked time.Time  // when the clock was checked last
+	mu      sync.Mutex // guards the fields below, and serializes calls to Report
+	checked time.Time  // when the clock was last checked
 	state   client.State
 }
 
@@ -95,9 +95,9 @@ func (h *holder) hold(ctx context.Context) error {
 	return h.end(cmp.Or(err, context.Cause(ctx)))
 }
 
-// end releases the lease, unless it is lost, and prints the last line.
+// end releases the lease unless it is lost, and reports the last line.
 func (h *holder) end(why error) error {
-	last := h.line(timeline.Released) // its time is from before anybody else can be told of the lease
+	last := h.line(timeline.Released) // timestamped before the release, and so before the next grant
 	last.BeliefMillis = new(last.ClockMillis - h.start)
 	err := h.lease.Err()
 	if err == nil {
@@ -112,7 +112,7 @@ func (h *holder) end(why error) error {
 		last.Why = "no server confirmed the release, so the lease may stay held until its TTL expires: " + err.Error()
 	}
 	h.report(last)
-	_ = h.lease.Release() // a server may still count a lost one as ours
+	_ = h.lease.Release() // a server may still consider a lost lease held
 	if why == errDurationElapsed {
 		return err
 	}
@@ -124,7 +124,7 @@ func (h *holder) round(ctx context.Context) error {
 	name := h.config.Register
 	reg, err := h.api.Register(ctx, name, client.Linearizable)
 	if ctx.Err() != nil {
-		return nil // nothing has begun
+		return nil // the round has not started its work
 	}
 	if err != nil {
 		return h.reportFailure(h.counterLine(timeline.Failed, ""), err)
@@ -138,8 +138,8 @@ func (h *holder) round(ctx context.Context) error {
 	read.Index = reg.Index
 	h.report(read)
 
-	// From here on nothing ends the round. To look at the lease before the write would
-	// only make the gap smaller into which a pause fits.
+	// From here on, the round always runs to its write. Checking the lease before the write would
+	// not make it safe, because a pause could still fall between the check and the write.
 	time.Sleep(h.config.Work)
 
 	value = strconv.FormatUint(count+1, 10)
@@ -159,8 +159,9 @@ func (h *holder) round(ctx context.Context) error {
 	return nil
 }
 
-// reportFailure prints a call that failed. Only a refusal ends the hold: somebody else has
-// taken over. After anything else a renewal will tell.
+// reportFailure reports a failed request, and returns an error if the hold should end. A rejected
+// write ends it, because another holder has taken over. After an unknown outcome or an unavailable
+// cluster the hold continues, and renewals will show whether the lease is lost.
 func (h *holder) reportFailure(l timeline.Line, err error) error {
 	l.Why = err.Error()
 	problem, ok := errors.AsType[*client.Error](err)
@@ -181,7 +182,8 @@ func (h *holder) reportFailure(l timeline.Line, err error) error {
 	return err
 }
 
-// watchState prints pauses and changes of the state, beside the work, until ctx ends.
+// watchState reports pauses and changes of the lease's state until ctx ends. It runs concurrently
+// with the rounds.
 func (h *holder) watchState(ctx context.Context) {
 	again := time.NewTicker(checkEvery)
 	defer again.Stop()
@@ -205,8 +207,8 @@ func (h *holder) watchState(ctx context.Context) {
 	}
 }
 
-// checkPauseLocked prints a line if the process was paused since the last check. That comes
-// before any other line, for it explains it.
+// checkPauseLocked reports a pause of the process since the last check. The pause is reported
+// before any other line, because it explains that line.
 func (h *holder) checkPauseLocked() {
 	now := time.Now()
 	pause := now.Sub(h.checked)
@@ -218,7 +220,7 @@ func (h *holder) checkPauseLocked() {
 	}
 }
 
-// line returns a line with the time of now.
+// line returns a new line with the current time.
 func (h *holder) line(event string) timeline.Line {
 	h.mu.Lock()
 	defer h.mu.Unlock()

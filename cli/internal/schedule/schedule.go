@@ -33,8 +33,8 @@ type Player struct {
 // injection identifies a fault that a node has accepted.
 type injection struct{ address, faultID string }
 
-// Run begins each step when it is due. A step that fails is reported and does not stop
-// the rest. A signal stops it, and heals what has begun.
+// Run starts each step when it is due. A step that fails is reported and does not stop the later
+// steps. If ctx ends, Run heals the faults that it has injected and returns.
 func (p *Player) Run(ctx context.Context, schedule faults.Schedule) error {
 	failed := 0
 	start := time.Now()
@@ -58,7 +58,7 @@ func (p *Player) Run(ctx context.Context, schedule faults.Schedule) error {
 	return nil
 }
 
-// begin puts a step on the nodes that it is for.
+// begin injects the fault of a step into each node that the step selects.
 func (p *Player) begin(ctx context.Context, step faults.Step) error {
 	ids, err := p.resolve(ctx, step.Node)
 	if err != nil {
@@ -71,7 +71,7 @@ func (p *Player) begin(ctx context.Context, step faults.Step) error {
 		if len(others) > 0 {
 			fault.Peers = others
 		} else if len(fault.Peers) > 0 && len(ids) > 1 {
-			continue // "all" are cut from this one
+			continue // this node is the fault's only peer, and has no link to itself
 		}
 		begun, err := p.API.BeginFault(ctx, p.Addresses[id], wire.FaultRequest{Fault: fault})
 		if err != nil {
@@ -86,7 +86,8 @@ func (p *Player) begin(ctx context.Context, step faults.Step) error {
 	return errors.Join(failed...)
 }
 
-// resolve asks who leads only if the step is for a role.
+// resolve returns the IDs of the nodes that target selects. It looks up the leader only if target
+// is a role.
 func (p *Player) resolve(ctx context.Context, target string) ([]string, error) {
 	var ids []string
 	for id := range p.Addresses {
@@ -98,11 +99,11 @@ func (p *Player) resolve(ctx context.Context, target string) ([]string, error) {
 	return faults.Resolve(target, p.Leader(ctx), ids)
 }
 
-// healAll ends what has begun and is not over.
+// healAll ends the injected faults that are still active.
 func (p *Player) healAll() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	for _, f := range p.injected {
-		_, _ = p.API.HealFault(ctx, f.address, f.faultID) // it heals by itself
+		_, _ = p.API.HealFault(ctx, f.address, f.faultID) // if this fails, the fault still ends after its duration
 	}
 }

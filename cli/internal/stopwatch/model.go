@@ -5,32 +5,31 @@ import (
 	"time"
 )
 
-// failoverWithin returns the probability that a cluster of that many voters, all of them
-// well, begins the election that replaces a dead leader within d after its last sign
-// of life. It describes Raft's timers without fast failover, and follows the code of
-// hashicorp/raft v1.8.0:
+// failoverWithin returns the probability that a cluster with the given number of healthy voters
+// starts the election that replaces a crashed leader within d of the leader's last message. It
+// describes Raft's timers without fast failover, and follows the code of hashicorp/raft v1.8.0:
 //
-//   - A follower has a timer that runs for a random time from H to 2H, H being the
-//     heartbeat timeout. A heartbeat does not start it anew (runFollower in raft.go).
-//     When it fires, the follower looks how long ago the leader was heard. Is that
-//     less than H, the timer just runs again. So a follower notices by the first
-//     firing that comes H or more after the last contact: H later at the earliest, 3H
-//     at the latest.
+//   - A follower's timer runs for a random time between H and 2H, where H is the heartbeat timeout.
+//     A heartbeat does not reset it (runFollower in raft.go). When the timer fires, the follower
+//     checks when it last heard from the leader, and restarts the timer if that was less than H
+//     ago. So a follower notices the crash at the first firing that is at least H after the last
+//     contact, which is between H and 3H after it.
 //
-//   - Whoever has noticed asks the others whether they would vote for it, and whoever
-//     has not noticed says no, because it has a leader (requestPreVote). So the first
-//     to notice gets nowhere. The election begins when a majority of all voters has
-//     noticed: with 3 nodes the second of the 2 that are left, with 5 the third of 4.
+//   - A follower that has noticed requests pre-votes. A follower that has not noticed refuses,
+//     because it still has a leader (requestPreVote). So the first follower to notice cannot win.
+//     The election starts when a majority of all voters has noticed: the second of the 2 remaining
+//     nodes in a cluster of 3, or the third of 4 in a cluster of 5.
 //
-// The leader may die at any moment of a timer's run, so what is left of it after H has
-// the density (1 - F(r)) / mean, where F is the distribution of a whole run. (That is
-// the waiting time for a bus whose intervals are known.) Followers are independent.
+// The leader may crash at any point of a timer's run, so the time r that the timer has left after H
+// has the density (1 - F(r)) / mean, where F is the distribution of a whole run. This is the
+// residual time of a renewal process, like the wait for a bus whose intervals are random. The
+// followers' timers are independent.
 //
-// Two rare things are left out; each costs about one election timeout more. Two
-// followers may notice while a message is on its way between them: then both ask for
-// votes and get one each. (Not rare if that takes long: with H = 500 ms and 60 ms one way
-// it was one outage in eight.) And the one that completes the majority may lack the last
-// entry that another has: then nobody votes for it, and the other has to ask again.
+// The model omits two rare cases, each of which costs about one more election timeout. First, two
+// followers may notice while a message between them is in flight, and then split the vote. This is
+// common on slow networks: with H = 500 ms and a one-way delay of 60 ms, it happened in one outage
+// out of eight. Second, the follower that completes the majority may lack the last entry that
+// another follower has. It then gets no votes, and the other follower has to try again.
 func failoverWithin(d, heartbeatTimeout time.Duration, voters int) float64 {
 	noticed := firedWithin(float64(d)/float64(heartbeatTimeout) - 1)
 	left, majority := voters-1, voters/2+1
@@ -41,9 +40,9 @@ func failoverWithin(d, heartbeatTimeout time.Duration, voters int) float64 {
 	return p
 }
 
-// firedWithin gives the probability that a timer that runs for 1 to 2, uniformly, and
-// again and again, fires within x from a moment chosen at random: the integral of
-// (1 - F(r)) / 1.5 from 0 to x.
+// firedWithin returns the probability that a repeating timer, whose runs are uniformly distributed
+// between 1 and 2, fires within x of a random moment. That is the integral of (1 - F(r)) / 1.5 from
+// 0 to x.
 func firedWithin(x float64) float64 {
 	switch {
 	case x <= 0:

@@ -15,27 +15,26 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// response says that the cluster did something that needs a majority.
+// response records that the cluster has served a request that needs a quorum.
 type response struct {
-	at   time.Time // when the answer had come
+	at   time.Time // when the response arrived
 	took time.Duration
-	node string // that led
+	node string // the leader that responded
 	term uint64
 }
 
-// probe asks one node again and again. Every node has its own, because only the
-// leader serves, nobody knows who is next, and one that is paused must not keep the
-// others waiting.
+// probe sends requests to one node in a loop. Each node has its own probe, because only the leader
+// serves, the next leader is unknown, and a paused node must not delay requests to the others.
 //
-// It asks for a renewal of a grant that never was. That is a log entry like any other
-// write: it is refused once a majority has it on disk and the leader has applied it,
-// and it leaves nothing behind, however the measurement ends.
+// The request renews a grant that never existed. It becomes a log entry like any other write, and
+// is rejected only after a majority has stored it and the leader has applied it. It leaves no lease
+// behind, however the measurement ends.
 type probe struct {
-	url    string // of the call
+	url    string // of the renew route
 	key    string
 	client *http.Client
 	served chan<- response
-	latest *atomic.Pointer[response] // of any probe; nil before the first
+	latest *atomic.Pointer[response] // the latest response to any probe; nil before the first
 	crash  *crashDetector
 }
 
@@ -46,8 +45,8 @@ const (
 	// standbyEvery is the interval while another node serves. These requests only keep the
 	// connections open, and more of them would slow down the cluster that is being measured.
 	standbyEvery = 100 * time.Millisecond
-	// probeTimeout is longer than the 2 s in which a node answers. Giving up earlier
-	// gains nothing: a node that was paused finds the request when it wakes.
+	// probeTimeout is longer than the 2 s within which a node responds. Giving up earlier would
+	// gain nothing, because a paused node finds the request when it resumes.
 	probeTimeout = 3 * time.Second
 )
 
@@ -66,26 +65,26 @@ func newProbe(cfg client.Config, address string, served chan<- response, latest 
 		crash: newCrashDetector(scheme+address, cfg.Key, transport),
 		client: &http.Client{
 			Timeout: probeTimeout, Transport: transport,
-			// The leader is asked by its own probe.
+			// Do not follow redirects, because the leader has its own probe.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
 }
 
-// run asks until ctx ends.
+// run sends requests until ctx ends.
 func (p *probe) run(ctx context.Context) {
 	defer p.client.CloseIdleConnections()
 	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
-	var asked time.Time
+	var sent time.Time
 	var own *response // the latest response of this node
 	for {
 		latest := p.latest.Load()
 		anotherServes := latest != nil && latest != own && time.Since(latest.at) < 2*probeEvery
-		if !anotherServes || time.Since(asked) >= standbyEvery {
-			asked = time.Now()
+		if !anotherServes || time.Since(sent) >= standbyEvery {
+			sent = time.Now()
 			p.crash.watch(ctx)
-			if s, ok := p.ask(ctx); ok {
+			if s, ok := p.send(ctx); ok {
 				own = &s
 				p.latest.Store(own)
 				select {
@@ -102,28 +101,28 @@ func (p *probe) run(ctx context.Context) {
 	}
 }
 
-// neverGranted has the index of the log's first entry, which names the members: no grant
-// has this token.
+// neverGranted is the probes' request. Its token is the index of the first log entry, which lists
+// the members, so no grant has this token.
 var neverGranted = wire.RenewRequest{Name: "stopwatch", Holder: "stopwatch", Token: 1}
 
-func (p *probe) ask(ctx context.Context) (response, bool) {
+func (p *probe) send(ctx context.Context) (response, bool) {
 	body, err := json.Marshal(neverGranted)
 	if err != nil {
 		return response{}, false
 	}
-	asked := time.Now()
-	answer, err := sendWithKey(ctx, p.client, p.key, http.MethodPost, p.url, body)
+	sent := time.Now()
+	resp, err := sendWithKey(ctx, p.client, p.key, http.MethodPost, p.url, body)
 	if err != nil {
 		return response{}, false
 	}
-	defer answer.Body.Close()
-	_, err = io.Copy(io.Discard, answer.Body) // or the connection could not be used again
-	term, notTerm := strconv.ParseUint(answer.Header.Get("X-Leasehold-Term"), 10, 64)
-	if err != nil || notTerm != nil || answer.StatusCode != http.StatusGone {
+	defer resp.Body.Close()
+	_, err = io.Copy(io.Discard, resp.Body) // drain the body so that the connection can be reused
+	term, parseErr := strconv.ParseUint(resp.Header.Get("X-Leasehold-Term"), 10, 64)
+	if err != nil || parseErr != nil || resp.StatusCode != http.StatusGone {
 		return response{}, false
 	}
 	now := time.Now()
-	return response{now, now.Sub(asked), answer.Header.Get("X-Leasehold-Node"), term}, true
+	return response{now, now.Sub(sent), resp.Header.Get("X-Leasehold-Node"), term}, true
 }
 
 // sendWithKey sends one request, with the API key if there is one.

@@ -33,10 +33,10 @@ type Stopwatch struct {
 	// crashed reports whether a node has crashed since a time at which it was alive.
 	crashed func(node string, alive time.Time) bool
 
-	last       response        // zero before the first
-	answers    int             // that came without a gap
-	latencySum time.Duration   // by all of them together
-	outages    []time.Duration // that Raft's timers ended
+	last       response        // the latest response; zero before the first
+	responses  int             // number of responses that arrived without a gap
+	latencySum time.Duration   // total latency of those responses
+	outages    []time.Duration // outages that Raft's timers ended
 	fast       []time.Duration // outages that fast failover ended
 	stalls     int
 }
@@ -58,12 +58,12 @@ func New(ctx context.Context, api *client.API, cfg Config) (*Stopwatch, error) {
 // Started reports whether any node has served a request, and so whether there is a Summary.
 func (w *Stopwatch) Started() bool { return w.last.term != 0 }
 
-// Run measures until there is enough. An end by the time or the number that was asked
-// for is no error.
+// Run measures until it reaches the configured number of outages or duration, and then returns nil.
+// If ctx ends first, it returns the cause.
 func (w *Stopwatch) Run(ctx context.Context) error {
 	// The buffer lets the probes continue while the loop waits for a crash detector.
 	served := make(chan response, 4*crashGrace/probeEvery)
-	asking, stop := context.WithCancel(ctx)
+	probing, stop := context.WithCancel(ctx)
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	defer stop()
@@ -72,7 +72,7 @@ func (w *Stopwatch) Run(ctx context.Context) error {
 	for _, m := range w.members {
 		p := newProbe(w.config.Client, m.Address, served, &latest)
 		detectors[m.ID] = p.crash
-		probes.Go(func() { p.run(asking) })
+		probes.Go(func() { p.run(probing) })
 	}
 	w.crashed = func(node string, alive time.Time) bool {
 		d, known := detectors[node]
@@ -97,15 +97,15 @@ func (w *Stopwatch) Run(ctx context.Context) error {
 	return nil
 }
 
-// The events of a stopwatch.
+// The values of Gap.Event.
 const (
-	Ready    = "ready" // the first answer: from now on gaps are seen
+	Ready    = "ready" // the first response; gaps are measured from here on
 	Outage   = "outage"
 	Stall    = "stall"
 	Handover = "handover"
 )
 
-// Gap is the time between two answers, and who led before and after it.
+// Gap is the time between two responses, with the leader before and after it.
 type Gap struct {
 	Event      string  `json:"event"`
 	GapMillis  float64 `json:"gap_ms,omitempty"`
@@ -117,11 +117,11 @@ type Gap struct {
 	Fast bool `json:"fast_failover,omitempty"`
 }
 
-// observe takes the next answer.
+// observe classifies the gap before a response, and reports it unless it is an ordinary one.
 func (w *Stopwatch) observe(s response) error {
 	before := w.last
 	if s.term < before.term || s.at.Before(before.at) {
-		return nil // an old leader's answer, which has been on its way while the new one serves
+		return nil // a late response from a former leader
 	}
 	w.last = s
 	took := s.at.Sub(before.at)
@@ -146,7 +146,7 @@ func (w *Stopwatch) observe(s response) error {
 	case s.term != before.term:
 		g.Event = Handover
 	default:
-		w.answers++
+		w.responses++
 		w.latencySum += s.took
 		return nil
 	}

@@ -119,7 +119,7 @@ func TestStopwatch_Summary_CountsEachOutageOnce(t *testing.T) {
 	for _, ms := range []int{700, 1100, 999, 1000, 2501, 1350, 510, 3200} {
 		w.outages = append(w.outages, time.Duration(ms)*time.Millisecond)
 	}
-	w.answers, w.latencySum = 2, 8*time.Millisecond
+	w.responses, w.latencySum = 2, 8*time.Millisecond
 	s := w.Summary(time.Now())
 	if s.Median != 1050 || s.Min != 510 || s.Max != 3200 || s.Bound != 2500 || s.Beyond != 2 {
 		t.Errorf("summary %+v", s)

@@ -8,7 +8,7 @@ import (
 	"leasehold/cluster"
 )
 
-// Summary is what a stopwatch has found, beside what was to be expected.
+// Summary holds the measured outages and the values that the model predicts.
 type Summary struct {
 	Event   string  `json:"event"` // "summary"
 	Outages int     `json:"outages"`
@@ -21,21 +21,22 @@ type Summary struct {
 	Fast         int     `json:"fast_failovers,omitempty"`
 	FastMedian   float64 `json:"fast_median_ms,omitempty"`
 	TimersMedian float64 `json:"timers_median_ms,omitempty"`
-	// Bound is the promise of docs/GUARANTEES.md, Beyond how many outages took longer.
+	// Bound is the failover time that docs/GUARANTEES.md guarantees. Beyond is the number of
+	// outages that took longer.
 	Bound  int64 `json:"bound_ms"`
 	Beyond int   `json:"beyond_bound"`
-	// Unended is how long nobody had been served when the measurement ended, if that
-	// was no ordinary gap.
+	// Unended is the length of the gap that was still open when the measurement ended. It is 0 if
+	// that gap was shorter than half the heartbeat timeout.
 	Unended float64 `json:"unended_ms,omitempty"`
-	// Expected are the median of the computed curve and the range that 90 of 100
-	// outages fall into. The curve describes Raft's timers, and so no fast failover.
+	// The Expected fields are the model's median, 5th and 95th percentile. The model describes
+	// Raft's timers, and does not include fast failover.
 	ExpectedMedian float64 `json:"expected_median_ms"`
 	ExpectedLow    float64 `json:"expected_p5_ms"`
 	ExpectedHigh   float64 `json:"expected_p95_ms"`
 	Bars           []Bar   `json:"histogram"`
 }
 
-// Bar is a part of the histogram: how many outages took from From to To.
+// Bar is one bucket of the histogram: the number of outages that took between From and To.
 type Bar struct {
 	From     int64   `json:"from_ms"`
 	To       int64   `json:"to_ms"`
@@ -43,6 +44,7 @@ type Bar struct {
 	Expected float64 `json:"expected"`
 }
 
+// Summary summarizes a measurement that ended at now.
 func (w *Stopwatch) Summary(now time.Time) Summary {
 	heartbeat := w.config.HeartbeatTimeout
 	s := Summary{Event: "summary", Outages: len(w.outages) + len(w.fast), Fast: len(w.fast), Stalls: w.stalls}
@@ -80,24 +82,24 @@ func medianMillis(outages []time.Duration) float64 {
 	return inMillis((sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2)
 }
 
-// commitsOfElection is how many commits it takes, in time, until a new leader serves
-// once the election has begun. Candidate and voter write the term and the vote to disk,
-// one after the other, which is as much as two or three commits; then come the first
-// entry of the new leader's term, its Lead, and the request that is answered.
+// commitsOfElection is the time from the start of an election until the new leader serves, as a
+// multiple of the time for one commit. The candidate and then the voter write the term and the vote
+// to disk, which takes as long as two or three commits. Three entries follow: the first entry of
+// the new term, the leader's Lead command, and the probe's request.
 const commitsOfElection = 5
 
-// shareWithin returns the share of outages that should take no longer than d: the timers run
-// out, then a leader is elected.
+// shareWithin returns the expected fraction of outages that take at most d. An outage lasts until
+// the timers have expired and a leader has been elected.
 func (w *Stopwatch) shareWithin(d time.Duration) float64 {
 	return failoverWithin(d-w.election(), w.config.HeartbeatTimeout, w.voters())
 }
 
 func (w *Stopwatch) election() time.Duration {
-	return commitsOfElection * w.latencySum / time.Duration(max(w.answers, 1))
+	return commitsOfElection * w.latencySum / time.Duration(max(w.responses, 1))
 }
 
-// expected returns the time that a share q of the outages should not exceed, 0 if there
-// is none, because a cluster of less than 3 cannot replace its leader.
+// expected returns the q-quantile of the outages that the model predicts. It returns 0 for fewer
+// than 3 voters, because such a cluster cannot replace its leader.
 func (w *Stopwatch) expected(q float64) time.Duration {
 	latest := 3*w.config.HeartbeatTimeout + w.election()
 	for d := time.Duration(0); d <= latest; d += time.Millisecond {
@@ -117,9 +119,9 @@ func (w *Stopwatch) voters() (n int) {
 	return n
 }
 
-// histogram counts outages, and those that were to be expected, in bars that are a
-// fifth of the heartbeat timeout wide. It leaves out empty ends. The model predicts only the
-// outages that the timers ended, so there is no histogram without such outages.
+// histogram counts the measured and the expected outages in buckets of one fifth of the heartbeat
+// timeout, and omits empty buckets at both ends. The model predicts only the outages that the
+// timers ended, so there is no histogram without such outages.
 func (w *Stopwatch) histogram(sorted []time.Duration) []Bar {
 	if len(w.outages) == 0 {
 		return nil
@@ -142,7 +144,7 @@ func (w *Stopwatch) histogram(sorted []time.Duration) []Bar {
 	return bars
 }
 
-// inMillis writes a time as the API does, to a tenth.
+// inMillis converts a duration to milliseconds, rounded to one decimal place.
 func inMillis(d time.Duration) float64 {
 	return float64(d.Round(100*time.Microsecond).Microseconds()) / 1000
 }
