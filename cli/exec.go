@@ -39,8 +39,8 @@ func (f *runFlags) options() client.AcquireOptions {
 const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEHOLD_NAME, LEASEHOLD_TOKEN,
 LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A signal that is sent
 only to leasehold is forwarded, and a second SIGTERM or SIGINT kills all of COMMAND's
-processes. When COMMAND exits, leasehold kills its remaining processes and then releases the
-lease.
+processes. When COMMAND exits, leasehold kills any processes that COMMAND left behind, and
+then releases the lease.
 
 If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
 early enough to be gone before the lease expires. A helper process does this if leasehold

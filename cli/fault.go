@@ -223,10 +223,10 @@ func (p *program) listFaults(c *urfave.Context, a *access) error {
 	}
 	defer cl.Close()
 	nodes := p.surveyNodes(c.Context, a, cl)
-	answered := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
+	responded := slices.DeleteFunc(slices.Clone(nodes), func(n node) bool { return n.err != nil })
 	if a.json {
-		lists := make([]wire.Faults, len(answered))
-		for i, n := range answered {
+		lists := make([]wire.Faults, len(responded))
+		for i, n := range responded {
 			lists[i] = wire.Faults{Node: n.ID, Faults: append([]wire.Fault{}, n.status.Faults...)}
 		}
 		if err := printLines(p, lists); err != nil {
@@ -235,7 +235,7 @@ func (p *program) listFaults(c *urfave.Context, a *access) error {
 	} else if err := p.printFaults(nodes); err != nil {
 		return err
 	}
-	if len(answered) == 0 {
+	if len(responded) == 0 {
 		return noResponseError(c.Context, nodes)
 	}
 	return nil

@@ -161,7 +161,7 @@ func (i *logIndex) String() string {
 // The following flags are shared by the commands that acquire a lease.
 
 func holderFlag(holder *string) urfave.Flag {
-	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "host-pid-random", Usage: "acquire the lease under the name `HOLDER`"}
+	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "host-pid-random", Usage: "the `HOLDER` ID, which identifies this client"}
 }
 
 func ttlFlag(ttl *millis) urfave.Flag {

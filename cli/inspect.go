@@ -65,7 +65,7 @@ func (p *program) inspectCommand() *urfave.Command {
 changes nothing. If the node is running, it has the log open, so the command requests the
 log from the node.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "the node's data directory `DIR`"},
+			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "read the data directory `DIR`"},
 			&urfave.Uint64Flag{Name: "from", Destination: &f.from, Usage: "start at the log entry with this `INDEX`", DefaultText: "the first entry"},
 			&urfave.IntFlag{Name: "limit", Destination: &f.limit, Value: inspectPage, Usage: "show at most `N` log entries"},
 			&urfave.BoolFlag{Name: "json", Destination: &f.json, Usage: "print one JSON object, with the leases and registers in each snapshot"},

@@ -29,8 +29,8 @@ func (p *program) listCommand() *urfave.Command {
 		Description: `Lists leases by name. A lease in a lock delay (see "leasehold acquire --help") has the state
 "cooling". With --json, each line is one lease.
 
-The list is read in pages of ` + number(pageSize) + ` leases.
-Each page is consistent, but leases may change between two pages.`,
+The list is read in pages of ` + number(pageSize) + ` leases. Each page is consistent, but leases may change
+between two pages.`,
 		Flags: append([]urfave.Flag{
 			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "list only leases whose names start with `PREFIX`"},
 			staleFlag(&f.stale),

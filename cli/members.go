@@ -61,14 +61,14 @@ func (p *program) members(c *urfave.Context, a *access) error {
 	t := newTable(p.stdout)
 	t.row("ID", "ADDRESS", "SUFFRAGE", "ANSWERS", "BEHIND")
 	for _, m := range cluster.Members {
-		answers, behind := "no", "-"
+		responds, behind := "no", "-"
 		if isReachable(m) {
-			answers = "yes"
+			responds = "yes"
 		}
 		if m.Behind != nil {
 			behind = number(*m.Behind)
 		}
-		t.row(m.ID, m.Address, m.Suffrage, answers, behind, memberNote(m, cluster.Leader))
+		t.row(m.ID, m.Address, m.Suffrage, responds, behind, memberNote(m, cluster.Leader))
 	}
 	t.row(faultToleranceNote(cluster))
 	for _, remark := range securityWarnings(p.reachableMembers(c.Context, cl, cluster)) {
@@ -106,19 +106,19 @@ func faultToleranceNote(c wire.Cluster) string {
 	if c.Voters == 0 {
 		return "the node that responded is not in a cluster yet; \"leasehold status\" shows what it is waiting for"
 	}
-	answer := 0
+	reachable := 0
 	var silent []string
 	for _, m := range c.Members {
 		switch {
 		case m.Suffrage != "voter":
 		case isReachable(m):
-			answer++
+			reachable++
 		default:
 			silent = append(silent, m.ID)
 		}
 	}
-	text := fmt.Sprintf("%d voters, %d reachable, a majority is %d: ", c.Voters, answer, c.Majority)
-	switch spare := answer - c.Majority; {
+	text := fmt.Sprintf("%d voters, %d reachable, a majority is %d: ", c.Voters, reachable, c.Majority)
+	switch spare := reachable - c.Majority; {
 	case spare < 0:
 		return text + "no lease can be granted until more voters are reachable"
 	case spare == 0:

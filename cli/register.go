@@ -138,13 +138,12 @@ func highest(token uint64) string {
 func (p *program) registerGetCommand() *urfave.Command {
 	f := &getFlags{access: newAccess()}
 	return &urfave.Command{
-		Name:      "get",
-		Usage:     "show the value and the latest writes",
-		UsageText: "leasehold register get [--stale] NAME",
-		Description: `Shows the value and the last ` + number(lease.WritesKept) + ` writes, oldest first.
-Rejected writes are included.`,
-		Flags:  append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
-		Action: func(c *urfave.Context) error { return p.registerGet(c, f) },
+		Name:        "get",
+		Usage:       "show the value and the latest writes",
+		UsageText:   "leasehold register get [--stale] NAME",
+		Description: `Shows the value and the last ` + number(lease.WritesKept) + ` writes, oldest first. Rejected writes are included.`,
+		Flags:       append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
+		Action:      func(c *urfave.Context) error { return p.registerGet(c, f) },
 	}
 }
 

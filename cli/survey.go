@@ -40,14 +40,14 @@ func (p *program) surveyNodes(ctx context.Context, a *access, cl *client.API) []
 		}
 		return status, err
 	}
-	answers := make(chan []node, 1)
-	go func() { answers <- survey(ctx, p.addresses(a), ask) }()
+	results := make(chan []node, 1)
+	go func() { results <- survey(ctx, p.addresses(a), ask) }()
 	select {
-	case nodes := <-answers:
+	case nodes := <-results:
 		return nodes
 	case <-time.After(noticeAfter):
 		fmt.Fprintf(p.stderr, "some nodes have not responded yet; waiting up to %v\n", limit)
-		return <-answers
+		return <-results
 	}
 }
 
@@ -98,8 +98,8 @@ func survey(ctx context.Context, servers []string, ask func(context.Context, str
 		for _, n := range found {
 			for _, member := range membersKnownTo(n.status) {
 				names[member.Address] = member.ID
-				_, answered := found[member.Address]
-				if !answered && !asked[member.Address] {
+				_, known := found[member.Address]
+				if !known && !asked[member.Address] {
 					asked[member.Address] = true
 					wave = append(wave, member.Address)
 				}
