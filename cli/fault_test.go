@@ -291,7 +291,7 @@ func TestFault_NoLab(t *testing.T) {
 	t.Parallel()
 	address := dead(t)
 	s := start(t, filepath.Join(t.TempDir(), "data"), address)
-	run(t, address, "fault", "cut", "--for", "1s").expect(t, exitError, "", "forbidden: forbidden: node n1 was not started with --lab")
+	run(t, address, "fault", "cut", "--for", "1s").expect(t, exitError, "", "forbidden: forbidden: fault injection is off because node n1 was not started with --lab")
 	run(t, address, "fault", "heal").expect(t, exitError, "", "was not started with --lab")
 	run(t, address, "fault", "list").expect(t, exitDone, "none (not started with --lab)", "")
 	if strings.Contains(s.stderr.String(), "LAB") {
