@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"leasehold/faults"
@@ -33,6 +34,7 @@ func TestFaults_DropReply(t *testing.T) {
 			t.Error("the fault has done its count and goes on")
 		}
 		time.Sleep(5 * time.Second) // time to take it back, if the node thought that nobody has it
+		synctest.Wait()
 		var l wire.Lease
 		var g wire.Grant
 		unmarshal(t, x.must(leader, "GET", "/v1/leases/jobs/a", ""), &l)
