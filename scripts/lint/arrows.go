@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// arrows says which packages of ours a package may import. An arrow includes
-// all that can be reached over further arrows, so that httpapi, for example, may
-// name the errors of lease:
+// arrows is the graph of allowed imports within this module. An arrow from A to B means that A may
+// import B. Arrows are transitive, so httpapi, for example, may import lease for its errors:
 //
 //	main ──▶ cli ──▶ httpapi ──▶ cluster ──▶ fsm ──▶ lease
 //	          │         │           └──────▶ transport
@@ -15,10 +14,9 @@ import (
 //	          │         └──▶ httpapi/wire
 //	          └──▶ client ──▶ httpapi/wire, lease, strictjson
 //
-// httpapi/wire and transport also lead to faults, which says what can be made to go
-// wrong in a lab.
+// httpapi/wire and transport also lead to faults, which defines the faults that a lab can inject.
 //
-// Nothing points back: a reader who starts at lease never has to look ahead.
+// The graph has no cycles, so you can read the packages in order, starting at lease.
 var arrows = map[string][]string{
 	"main":         {"cli"},
 	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
@@ -39,19 +37,19 @@ var arrows = map[string][]string{
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
 
-	// The logic of the commands for labs. Their flags and output are in cli.
+	// The logic of the commands that the labs use. Their flags and output are in cli.
 	"cli/internal/grade":     {},
 	"cli/internal/hold":      {"client", "supervise", "timeline"},
 	"cli/internal/schedule":  {"client"},
 	"cli/internal/stopwatch": {"client", "cluster"},
 
-	// What runs the command of exec and elect.
+	// These packages run the child process of exec and elect.
 	"supervise":          {"client", "supervise/quit", "supervise/proctree"},
 	"supervise/quit":     {},
 	"supervise/proctree": {},
 	"cli/quit":           {"supervise/quit"}, // deprecated
 
-	// What can lie between a node and its network: the faults of a lab, or no network.
+	// Wrappers and replacements for the network: fault injection, and an in-memory network.
 	"transport/faulty":   {"faults/lab", "transport/deadline"},
 	"transport/memory":   {"transport/deadline"},
 	"transport/deadline": {},
@@ -59,43 +57,43 @@ var arrows = map[string][]string{
 
 	"bench": {"client"},
 
-	// What holders and the log tell of a lease, for labs.
+	// The labs draw the history of a lease as its holders and the log report it.
 	"timeline": {"httpapi/wire", "picture"},
 	"picture":  {},
 
-	// Who may do what, who is a node, and files that are followed while the process runs.
+	// API keys, certificates, and the reloading of their files while the process runs.
 	"keys":   {"lease", "reload", "utf8text"},
 	"certs":  {"reload", "utf8text"},
 	"reload": {},
 
-	// What users write: its encoding, and the JSON of requests and schedules.
+	// Parsers for user input: text encodings, and the JSON of requests and schedules.
 	"utf8text":   {},
 	"strictjson": {"utf8text"},
 
 	"faults":     {"strictjson"},
 	"faults/lab": {"faults"},
 
-	// For resources, which know nothing of leasehold but its tokens.
+	// Protected resources use these packages, and depend only on fencing tokens.
 	"fence":          {},
 	"fence/sqlfence": {"fence"},
 
-	// What a node keeps on disk, and what ends leases in time. Neither knows the node.
+	// Storage and expiry do not depend on package cluster.
 	"cluster/disk":          {"cluster/disk/segments", "cluster/internal/raftfix"},
 	"cluster/disk/segments": {},
 	"cluster/expiry":        {"lease", "faults/lab"},
 
-	// The workarounds for hashicorp/raft know nothing of leasehold.
+	// The workarounds for hashicorp/raft do not depend on the rest of leasehold.
 	"cluster/internal/raftfix": {},
 
-	// No arrow leads to it: it is for tests, and must not become part of the program.
+	// This package is for tests. No path leads to it from main, so it never enters the binary.
 	"cluster/clustertest": {"cluster", "transport/memory"},
 
-	// The checker knows the state machine and what the API says, and nothing of the
-	// servers that it judges.
+	// The checker depends on the state machine and the types of the API, but not on the server code
+	// that it checks.
 	"torture/history": {"fsm", "httpapi/wire"},
 	"torture/check":   {"torture/history"},
-	// The work is done by clients, to a cluster of any kind. The simulation brings all
-	// of it together, for tests, and no arrow leads to it.
+	// The workload uses only the client, so it runs against real and simulated clusters. The
+	// simulation combines servers, workload and checker. It is for tests, so no arrow leads to it.
 	"torture/work":          {"client", "torture/history"},
 	"torture/sim":           {"cluster/clustertest", "httpapi", "torture/work", "torture/check", "torture/internal/oracle"},
 	"torture/sets":          {"faults"},
@@ -103,30 +101,30 @@ var arrows = map[string][]string{
 	"torture/mutants/build": {"torture/mutants"},
 	"torture":               {"torture/check", "torture/work", "torture/sets", "picture"},
 
-	// Raft's invariants, checked from outside a node, and the search for violations of them.
+	// The oracles check Raft's invariants from outside a node, and swarm searches for violations.
 	"torture/internal/oracle": {"cluster"},
 	"torture/internal/swarm":  {"cluster/clustertest", "torture/internal/oracle"},
 
-	"scripts":       {}, // tests alone
+	"scripts":       {}, // contains only tests
 	"scripts/lint":  {},
 	"scripts/dist":  {},
 	"scripts/image": {},
-	"docs":          {}, // a test alone: the code of the pages compiles
+	"docs":          {}, // contains only tests
 }
 
-// carried are the packages that programs of others have to build. These, and all that
-// they lead to, need nothing but the standard library: no program should have to build
-// Raft for a lease.
-var carried = []string{"client", "fence", "fence/sqlfence"}
+// libraries are the packages that users import into their own programs. These packages and their
+// dependencies may use only the standard library, so that no program has to compile Raft in order
+// to hold a lease.
+var libraries = []string{"client", "fence", "fence/sqlfence"}
 
-// exceptions to that. Nothing in the state machine may differ between nodes, so lease may
-// import no more than this.
+// exceptions names the only third-party import that a library package may have. The state machine
+// must behave identically on all nodes, which is a further reason to allow lease no other import.
 var exceptions = map[string]string{"lease": "github.com/tidwall/btree"}
 
-// testLibrary is the only module that the tests of carried packages may add.
+// testLibrary is the only module that the tests of library packages may add.
 const testLibrary = "pgregory.net/rapid"
 
-// reachable lists a package and all that its arrows lead to.
+// reachable returns a package and every package that it may import.
 func reachable(from string) []string {
 	all := []string{from}
 	for _, to := range arrows[from] {
@@ -135,21 +133,21 @@ func reachable(from string) []string {
 	return all
 }
 
-// isCarried reports whether pkg is a carried package or may be imported by one.
-func isCarried(pkg string) bool {
-	return slices.ContainsFunc(carried, func(c string) bool { return slices.Contains(reachable(c), pkg) })
+// isLibrary reports whether pkg is one of the libraries or may be imported by one of them.
+func isLibrary(pkg string) bool {
+	return slices.ContainsFunc(libraries, func(c string) bool { return slices.Contains(reachable(c), pkg) })
 }
 
 // checkImports checks the imports of a file against the arrows. Tests are exempt, because
-// nobody imports a test, except for the tests of carried packages: "go mod tidy" adds their
+// nobody imports a test, except for the tests of library packages: "go mod tidy" adds their
 // dependencies to the go.sum of every program that uses the package.
 func (s *source) checkImports() {
 	if _, known := arrows[s.pkg]; !known {
-		s.found(s.tree.Name, "arrows", "package %s has no arrows; decide what it may import and add it to scripts/lint/arrows.go", s.pkg)
+		s.found(s.tree.Name, "arrows", "package %s is not listed in scripts/lint/arrows.go; add it there with the packages that it may import", s.pkg)
 		return
 	}
-	light := isCarried(s.pkg)
-	if s.test && !light {
+	library := isLibrary(s.pkg)
+	if s.test && !library {
 		return
 	}
 	for _, spec := range s.tree.Imports {
@@ -157,15 +155,15 @@ func (s *source) checkImports() {
 		module, rest, _ := strings.Cut(path, "/")
 		switch {
 		case s.test:
-			if module == "leasehold" && !isCarried(rest) || strings.Contains(module, ".") && path != testLibrary {
+			if module == "leasehold" && !isLibrary(rest) || strings.Contains(module, ".") && path != testLibrary {
 				s.found(spec, "arrows", "a test of %s must not import %s, which would reach the go.sum of programs that use the client; move the test to a package like client/internal/integration", s.pkg, path)
 			}
 		case module == "leasehold":
 			if !slices.Contains(reachable(s.pkg), rest) {
-				s.found(spec, "arrows", "no arrow leads from %s to %s, see scripts/lint/arrows.go", s.pkg, rest)
+				s.found(spec, "arrows", "%s must not import %s; scripts/lint/arrows.go lists the allowed imports", s.pkg, rest)
 			}
-		case light && strings.Contains(module, ".") && path != exceptions[s.pkg]:
-			s.found(spec, "arrows", "%s must not import %s: programs with our client would have to build it too", s.pkg, path)
+		case library && strings.Contains(module, ".") && path != exceptions[s.pkg]:
+			s.found(spec, "arrows", "%s must not import %s, because every program that uses the client would have to compile it", s.pkg, path)
 		}
 	}
 }
