@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/cluster/disk"
 )
 
 // watchdog withdraws a node (withdrawal.go) that Raft considers healthy, but that must not lead:
@@ -77,4 +80,98 @@ func (w *watchdog) enforce(cause error) {
 		n.log.Info("this node may lead again")
 		n.withdrawal.end()
 	}
+}
+
+// withdrawal keeps a node from leading. The library has no call that makes a leader step down
+// without a successor, so a withdrawn node stops sending: its followers miss the heartbeats and
+// elect another leader, and its own Raft steps down for lack of a quorum. It requests no votes,
+// but it still votes and receives entries. To Raft this is a network that loses messages, which
+// is always safe. The shim drops the requests (raftfix.Config.Withdrawn).
+//
+// Only the watchdog's goroutine begins and ends a withdrawal.
+type withdrawal struct {
+	node  *Node
+	cause atomic.Pointer[error] // nil unless the node has withdrawn
+}
+
+// reason returns why the node has withdrawn, or nil if it has not. A node that has failed counts as
+// withdrawn, so it serves nothing between its failure and Close.
+func (w *withdrawal) reason() error {
+	if cause := w.cause.Load(); cause != nil {
+		return *cause
+	}
+	return w.node.Err()
+}
+
+// begin withdraws the node. If it leads, it stops serving immediately.
+func (w *withdrawal) begin(cause error) {
+	w.cause.Store(&cause)
+	if l := w.node.leading.Load(); l != nil {
+		l.cancel()
+	}
+}
+
+func (w *withdrawal) end() { w.cause.Store(nil) }
+
+// Raft keeps a leader as long as its heartbeats are acknowledged, even if it commits nothing: a
+// network may drop only large packets, or the library may refuse all entries. Such a leader has
+// stalled. A slow leader has not, so every sign of progress restarts the count.
+
+// stallLimit is how long a leader may make no progress. It exceeds the longest write of a working disk.
+const stallLimit = disk.WriteTimeout + 2*time.Second
+
+var errStalled = fmt.Errorf("this node could not commit an entry for %v while it was the leader", stallLimit)
+
+// commitProgress changes whenever a leader moves closer to committing and applying its entries.
+type commitProgress struct {
+	term, last, committed, applied uint64
+	confirmed                      uint64 // the sum over all members
+	snapshotBytes                  uint64
+}
+
+// stallDetector finds out whether this node leads without being able to commit. It belongs to the
+// watchdog's goroutine.
+type stallDetector struct {
+	node     *Node
+	latest   commitProgress
+	stuckFor time.Duration // since latest last changed, while there was something to commit
+	restLeft time.Duration // until the node may lead again
+}
+
+// check is called on every tick of the watchdog. It returns an error from the moment of a stall
+// until the other voters have had the time to elect one of themselves.
+func (d *stallDetector) check(members []raft.Server) error {
+	if d.restLeft > 0 {
+		d.restLeft -= askInterval
+		return errStalled
+	}
+	now, waiting := d.measure(members)
+	if !waiting || now != d.latest {
+		d.latest, d.stuckFor = now, 0
+		return nil
+	}
+	if d.stuckFor += askInterval; d.stuckFor < stallLimit {
+		return nil
+	}
+	d.stuckFor, d.restLeft = 0, 2*d.node.cfg.FailoverBound()
+	return errStalled
+}
+
+// measure returns the progress of this node, and whether it is a leader that waits for a commit.
+// The only voter never counts as waiting, since no other node could replace it.
+func (d *stallDetector) measure(members []raft.Server) (p commitProgress, waiting bool) {
+	n := d.node
+	l := n.leading.Load()
+	if l == nil || majorityOf(members) == 1 {
+		return p, false
+	}
+	p = commitProgress{
+		term: l.term, last: n.raft.LastIndex(), committed: n.raft.CommitIndex(), applied: n.Applied().Index,
+		snapshotBytes: n.shim.SnapshotBytesSent(),
+	}
+	for _, s := range members {
+		index, _ := n.shim.Confirmed(s.ID)
+		p.confirmed += index
+	}
+	return p, p.committed < p.last || !l.isServing()
 }
