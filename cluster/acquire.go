@@ -12,12 +12,12 @@ import (
 // Acquire asks for a lease on behalf of a client, who waits in the queue of the lease for
 // up to c.Wait. With a wait ctx must end when the client is gone. Errors: see errors.go.
 func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
-	if err := cmp.Or(c.Check(), n.checkTTL(c.TTL)); err != nil {
+	if err := cmp.Or(c.Check(), n.cfg.checkTTL(c.TTL)); err != nil {
 		return Outcome{}, err
 	}
-	bounded, cancel := withAnswerTimeout(ctx)
+	bounded, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	l, err := n.serve(bounded)
+	l, err := n.requireLeader(bounded)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -40,14 +40,19 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 // answers when it was granted or the wait has ended. What becomes of the request meanwhile
 // is drawn in expiry/wait.go.
 func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outcome, error) {
-	bounded, cancel := withAnswerTimeout(ctx)
+	bounded, cancel := withResponseTimeout(ctx)
 	defer cancel()
 	conn, err := l.keeper.Connect(bounded, c)
 	if err != nil {
 		return Outcome{}, cmp.Or(ctx.Err(), l.node.notServingError())
 	}
-	out, err := l.acquireOrQueue(bounded, c, conn)
-	if err == nil && out.Result.Waiter != nil {
+	l.keeper.ProposeIfDue(c.Name)
+	out, err := l.write(bounded, c, func(bool) { conn.AcquireDone() })
+	switch {
+	case err != nil || out.Result.Waiter == nil: // The request has failed, or was granted immediately.
+	case c.Wait == 0 && !conn.IsOnly():
+		out, err = Outcome{}, l.queuedElsewhere(out)
+	default:
 		out, err = l.awaitTurn(ctx, conn)
 	}
 	if err == nil {
@@ -59,28 +64,6 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 		conn.Close(expiry.MayReturn)
 	}
 	return out, err
-}
-
-// acquireOrQueue proposes an acquire that waits. The outcome has a waiter unless it was granted at
-// once.
-func (l *leadership) acquireOrQueue(ctx context.Context, c lease.Acquire, conn *expiry.Conn) (Outcome, error) {
-	l.keeper.ProposeIfDue(c.Name)
-	out, err := l.write(ctx, c, conn.AcquireDone)
-	if err == nil && out.Result.Waiter != nil && c.Wait == 0 && !conn.IsOnly() {
-		refused := l.refusal(heldOutcome(out))
-		refused.Note = "the same request waits in the queue on another connection, and may be granted there"
-		return Outcome{}, refused
-	}
-	return out, err
-}
-
-// heldOutcome is that of an acquire which does not wait for a lease that is not free.
-func heldOutcome(out Outcome) Outcome {
-	out.Result.Err = lease.ErrHeld
-	if out.Result.Lease.State() == lease.Cooling {
-		out.Result.Err = lease.ErrCooling
-	}
-	return out
 }
 
 // awaitTurn waits until a queued request is granted. It fails when the wait time is over,
@@ -109,4 +92,16 @@ func (l *leadership) awaitTurn(ctx context.Context, conn *expiry.Conn) (Outcome,
 		return Outcome{}, l.refusal(out)
 	}
 	return out, nil
+}
+
+// queuedElsewhere refuses an acquire without a wait, whose request ID is in the queue and has
+// another connection waiting for it.
+func (l *leadership) queuedElsewhere(out Outcome) *Refusal {
+	out.Result.Err = lease.ErrHeld
+	if out.Result.Lease.State() == lease.Cooling {
+		out.Result.Err = lease.ErrCooling
+	}
+	refused := l.refusal(out)
+	refused.Note = "the same request waits in the queue on another connection, and may be granted there"
+	return refused
 }

@@ -24,7 +24,7 @@ func (m *membership) admit(channel string, from transport.Hello) error {
 		}
 	}
 	m.noteClaim(from)
-	n, me := m.node, m.node.identity()
+	n, me := m.node, m.node.identity.get()
 	switch {
 	case from.ID == me.ID:
 		return fmt.Errorf("this node is %s itself (%s), and so is the one that connects (%s)", me.ID, me.Address, from.Address)
@@ -139,7 +139,7 @@ func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, f
 	}
 	member, ok := m.find(servers, from)
 	switch {
-	case ok && member.Suffrage == raft.Voter && from.Founders == nil && m.node.identity().Founders[from.ID] != from.Incarnation:
+	case ok && member.Suffrage == raft.Voter && from.Founders == nil && m.node.identity.get().Founders[from.ID] != from.Incarnation:
 		return nil, fmt.Errorf("this data directory was copied from %s before that node joined; start on an empty directory", from.ID)
 	case ok && string(member.Address) == from.Address:
 		return nil, nil
@@ -269,7 +269,7 @@ func errOlder(id string) error {
 
 // saveVersions saves what the latest probes show of the versions of the other initial members.
 func (m *membership) saveVersions() error {
-	me := m.node.identity()
+	me := m.node.identity.get()
 	heard := make(map[string]bool)
 	for id := range me.Founders {
 		h := m.node.peers.contact(id).hello
@@ -280,7 +280,7 @@ func (m *membership) saveVersions() error {
 	if len(heard) == 0 {
 		return nil
 	}
-	return m.node.updateIdentity(func(id *Identity) {
+	return m.node.identity.update(func(id *Identity) {
 		all := make(map[string]bool)
 		maps.Copy(all, id.Upgraded)
 		maps.Copy(all, heard)
@@ -297,7 +297,7 @@ func (m *membership) checkVersions(servers []raft.Server) error {
 	checked := slices.ContainsFunc(servers, func(s raft.Server) bool { return hasJoined(s.ID) })
 	for _, s := range servers {
 		id := string(s.ID)
-		switch upgraded, known := m.node.identity().Upgraded[id]; {
+		switch upgraded, known := m.node.identity.get().Upgraded[id]; {
 		case known && !upgraded:
 			return errOlder(id)
 		case !known && !checked && id != m.node.cfg.ID:
@@ -350,7 +350,7 @@ func (m *membership) checkCredential(channel string, from transport.Hello) error
 
 // mayHaveMemberWithout reports whether a member may lack the keys file with that ID.
 func (m *membership) mayHaveMemberWithout(keysID string) bool {
-	servers, me := m.node.servers(), raftID(m.node.identity())
+	servers, me := m.node.servers(), raftID(m.node.identity.get())
 	// A node that has just joined does not know the present members until it has caught up.
 	if !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == me }) {
 		return true

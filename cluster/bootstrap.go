@@ -48,7 +48,7 @@ func errNoFounders(id string) error {
 
 // formOrJoin forms the cluster with the other founders, or joins a cluster that exists.
 func (m *membership) formOrJoin(ctx context.Context) error {
-	if id := m.node.identity(); id.Founders != nil { // an earlier process crashed in step 3
+	if id := m.node.identity.get(); id.Founders != nil { // an earlier process crashed in step 3
 		return m.bootstrap(id.Founders, id.FoundersAt)
 	}
 	pause := time.Duration(0)
@@ -59,7 +59,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		select {
 		case <-time.After(pause):
 		case from := <-m.claims:
-			if err := m.node.updateIdentity(addClaimant(from)); err != nil {
+			if err := m.node.identity.update(addClaimant(from)); err != nil {
 				return err
 			}
 			// The next attempt probes the claimant too. It waits, so that claims cannot make it spin.
@@ -81,7 +81,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 // tryFormOrJoin makes one attempt. It returns what this node waits for, or "" if it is a member.
 // seen has the incarnations of the founders if a round of probes has just found all of them.
 func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
-	n, me := m.node, m.node.identity()
+	n, me := m.node, m.node.identity.get()
 	responses := m.probeAll(ctx, m.configuredAddresses())
 	var members []string // addresses
 	for _, r := range responses {
@@ -164,7 +164,7 @@ func (m *membership) errOtherList(what string, listed map[string]string) error {
 // Raft configuration.
 func (m *membership) bootstrap(founders, addresses map[string]string) error {
 	n := m.node
-	err := n.updateIdentity(func(id *Identity) {
+	err := n.identity.update(func(id *Identity) {
 		id.Founders, id.FoundersAt, id.Claimants = founders, addresses, nil
 		id.Address, id.AddressSince = addresses[id.ID], 1
 	})
@@ -187,13 +187,13 @@ func (m *membership) bootstrap(founders, addresses map[string]string) error {
 	if err != nil {
 		return fmt.Errorf("the first configuration cannot be saved: %w", err)
 	}
-	return n.updateIdentity(func(id *Identity) { id.Formed = true })
+	return n.identity.update(func(id *Identity) { id.Formed = true })
 }
 
 // configuredAddresses returns the addresses of --join and --cluster, and of the nodes that have
 // claimed this node for their cluster.
 func (m *membership) configuredAddresses() []string {
-	all := slices.Concat(m.node.cfg.Join, m.node.identity().Claimants)
+	all := slices.Concat(m.node.cfg.Join, m.node.identity.get().Claimants)
 	for _, p := range sortedPeers(m.node.cfg.Founders) {
 		all = append(all, p.Address)
 	}

@@ -44,13 +44,14 @@ func relocation(servers []raft.Server, member raft.Server, address string) *memb
 }
 
 // beginChange returns nil if this node leads and is not stepping down. The change counts as a
-// proposal until n.proposals.leave is called.
-func (n *Node) beginChange(ctx context.Context) error {
-	if _, err := n.serve(ctx); err != nil {
+// proposal until n.proposer.inFlight.leave is called.
+func (m *membership) beginChange(ctx context.Context) error {
+	n := m.node
+	if _, err := n.requireLeader(ctx); err != nil {
 		return err
 	}
-	if !n.proposals.enter() {
-		return n.transferring()
+	if !n.proposer.inFlight.enter() {
+		return n.transferringError()
 	}
 	return nil
 }
@@ -59,10 +60,10 @@ func (n *Node) beginChange(ctx context.Context) error {
 // It returns the index of their configuration.
 func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memberChange, error)) (uint64, error) {
 	n := m.node
-	if err := n.beginChange(ctx); err != nil {
+	if err := m.beginChange(ctx); err != nil {
 		return 0, err
 	}
-	defer n.proposals.leave()
+	defer n.proposer.inFlight.leave()
 	select {
 	case m.changing <- struct{}{}:
 		defer func() { <-m.changing }()
@@ -70,7 +71,7 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		return 0, errChangeInProgress()
 	}
 	for {
-		if _, err := n.serve(ctx); err != nil { // an earlier change may have transferred leadership
+		if _, err := n.requireLeader(ctx); err != nil { // an earlier change may have transferred leadership
 			return 0, err
 		}
 		servers, index := n.committed.get()
@@ -87,7 +88,7 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		if err := m.gate(ctx, servers, c); err != nil {
 			return 0, err
 		}
-		if c.remove && c.member.ID == raftID(n.identity()) {
+		if c.remove && c.member.ID == raftID(n.identity.get()) {
 			return 0, m.handOver(ctx)
 		}
 		if err := m.commit(ctx, c, index); err != nil {
@@ -124,7 +125,7 @@ func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberC
 	if enough(silent) {
 		silent = m.awaitConfirmations(ctx, asked, enough)
 	}
-	if _, err := m.node.serve(ctx); err != nil { // only a leader receives confirmations
+	if _, err := m.node.requireLeader(ctx); err != nil { // only a leader receives confirmations
 		return err
 	}
 	responding := without(voters, silent)
@@ -148,7 +149,7 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 	n := m.node
 	ctx, cancel := context.WithTimeout(ctx, max(reachableFor, 2*n.cfg.HeartbeatTimeout))
 	defer cancel()
-	begun, committed, me := time.Now(), n.raft.CommitIndex(), raftID(n.identity())
+	begun, committed, me := time.Now(), n.raft.CommitIndex(), raftID(n.identity.get())
 	silent, present := slices.Clone(members), configuration{servers: n.servers()}
 	for {
 		silent = slices.DeleteFunc(silent, func(s raft.Server) bool {
@@ -188,8 +189,8 @@ func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) 
 	err = classify(err)
 	switch {
 	case errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return n.transferring()
-	case errors.Is(err, errNothing):
+		return n.transferringError()
+	case errors.Is(err, errNotAppended):
 		return n.notServingError()
 	}
 	return err
@@ -274,7 +275,7 @@ func (m *membership) lead(ctx context.Context) {
 func (m *membership) planUpkeep(servers []raft.Server) (*memberChange, error) {
 	n, voters := m.node, votersOf(servers)
 	// The only voter has no other voter to agree to its move, so it starts first and moves itself.
-	if len(voters) == 1 && voters[0].ID == raftID(n.identity()) && string(voters[0].Address) != n.cfg.Address {
+	if len(voters) == 1 && voters[0].ID == raftID(n.identity.get()) && string(voters[0].Address) != n.cfg.Address {
 		return relocation(servers, voters[0], n.cfg.Address), nil
 	}
 	ready := slices.DeleteFunc(without(servers, voters), func(s raft.Server) bool { return !m.isReady(s) })

@@ -16,7 +16,7 @@ import (
 // comparison and the entry:
 //
 //   - Entries of earlier terms were applied before this leader began to serve.
-//   - Entries of this term all come from submitBatches, which compares only after the outcome of
+//   - Entries of this term all come from proposer.run, which compares only after the outcome of
 //     the previous batch is known. If that outcome is a failure, the leadership has ended.
 //   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
 //     batch before the reclaim in that case.
@@ -65,10 +65,10 @@ func leaseChangedBy(c lease.Command) string {
 }
 
 // commandForLog returns the command of p as it is written to the log.
-func (n *Node) commandForLog(p *proposal) lease.Command {
+func (pr *proposer) commandForLog(p *proposal) lease.Command {
 	c := p.command
 	if reclaimsByToken(p) {
-		n.machine.View(func(t *lease.Table) { c = t.ResolveReclaim(c.(lease.Acquire)) })
+		pr.node.machine.View(func(t *lease.Table) { c = t.ResolveReclaim(c.(lease.Acquire)) })
 	}
 	return c
 }
@@ -76,7 +76,7 @@ func (n *Node) commandForLog(p *proposal) lease.Command {
 // A conditional renewal, one with UnrenewedSince, takes effect only if no other renewal of its
 // grant precedes it in the log after that index. The log format has no field for the condition, so
 // the leader decides it and then writes an ordinary renew entry, or nothing. Every kind of renewal
-// passes through submitBatches, which decides at the last moment and in log order:
+// passes through proposer.run, which decides at the last moment and in log order:
 //
 //   - Renewals of earlier terms and earlier batches are in the table, for the reasons given in
 //     reclaim.go. That includes a renewal whose client has stopped waiting for the outcome: its
@@ -142,11 +142,11 @@ func checkUnrenewed(t *lease.Table, c lease.Renew) error {
 
 // withheldError returns the error of a withheld proposal. Call it when the proposals before it
 // have their outcomes.
-func (n *Node) withheldError(p *proposal) (err error) {
+func (pr *proposer) withheldError(p *proposal) (err error) {
 	c := p.command.(lease.Renew)
-	n.machine.View(func(t *lease.Table) { err = checkUnrenewed(t, c) })
+	pr.node.machine.View(func(t *lease.Table) { err = checkUnrenewed(t, c) })
 	if err == nil {
-		err = n.stillLeads(p.term)
+		err = pr.checkTerm(p.term)
 	}
 	if err == nil { // the grant has ended meanwhile, for example, which a retry will report
 		err = &Unavailable{NoQuorum, fmt.Sprintf("another renewal of %s was in flight", c.Name)}

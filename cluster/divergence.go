@@ -132,7 +132,7 @@ func (d *divergence) stop(err *DivergedError) {
 	n.withdrawal.begin(err)
 	linger := time.NewTimer(divergedLinger)
 	defer linger.Stop()
-	if failed := n.updateIdentity(func(id *Identity) { id.DivergedAt = err.Index }); failed != nil {
+	if failed := n.identity.update(func(id *Identity) { id.DivergedAt = err.Index }); failed != nil {
 		n.log.Error("failed to record the divergence; do not restart this node with its data directory", "error", failed)
 	}
 	select {

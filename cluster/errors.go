@@ -127,17 +127,17 @@ func (n *Node) notServingError() error {
 	if cause := n.withdrawal.reason(); cause != nil {
 		return &Unavailable{NoLeader, cause.Error()}
 	}
-	if err := n.noQuorum(); err.Reason == NoQuorum {
+	if err := n.noQuorumError(); err.Reason == NoQuorum {
 		return err
 	}
-	return n.noLeader()
+	return n.noLeaderError()
 }
 
-func (n *Node) transferring() *Unavailable {
+func (n *Node) transferringError() *Unavailable {
 	return &Unavailable{Transferring, fmt.Sprintf("%s is handing its leadership over", n.cfg.ID)}
 }
 
-func (n *Node) noLeader() *Unavailable {
+func (n *Node) noLeaderError() *Unavailable {
 	if waiting := n.waitingFor(); waiting != "" {
 		return &Unavailable{NoLeader, "there is no cluster yet: " + waiting}
 	}
@@ -145,10 +145,10 @@ func (n *Node) noLeader() *Unavailable {
 }
 
 // noQuorum says which voters this node reaches, if they are no majority.
-func (n *Node) noQuorum() *Unavailable {
+func (n *Node) noQuorumError() *Unavailable {
 	ids, voters := n.peers.reachable()
 	if len(ids) > voters/2 || voters == 0 {
-		return n.noLeader()
+		return n.noLeaderError()
 	}
 	return &Unavailable{NoQuorum, fmt.Sprintf("%s reaches %d of %d voters %v, a majority is %d; nothing is granted, renewed, released or expired until more are back",
 		n.cfg.ID, len(ids), voters, ids, voters/2+1)}
@@ -164,7 +164,7 @@ func (n *Node) nextLeader(ctx context.Context) error {
 	for {
 		err := n.notServingError()
 		if n.leaving.Err() != nil && n.leading.Load() != nil {
-			err = n.transferring()
+			err = n.transferringError()
 		}
 		if _, known := errors.AsType[*NotLeader](err); known {
 			return err

@@ -44,7 +44,7 @@ func (s Snapshot) Index() uint64 { return s.meta.Index }
 
 // Send sends a snapshot as the leader of that term would, whether or not this node leads.
 func (n *Node) Send(s Snapshot, to *Node, term uint64) error {
-	return n.sendSnapshot(n.shim.NetworkTransport, raftfix.Route(raftID(to.identity()), raft.ServerAddress(to.cfg.Address)), s, to, term)
+	return n.sendSnapshot(n.shim.NetworkTransport, raftfix.Route(raftID(to.identity.get()), raft.ServerAddress(to.cfg.Address)), s, to, term)
 }
 
 // SendThroughShim is Send with the checks that apply to the requests of this node's Raft.
@@ -54,7 +54,7 @@ func (n *Node) SendThroughShim(s Snapshot, to *Node, term uint64) error {
 
 func (n *Node) sendSnapshot(by raft.Transport, target raft.ServerAddress, s Snapshot, to *Node, term uint64) error {
 	self := []byte(n.cfg.Address)
-	return by.InstallSnapshot(raftID(to.identity()), target, &raft.InstallSnapshotRequest{
+	return by.InstallSnapshot(raftID(to.identity.get()), target, &raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: self},
 		SnapshotVersion: s.meta.Version, Term: term, Leader: self,
 		LastLogIndex: s.meta.Index, LastLogTerm: s.meta.Term, Size: s.meta.Size,
@@ -69,7 +69,7 @@ func (n *Node) Confirm(ctx context.Context, term uint64) error { return n.peers.
 // Propose proposes a command as a request does. The outcome is its error, and false as
 // long as there is none.
 func (n *Node) Propose(c lease.Command) (outcome func() (err error, known bool)) {
-	p := n.propose(n.raft.CurrentTerm(), c, nil)
+	p := n.proposer.propose(&proposal{term: n.raft.CurrentTerm(), command: c})
 	return func() (error, bool) {
 		select {
 		case <-p.done:
@@ -82,7 +82,7 @@ func (n *Node) Propose(c lease.Command) (outcome func() (err error, known bool))
 
 // Heartbeat sends what a leader of that term sends all the time.
 func (n *Node) Heartbeat(to *Node, term uint64) error {
-	id, self := raftID(to.identity()), []byte(n.cfg.Address)
+	id, self := raftID(to.identity.get()), []byte(n.cfg.Address)
 	return n.shim.NetworkTransport.AppendEntries(id, raftfix.Route(id, raft.ServerAddress(to.cfg.Address)), &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.ID()), Addr: self},
 		Term:      term,
@@ -110,7 +110,7 @@ func (n *Node) TransferUnchecked(id string) error {
 
 // ProposeInTerm proposes a command that was decided in that term, and waits for the outcome.
 func (n *Node) ProposeInTerm(term uint64, c lease.Command) error {
-	p := n.propose(term, c, nil)
+	p := n.proposer.propose(&proposal{term: term, command: c})
 	<-p.done
 	return p.err
 }

@@ -1,37 +1,83 @@
 package cluster
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"sync"
 
 	"leasehold/lease"
 	"leasehold/transport"
 )
 
-func (n *Node) identity() Identity {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.id
+// identityStore holds the node's [Identity], which is saved in node.json. It never returns an
+// identity that is not on disk yet.
+type identityStore struct {
+	node *Node
+	// saving has capacity 1, and is held during an update. It is separate from mu, so that readers
+	// do not wait for the disk.
+	saving chan struct{}
+	wake   chan struct{} // capacity 1; wakes keepClusterID
+
+	mu      sync.Mutex // guards current
+	current Identity
 }
 
-// updateIdentity changes the identity in memory once it is on disk.
-func (n *Node) updateIdentity(change func(*Identity)) error {
-	n.saving <- struct{}{}
-	defer func() { <-n.saving }()
-	id := n.identity()
+func newIdentityStore(n *Node, id Identity) *identityStore {
+	return &identityStore{node: n, current: id, saving: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+}
+
+func (s *identityStore) get() Identity {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
+}
+
+// update saves a changed identity to disk, and then makes it the current identity.
+func (s *identityStore) update(change func(*Identity)) error {
+	s.saving <- struct{}{}
+	defer func() { <-s.saving }()
+	id := s.get()
 	change(&id)
-	if err := n.stores.Save(id); err != nil {
+	if err := s.node.stores.Save(id); err != nil {
 		return err
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.id = id
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current = id
 	return nil
+}
+
+// clusterIDMayBeKnown is called when the state machine may have learned the cluster ID.
+func (s *identityStore) clusterIDMayBeKnown() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// keepClusterID saves the cluster ID once the state machine knows it. It runs on its own goroutine,
+// because Raft's FSM goroutine must not wait for the disk.
+func (s *identityStore) keepClusterID(ctx context.Context) {
+	for {
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+			return
+		}
+		id := s.node.clusterID()
+		if id == "" || s.get().ClusterID == id {
+			continue
+		}
+		if err := s.update(func(me *Identity) { me.ClusterID = id }); err != nil {
+			s.node.log.Error("cannot save the cluster ID", "error", err)
+		}
+	}
 }
 
 // hello returns what this node tells others about itself.
 func (n *Node) hello() transport.Hello {
-	id := n.identity()
+	id := n.identity.get()
 	h := transport.Hello{
 		ID: id.ID, Address: n.cfg.Address, Incarnation: id.Incarnation, ClusterID: id.ClusterID,
 		Founders: id.Founders, Formed: id.Formed, Listed: id.FoundersAt,
@@ -53,33 +99,6 @@ func (n *Node) hello() transport.Hello {
 		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
 	}
 	return h
-}
-
-// clusterIDMayBeKnown is called when the state machine may have learned the cluster id.
-func (n *Node) clusterIDMayBeKnown() {
-	select {
-	case n.saveClusterID <- struct{}{}:
-	default:
-	}
-}
-
-// keepClusterID saves the id of this node's cluster once the state machine knows it. It has
-// a goroutine of its own, since Raft's FSM goroutine must not wait for that.
-func (n *Node) keepClusterID() {
-	for {
-		select {
-		case <-n.saveClusterID:
-		case <-n.closing.Done():
-			return
-		}
-		id := n.clusterID()
-		if id == "" || n.identity().ClusterID == id {
-			continue
-		}
-		if err := n.updateIdentity(func(me *Identity) { me.ClusterID = id }); err != nil {
-			n.log.Error("the cluster id cannot be saved", "error", err)
-		}
-	}
 }
 
 func (n *Node) clusterID() (id string) {

@@ -55,10 +55,10 @@ func (m *membership) join(ctx context.Context, addresses []string) (waiting stri
 	if admitted == nil {
 		return waiting, err
 	}
-	if me := m.node.identity(); admitted.by.Founders[me.ID] == me.Incarnation {
+	if me := m.node.identity.get(); admitted.by.Founders[me.ID] == me.Incarnation {
 		return "", m.bootstrapLate(admitted.by)
 	}
-	return "", m.node.updateIdentity(func(id *Identity) {
+	return "", m.node.identity.update(func(id *Identity) {
 		id.JoinedAt, id.AddressSince, id.Claimants = admitted.index, admitted.index, nil
 		id.Founders, id.FoundersAt, id.ClusterID = admitted.by.Founders, admitted.by.Listed, admitted.by.ClusterID
 	})
@@ -67,13 +67,13 @@ func (m *membership) join(ctx context.Context, addresses []string) (waiting stri
 // move returns when the cluster knows this member at its new address.
 func (m *membership) move(ctx context.Context) error {
 	n := m.node
-	from, to := n.identity().Address, n.cfg.Address
-	err := n.updateIdentity(func(id *Identity) { id.RequestedAddresses = appendRecent(id.RequestedAddresses, to) })
+	from, to := n.identity.get().Address, n.cfg.Address
+	err := n.identity.update(func(id *Identity) { id.RequestedAddresses = appendRecent(id.RequestedAddresses, to) })
 	if err != nil {
 		return err
 	}
 	moved := func(term, index uint64) error {
-		return n.updateIdentity(func(id *Identity) {
+		return n.identity.update(func(id *Identity) {
 			id.Address, id.MoveTerm, id.AddressSince, id.RequestedAddresses = to, term, index, nil
 		})
 	}
@@ -91,7 +91,7 @@ func (m *membership) move(ctx context.Context) error {
 			return err
 		}
 		if admitted != nil {
-			if admitted.index > n.identity().AddressSince {
+			if admitted.index > n.identity.get().AddressSince {
 				if err := raftfix.Abstain(n.stores.Stable, admitted.term); err != nil {
 					return fmt.Errorf("the term of the move cannot be saved: %w", err)
 				}
@@ -187,7 +187,7 @@ func (m *membership) knownAddresses() []string {
 		all = append(all, string(s.Address))
 	}
 	all = append(all, m.configuredAddresses()...)
-	for _, p := range peersOf(m.node.identity().FoundersAt) {
+	for _, p := range peersOf(m.node.identity.get().FoundersAt) {
 		all = append(all, p.Address)
 	}
 	return all

@@ -6,8 +6,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/cluster/expiry"
 	"leasehold/faults"
 	"leasehold/faults/lab"
+	"leasehold/lease"
 )
 
 // This file injects faults of disks and clocks, in a lab. Package transport injects those
@@ -38,17 +40,6 @@ func beforeWrite(injector *lab.Injector) error {
 		return &diskFullError{}
 	}
 	return nil
-}
-
-// stall delays what the keeper proposes. By turns it blocks for the delay of the fault and
-// lets pass for as long.
-func stall(injector *lab.Injector) {
-	for a := range injector.On(faults.LateProposal) {
-		turn := a.Fault.Delay()
-		if into := time.Since(a.Begun) % (2 * turn); into < turn {
-			delay(a, turn-into)
-		}
-	}
 }
 
 // delay sleeps for d, or until the fault is over.
@@ -122,10 +113,10 @@ func (s *labSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	return s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
 }
 
-// withWallShift returns a log that, in a lab, shifts the wall time of the entries that this node
+// labWallClock returns a log that, in a lab, shifts the wall time of the entries that this node
 // appends as the leader. The same entries then go to the followers and the state machine, so all
 // nodes have the same time for an entry.
-func (n *Node) withWallShift(log raft.LogStore) raft.LogStore {
+func labWallClock(n *Node, log raft.LogStore) raft.LogStore {
 	if n.cfg.Lab == nil {
 		return log
 	}
@@ -147,21 +138,53 @@ func (l wallShiftLog) StoreLogs(entries []*raft.Log) error {
 	return l.LogStore.StoreLogs(entries)
 }
 
-// keepExpiries saves, while that fault is on, the expiries that the keeper of a leadership
-// had planned when it ended. Otherwise they are gone with the keeper.
-func (n *Node) keepExpiries(l *leadership) {
-	n.lateExpiries = nil
-	if isOn(n.cfg.Lab, faults.LateExpiry) {
-		n.lateExpiries = l.keeper.PlannedExpiries()
+// labKeepers returns the replacement for newKeeper in lab mode. Its keepers have a faulty clock, and
+// may propose late.
+func labKeepers(injector *lab.Injector) func(*leadership) *expiry.Keeper {
+	// leftover passes the planned expiries from each leadership of this node to the next one.
+	leftover := make(chan []lease.Command, 1)
+	leftover <- nil
+	return func(l *leadership) *expiry.Keeper {
+		keeper := expiry.New(injector, func(c lease.Command, done func(applied bool)) {
+			stall(injector)
+			l.proposeForKeeper(c, done)
+		}, l.node.cfg.Meter.Stalled)
+		l.node.tasks.Go(func() {
+			proposeLateExpiries(injector, l, <-leftover)
+			<-l.ended
+			var planned []lease.Command
+			if isOn(injector, faults.LateExpiry) {
+				planned = keeper.PlannedExpiries()
+			}
+			leftover <- planned
+		})
+		return keeper
 	}
 }
 
-// proposeLateExpiries proposes the expiries of this node's previous leadership, as if its
-// timers had outlived it. Only the checks of the state machine then protect the leases.
-func (n *Node) proposeLateExpiries(term uint64) {
-	if isOn(n.cfg.Lab, faults.LateExpiry) {
-		for _, c := range n.lateExpiries {
-			n.propose(term, c, nil)
+// proposeLateExpiries proposes the expiries of this node's previous leadership once l serves, as if
+// the old timers had survived the leader change. Only the checks in the state machine then protect
+// the leases.
+func proposeLateExpiries(injector *lab.Injector, l *leadership, expiries []lease.Command) {
+	select {
+	case <-l.serving:
+	case <-l.ended:
+		return
+	}
+	if isOn(injector, faults.LateExpiry) {
+		for _, c := range expiries {
+			l.proposeForKeeper(c, nil)
+		}
+	}
+}
+
+// stall delays what the keeper proposes. By turns it blocks for the delay of the fault and
+// lets pass for as long.
+func stall(injector *lab.Injector) {
+	for a := range injector.On(faults.LateProposal) {
+		turn := a.Fault.Delay()
+		if into := time.Since(a.Begun) % (2 * turn); into < turn {
+			delay(a, turn-into)
 		}
 	}
 }

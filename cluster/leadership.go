@@ -37,11 +37,9 @@ func (n *Node) followLeadership(changes <-chan bool) {
 	for {
 		select {
 		case leads := <-changes:
-			if l := n.endLeadership(); l != nil {
-				n.keepExpiries(l)
-			}
+			n.endLeadership()
 			if leads {
-				l := n.newLeadership()
+				l := newLeadership(n)
 				n.leading.Store(l) // before its first entry is proposed, which it has to observe
 				l.start()
 			}
@@ -52,25 +50,28 @@ func (n *Node) followLeadership(changes <-chan bool) {
 	}
 }
 
-// endLeadership returns the leadership that has ended, nil if there was none.
-func (n *Node) endLeadership() *leadership {
+// endLeadership ends the current leadership, if there is one, and waits for its goroutines.
+func (n *Node) endLeadership() {
 	l := n.leading.Swap(nil)
 	if l == nil {
-		return nil
+		return
 	}
 	l.cancel()
 	<-l.ended
 	if l.hasServed() {
 		n.log.Info("no longer the leader", "term", l.term)
 	}
+}
+
+func newLeadership(n *Node) *leadership {
+	l := &leadership{node: n, term: n.raft.CurrentTerm(), ended: make(chan struct{}), serving: make(chan struct{})}
+	l.ctx, l.cancel = context.WithCancel(n.closing)
+	l.keeper = n.newKeeper(l)
 	return l
 }
 
-func (n *Node) newLeadership() *leadership {
-	l := &leadership{node: n, term: n.raft.CurrentTerm(), ended: make(chan struct{}), serving: make(chan struct{})}
-	l.ctx, l.cancel = context.WithCancel(n.closing)
-	l.keeper = expiry.New(n.cfg.Lab, l.propose, n.cfg.Meter.Stalled)
-	return l
+func newKeeper(l *leadership) *expiry.Keeper {
+	return expiry.New(nil, l.proposeForKeeper, l.node.cfg.Meter.Stalled)
 }
 
 func (l *leadership) start() {
@@ -95,7 +96,6 @@ func (l *leadership) run() {
 	leases := 0
 	l.node.machine.View(func(t *lease.Table) { leases = t.Len() })
 	l.node.log.Info("leader", "term", l.term, "leases", leases, "took", time.Since(started).Round(time.Millisecond))
-	l.node.proposeLateExpiries(l.term)
 	var arming sync.WaitGroup
 	arming.Go(func() { l.keeper.Arm(l.ctx) })
 	arming.Go(func() { l.node.members.lead(l.ctx) })
@@ -122,13 +122,13 @@ func isLead(r lease.Result) bool { return len(r.Events) == 1 && r.Events[0].Kind
 // proposeLead proposes the Lead of this term until one is applied or the leadership ends. A
 // second one in the same term does no harm.
 func (l *leadership) proposeLead() (lease.Result, error) {
-	clusterID := l.node.identity().ClusterID
+	clusterID := l.node.identity.get().ClusterID
 	if clusterID == "" {
 		clusterID = randomID()
 	}
 	lead := lease.Lead{Node: l.node.cfg.ID, Address: l.node.cfg.Address, ClusterID: clusterID}
 	for {
-		p := l.node.propose(l.term, lead, nil)
+		p := l.node.proposer.propose(&proposal{term: l.term, command: lead})
 		select {
 		case <-p.done:
 		case <-l.ctx.Done():
@@ -137,7 +137,7 @@ func (l *leadership) proposeLead() (lease.Result, error) {
 		if p.err == nil {
 			return p.result, nil
 		}
-		if !errors.Is(p.err, errNothing) {
+		if !errors.Is(p.err, errNotAppended) {
 			l.node.log.Warn("the first entry of the term may be lost, proposing it again", "error", p.err)
 		}
 		select {
@@ -148,16 +148,15 @@ func (l *leadership) proposeLead() (lease.Result, error) {
 	}
 }
 
-// propose is how the keeper proposes.
-func (l *leadership) propose(c lease.Command, done func(applied bool)) {
-	stall(l.node.cfg.Lab)
-	l.node.propose(l.term, c, func(p *proposal) { done(p.err == nil) })
+// proposeForKeeper proposes a command that the keeper has decided on, such as an Expire.
+func (l *leadership) proposeForKeeper(c lease.Command, done func(applied bool)) {
+	l.node.proposer.propose(&proposal{term: l.term, command: c, after: done})
 }
 
 // serve returns the leadership under which this node may serve a request, or an error that
 // says who can. It waits briefly during a fast failover and just after an election, since the
 // client would otherwise have to retry.
-func (n *Node) serve(ctx context.Context) (*leadership, error) {
+func (n *Node) requireLeader(ctx context.Context) (*leadership, error) {
 	if err := n.failover.hold(ctx); err != nil {
 		return nil, err
 	}
@@ -178,7 +177,7 @@ func (n *Node) serve(ctx context.Context) (*leadership, error) {
 	case <-l.ctx.Done():
 		return nil, n.notServingError()
 	case <-timer.C:
-		return nil, n.noQuorum()
+		return nil, n.noQuorumError()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -48,7 +48,7 @@ func isOtherLife(me Identity, h transport.Hello) bool {
 // checkNeighbors refuses to start a member beside another life of its cluster, or beside another
 // cluster that has taken the place of its own.
 func (m *membership) checkNeighbors(ctx context.Context) error {
-	n, me := m.node, m.node.identity()
+	n, me := m.node, m.node.identity.get()
 	addresses := m.configuredAddresses()
 	for _, p := range peersOf(me.FoundersAt) {
 		addresses = append(addresses, p.Address)
@@ -80,7 +80,7 @@ func (m *membership) checkNeighbors(ctx context.Context) error {
 
 // isLoneFounder reports whether this node formed its cluster alone, or is about to.
 func (m *membership) isLoneFounder() bool {
-	me := m.node.identity()
+	me := m.node.identity.get()
 	if me.Founders == nil {
 		return len(m.node.cfg.Founders) == 1
 	}
@@ -95,7 +95,7 @@ func isRival(me Identity, h transport.Hello) bool {
 // noteClaim passes on the hello of a node that connects to this one, if it is a claim. It does not
 // block: the other node repeats its probe.
 func (m *membership) noteClaim(from transport.Hello) {
-	me := m.node.identity()
+	me := m.node.identity.get()
 	named := from.To.ID == me.ID
 	if from.To.ID == "" { // earlier versions do not say whom they dial
 		named = from.Formed && from.Listed[me.ID] == me.Address
@@ -113,7 +113,7 @@ func (m *membership) noteClaim(from transport.Hello) {
 // ignored: a machine of that life may boot at any time, and must not stop the restored cluster.
 func (m *membership) yieldTo(from transport.Hello) {
 	// The claim may have arrived before this node joined the claimant's cluster.
-	if me := m.node.identity(); m.isLoneFounder() && !isOtherLife(me, from) {
+	if me := m.node.identity.get(); m.isLoneFounder() && !isOtherLife(me, from) {
 		m.stop(addClaimant(from), errSecondCluster(me, from))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"leasehold/lease"
 )
@@ -13,7 +14,7 @@ import (
 // passes a batch to Raft, and a command that it refuses never enters the log.
 //
 // Concurrent requests cannot exceed a limit together, for the reasons given in reclaim.go: all
-// entries come from submitBatches, and the previous batch has been applied. Within a batch, a
+// entries come from proposer.run, and the previous batch has been applied. Within a batch, a
 // [lease.Forecast] accounts for the earlier commands.
 //
 // A limit refuses only a command that adds to what it limits. Everything else works even if the
@@ -21,7 +22,7 @@ import (
 //
 // A deposed leader judges by an outdated state. It would refuse the retry of an acquire that its
 // successor has granted, for example. So a client gets a *LimitError only if the leadership is
-// confirmed after the decision. The request waits for that, and submitBatches does not.
+// confirmed after the decision. The request waits for that, and proposer.run does not.
 
 func isOverLimit(err error) bool {
 	_, ok := errors.AsType[*LimitError](err)
@@ -29,11 +30,11 @@ func isOverLimit(err error) bool {
 }
 
 // checkLimits withholds p if it would exceed a limit, and otherwise adds it to the forecast.
-func (n *Node) checkLimits(forecast *lease.Forecast, p *proposal) {
-	if n.stillLeads(p.term) != nil {
+func (pr *proposer) checkLimits(forecast *lease.Forecast, p *proposal) {
+	if pr.checkTerm(p.term) != nil {
 		return // it makes no entry
 	}
-	p.overLimit = n.cfg.checkGrowth(forecast, p.command)
+	p.overLimit = pr.node.cfg.checkGrowth(forecast, p.command)
 	if p.withheld = p.overLimit != nil; !p.withheld {
 		forecast.Add(p.command)
 	}
@@ -68,6 +69,26 @@ func (c *Config) checkGrowth(forecast *lease.Forecast, command lease.Command) er
 		return &LimitError{TooManyRegisters, fmt.Sprintf("there are %d registers and this server allows no more (--max-registers); registers are never removed", used.Registers)}
 	case more.Bytes > 0 && !c.fitsQuota(used.Bytes+more.Bytes):
 		return &LimitError{"quota_exceeded", fmt.Sprintf("the state uses %d bytes of a quota of %d (--max-state-bytes), and this request needs %d more", used.Bytes, c.MaxStateBytes, more.Bytes)}
+	}
+	return nil
+}
+
+func (c *Config) checkTTL(ttl time.Duration) error {
+	if ttl < c.MinTTL || ttl > c.MaxTTL {
+		return &lease.FieldError{Field: "ttl_ms", Detail: fmt.Sprintf("is %d, it must be an integer from %d to %d",
+			ttl.Milliseconds(), c.MinTTL.Milliseconds(), c.MaxTTL.Milliseconds())}
+	}
+	return nil
+}
+
+func (c *Config) checkRenew(r lease.Renew) error {
+	if r.TTL != 0 {
+		if err := c.checkTTL(r.TTL); err != nil {
+			return err
+		}
+	}
+	if r.Value != nil {
+		return lease.CheckValue(*r.Value)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -61,7 +62,7 @@ func (m *membership) claimDirectory() error {
 	if err != nil {
 		return fmt.Errorf("the data cannot be read: %w", err)
 	}
-	id := n.identity()
+	id := n.identity.get()
 	switch {
 	case !hasLog && !id.Formed && id.JoinedAt == 0 && len(n.cfg.Founders)+len(n.cfg.Join) == 0:
 		return errNoFounders(n.cfg.ID)
@@ -87,13 +88,13 @@ func (m *membership) claimDirectory() error {
 			id.AddressSince = c.index
 		}
 	}
-	return n.updateIdentity(func(current *Identity) { *current = id })
+	return n.identity.update(func(current *Identity) { *current = id })
 }
 
 // checkStart refuses to start a node beside another cluster or life, and reports whether Raft can
 // start immediately. If it cannot, the caller runs enter first.
 func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) {
-	id := m.node.identity()
+	id := m.node.identity.get()
 	if !id.Formed && id.JoinedAt == 0 {
 		return false, nil
 	}
@@ -108,12 +109,12 @@ func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) 
 
 // enter returns when this node is a member at its present address, so that Raft can start.
 func (m *membership) enter(ctx context.Context) error {
-	if id := m.node.identity(); !id.Formed && id.JoinedAt == 0 {
+	if id := m.node.identity.get(); !id.Formed && id.JoinedAt == 0 {
 		if err := m.formOrJoin(ctx); err != nil {
 			return err
 		}
 	}
-	if m.node.identity().Address != m.node.cfg.Address {
+	if m.node.identity.get().Address != m.node.cfg.Address {
 		return m.move(ctx)
 	}
 	return nil
@@ -140,7 +141,7 @@ func (m *membership) run(ctx context.Context) {
 			m.node.log.Error("cannot save the node identity", "error", err)
 		}
 		// A member without a log has no peers to tell it of its removal, so it keeps asking to join.
-		if !m.node.identity().Formed && time.Since(asked) >= joinRetry {
+		if !m.node.identity.get().Formed && time.Since(asked) >= joinRetry {
 			if _, _, err := m.requestAdmission(ctx, m.knownAddresses()); err != nil {
 				m.node.fail(err)
 			}
@@ -152,13 +153,13 @@ func (m *membership) run(ctx context.Context) {
 // saveHasLog records that a node which has joined has received its first entry. A directory whose
 // log is empty after that has lost it.
 func (m *membership) saveHasLog() error {
-	if m.node.identity().Formed {
+	if m.node.identity.get().Formed {
 		return nil
 	}
 	if hasLog, err := m.hasLog(); err != nil || !hasLog {
 		return err
 	}
-	return m.node.updateIdentity(func(id *Identity) { id.Formed = true })
+	return m.node.identity.update(func(id *Identity) { id.Formed = true })
 }
 
 // hasLog reports whether this node has a log, or a snapshot in its place. Unlike
@@ -210,12 +211,12 @@ func (m *membership) storedConfig() configuration {
 
 func (m *membership) isOnlyVoter() bool {
 	voters := votersOf(m.storedConfig().servers)
-	return len(voters) == 1 && voters[0].ID == raftID(m.node.identity())
+	return len(voters) == 1 && voters[0].ID == raftID(m.node.identity.get())
 }
 
 // handleRefusal stops this node if a member refuses it as removed or stale.
 func (m *membership) handleRefusal(refused *transport.RefusedError) {
-	me := m.node.identity()
+	me := m.node.identity.get()
 	// An earlier version does not check that this node is of its own life before it refuses.
 	if me.ClusterID != "" && refused.From.ClusterID != me.ClusterID || !shareFounder(me.Founders, refused.From.Founders) {
 		return
@@ -235,7 +236,7 @@ func (m *membership) handleRefusal(refused *transport.RefusedError) {
 }
 
 func (m *membership) stopRemoved(index uint64) {
-	if m.node.identity().RemovedAt == 0 {
+	if m.node.identity.get().RemovedAt == 0 {
 		m.stop(func(id *Identity) { id.RemovedAt = index }, &RemovedError{m.node.cfg.ID, index})
 	}
 }
@@ -250,7 +251,7 @@ func (m *membership) stop(record func(*Identity), reason error) {
 	if m.node.Err() != nil {
 		return
 	}
-	if err := m.node.updateIdentity(record); err != nil {
+	if err := m.node.identity.update(record); err != nil {
 		m.node.log.Error("cannot save why this node stops", "error", err)
 	}
 	m.node.fail(reason)
@@ -314,9 +315,14 @@ func peerOf(id raft.ServerID, address raft.ServerAddress) Peer {
 func (m *membership) addressee(id raft.ServerID, address string) transport.Member {
 	name, incarnation, joined := strings.Cut(string(id), incarnationMark)
 	if !joined {
-		incarnation = m.node.identity().Founders[name]
+		incarnation = m.node.identity.get().Founders[name]
 	}
 	return transport.Member{ID: name, Incarnation: incarnation, Address: address}
+}
+
+// dialRaft connects to the Raft of a member.
+func (m *membership) dialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
+	return m.node.transport.DialRaft(ctx, m.addressee(member, string(address)), string(address))
 }
 
 // matches reports whether the node that sent h has the name and the incarnation of a member.

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -164,11 +163,6 @@ func (p *peers) seen(id string) (reachable bool, ago time.Duration) {
 	}
 	c := p.contact(id)
 	return c.isReachable(), c.ago()
-}
-
-// dialRaft connects to the Raft of a member.
-func (n *Node) dialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
-	return n.transport.DialRaft(ctx, n.members.addressee(member, string(address)), string(address))
 }
 
 // link is the connection to one peer.

@@ -105,10 +105,10 @@ func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leader
 	}
 	var l *leadership
 	if c == Linearizable {
-		ctx, cancel := withAnswerTimeout(ctx)
+		ctx, cancel := withResponseTimeout(ctx)
 		defer cancel()
 		var err error
-		if l, err = n.serve(ctx); err != nil {
+		if l, err = n.requireLeader(ctx); err != nil {
 			return read, err
 		}
 		if err := confirm(l, ctx); err != nil {
@@ -146,7 +146,7 @@ func (l *leadership) confirm(ctx context.Context) error {
 	case l.ctx.Err() != nil:
 		return l.node.notServingError()
 	case errors.Is(err, errNoMajority):
-		return &Unavailable{NoQuorum, fmt.Sprintf("the leader has not applied the committed entry %d within %v", committed, answerTimeout)}
+		return &Unavailable{NoQuorum, fmt.Sprintf("the leader has not applied the committed entry %d within %v", committed, responseTimeout)}
 	}
 	return err
 }
@@ -155,7 +155,7 @@ func (l *leadership) confirm(ctx context.Context) error {
 // everything that was proposed before has an outcome, which may take as long as a write: a
 // request that the answer does not show must not take effect afterwards.
 func (l *leadership) confirmAll(ctx context.Context) error {
-	barrier := l.node.propose(l.term, nil, nil)
+	barrier := l.node.proposer.propose(&proposal{term: l.term})
 	select {
 	case <-barrier.done:
 	case <-ctx.Done():

@@ -67,7 +67,7 @@ func (p *peers) confirm(ctx context.Context, term uint64) error {
 		return r.err
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), errNoMajority) {
-			return p.node.noQuorum()
+			return p.node.noQuorumError()
 		}
 		return ctx.Err()
 	}
@@ -93,7 +93,7 @@ func (p *peers) startRoundLocked() {
 		}
 	}
 	r.missing = len(r.voters)/2 + 1
-	if self := raftID(p.node.identity()); r.voters[self].ID == self {
+	if self := raftID(p.node.identity.get()); r.voters[self].ID == self {
 		delete(r.voters, self)
 		r.missing--
 	}
@@ -103,7 +103,7 @@ func (p *peers) startRoundLocked() {
 	}
 	p.probeNowLocked()
 	r.timer = time.AfterFunc(roundTimeout, func() {
-		err := p.node.noQuorum()
+		err := p.node.noQuorumError()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.endRoundLocked(r, err)

@@ -13,9 +13,9 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err := c.Check(); err != nil {
 		return Outcome{}, err
 	}
-	ctx, cancel := withAnswerTimeout(ctx)
+	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	l, err := n.serve(ctx)
+	l, err := n.requireLeader(ctx)
 	if err != nil {
 		return Outcome{}, err
 	}

@@ -68,7 +68,7 @@ func (n *Node) Status() Status {
 		s.Leases, s.Waiters, s.Registers = t.Len(), t.Waiters(), t.Registers()
 		s.ClusterID = t.ClusterID()
 	})
-	s.LifeID = lifeID(n.identity().Founders, s.ClusterID)
+	s.LifeID = lifeID(n.identity.get().Founders, s.ClusterID)
 	if n.started() {
 		s.Role = roleOf(n.raft.State())
 		s.Term, s.LastIndex, s.CommitIndex = n.raft.CurrentTerm(), n.raft.LastIndex(), n.raft.CommitIndex()
@@ -120,7 +120,7 @@ func (n *Node) Ready() error {
 	case l != nil || leader.ID == n.cfg.ID: // Raft knows before we do
 		return errors.New("this node has been elected and is taking over")
 	case leader.ID == "":
-		return n.noQuorum()
+		return n.noQuorumError()
 	case !n.peers.contact(leader.ID).isReachable():
 		return fmt.Errorf("the leader, %s, does not respond at %s", leader.ID, leader.Address)
 	}
@@ -199,7 +199,7 @@ type Members struct {
 // Members is the latest configuration in this node's log, in the order of the ids.
 func (n *Node) Members() Members {
 	m := Members{ClusterID: n.clusterID(), Leader: n.knownLeader()}
-	m.LifeID = lifeID(n.identity().Founders, m.ClusterID)
+	m.LifeID = lifeID(n.identity.get().Founders, m.ClusterID)
 	leads := n.started() && n.raft.State() == raft.Leader
 	servers := n.servers()
 	for i, member := range membersOf(servers) {

@@ -35,12 +35,12 @@ const (
 // Transfer makes another voter the leader and returns it. If id is empty, it chooses the first
 // voter that confirms the log. A transfer to the current leader changes nothing.
 func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
-	ctx, cancel := withAnswerTimeout(ctx)
+	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	if err := n.beginChange(ctx); err != nil {
+	if err := n.members.beginChange(ctx); err != nil {
 		return Peer{}, err
 	}
-	defer n.proposals.leave()
+	defer n.proposer.inFlight.leave()
 	if id == n.cfg.ID {
 		return Peer{n.cfg.ID, n.cfg.Address}, nil
 	}
@@ -79,7 +79,7 @@ func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (P
 func (l *leadership) transfer(ctx context.Context, id string) error {
 	n := l.node
 	if !l.inTransfer.CompareAndSwap(false, true) {
-		return n.transferring()
+		return n.transferringError()
 	}
 	defer l.inTransfer.Store(false)
 	next, err := successors{l}.choose(ctx, id)
@@ -88,11 +88,11 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	}
 
 	defer l.keeper.HoldExpiries()()
-	defer n.proposals.pause()()
+	defer n.proposer.inFlight.pause()()
 	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
 	defer cancel()
 	select {
-	case <-n.propose(l.term, nil, nil).done: // the writes that were accepted before have ended
+	case <-n.proposer.propose(&proposal{term: l.term}).done: // the writes that were accepted before have ended
 	case <-catchUp.Done():
 	}
 	switch err := n.shim.Transfer(catchUp, next, n.failed); {

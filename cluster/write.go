@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"leasehold/cluster/expiry"
@@ -28,9 +27,9 @@ type Outcome struct {
 
 // Release ends a grant on behalf of its holder.
 func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
-	ctx, cancel := withAnswerTimeout(ctx)
+	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	l, err := n.serve(ctx)
+	l, err := n.requireLeader(ctx)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -39,12 +38,8 @@ func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
 
 // write proposes a client's command and waits for its outcome. Done, if not nil, is called
 // when the outcome is known, which may be after write has returned.
-func (l *leadership) write(ctx context.Context, c lease.Command, done func()) (Outcome, error) {
-	p := l.node.propose(l.term, c, func(*proposal) {
-		if done != nil {
-			done()
-		}
-	})
+func (l *leadership) write(ctx context.Context, c lease.Command, done func(applied bool)) (Outcome, error) {
+	p := l.node.proposer.propose(&proposal{term: l.term, command: c, after: done})
 	out, err := l.awaitOutcome(ctx, p)
 	if isOverLimit(err) {
 		err = cmp.Or(l.confirm(ctx), err) // see limits.go
@@ -55,7 +50,7 @@ func (l *leadership) write(ctx context.Context, c lease.Command, done func()) (O
 // awaitOutcome waits for the result of a client's command, and returns it as an Outcome, or as a
 // *Refusal.
 func (l *leadership) awaitOutcome(ctx context.Context, p *proposal) (Outcome, error) {
-	r, err := l.node.awaitResult(ctx, p)
+	r, err := l.node.proposer.await(ctx, p)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -85,22 +80,14 @@ func (l *leadership) refusal(out Outcome) *Refusal {
 	return refused
 }
 
-func (n *Node) checkTTL(ttl time.Duration) error {
-	if ttl < n.cfg.MinTTL || ttl > n.cfg.MaxTTL {
-		return &lease.FieldError{Field: "ttl_ms", Detail: fmt.Sprintf("is %d, it must be an integer from %d to %d",
-			ttl.Milliseconds(), n.cfg.MinTTL.Milliseconds(), n.cfg.MaxTTL.Milliseconds())}
-	}
-	return nil
-}
-
 // Renew keeps a grant alive. If c.UnrenewedSince does not hold, the error is a *RenewedError.
 func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
-	if err := n.checkRenew(c); err != nil {
+	if err := n.cfg.checkRenew(c); err != nil {
 		return Outcome{}, err
 	}
-	ctx, cancel := withAnswerTimeout(ctx)
+	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	l, err := n.serve(ctx)
+	l, err := n.requireLeader(ctx)
 	if err != nil {
 		return Outcome{}, err
 	}
@@ -108,24 +95,12 @@ func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
 	return l.write(ctx, c, done)
 }
 
-func (n *Node) checkRenew(c lease.Renew) error {
-	if c.TTL != 0 {
-		if err := n.checkTTL(c.TTL); err != nil {
-			return err
-		}
-	}
-	if c.Value != nil {
-		return lease.CheckValue(*c.Value)
-	}
-	return nil
-}
-
 // RenewMany keeps many grants of one holder alive, by one entry. Each may be refused by
 // itself, by a *Refusal; an error means that none was renewed, or that nobody knows.
 func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, []Answer, error) {
-	ctx, cancel := withAnswerTimeout(ctx)
+	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	l, err := n.serve(ctx)
+	l, err := n.requireLeader(ctx)
 	if err != nil {
 		return lease.Entry{}, nil, err
 	}
@@ -148,7 +123,7 @@ func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, [
 // renewing delays the expiry of grants while their renewals are in flight, until done is
 // called. Only the renewals of the holder count, or others could keep a lease alive by
 // requests that are refused.
-func (l *leadership) renewing(holder string, renewals ...lease.Renewal) (done func()) {
+func (l *leadership) renewing(holder string, renewals ...lease.Renewal) (done func(applied bool)) {
 	own := make([]lease.Renewal, 0, len(renewals))
 	l.node.machine.View(func(t *lease.Table) {
 		for _, r := range renewals {
@@ -157,7 +132,8 @@ func (l *leadership) renewing(holder string, renewals ...lease.Renewal) (done fu
 			}
 		}
 	})
-	return l.keeper.Renewing(own...)
+	ended := l.keeper.Renewing(own...)
+	return func(bool) { ended() }
 }
 
 // Revoke ends a grant on behalf of an operator.
@@ -165,9 +141,9 @@ func (n *Node) Revoke(ctx context.Context, c lease.Revoke) (Outcome, error) {
 	if err := c.Check(); err != nil {
 		return Outcome{}, err
 	}
-	ctx, cancel := withAnswerTimeout(ctx)
+	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
-	l, err := n.serve(ctx)
+	l, err := n.requireLeader(ctx)
 	if err != nil {
 		return Outcome{}, err
 	}
