@@ -167,7 +167,7 @@ func TestFault_DiskFull(t *testing.T) {
 	if r := run(t, n.address, "acquire", "--holder", "w1", "--ttl", "1h", "--timeout", "1s", "during"); r.code == exitDone {
 		t.Error("a grant was made on a full disk")
 	}
-	n.refused(t, exitError, "write the log: no space left on device (a fault of this lab)")
+	n.refused(t, exitError, "write the log: no space left on device (injected fault)")
 	run(t, x.nodes[x.leader(id)].address, "get", "--json", "before").expect(t, exitDone, fmt.Sprintf(`"token":%d`, g.Token), "")
 }
 

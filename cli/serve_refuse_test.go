@@ -125,7 +125,7 @@ func TestServe_FolderOfAnotherNode_Refuses(t *testing.T) {
 	u := useOnce(t, 1)
 	path := u.copy(t)
 	s := begin(t, path, u.address, "--id", "n2", "--cluster", "n2="+u.address)
-	s.refused(t, exitError, "the data is that of node n1, this is node n2")
+	s.refused(t, exitError, "the data belongs to node n1, but this node is n2")
 	if !strings.Contains(s.stderr.String(), path) {
 		t.Errorf("it does not name the folder %s", path)
 	}
@@ -196,7 +196,7 @@ func TestServe_ClusterList_Refuses(t *testing.T) {
 	before := contents(t, path)
 	for _, tt := range []struct{ list, want string }{
 		{"n1=" + u.address + ",n1=127.0.0.1:1", "the cluster list names n1 twice"},
-		{"n1=127.0.0.1:1", "the cluster list gives n1 the address 127.0.0.1:1, but it was started with " + u.address},
+		{"n1=127.0.0.1:1", "the cluster list gives n1 the address 127.0.0.1:1, but the node was started with " + u.address},
 	} {
 		begin(t, path, u.address, "--cluster", tt.list).refused(t, exitUsage, tt.want)
 	}

@@ -139,9 +139,9 @@ func TestSnapshot_Restore_Refuses(t *testing.T) {
 		{"a changed byte", "the snapshot is damaged", garbage(len(good)/2, 1)(good)},
 		{"more than it", "unexpected data after the last record", append(good[:len(good):len(good)], 'x')},
 		{"nothing", "this is not a leasehold snapshot", nil},
-		{"of a node without a cluster", "it has nothing in it", empty.Bytes()},
-		{"its time is in the future", "one of the clocks was wrong; give --above", written(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()})},
-		{"its index is in the future", "one of the clocks was wrong; give --above", written(t, good, lease.Entry{Index: uint64(tomorrow.UnixMicro()), Term: 2, At: 1})},
+		{"of a node without a cluster", "the backup is empty", empty.Bytes()},
+		{"its time is in the future", "one of the clocks was wrong; pass --above", written(t, good, lease.Entry{Index: 100, Term: 2, At: tomorrow.UnixMilli()})},
+		{"its index is in the future", "one of the clocks was wrong; pass --above", written(t, good, lease.Entry{Index: uint64(tomorrow.UnixMicro()), Term: 2, At: 1})},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			attempt(tt.content).expect(t, exitError, "", tt.want)
@@ -150,9 +150,9 @@ func TestSnapshot_Restore_Refuses(t *testing.T) {
 			}
 		})
 	}
-	attempt(good, "--address", "0.0.0.0:1").expect(t, exitUsage, "", "stands for every address")
-	attempt(good, "--id", "n 1").expect(t, exitUsage, "", "is no node id")
-	attempt(good, "--above", "1").expect(t, exitUsage, "", "is not beyond every token")
+	attempt(good, "--address", "0.0.0.0:1").expect(t, exitUsage, "", "is a wildcard")
+	attempt(good, "--id", "n 1").expect(t, exitUsage, "", "invalid node ID")
+	attempt(good, "--above", "1").expect(t, exitUsage, "", "is too low")
 
 	before := contents(t, u.path)
 	attempt(good, "--data", u.path).expect(t, exitError, "", "already belongs to node n1; use an empty directory")
@@ -198,7 +198,7 @@ func TestSnapshot_Save_KeepsTheOldOne(t *testing.T) {
 		})
 	}
 	run(t, dead(t), "snapshot", "save", "--timeout", "1s", file).expect(t, exitUnavailable, "", "connection refused")
-	run(t, "", "snapshot", "save", "--data", u.path, dir).expect(t, exitError, "", dir+" exists, and is not a file")
+	run(t, "", "snapshot", "save", "--data", u.path, dir).expect(t, exitError, "", dir+" exists and is not a regular file")
 	run(t, "", "snapshot", "save", "--data", u.path, "--stale", file).expect(t, exitUsage, "", "--data cannot be combined with --server or --stale")
 	run(t, "", "snapshot", "save").expect(t, exitUsage, "", "expected one FILE")
 	before.unchanged(t, dir)

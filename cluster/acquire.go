@@ -9,8 +9,9 @@ import (
 	"leasehold/lease"
 )
 
-// Acquire asks for a lease on behalf of a client, who waits in the queue of the lease for
-// up to c.Wait. With a wait ctx must end when the client is gone. Errors: see errors.go.
+// Acquire requests a lease for a client. If the lease is held, the client waits in the lease's
+// queue for up to c.Wait. The caller must then cancel ctx when the client disconnects. errors.go
+// describes the possible errors.
 func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err := cmp.Or(c.Check(), n.cfg.checkTTL(c.TTL)); err != nil {
 		return Outcome{}, err
@@ -24,21 +25,21 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if c.Wait > 0 {
 		return l.acquireWaiting(ctx, c)
 	}
-	// A dead holder must not win against a live client only because its expiry
-	// has not been proposed yet.
+	// If the current grant is past its deadline, propose its expiry first. Otherwise this request
+	// would be refused only because the keeper has not acted yet.
 	l.keeper.ProposeIfDue(c.Name)
 	out, err := l.write(bounded, c, nil)
 	if err == nil && out.Result.Waiter != nil {
-		// The same request is in the queue, from when it was made with a wait. Now that is
-		// over at once, unless another connection still waits for it.
+		// An earlier attempt with this request ID had a wait, and is still in the queue. This
+		// attempt has no wait, so it removes the waiter, unless another connection is still waiting
+		// for it.
 		return l.acquireWaiting(ctx, c)
 	}
 	return out, err
 }
 
-// acquireWaiting puts an acquire into the queue if it cannot be granted at once, and
-// answers when it was granted or the wait has ended. What becomes of the request meanwhile
-// is drawn in expiry/wait.go.
+// acquireWaiting proposes an acquire that joins the lease's queue if the lease is not free. It
+// returns when the lease is granted or the wait ends. expiry/wait.go shows the states of a waiter.
 func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	bounded, cancel := withResponseTimeout(ctx)
 	defer cancel()
@@ -56,7 +57,7 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 		out, err = l.awaitTurn(ctx, conn)
 	}
 	if err == nil {
-		out.Answered = func(bool) {} // callers written for earlier versions call it after a wait
+		out.Answered = func(bool) {} // Callers of earlier versions call it after a wait.
 	}
 	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)
@@ -66,8 +67,8 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 	return out, err
 }
 
-// awaitTurn waits until a queued request is granted. It fails when the wait time is over,
-// the client is gone or this node no longer leads.
+// awaitTurn waits until a waiter is granted the lease. It fails if the wait times out, the client
+// disconnects, or this node stops being the leader.
 func (l *leadership) awaitTurn(ctx context.Context, conn *expiry.Conn) (Outcome, error) {
 	var err error
 	queued := time.Now()
@@ -81,27 +82,27 @@ func (l *leadership) awaitTurn(ctx context.Context, conn *expiry.Conn) (Outcome,
 		err = &Queued{l.node.nextLeader(ctx)}
 	}
 	select {
-	case <-conn.Done(): // its outcome counts, whatever else has happened
+	case <-conn.Done(): // A committed result takes precedence over the other cases.
 	default:
 		return Outcome{}, err
 	}
 	out := l.outcome(conn.Result())
 	out.Waited = time.Since(queued)
-	if out.Result.Waiter != nil { // it was abandoned
+	if out.Result.Waiter != nil { // The waiter was removed from the queue without a grant.
 		out.Result.Err = ErrWaitTimeout
 		return Outcome{}, l.refusal(out)
 	}
 	return out, nil
 }
 
-// queuedElsewhere refuses an acquire without a wait, whose request ID is in the queue and has
-// another connection waiting for it.
+// queuedElsewhere refuses an acquire that has no wait, because another connection is waiting in the
+// queue with the same request ID.
 func (l *leadership) queuedElsewhere(out Outcome) *Refusal {
 	out.Result.Err = lease.ErrHeld
 	if out.Result.Lease.State() == lease.Cooling {
 		out.Result.Err = lease.ErrCooling
 	}
 	refused := l.refusal(out)
-	refused.Note = "the same request waits in the queue on another connection, and may be granted there"
+	refused.Note = "the same request is waiting in the queue on another connection, and may be granted there"
 	return refused
 }

@@ -27,24 +27,24 @@ func (m *membership) admit(channel string, from transport.Hello) error {
 	n, me := m.node, m.node.identity.get()
 	switch {
 	case from.ID == me.ID:
-		return fmt.Errorf("this node is %s itself (%s), and so is the one that connects (%s)", me.ID, me.Address, from.Address)
+		return fmt.Errorf("two nodes have the ID %s: this node (%s) and the connecting node (%s)", me.ID, me.Address, from.Address)
 	case me.ClusterID != "" && from.ClusterID != "" && me.ClusterID != from.ClusterID:
-		return fmt.Errorf("%s belongs to cluster %s, this is cluster %s", from.ID, from.ClusterID, me.ClusterID)
+		return fmt.Errorf("%s belongs to cluster %s, but this node belongs to cluster %s", from.ID, from.ClusterID, me.ClusterID)
 	case me.Founders != nil && from.Founders != nil && !shareFounder(me.Founders, from.Founders):
-		// The leader of the old life would take the members of the new one for its own.
+		// The leader of the old life would mistake the members of the new life for its own.
 		return fmt.Errorf("%s and %s belong to different lives of a cluster that was restored from a backup; stop the obsolete life, and let its nodes join on empty data directories", from.ID, me.ID)
 	}
 	if err := m.checkCurrent(from); err != nil {
 		return err
 	}
 	if channel == transport.ChannelRaft && !n.started() {
-		return fmt.Errorf("%s does not take part in a cluster yet: %s", me.ID, n.waitingFor())
+		return fmt.Errorf("%s is not running in a cluster yet: %s", me.ID, n.waitingFor())
 	}
 	return m.checkCredential(channel, from)
 }
 
-// checkApplicant refuses a hello that is unfit to become part of the configuration, from where its
-// fields reach redirects and logs.
+// checkApplicant validates the hello of a node that wants to join. Its fields become part of the
+// configuration, and so appear in redirects and logs.
 func checkApplicant(from transport.Hello) error {
 	if err := checkID(from.Incarnation); err != nil {
 		return fmt.Errorf("invalid incarnation %.80q", from.Incarnation)
@@ -89,12 +89,13 @@ func (m *membership) find(servers []raft.Server, h transport.Hello) (raft.Server
 // changeTimeout bounds a change of the members that no client waits for.
 const changeTimeout = 5 * time.Second
 
-// handleJoin responds to a node that asks to join or to move.
+// handleJoin responds to a request to join or to move.
 func (m *membership) handleJoin(ctx context.Context, from transport.Hello) transport.Admission {
 	if !m.node.started() {
 		return transport.Admission{}
 	}
-	// A move that is committed needs no leader, and the next leader may need the member's vote.
+	// Any node can confirm a committed move. That matters because the next leader may need the
+	// member's vote.
 	servers, index := m.node.committed.get()
 	if s, ok := m.find(servers, from); ok && from.MovingFrom != "" && string(s.Address) == from.Address && from.AddressSince != 0 && index > from.AddressSince {
 		return m.admissionAt(index)
@@ -109,14 +110,15 @@ func (m *membership) handleJoin(ctx context.Context, from transport.Hello) trans
 	if other, ok := errors.AsType[*NotLeader](err); ok {
 		response.Leader = other.Leader.Address
 	} else if taken := m.checkFree(m.node.servers(), from); taken != nil {
-		response.Waiting = taken.Error() // the operator has to act, with or without a leader
+		response.Waiting = taken.Error() // The operator must act, whether or not there is a leader.
 	} else {
 		response.Waiting = err.Error()
 	}
 	return response
 }
 
-// admissionAt admits a node by the committed configuration at an index.
+// admissionAt returns the response that admits a node, based on the committed configuration at
+// index.
 func (m *membership) admissionAt(index uint64) transport.Admission {
 	n := m.node
 	var entry raft.Log
@@ -128,10 +130,10 @@ func (m *membership) admissionAt(index uint64) transport.Admission {
 	return transport.Admission{Index: index, Term: n.raft.CurrentTerm(), LogTerm: entry.Term}
 }
 
-// planAdmission returns the next change that makes a node a member at its address, or nil if it
-// is one. A member that moves keeps its suffrage.
+// planAdmission returns the next change that is needed to make a node a member at its address, or
+// nil if no change is needed. A member that moves remains a voter or a nonvoter.
 func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, from transport.Hello) (*memberChange, error) {
-	if err := m.checkCurrent(from); err != nil { // a new leader may not have known when it was dialled
+	if err := m.checkCurrent(from); err != nil { // A new leader may have been behind when it accepted the connection.
 		return nil, err
 	}
 	if err := m.checkFree(servers, from); err != nil {
@@ -151,7 +153,7 @@ func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, f
 	}
 	for _, s := range servers {
 		if known := peerOf(s.ID, s.Address); known.ID == from.ID || known.Address == from.Address {
-			return &memberChange{member: s, remove: true}, nil // a nonvoter, as checkFree has shown
+			return &memberChange{member: s, remove: true}, nil // checkFree has shown that s is a nonvoter.
 		}
 	}
 	if err := m.checkVersions(servers); err != nil {
@@ -160,35 +162,37 @@ func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, f
 	return &memberChange{member: raft.Server{Suffrage: raft.Nonvoter, ID: joinedID(from.ID, from.Incarnation), Address: raft.ServerAddress(from.Address)}}, nil
 }
 
-// checkFree refuses the ID or the address of a voter to a node with another data directory.
+// checkFree returns an error if the node has the ID or the address of a voter, but not that voter's
+// data directory.
 func (m *membership) checkFree(servers []raft.Server, from transport.Hello) error {
 	for _, s := range votersOf(servers) {
 		known := peerOf(s.ID, s.Address)
 		if m.matches(s.ID, from) || known.ID != from.ID && known.Address != from.Address {
 			continue
 		}
-		who := fmt.Sprintf("%s is a member with another data folder", known.ID)
+		who := fmt.Sprintf("%s is a member with another data directory", known.ID)
 		if known.ID != from.ID {
 			who = fmt.Sprintf("%s is the address of the member %s", from.Address, known.ID)
 		}
-		return fmt.Errorf("%s. If that one is lost for good: leasehold members remove %s; this node then joins by itself", who, known.ID)
+		return fmt.Errorf("%s. If that member is permanently lost, run leasehold members remove %s; this node then joins automatically", who, known.ID)
 	}
 	return nil
 }
 
-// checkMove returns nil if a member may move to the address from which it asks.
+// checkMove returns nil if a member may move to the address in its hello.
 func (m *membership) checkMove(ctx context.Context, member raft.Server, from transport.Hello) error {
 	old := string(member.Address)
-	// A node that has not saved an address, or that runs an earlier version, names none.
+	// MovingFrom is empty if the node has not saved an address, or runs an earlier version.
 	if from.Running || from.MovingFrom != "" && from.MovingFrom != old {
-		return fmt.Errorf("the cluster knows %s at %s, and this data directory does not; delete the directory if it is a stale copy, or else start the node at that address", from.ID, old)
+		return fmt.Errorf("the cluster knows %s at %s, but this data directory has a different address; delete the directory if it is a stale copy, or else start the node at that address", from.ID, old)
 	}
-	// The request may have been delayed, or its address mistyped, so the node must be there now.
+	// The request may have been delayed, or its address mistyped, so check that the node is there
+	// now.
 	for _, r := range m.probeAll(ctx, []string{old, from.Address}) {
 		switch h := r.hello; {
 		case r.address == old:
 			if r.err == nil && isCopy(h, from) {
-				return fmt.Errorf("%s runs at %s with the same data folder; one of the two must be a copy, and may not run", from.ID, old)
+				return fmt.Errorf("%s is already running at %s with the same data directory; one of the two directories is a copy, and must not be used", from.ID, old)
 			}
 		case r.err != nil:
 			return fmt.Errorf("the leader cannot reach the new address, so check it and the firewall: %w", r.err)
@@ -200,18 +204,19 @@ func (m *membership) checkMove(ctx context.Context, member raft.Server, from tra
 }
 
 // isCopy reports whether the node that responds at the old address of a moving node is another
-// process with the same incarnation. A node that has only changed its name may still be reached at
-// the old one; then both hellos have the same address.
+// process with the same incarnation. A node whose host name has changed may still be reachable
+// under the old name; in that case both hellos have the same address.
 func isCopy(atOld, moving transport.Hello) bool {
 	return atOld.Incarnation == moving.Incarnation && atOld.Address != moving.Address
 }
 
-// pendingMove describes the entry in this node's log that makes the move which a node asks for. It
-// returns nil if there is no such entry, or if the log does not end in the current term.
+// pendingMove describes the entry in this node's log that performs the requested move. It returns
+// nil if there is no such entry, or if the log does not end in the current term.
 //
-// An entry of an earlier term can be overwritten although a majority has stored it (Raft paper,
-// figure 8). It is committed once a majority has stored it, or an entry after it, in that entry's
-// own term. Terms only rise, so this node has done so if it is still in the term of its last entry.
+// An entry of an earlier term can be overwritten even though a majority has stored it (Raft paper,
+// figure 8). An entry is committed once a majority has stored it, or a later entry, during the term
+// in which the stored entry was created. Terms only increase, so this node counts toward that
+// majority if it is still in the term of its last entry.
 func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
 	n := m.node
 	member, ok := m.find(n.servers(), from)
@@ -222,13 +227,13 @@ func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
 	if n.stores.Log.GetLog(n.raft.LastIndex(), &last) != nil {
 		return nil
 	}
-	c := m.storedConfig() // after last and before the term, so that no truncation comes in between
+	c := m.storedConfig() // Read after last and before the term, so that a truncation in between is detected.
 	if c.addressOf(member.ID) != from.Address || c.index <= from.AddressSince || last.Term != n.raft.CurrentTerm() {
 		return nil
 	}
 	voters := votersOf(c.servers)
 	p := &transport.PendingMove{Index: c.index, Term: last.Term, Majority: len(voters)/2 + 1}
-	author := m.authorOf(last) // a leader stores an entry before it sends it
+	author := m.authorOf(last) // A leader stores an entry before it sends the entry.
 	for _, id := range names(voters) {
 		if id != from.ID && (id == n.cfg.ID || id == author) {
 			p.StoredBy = append(p.StoredBy, id)
@@ -257,24 +262,25 @@ func (m *membership) authorOf(entry raft.Log) (id string) {
 }
 
 // The first released version knows only the initial members, and does not check incarnations. It
-// would count the vote of a new node at the address of an old one. So a node can join only when
-// every initial member is known to run a later version.
+// would count the vote of a new node that runs at the address of an old node. So a node can join
+// only when every initial member is known to run a later version.
 
-// isOlder reports whether a node runs the first released version, whose hello has no MemberSince.
-func isOlder(h transport.Hello) bool { return h.Running && h.MemberSince == 0 }
+// isFirstRelease reports whether a node runs the first released version, whose hello has no MemberSince.
+func isFirstRelease(h transport.Hello) bool { return h.Running && h.MemberSince == 0 }
 
-func errOlder(id string) error {
-	return fmt.Errorf("%s runs a version that knows only the first members; upgrade all nodes before one joins", id)
+func errFirstRelease(id string) error {
+	return fmt.Errorf("%s runs a version that supports only the initial members; upgrade all nodes before a node joins", id)
 }
 
-// saveVersions saves what the latest probes show of the versions of the other initial members.
+// saveVersions saves which of the other initial members run a later version, according to the
+// latest probes.
 func (m *membership) saveVersions() error {
 	me := m.node.identity.get()
 	heard := make(map[string]bool)
 	for id := range me.Founders {
 		h := m.node.peers.contact(id).hello
-		if upgraded, known := me.Upgraded[id]; h.Running && (!known || upgraded == isOlder(h)) {
-			heard[id] = !isOlder(h)
+		if upgraded, known := me.Upgraded[id]; h.Running && (!known || upgraded == isFirstRelease(h)) {
+			heard[id] = !isFirstRelease(h)
 		}
 	}
 	if len(heard) == 0 {
@@ -293,13 +299,13 @@ func (m *membership) checkVersions(servers []raft.Server) error {
 	if err := m.saveVersions(); err != nil {
 		return err
 	}
-	// A member that has joined shows that an earlier leader knew all versions.
+	// If any member has joined, an earlier leader has already checked all versions.
 	checked := slices.ContainsFunc(servers, func(s raft.Server) bool { return hasJoined(s.ID) })
 	for _, s := range servers {
 		id := string(s.ID)
 		switch upgraded, known := m.node.identity.get().Upgraded[id]; {
 		case known && !upgraded:
-			return errOlder(id)
+			return errFirstRelease(id)
 		case !known && !checked && id != m.node.cfg.ID:
 			return fmt.Errorf("the version of %s is unknown, because it has not responded to this leader; start it or remove it before a node joins", id)
 		}
@@ -307,22 +313,24 @@ func (m *membership) checkVersions(servers []raft.Server) error {
 	return nil
 }
 
-// A member receives all data and may come to lead, so whoever can act as a node needs no API key.
-// A node that has keys therefore asks other nodes for a credential, which is derived from the keys
-// file (keys.Ring.NodeCredential). Every node has that file already, so there is nothing to set up.
+// A member receives all data and may become the leader, so anyone who can act as a node bypasses
+// the API keys. A node that uses API keys therefore requires a credential from other nodes. The
+// credential is derived from the keys file (keys.Ring.NodeCredential). Every node already has that
+// file, so no extra setup is needed.
 //
-//   - A request to join or to move always needs the credential. Under TLS too, this keeps out a
-//     node whose --keys was forgotten.
-//   - A Raft connection needs it unless TLS has authenticated the peer, or a member is known to lack
-//     it. Members must keep working together during an upgrade, and while the file is being changed.
-//     A node learns what the members have from its own probes of their addresses, never from what a
-//     dialer claims.
-//   - A probe needs none, and never carries one. It reveals no leases, and nodes with different keys
-//     must still notice each other (life.go).
+//  A request to join or to move always needs the credential, even with TLS. This keeps out a node
+//     that was started without --keys by mistake.
+//  A Raft connection needs the credential, unless TLS has authenticated the peer or some member is
+//     known to lack the credential. Members must keep working together during an upgrade, and while
+//     the keys file is being changed. A node learns which keys the members have from its own
+//     probes, never from what a connecting node claims.
+//  A probe needs no credential, and never carries one. A probe reveals no leases, and nodes with
+//     different keys must still detect each other (life.go).
 //
-// Without TLS the credential travels in plaintext, as the keys of clients do.
+// Without TLS the credential is sent in plaintext, like the API keys of clients.
 
-// credential returns what this node presents to others, or "" if it has no keys.
+// credential returns the credential that this node presents to other nodes, or "" if the node does
+// not use API keys.
 func (m *membership) credential() string {
 	if keys := m.node.cfg.Keys; keys != nil {
 		return keys().NodeCredential()

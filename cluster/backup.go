@@ -19,10 +19,11 @@ import (
 	"leasehold/lease"
 )
 
-// A backup is a snapshot of the state machine. It is taken of a running node (Backup) or from
-// the folder of a stopped one (BackupOf), and Restore makes a cluster of it.
+// A backup is a snapshot of the state machine. Node.Backup takes one from a running node, and
+// BackupOf takes one from the data directory of a stopped node. Restore creates a new cluster from
+// a backup.
 
-// Backup returns the state of the cluster, for a backup.
+// Backup returns a snapshot of the cluster's state.
 func (n *Node) Backup(ctx context.Context, c Consistency) (*lease.Snapshot, error) {
 	if _, err := n.read(ctx, c, func(*lease.Table, *leadership) {}); err != nil {
 		return nil, err
@@ -30,13 +31,13 @@ func (n *Node) Backup(ctx context.Context, c Consistency) (*lease.Snapshot, erro
 	return n.machine.State(), nil
 }
 
-// BackupOf returns the state that a stopped node would start with, and changes nothing in
-// its folder.
+// BackupOf returns the state with which a stopped node would start. It does not change the node's
+// data directory.
 func BackupOf(path string) (*lease.Snapshot, error) {
 	var failure error
 	machine := fsm.New(fsm.Config{Fail: func(err error) { failure = err }})
-	folder := &disk.Folder{Path: path, Logger: hclog.NewNullLogger()}
-	err := folder.Replay(
+	dir := &disk.Folder{Path: path, Logger: hclog.NewNullLogger()}
+	err := dir.Replay(
 		func(state io.Reader) error { return machine.Restore(io.NopCloser(state)) },
 		func(l *raft.Log) error {
 			if l.Type == raft.LogCommand {
@@ -51,19 +52,19 @@ func BackupOf(path string) (*lease.Snapshot, error) {
 func ReadBackup(in io.Reader) (*lease.Table, error) {
 	state, err := fsm.ReadSnapshot(in)
 	if err == nil && state.ClusterID() == "" {
-		err = errors.New("it has nothing in it: its node had not taken part in a cluster yet")
+		err = errors.New("the backup is empty: its node was not a member of a cluster yet")
 	}
 	return state, err
 }
 
-// SaveBackup writes a backup to a file by write, reads it back and returns its state. The file
-// gets its name only if it is a valid backup. One that is there is replaced where a link leads to
-// it, and by one that the same users may read.
+// SaveBackup calls write to fill a temporary file, reads the file back, and returns its state. The
+// file is renamed to path only if it is a valid backup. If path exists, the new file keeps its
+// owner and permissions. If path is a symbolic link, the link's target is replaced.
 func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) {
 	old, err := os.Stat(path)
 	exists := err == nil
 	if exists && !old.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s exists, and is not a file", path)
+		return nil, fmt.Errorf("%s exists and is not a regular file", path)
 	}
 	if to, err := filepath.EvalSymlinks(path); err == nil {
 		path = to
@@ -86,49 +87,50 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 		return err
 	})
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
-		err = fmt.Errorf("it cannot be written: %w", path.Err)
+		err = fmt.Errorf("cannot write the file: %w", path.Err)
 	}
 	return state, err
 }
 
 // # Tokens after a restore
 //
-// No token may be granted twice. A token is the index of an entry, and nobody knows how many
-// entries the cluster wrote after its backup. So the log of a restored cluster continues after
-// an index that no cluster has reached, the number of microseconds since 1970:
+// No token may be granted twice. A token is a log index, and a backup does not show how many
+// entries the cluster wrote after the backup was taken. So the log of a restored cluster continues
+// after an index that no cluster can have reached: the number of microseconds since 1970.
 //
-//	backup ──▶ 4711 … 9000         lost, since they came after the backup
-//	   ├─────▶ 1766102400000001 …  restored; lost again
-//	   └─────▶ 1766106000000001 …  restored once more
+//	backup ──▶ 4711 … 9000         written after the backup, and lost
+//	   ├─────▶ 1766102400000001 …  first restore; this cluster is lost too
+//	   └─────▶ 1766106000000001 …  second restore from the same backup
 //
-// To reach it by writing, a cluster would need a million entries a second since 1970, or since
-// it was restored last. (A restore makes entries too, but needs more than a microsecond for
-// each.) Only the clock has to be right. A backup from the future shows that one was wrong;
-// then the operator has to give the index.
+// To reach that index, a cluster would have to write a million entries per second, either since
+// 1970 or since its last restore. (A restore also creates entries, but each takes more than a
+// microsecond.) This method needs only a correct clock. A backup with a time in the future shows
+// that a clock was wrong, and then the operator must supply the index.
 
-// maxRestored bounds that index. Tokens stay below 2⁵³, since many programs read the numbers of
-// JSON as floating point, which has no greater integers without gaps.
+// maxRestored is the highest index at which a restored log may continue. It keeps tokens below 2⁵³,
+// because many programs parse JSON numbers as floating point, which cannot represent all larger
+// integers.
 const maxRestored = 9e15
 
-// Restoration says how a backup becomes a cluster again.
+// Restoration describes the cluster that [Restore] creates.
 type Restoration struct {
-	// Node is the only member. Others join it.
+	// Node is the only member of the new cluster. Other nodes can join it later.
 	Node Peer
-	// Path of its data folder, which must not be in use.
+	// Path is the node's data directory, which must not be in use.
 	Path string
-	// Above, if it is not 0, is no less than any token that the cluster has granted. It is
-	// needed if a clock was wrong.
+	// Above, if it is not 0, must be at least the highest token that the cluster ever granted. It
+	// is required if a clock was wrong.
 	Above uint64
 }
 
-// RestorationError says what in a [Restoration] cannot be.
+// RestorationError reports an invalid field in a [Restoration].
 type RestorationError struct{ reason error }
 
 func (e *RestorationError) Error() string { return e.reason.Error() }
 
-// Restore makes the data folder of a new cluster with one node, which continues with the state
-// of a backup. It changes that state: no lease is held any more. All new tokens will be greater
-// than the one that it returns. If it fails, nothing is written, or the error says what to remove.
+// Restore creates the data directory of a new single-node cluster from the state of a backup. It
+// modifies state so that no lease is held. All future tokens are greater than the number that it
+// returns. If it fails, either nothing was written, or the error says what to delete.
 func Restore(state *lease.Table, to Restoration) (uint64, error) {
 	if err := cmp.Or(checkID(to.Node.ID), checkAddress("the address of node "+to.Node.ID, to.Node.Address)); err != nil {
 		return 0, &RestorationError{err}
@@ -138,11 +140,11 @@ func Restore(state *lease.Table, to Restoration) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	e := startAnew(state, to.Node, lease.Entry{Index: after, Term: state.Applied().Term + 1, At: now.UnixMilli()})
+	e := endAllGrants(state, to.Node, lease.Entry{Index: after, Term: state.Applied().Term + 1, At: now.UnixMilli()})
 
 	incarnation := randomID()
-	folder := &disk.Folder{Path: to.Path, Logger: hclog.NewNullLogger()}
-	return e.Index, folder.Create(Identity{
+	dir := &disk.Folder{Path: to.Path, Logger: hclog.NewNullLogger()}
+	return e.Index, dir.Create(Identity{
 		ID: to.Node.ID, Address: to.Node.Address, Incarnation: incarnation, ClusterID: state.ClusterID(), Formed: true,
 		Founders: map[string]string{to.Node.ID: incarnation}, FoundersAt: map[string]string{to.Node.ID: to.Node.Address},
 	}, raft.SnapshotMeta{
@@ -160,21 +162,22 @@ func continueAfter(last lease.Entry, now time.Time, above uint64) (uint64, error
 	after := max(clock, above)
 	switch {
 	case above == 0 && (last.At > now.UnixMilli() || last.Index > clock):
-		return 0, fmt.Errorf("the backup is of %s, up to index %d, and here it is %s: one of the clocks was wrong; give --above with a number beyond every token that your resources have seen",
-			exact(last.At), last.Index, exact(now.UnixMilli()))
+		return 0, fmt.Errorf("the backup was taken at %s and ends at index %d, but this machine's time is %s, so one of the clocks was wrong; pass --above with a number higher than every token that your resources have seen",
+			formatMillis(last.At), last.Index, formatMillis(now.UnixMilli()))
 	case above != 0 && above < last.Index:
-		return 0, &RestorationError{fmt.Errorf("--above %d is not beyond every token: the backup goes up to index %d", above, last.Index)}
+		return 0, &RestorationError{fmt.Errorf("--above %d is too low: the backup ends at index %d", above, last.Index)}
 	case above > maxRestored:
-		return 0, &RestorationError{fmt.Errorf("--above %d is too much for programs that read numbers as floating point; it is at most %d", above, uint64(maxRestored))}
+		return 0, &RestorationError{fmt.Errorf("--above %d is too high for programs that parse numbers as floating point; the maximum is %d", above, uint64(maxRestored))}
 	case after > maxRestored:
-		return 0, fmt.Errorf("tokens would go on after %d; more than %d is too much for programs that read numbers as floating point", after, uint64(maxRestored))
+		return 0, fmt.Errorf("tokens would continue after %d, but a token above %d is too high for programs that parse numbers as floating point", after, uint64(maxRestored))
 	}
 	return after, nil
 }
 
-// startAnew applies entries to a state, after the entry e, that end all grants and waits, make
-// the registers refuse all earlier tokens, and make node the leader. It returns the last entry.
-func startAnew(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
+// endAllGrants prepares a restored state by applying new entries after the entry e. They remove all
+// waiters, revoke all grants, make the registers refuse all earlier tokens, and record node as the
+// leader. It returns the last of these entries.
+func endAllGrants(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 	before := state.Snapshot()
 	why := "restored from the backup of " + time.UnixMilli(before.Applied.At).UTC().Format("2006-01-02 15:04")
 	first := e.Index + 1
@@ -182,7 +185,7 @@ func startAnew(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 		e.Index++
 		state.Apply(e, c)
 	}
-	for w := range before.AllWaiters() { // first, or they would be granted the leases
+	for w := range before.AllWaiters() { // Remove the waiters first, or they would be granted the revoked leases.
 		apply(lease.Abandon{Name: w.Name, Holder: w.Holder, RequestID: w.RequestID, Place: w.Place, Reason: lease.Reason(why)})
 	}
 	for l := range before.All() {
@@ -197,5 +200,5 @@ func startAnew(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 	return e
 }
 
-// exact is a time of the log, for people who compare clocks.
-func exact(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }
+// formatMillis formats the time of a log entry precisely enough to compare clocks.
+func formatMillis(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339Nano) }

@@ -21,38 +21,41 @@ import (
 // # Bootstrap
 //
 // The initial members of a cluster are called founders in the code. A founder that has lost its
-// disk must neither vote again under its old name, because it has forgotten entries that it
-// acknowledged, nor form a second cluster. But a wiped directory looks just like a new one. So:
+// disk has forgotten entries that it acknowledged. It must not vote again as the same member, and
+// it must not form a second cluster. But a wiped directory looks exactly like a new one, so a node
+// with an empty directory takes these steps:
 //
-//  1. An empty directory gets an incarnation, a random number, which is saved.
-//  2. The node probes every address of --cluster and --join, until one of them has a cluster or
-//     all of them have responded twice without one. A lone founder also listens for probes, because
-//     the members of a cluster that grew from it keep probing its address.
-//  3. If none has a cluster, the node saves the incarnations of all founders, and then writes the
-//     first Raft configuration. From then on its hello lists these incarnations.
+//	The node chooses an incarnation (a random number) and saves it.
+//	The node probes every address in --cluster and --join, until one of those nodes has a cluster,
+//	   or all of them have responded twice without one. A sole founder also listens for probes,
+//	   because a cluster that grew from that founder keeps probing its address.
+//	If no node has a cluster, the node saves the incarnations of all founders, and then writes the
+//	   first Raft configuration. From then on its hello lists these incarnations.
 //
 // A node that finds a cluster looks for its own incarnation among the founders. If it is there,
 // the node is merely late: it has never voted, and continues with step 3. Otherwise the node can
 // only join, as a new member (join.go).
 //
-// So a cluster forms only once every founder has been up; after that a majority is enough.
+// A cluster therefore forms only after every founder has started. From then on a majority is
+// enough.
 const (
 	formationRetry = 150 * time.Millisecond
-	// listenFor is longer than the interval between two probes of a member that runs.
+	// listenFor is how long a sole founder listens for probes. It is longer than the interval
+	// between two probes from a running member.
 	listenFor = reachableFor
 )
 
 func errNoFounders(id string) error {
-	return fmt.Errorf("node %s has no data yet: its first start needs the list of the cluster's first members (--cluster), or the address of a member (--join)", id)
+	return fmt.Errorf("node %s has no data yet: for its first start, pass the cluster's initial members (--cluster) or the address of a member (--join)", id)
 }
 
 // formOrJoin forms the cluster with the other founders, or joins a cluster that exists.
 func (m *membership) formOrJoin(ctx context.Context) error {
-	if id := m.node.identity.get(); id.Founders != nil { // an earlier process crashed in step 3
+	if id := m.node.identity.get(); id.Founders != nil { // An earlier process crashed in step 3.
 		return m.bootstrap(id.Founders, id.FoundersAt)
 	}
 	pause := time.Duration(0)
-	if m.isLoneFounder() {
+	if m.isSoleFounder() {
 		pause = listenFor
 	}
 	for {
@@ -62,7 +65,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 			if err := m.node.identity.update(addClaimant(from)); err != nil {
 				return err
 			}
-			// The next attempt probes the claimant too. It waits, so that claims cannot make it spin.
+			// The next attempt also probes the claimant. Wait first, so that repeated claims cannot
+			// cause a busy loop.
 			if err := sleep(ctx, formationRetry); err != nil {
 				return err
 			}
@@ -78,8 +82,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 	}
 }
 
-// tryFormOrJoin makes one attempt. It returns what this node waits for, or "" if it is a member.
-// seen has the incarnations of the founders if a round of probes has just found all of them.
+// tryFormOrJoin makes one attempt. It returns what this node is waiting for, or "" if the node is
+// now a member. If the previous round of probes found all founders, seen holds their incarnations.
 func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
 	n, me := m.node, m.node.identity.get()
 	responses := m.probeAll(ctx, m.configuredAddresses())
@@ -110,7 +114,7 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 			silent = append(silent, r.address)
 			problems[r.address] = briefCause(r.err)
 		case listed[h.ID] != r.address || len(h.Listed) == 0:
-			problems[r.address] = fmt.Sprintf("the node there is %s, which has no such entry in its --cluster", h.ID)
+			problems[r.address] = fmt.Sprintf("the node at that address is %s, and its --cluster list does not match", h.ID)
 		case !maps.Equal(h.Listed, listed):
 			return "", m.errOtherList(h.ID+" was started", h.Listed)
 		default:
@@ -130,8 +134,9 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	case len(silent) > 0:
 		return fmt.Sprintf("a new cluster forms only if no other node has one already; waiting for a response from %s (%s)", strings.Join(slices.Compact(silent), ", "), problems[silent[0]]), nil
 	case !maps.Equal(founders, seen):
-		// One founder may have responded before it formed a cluster, and another after it lost its
-		// disk in that cluster. A round that begins after all these directories existed finds it.
+		// One round is not enough. One founder may have responded just before it formed a cluster,
+		// and another founder just after it lost its disk in that cluster. A second round begins
+		// after all these directories existed, so it finds that cluster.
 		return m.tryFormOrJoin(ctx, founders)
 	}
 	return "", m.bootstrap(founders, listed)
@@ -147,7 +152,8 @@ func noMemberIn(responses []probeResponse) string {
 	return "none of the nodes of --join has a cluster yet"
 }
 
-// bootstrapLate takes this node's place in a cluster that the other founders have formed with it.
+// bootstrapLate bootstraps this node after the other founders have already formed the cluster with
+// it as a member.
 func (m *membership) bootstrapLate(member transport.Hello) error {
 	if listed := m.node.cfg.Founders; len(listed) > 0 && !maps.Equal(member.Listed, addressesByID(listed)) {
 		return m.errOtherList("the cluster was formed (by "+member.ID+" too)", member.Listed)
@@ -156,7 +162,7 @@ func (m *membership) bootstrapLate(member transport.Hello) error {
 }
 
 func (m *membership) errOtherList(what string, listed map[string]string) error {
-	return fmt.Errorf("%s with another list of first members: %s there, %s here",
+	return fmt.Errorf("%s with a different list of initial members: %s there, %s here",
 		what, formatPeers(peersOf(listed)), formatPeers(m.node.cfg.Founders))
 }
 
@@ -185,13 +191,13 @@ func (m *membership) bootstrap(founders, addresses map[string]string) error {
 		err = n.stores.Log.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(first)})
 	}
 	if err != nil {
-		return fmt.Errorf("the first configuration cannot be saved: %w", err)
+		return fmt.Errorf("save the first configuration: %w", err)
 	}
 	return n.identity.update(func(id *Identity) { id.Formed = true })
 }
 
-// configuredAddresses returns the addresses of --join and --cluster, and of the nodes that have
-// claimed this node for their cluster.
+// configuredAddresses returns the addresses in --join and --cluster, and the addresses of nodes
+// that have claimed this node as a member of their cluster (life.go).
 func (m *membership) configuredAddresses() []string {
 	all := slices.Concat(m.node.cfg.Join, m.node.identity.get().Claimants)
 	for _, p := range sortedPeers(m.node.cfg.Founders) {
@@ -208,7 +214,7 @@ func addressesByID(peers []Peer) map[string]string {
 	return addresses
 }
 
-// peersOf is the inverse of addressesByID. The result is in order of ID.
+// peersOf is the inverse of addressesByID. The result is sorted by ID.
 func peersOf(addresses map[string]string) []Peer {
 	var peers []Peer
 	for id, address := range addresses {
@@ -248,8 +254,8 @@ func (r probeResponse) unreachable() string {
 	return fmt.Sprintf("cannot reach node at %s: %s", r.address, briefCause(r.err))
 }
 
-// probeAll probes the addresses concurrently, each once, except this node's own. A name in --join
-// may stand for all nodes, so it has one response for each of its IP addresses.
+// probeAll probes each address once, concurrently, and skips this node's own address. A host name
+// in --join may resolve to all nodes, so it yields one response for each of its IP addresses.
 func (m *membership) probeAll(ctx context.Context, addresses []string) []probeResponse {
 	responses := make([][]probeResponse, len(addresses))
 	var probes sync.WaitGroup
@@ -282,8 +288,9 @@ func (m *membership) probeEndpoints(ctx context.Context, address string) []probe
 	}
 	probes.Wait()
 
-	// A name such as localhost lists its machines under IPv4 and again under IPv6, and the nodes may
-	// listen on one of the two only. Silence in the unused version does not indicate another node.
+	// A name such as localhost lists each machine under both IPv4 and IPv6, and the nodes may
+	// listen on only one of the two. A failed probe in the unused IP version does not indicate a
+	// missing node.
 	isIPv6 := func(r probeResponse) bool { return strings.HasPrefix(r.endpoint, "[") }
 	inUse := make(map[bool]bool)
 	for _, r := range responses {
@@ -294,16 +301,16 @@ func (m *membership) probeEndpoints(ctx context.Context, address string) []probe
 	return slices.DeleteFunc(responses, func(r probeResponse) bool { return len(inUse) > 0 && !inUse[isIPv6(r)] })
 }
 
-// probe asks whichever node listens at an address who it is.
+// probe returns the hello of whichever node listens at an address.
 func (m *membership) probe(ctx context.Context, address string) (transport.Hello, error) {
 	r := m.probeEndpoint(ctx, address, "")
 	return r.hello, r.err
 }
 
-// probeEndpoint sends one probe. A refusal counts as a response if it says who the node is.
+// probeEndpoint sends one probe. A refusal counts as a response if it identifies the node.
 func (m *membership) probeEndpoint(ctx context.Context, address, endpoint string) probeResponse {
 	r := probeResponse{address: address, endpoint: endpoint}
-	probe, err := m.node.transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: askTimeout})
+	probe, err := m.node.transport.ProbeTarget(ctx, transport.Target{Address: address, Endpoint: endpoint, RoundTrip: probeTimeout})
 	if refused, ok := errors.AsType[*transport.RefusedError](err); ok && refused.From.Incarnation != "" {
 		r.hello = refused.From
 	} else if err != nil {
@@ -335,7 +342,7 @@ func briefCause(err error) string {
 		return errno.Error()
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Sprintf("no response within %v", askTimeout)
+		return fmt.Sprintf("no response within %v", probeTimeout)
 	}
 	if cause := errors.Unwrap(err); cause != nil {
 		err = cause // without the address

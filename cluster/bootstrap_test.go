@@ -14,7 +14,7 @@ import (
 
 // isWiped says whether a node waits because its disk was lost.
 func isWiped(n *cluster.Node) bool {
-	return n.Status().Role == cluster.Starting && strings.Contains(n.Status().Waiting, "with another data folder")
+	return n.Status().Role == cluster.Starting && strings.Contains(n.Status().Waiting, "with another data directory")
 }
 
 // failure waits until a node has stopped by itself, and returns why.
@@ -378,7 +378,7 @@ func TestFormation_DifferentLists(t *testing.T) {
 		}
 		one, two := failure(t, c.Node("n1")), failure(t, c.Node("n2"))
 		for id, err := range map[string]error{"n1": one, "n2": two} {
-			for _, part := range []string{"another list", "n3=n3:8000", "n3=elsewhere:8000"} {
+			for _, part := range []string{"a different list", "n3=n3:8000", "n3=elsewhere:8000"} {
 				if !strings.Contains(err.Error(), part) {
 					t.Errorf("%s stops with %q, want %q in it", id, err, part)
 				}
@@ -411,7 +411,7 @@ func TestOpen_DiskOfAnotherNode(t *testing.T) {
 		c.Stop("n2")
 		c.SetDisk("n3", c.Disk("n2"))
 		before := c.Disk("n2").Identity()
-		if _, err := c.TryStart("n3"); err == nil || err.Error() != "the data is that of node n2, this is node n3" {
+		if _, err := c.TryStart("n3"); err == nil || err.Error() != "the data belongs to node n2, but this node is n3" {
 			t.Errorf("with the disk of n2: %v", err)
 		}
 		if after := c.Disk("n2").Identity(); after.ID != before.ID || after.Incarnation != before.Incarnation {

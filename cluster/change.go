@@ -11,13 +11,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The leader changes one member at a time, each with an entry of its own, so that a majority of
-// the old voters and a majority of the new voters have a node in common (Raft thesis, 4.1). Joins,
-// moves, promotions and removals all go through membership.change, and so through one gate.
+// The leader changes one member at a time, each with its own log entry, so that any majority of the
+// old voters overlaps with any majority of the new voters (Raft thesis, section 4.1). Joins, moves,
+// promotions and removals all go through membership.change, so all of them pass the same safety
+// check, membership.gate.
 
 // memberChange adds, updates or removes one member.
 type memberChange struct {
-	member raft.Server // as it is after the change, unless it is removed
+	member raft.Server // the member after the change, or the member to remove
 	remove bool
 	// needs lists the members that must respond, in addition to a majority of the new voters.
 	needs []raft.Server
@@ -43,8 +44,8 @@ func relocation(servers []raft.Server, member raft.Server, address string) *memb
 	return &memberChange{member: member}
 }
 
-// beginChange returns nil if this node leads and is not stepping down. The change counts as a
-// proposal until n.proposer.inFlight.leave is called.
+// beginChange returns nil if this node is the leader and is not stepping down. The change then
+// counts as in flight until the caller calls inFlight.leave.
 func (m *membership) beginChange(ctx context.Context) error {
 	n := m.node
 	if _, err := n.requireLeader(ctx); err != nil {
@@ -56,8 +57,8 @@ func (m *membership) beginChange(ctx context.Context) error {
 	return nil
 }
 
-// change makes one change after another, until plan has none for the members that exist by then.
-// It returns the index of their configuration.
+// change repeatedly calls plan with the current members and commits the change that plan returns,
+// until plan returns nil. It returns the index of the final configuration.
 func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memberChange, error)) (uint64, error) {
 	n := m.node
 	if err := m.beginChange(ctx); err != nil {
@@ -71,11 +72,11 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		return 0, errChangeInProgress()
 	}
 	for {
-		if _, err := n.requireLeader(ctx); err != nil { // an earlier change may have transferred leadership
+		if _, err := n.requireLeader(ctx); err != nil { // An earlier change may have transferred leadership.
 			return 0, err
 		}
 		servers, index := n.committed.get()
-		if !slices.Equal(servers, n.servers()) { // an earlier caller has stopped waiting for its change
+		if !slices.Equal(servers, n.servers()) { // An earlier caller gave up, and its change is still uncommitted.
 			if sleep(ctx, gatePoll) != nil {
 				return 0, errChangeInProgress()
 			}
@@ -98,26 +99,27 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 }
 
 func errChangeInProgress() error {
-	return &Unavailable{NoQuorum, "another change of the members has not ended yet"}
+	return &Unavailable{NoQuorum, "another membership change is in progress"}
 }
 
 const gatePoll = 10 * time.Millisecond
 
-// gate returns nil if a majority of the voters after a change has just confirmed that it has the
-// committed log. A configuration takes effect when it is appended, so one without such a majority
-// would stop the cluster, and could never be undone.
+// gate returns nil if a majority of the voters that exist after the change has just confirmed the
+// committed log. A configuration takes effect as soon as it is appended. Without such a majority,
+// the cluster would stop, and the change could never be undone.
 func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberChange) error {
 	voters := votersOf(c.applyTo(servers))
 	if len(voters) == 0 {
-		return &Unsafe{fmt.Sprintf("%s is the only voter; to end the cluster, stop it", peerOf(c.member.ID, c.member.Address).ID)}
+		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", peerOf(c.member.ID, c.member.Address).ID)}
 	}
 	majority := len(voters)/2 + 1
 	asked := slices.Concat(voters, c.needs)
 	enough := func(silent []raft.Server) bool {
 		return len(without(voters, silent)) >= majority && len(without(c.needs, silent)) == len(c.needs)
 	}
-	// A change of the voters can use up the last tolerated failure, so it first waits for all of
-	// them. Only the second round decides, because a voter may have crashed during that wait.
+	// Changing the number of voters can leave the cluster unable to tolerate another failure, so
+	// first wait for all voters. Only the second round decides, because a voter may have crashed
+	// during that wait.
 	var silent []raft.Server
 	if len(voters) != len(votersOf(servers)) {
 		silent = m.awaitConfirmations(ctx, asked, func(silent []raft.Server) bool { return len(silent) == 0 })
@@ -125,7 +127,7 @@ func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberC
 	if enough(silent) {
 		silent = m.awaitConfirmations(ctx, asked, enough)
 	}
-	if _, err := m.node.requireLeader(ctx); err != nil { // only a leader receives confirmations
+	if _, err := m.node.requireLeader(ctx); err != nil { // Only a leader receives confirmations.
 		return err
 	}
 	responding := without(voters, silent)
@@ -137,14 +139,14 @@ func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberC
 	case len(responding) >= majority:
 		return &Unsafe{"the change needs these members, which are down or behind: " + strings.Join(names(without(c.needs, without(c.needs, silent))), ", ")}
 	}
-	return &Unsafe{fmt.Sprintf("after that %d of %d voters would respond (%s) and a majority is %d: the cluster would stop, and this could not be undone. Down or behind: %s",
+	return &Unsafe{fmt.Sprintf("after this change, %d of %d voters would respond (%s), but a majority is %d: the cluster would stop, and the change could not be undone. Down or behind: %s",
 		len(responding), len(voters), strings.Join(names(responding), ", "), majority, strings.Join(names(without(voters, responding)), ", "))}
 }
 
-// awaitConfirmations waits for members to confirm, in response to a request sent after this call,
-// every entry that is committed now. It returns those that have not, as soon as done accepts them
-// or time is up. A member that is about to move cannot confirm: whatever responds at its old address
-// is another process.
+// awaitConfirmations waits for members to confirm every entry that is committed now, in response to
+// a request that is sent after this call. It returns the members that have not confirmed, as soon
+// as done returns true for them or the time is up. A member that is about to move cannot confirm,
+// because a response from its old address comes from another process.
 func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
 	n := m.node
 	ctx, cancel := context.WithTimeout(ctx, max(reachableFor, 2*n.cfg.HeartbeatTimeout))
@@ -162,14 +164,15 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 	}
 }
 
-// commit proposes a change to the configuration at an index. It returns nil once the change is
-// committed, or was not made because the configuration had changed meanwhile.
+// commit proposes a change to the configuration that has the given index. It returns nil if the
+// change was committed, and also if the change was skipped because the configuration had changed in
+// the meantime.
 func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) error {
 	n, s := m.node, c.member
 	if id := peerOf(s.ID, s.Address).ID; c.remove {
-		n.log.Info("members change", "removed", id, "address", s.Address)
+		n.log.Info("membership change", "removed", id, "address", s.Address)
 	} else {
-		n.log.Info("members change", "node", id, "address", s.Address, "as", strings.ToLower(s.Suffrage.String()))
+		n.log.Info("membership change", "node", id, "address", s.Address, "as", strings.ToLower(s.Suffrage.String()))
 	}
 	err := n.shim.Await(ctx, func() raft.Future {
 		switch {
@@ -183,7 +186,7 @@ func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) 
 	switch {
 	case err != nil && errors.Is(err, context.Cause(ctx)):
 		return &Unknown{err}
-	case err != nil && strings.HasPrefix(err.Error(), "configuration changed since"): // Raft has no type for it
+	case err != nil && strings.HasPrefix(err.Error(), "configuration changed since"): // Raft has no error value for this.
 		return nil
 	}
 	err = classify(err)
@@ -205,10 +208,11 @@ func (m *membership) handOver(ctx context.Context) error {
 	return &HandedOver{&NotLeader{next}}
 }
 
-// Remove takes a member out of the cluster, and returns the index of the configuration without
-// it. A leader that is to be removed transfers leadership first, and returns *HandedOver.
+// Remove removes a member from the cluster, and returns the index of the configuration without it.
+// If the member is this leader, Remove only transfers leadership and returns *HandedOver; the
+// client then retries at the new leader.
 func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
-	var target raft.ServerID // once it is known, a new node that joins under the same ID is safe
+	var target raft.ServerID // Once this is set, a new node that joins with the same ID is not removed.
 	return n.members.change(ctx, func(servers []raft.Server) (*memberChange, error) {
 		for _, s := range servers {
 			if s.ID == target || target == "" && peerOf(s.ID, s.Address).ID == id {
@@ -223,24 +227,25 @@ func (n *Node) Remove(ctx context.Context, id string) (uint64, error) {
 	})
 }
 
-// NoMember reports that no member has the ID. Nothing happened.
+// NoMember reports that no member has the given ID. The request had no effect.
 type NoMember struct {
 	ID      string
 	Members []string
 }
 
 func (e *NoMember) Error() string {
-	return fmt.Sprintf("%q is no member; the members are %s", e.ID, strings.Join(e.Members, ", "))
+	return fmt.Sprintf("%q is not a member; the members are %s", e.ID, strings.Join(e.Members, ", "))
 }
 
-// Unsafe reports that a request could stop the cluster permanently, or cannot work. Nothing
-// happened.
+// Unsafe reports that a request was refused because it could stop the cluster permanently, or
+// cannot succeed. The request had no effect.
 type Unsafe struct{ Detail string }
 
 func (e *Unsafe) Error() string { return e.Detail }
 
-// A node that joins is a nonvoter at first: it receives the log, and no majority needs it. The
-// leader promotes nonvoters that are ready, so that the number of voters is odd, up to five:
+// A node that joins is a nonvoter at first: it receives the log, but does not count toward a
+// majority. The leader promotes nonvoters that have caught up, in such a way that the number of
+// voters is odd and at most five:
 //
 //	voters    ready    becomes
 //	2, 4      1        3, 5
@@ -256,7 +261,7 @@ const (
 	readyAfter = 3 * time.Second
 )
 
-// lead makes the changes that no request asks for, until the leadership ends.
+// lead makes the automatic membership changes, such as promotions, until the leadership ends.
 func (m *membership) lead(ctx context.Context) {
 	for sleep(ctx, promotionCheck) == nil {
 		if c, _ := m.planUpkeep(m.node.servers()); c == nil {
@@ -266,15 +271,16 @@ func (m *membership) lead(ctx context.Context) {
 		_, err := m.change(attempt, m.planUpkeep)
 		cancel()
 		if err != nil && ctx.Err() == nil {
-			m.node.log.Warn("cannot change the members, retrying", "error", err)
+			m.node.log.Warn("cannot change the membership; retrying", "error", err)
 		}
 	}
 }
 
-// planUpkeep returns the change that the members need next, or nil.
+// planUpkeep returns the next automatic membership change, or nil if none is needed.
 func (m *membership) planUpkeep(servers []raft.Server) (*memberChange, error) {
 	n, voters := m.node, votersOf(servers)
-	// The only voter has no other voter to agree to its move, so it starts first and moves itself.
+	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
+	// commits the move itself.
 	if len(voters) == 1 && voters[0].ID == raftID(n.identity.get()) && string(voters[0].Address) != n.cfg.Address {
 		return relocation(servers, voters[0], n.cfg.Address), nil
 	}

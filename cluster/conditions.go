@@ -7,22 +7,27 @@ import (
 	"leasehold/lease"
 )
 
-// A reclaim that names a token ends that grant and no other. The log format has no field for the
-// token, and nodes of earlier versions would stop at a new one. So the leader compares the token
-// and writes an ordinary acquire entry, with the reclaim flag only if the token is live. Every
-// version applies that entry in the same way.
+// Two requests have a condition that the log format cannot express: a reclaim that names a token,
+// and a conditional renewal. Nodes of earlier versions would stop at a log entry with a new field,
+// so the proposer checks these conditions and then writes an ordinary entry.
 //
-// The comparison is as good as one in the state machine if the lease cannot change between the
-// comparison and the entry:
+// # Reclaiming by token
+//
+// A reclaim is an acquire that ends the current grant and takes the lease. If it names a token, it
+// may end only the grant with that token. So the leader compares the token, and sets the reclaim
+// flag in the entry only if the token is live. Every version applies that entry in the same way.
+//
+// Comparing on the leader is as safe as comparing in the state machine, because the lease cannot
+// change between the comparison and the entry:
 //
 //   - Entries of earlier terms were applied before this leader began to serve.
-//   - Entries of this term all come from proposer.run, which compares only after the outcome of
-//     the previous batch is known. If that outcome is a failure, the leadership has ended.
+//  All entries of this term come from the proposer, which compares only after the previous batch
+//     has ended. If that batch failed, the leadership has ended.
 //   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
 //     batch before the reclaim in that case.
-//   - Another leader may have changed the lease without this node's knowledge. Then this node's
-//     term has ended, its entry is never committed, and the shim's ApplyInTerm keeps it out of
-//     any later term.
+//  Another leader may have changed the lease without this node's knowledge. Then this node's term
+//     has ended, so its entry is never committed, and raftfix.Shim.ApplyInTerm keeps the entry out
+//     of any later term.
 
 // splitAtReclaim splits a batch before the first reclaim that names a token and follows another
 // proposal for the same lease. The first part is never empty.
@@ -73,22 +78,24 @@ func (pr *proposer) commandForLog(p *proposal) lease.Command {
 	return c
 }
 
-// A conditional renewal, one with UnrenewedSince, takes effect only if no other renewal of its
-// grant precedes it in the log after that index. The log format has no field for the condition, so
-// the leader decides it and then writes an ordinary renew entry, or nothing. Every kind of renewal
-// passes through proposer.run, which decides at the last moment and in log order:
+// # Conditional renewals
 //
-//   - Renewals of earlier terms and earlier batches are in the table, for the reasons given in
-//     reclaim.go. That includes a renewal whose client has stopped waiting for the outcome: its
-//     batch still holds back the next one, or else the leadership has ended.
-//   - A renewal earlier in the same batch is not in the table yet. The conditional one is withheld
-//     from the log, and gets its error once the earlier one has an outcome. Splitting the batch
-//     instead would cost all other clients a commit for each such pair.
-//   - A deposed leader may have an outdated table. What it lets through is never committed. What
-//     it refuses was overtaken by a committed renewal, so that refusal is correct.
+// A renewal with UnrenewedSince takes effect only if its grant has not been renewed after that log
+// index. The leader checks the condition, and then writes an ordinary renew entry or nothing. Every
+// renewal passes through the proposer, which checks in log order, just before it calls Raft:
+//
+//  Renewals of earlier terms and earlier batches are in the table, for the reasons given above.
+//     This includes a renewal whose client has stopped waiting: the next batch does not start until
+//     that renewal's batch has been applied or the leadership has ended.
+//  An earlier renewal in the same batch is not in the table yet. The conditional renewal is
+//     withheld from the log, and gets its error once the earlier renewal has ended. Splitting the
+//     batch instead would cost all other clients one more commit for each such pair.
+//  A deposed leader may have an outdated table. If it accepts a renewal, the entry is never
+//     committed. If it refuses a renewal, it has seen a later committed renewal, so the refusal is
+//     correct.
 
-// RenewedError refuses a conditional renewal: the grant was renewed at index At, which is after
-// the index Since that the request named. Nothing happened.
+// RenewedError reports that a conditional renewal was refused and had no effect. The grant was
+// renewed at index At, which is after the index Since that the request named.
 type RenewedError struct{ Since, At uint64 }
 
 func (e *RenewedError) Error() string {
@@ -105,7 +112,7 @@ type grantKey struct {
 	token        uint64
 }
 
-// renewedGrants are the grants that the proposals of a batch have renewed so far.
+// renewedGrants is the set of grants that earlier proposals of the same batch renew.
 type renewedGrants map[grantKey]bool
 
 func (renewed renewedGrants) add(c lease.Command) {
@@ -119,10 +126,11 @@ func (renewed renewedGrants) add(c lease.Command) {
 	}
 }
 
-// overtake reports whether a conditional renewal must stay out of the log.
-func (renewed renewedGrants) overtake(t *lease.Table, c lease.Renew) bool {
+// overtaken reports whether another renewal precedes the conditional renewal c, so that c must stay
+// out of the log.
+func (renewed renewedGrants) overtaken(t *lease.Table, c lease.Renew) bool {
 	if hasEnded(t, c) {
-		return false // the state machine refuses it, and says why
+		return false // The state machine refuses the renewal, with the right error.
 	}
 	return renewed[grantKey{c.Name, c.Holder, c.Token}] || checkUnrenewed(t, c) != nil
 }
@@ -140,15 +148,15 @@ func checkUnrenewed(t *lease.Table, c lease.Renew) error {
 	return nil
 }
 
-// withheldError returns the error of a withheld proposal. Call it when the proposals before it
-// have their outcomes.
+// withheldError returns the error for a conditional renewal that was withheld. All earlier
+// proposals of the batch must have ended.
 func (pr *proposer) withheldError(p *proposal) (err error) {
 	c := p.command.(lease.Renew)
 	pr.node.machine.View(func(t *lease.Table) { err = checkUnrenewed(t, c) })
 	if err == nil {
 		err = pr.checkTerm(p.term)
 	}
-	if err == nil { // the grant has ended meanwhile, for example, which a retry will report
+	if err == nil { // For example, the grant has ended since. A retry will report that.
 		err = &Unavailable{NoQuorum, fmt.Sprintf("another renewal of %s was in flight", c.Name)}
 	}
 	return err

@@ -13,43 +13,44 @@ import (
 	"leasehold/transport"
 )
 
-// Nodes that have applied the same entries have the same state, unless a bug or faulty hardware
-// has made them diverge. Every response to a probe therefore carries marks: state hashes with
-// their indexes (fsm.Machine.Marks). A node compares each mark with its own hash at that index:
+// Nodes that have applied the same entries have the same state, unless a bug or faulty hardware has
+// made them diverge. To detect that, every response to a probe carries marks. A mark is a state
+// hash together with its log index (fsm.Machine.Marks). A node compares each mark with its own hash
+// at that index:
 //
 //	this node has not applied that entry yet   the mark waits until it has
 //	it knows its hash at that index            the result replaces any result at a lower index
 //	it no longer knows that hash               the mark is dropped; checkpoints are kept longer
 //
-// A node whose state differs from that of a majority of the voters stops. Only a comparison counts
-// against it: a peer that sends no marks, as older versions do, or that no longer responds, does
-// not. Without such a majority nobody can tell which node is wrong, so a difference is only
-// logged and counted.
+// A node stops if its state differs from the state of a majority of the voters. Only an actual
+// comparison counts: a peer that sends no marks, such as an older version, or that no longer
+// responds, is ignored. Without such a majority it is impossible to tell which node is wrong, so
+// the difference is only logged and counted.
 
 const (
 	// maxWaitingMarks bounds the marks of one peer that are ahead of this node.
 	maxWaitingMarks = 256
-	// divergedLinger is how long a diverged node still responds to probes. Its process is about
-	// to exit, so only its peers can report the difference in their metrics.
-	divergedLinger = 3 * askInterval
+	// divergedLinger is how long a diverged node keeps responding to probes before it exits. This
+	// gives its peers time to see the difference and report it in their metrics.
+	divergedLinger = 3 * probeInterval
 )
 
-// DivergedError reports that the state of a node differed from that of a majority. The node does
-// not start again with the same data directory.
+// DivergedError reports that a node's state differed from the state of a majority. The node refuses
+// to start again with the same data directory.
 type DivergedError struct {
 	ID    string
-	Index uint64 // of an entry after which the states differed
+	Index uint64 // index at which the states differed
 }
 
 func (e *DivergedError) Error() string {
-	return fmt.Sprintf("the state of %s differs from that of a majority of the voters at index %d; keep its data directory for analysis, and replace the node with an empty one", e.ID, e.Index)
+	return fmt.Sprintf("the state of %s differs from the state of a majority of the voters at index %d; keep its data directory for analysis, and replace the node using an empty directory", e.ID, e.Index)
 }
 
-// comparison is the comparison of this node's state with that of one peer.
+// comparison tracks whether this node's state matches the state of one peer.
 type comparison struct {
-	waiting []transport.Mark // received, and not compared yet
+	waiting []transport.Mark // marks that were received but not compared yet
 	index   uint64           // highest index at which the states were compared
-	differs bool             // the result at that index
+	differs bool             // whether the states differed at index
 }
 
 // update adds the peer's latest marks, and compares all marks that the machine has reached.
@@ -67,7 +68,7 @@ func (c *comparison) update(marks []transport.Mark, machine *fsm.Machine, applie
 	c.waiting = ahead
 }
 
-// divergence compares this node's state with those of its peers.
+// divergence compares this node's state with the states of its peers.
 type divergence struct {
 	node        *Node
 	comparisons map[raft.ServerID]*comparison // used by the watchdog's goroutine only

@@ -1,43 +1,48 @@
-// Package cluster runs one node of a leasehold cluster: it joins the state
-// machine to Raft, leads when it is elected, and answers reads.
+// Package cluster runs one node of a leasehold cluster. It connects the state machine to Raft,
+// accepts writes while the node is the leader, and serves reads.
 //
-//	requests ──▶ Node ──propose──▶ Raft ──committed──▶ fsm.Machine
-//	              │                  │                     │
-//	              │            leadership loop             │ every result
-//	              │                  ▼                     ▼
-//	              └──confirm──▶ leadership ◀────────── keeper
-//	                   │        (one term)        (lease clock, deadlines)
-//	                   ▼
-//	                 peers ── "what is your term?" ──▶ the other nodes
+//	request ──▶ Node ──▶ leadership ──▶ proposer ──▶ Raft ──committed──▶ fsm.Machine
+//	                       │    │          ▲                                 │
+//	                  read │    │ owns     │ expiries                        │
+//	                       ▼    └──────▶ keeper ◀──── result of each entry ──┘
+//	                     peers ── "what is your term?" ──▶ the other nodes
 //
-// Five nouns: a [Node] is one process of the cluster; a proposal is a command on its way through
-// Raft; a leadership is what exists only while this node leads, one for each term; its keeper
-// (package expiry) proposes what falls due; peers are the other nodes as seen from here.
+// These are the main types:
 //
-// Where to read, in this order:
+//   - A [Node] is one process of the cluster, and the only type that callers need.
+//   - A leadership exists only while this node is the leader. There is a new one for each term.
+//   - The proposer queues commands and passes them to Raft in batches.
+//   - The keeper (package expiry) belongs to a leadership. It tracks the deadlines of leases and
+//     waiters, and proposes a command when a deadline passes.
+//   - The peers type probes the other nodes. A probe is a small request outside of Raft, to which a
+//     node responds with its identity, term and last log index (a [transport.Hello]).
+//   - The membership type forms the cluster, and adds and removes members.
 //
-//	a write       write.go, renew.go ─▶ leadership.go (serve) ─▶ propose.go ─▶ submit.go
-//	              ─▶ Raft, whose workarounds are in internal/raftfix
-//	an acquire    acquire.go; the rest is that of a write
-//	that waits    acquire.go ─▶ expiry/conn.go, expiry/wait.go, expiry/takeover.go
-//	an expiry     leadership.go (observe) ─▶ expiry/keeper.go ─▶ expiry/propose.go
-//	              ─▶ leadership.go (propose) ─▶ propose.go
-//	a read        read.go ─▶ readindex.go ─▶ link.go (runLink)
-//	start, stop   open.go, identity.go, stop.go, transfer.go
-//	members       membership.go (the states), member.go, bootstrap.go, join.go, admission.go,
-//	              change.go, promote.go, memberlist.go (what users see of them)
-//	a failover    fastfailover.go after a crash, else Raft's timers; then leadership.go
-//	stepping down transfer.go; watchdog.go ─▶ divergence.go, reachability.go, stall.go
-//	a backup      backup.go, restore.go, life.go
+// # Where to start reading
+//
+// Start with [Node.Acquire] in acquire.go. It calls leadership.write in write.go, which hands the
+// command to the proposer in propose.go. The other subjects are in these files:
+//
+//	a waiting acquire   acquire.go, expiry/conn.go, expiry/wait.go
+//	an expiry           leadership.go, expiry/keeper.go, expiry/propose.go
+//	a read              read.go, readindex.go, peers.go
+//	a new leader        fastfailover.go, leadership.go, expiry/takeover.go
+//	start and stop      open.go, identity.go
+//	membership          membership.go, bootstrap.go, join.go, admission.go, change.go
+//	stepping down       transfer.go, watchdog.go
+//	backup and restore  backup.go, life.go
+//
+// All workarounds for the Raft library are in internal/raftfix.
 //
 // # Time
 //
-// Only the leader keeps time, on the lease clock (expiry/clock.go), and it only makes
-// proposals: a grant ends when an Expire entry is applied, never because a clock says so.
+// Only the leader measures the time of leases, on its lease clock (expiry/clock.go). The clock
+// never changes the state directly. When a deadline passes, the leader proposes an Expire entry,
+// and the grant ends when that entry is applied.
 //
 // # Outcomes of a request
 //
-// An [Outcome], or one of the errors in errors.go. Raft's ErrNotLeader means that nothing
-// happened, and its ErrLeadershipLost means that the entry may still be committed by the next
-// leader; propose.go is the one place that tells these apart.
+// A write returns an [Outcome] or one of the errors in errors.go. The error always says whether the
+// request may still take effect: if a leader loses its leadership after appending an entry, the
+// next leader may commit that entry.
 package cluster

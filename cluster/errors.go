@@ -11,97 +11,101 @@ import (
 	"leasehold/lease"
 )
 
-// A request to a node ends in one of five ways, and a client must know which:
+// A request ends in one of five ways, and the client must be able to tell them apart:
 //
-//	it took effect        a value, no error
-//	it was refused        *Refusal: the replicated state forbids it
-//	nothing happened      *NotLeader, *Unavailable, *LimitError, *RenewedError, *lease.FieldError
-//	nobody knows          *Unknown
-//	it has its place      *Queued: in the queue of its lease, and the next leader answers it
+//	applied          a value, and no error
+//	refused          *Refusal: the replicated state does not allow the request
+//	no effect        *NotLeader, *Unavailable, *LimitError, *RenewedError, *lease.FieldError
+//	unknown outcome  *Unknown: the request may or may not take effect
+//	still queued     *Queued: the waiter is in the lease's queue, and must move to the next leader
 //
-// Errors of the Raft library are mapped to "nothing happened" or "nobody knows" in propose.go.
+// The function classify in propose.go maps the Raft library's errors to "no effect" or "unknown
+// outcome".
 
-// Peer is a node as others know it.
+// Peer is the ID and address of a node.
 type Peer struct{ ID, Address string }
 
-// NotLeader: another node leads, ask it. Nothing happened.
+// NotLeader reports that another node is the leader. The request had no effect, and the client
+// should send it to that node.
 type NotLeader struct{ Leader Peer }
 
 func (e *NotLeader) Error() string {
 	return fmt.Sprintf("node %s at %s is the leader", e.Leader.ID, e.Leader.Address)
 }
 
-// HandedOver: this node led, and has another lead because it is to be removed. It unwraps
-// to where to ask. Nothing else happened.
+// HandedOver reports that this node was asked to remove itself while it was the leader, and has
+// transferred leadership. Nothing else changed. It wraps the *NotLeader that names the new leader.
 type HandedOver struct{ Err *NotLeader }
 
 func (e *HandedOver) Error() string { return e.Err.Error() }
 func (e *HandedOver) Unwrap() error { return e.Err }
 
-// Reason why a node cannot serve.
+// Reason says why a node cannot serve requests.
 type Reason string
 
 // The reasons of [Unavailable].
 const (
-	NoLeader     Reason = "no_leader"    // an election is under way
-	NoQuorum     Reason = "no_quorum"    // this node reaches no majority of voters
-	Transferring Reason = "transferring" // leadership is being handed over
+	NoLeader     Reason = "no_leader"    // an election is in progress
+	NoQuorum     Reason = "no_quorum"    // this node cannot reach a majority of the voters
+	Transferring Reason = "transferring" // a leadership transfer is in progress
 )
 
-// Unavailable: no leader can take the request now. Nothing happened; try again.
+// Unavailable reports that no leader can accept the request now. The request had no effect, and the
+// client should retry.
 type Unavailable struct {
 	Reason Reason
-	Detail string // a sentence for people
+	Detail string // human-readable explanation
 }
 
 func (e *Unavailable) Error() string { return e.Detail }
 
-// Unknown: the request was handed to Raft, and time was up, the client gone or leadership lost
-// before its outcome was known. It may take effect or not. A client asks again with the same
-// request id.
+// Unknown reports that a request may or may not take effect. The request was proposed, and then it
+// timed out, the client disconnected, or the node lost its leadership. The client should retry with
+// the same request ID.
 type Unknown struct{ Cause error }
 
 func (e *Unknown) Error() string {
-	return fmt.Sprintf("the outcome is unknown: %v; repeat the request with the same request id to learn it", e.Cause)
+	return fmt.Sprintf("the outcome is unknown: %v; retry with the same request ID", e.Cause)
 }
 func (e *Unknown) Unwrap() error { return e.Cause }
 
-// TooManyRegisters is the code of the limit that retrying does not lift.
+// TooManyRegisters is the code of the register limit. Retrying does not help, because registers are
+// never deleted.
 const TooManyRegisters = "too_many_registers"
 
-// LimitError: a bound of this server is reached. Nothing happened.
+// LimitError reports that the request would exceed a limit of this server. The request had no
+// effect.
 type LimitError struct {
-	Code   string // "too_many_leases", TooManyRegisters
+	Code   string // API error code, such as "too_many_leases" or TooManyRegisters
 	Detail string
 }
 
 func (e *LimitError) Error() string { return e.Detail }
 
-// ErrWaitTimeout: the request waited as long as it asked for, and was then taken
-// out of the queue.
-var ErrWaitTimeout = errors.New("the wait is over")
+// ErrWaitTimeout reports that a waiter was removed from the queue because its wait time had passed.
+var ErrWaitTimeout = errors.New("the wait timed out")
 
-// Queued: the request is in the queue of its lease, but this node can no longer
-// answer it. It keeps its place for a client that asks the next leader with the
-// same request id soon enough. It unwraps to where to ask.
+// Queued reports that a request is in its lease's queue, but that this node can no longer serve it.
+// The waiter keeps its queue position if the client soon retries at the next leader with the same
+// request ID. Queued wraps an error that names the next leader, if one is known.
 type Queued struct{ Err error }
 
 func (e *Queued) Error() string {
-	who := "this node no longer leads"
+	who := "this node is no longer the leader"
 	if _, known := errors.AsType[*NotLeader](e.Err); known {
 		who = e.Err.Error()
 	}
-	return fmt.Sprintf("%s; the request keeps its place in the queue if its client asks the next leader with the same request_id within %v of that one's start", who, expiry.WaitGrace)
+	return fmt.Sprintf("%s; to keep the queue position, retry with the same request_id within %v after the new leader takes over", who, expiry.WaitGrace)
 }
 func (e *Queued) Unwrap() error { return e.Err }
 
-// Refusal: an entry of the log refused the request. It unwraps to the error of package
-// lease that says why, or to [ErrWaitTimeout].
+// Refusal reports that the state machine refused the request. It wraps an error of package lease
+// that gives the reason, or [ErrWaitTimeout].
 type Refusal struct {
 	Outcome
-	// RetryAfter is when a retry may succeed; 0 if none will.
+	// RetryAfter is the time after which a retry may succeed, or 0 if no retry will succeed.
 	RetryAfter time.Duration
-	// Last is how the lease's previous grant ended, nil if not known.
+	// Last describes how the lease's previous grant ended. It is nil if that is unknown.
 	Last *lease.Ended
 	// Note adds an explanation; it may be empty.
 	Note string
@@ -118,8 +122,8 @@ func (e *Refusal) Error() string {
 }
 func (e *Refusal) Unwrap() error { return e.Result.Err }
 
-// notServingError says why this node cannot take a request now: it returns *NotLeader if
-// another leader is known, else *Unavailable.
+// notServingError explains why this node cannot serve a request now. It returns *NotLeader if
+// another node is known to be the leader, and *Unavailable otherwise.
 func (n *Node) notServingError() error {
 	if leader := n.knownLeader(); leader.ID != "" && leader.ID != n.cfg.ID {
 		return &NotLeader{leader}
@@ -134,28 +138,29 @@ func (n *Node) notServingError() error {
 }
 
 func (n *Node) transferringError() *Unavailable {
-	return &Unavailable{Transferring, fmt.Sprintf("%s is handing its leadership over", n.cfg.ID)}
+	return &Unavailable{Transferring, fmt.Sprintf("%s is transferring its leadership", n.cfg.ID)}
 }
 
 func (n *Node) noLeaderError() *Unavailable {
 	if waiting := n.waitingFor(); waiting != "" {
 		return &Unavailable{NoLeader, "there is no cluster yet: " + waiting}
 	}
-	return &Unavailable{NoLeader, "no leader is known, an election is under way"}
+	return &Unavailable{NoLeader, "no leader is known; an election is in progress"}
 }
 
-// noQuorum says which voters this node reaches, if they are no majority.
+// noQuorumError lists the voters that this node can reach. If they are a majority, it returns the
+// result of noLeaderError instead.
 func (n *Node) noQuorumError() *Unavailable {
 	ids, voters := n.peers.reachable()
 	if len(ids) > voters/2 || voters == 0 {
 		return n.noLeaderError()
 	}
-	return &Unavailable{NoQuorum, fmt.Sprintf("%s reaches %d of %d voters %v, a majority is %d; nothing is granted, renewed, released or expired until more are back",
+	return &Unavailable{NoQuorum, fmt.Sprintf("%s reaches %d of %d voters %v, but a majority is %d; no lease is granted, renewed, released or expired until more voters are reachable",
 		n.cfg.ID, len(ids), voters, ids, voters/2+1)}
 }
 
-// nextLeader waits briefly for the next leader, so that waiting clients can be redirected
-// to it.
+// nextLeader waits briefly for the next leader, so that clients can be redirected to it. It returns
+// *NotLeader if that leader becomes known, and *Unavailable otherwise.
 func (n *Node) nextLeader(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, nextLeaderTimeout)
 	defer cancel()

@@ -92,7 +92,7 @@ func (n *Node) Heartbeat(to *Node, term uint64) error {
 // What Restore does to the state of a backup, without a folder.
 var (
 	ContinueAfter = continueAfter
-	StartAnew     = startAnew
+	StartAnew     = endAllGrants
 )
 
 // TransferUnchecked starts a transfer to an initial member, as if that member had failed just after

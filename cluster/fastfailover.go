@@ -33,7 +33,7 @@ import (
 // heartbeat timeout. Raft's timers run all the time, and take over whenever this fails. A leader
 // that is frozen, partitioned or without power sends no signal, so only the timers replace it.
 //
-// These races cost time if they are lost, but never safety:
+// These races can delay the failover, but cannot affect safety:
 //
 //   - Entries may still be in flight when the leader crashes. A connection closes only after Raft
 //     has processed its last request, so a report describes the follower's final log of the term.
@@ -78,7 +78,7 @@ func (f *fastFailover) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		term := n.raft.CurrentTerm() // read first, so that the leader is of this term or a later one
+		term := n.raft.CurrentTerm() // Read the term first, so that the leader is from this term or a later one.
 		if leader := n.knownLeader().ID; leader != "" && leader != n.cfg.ID && !n.transport.ConnectedFrom(leader) {
 			f.investigate(ctx, leader, term)
 		}
@@ -106,7 +106,7 @@ func (f *fastFailover) investigate(ctx context.Context, leader string, term uint
 	}
 }
 
-// report returns what this node's Hello says about a crash of the leader, or nil.
+// report returns the crash report for this node's hello, or nil.
 func (f *fastFailover) report() *transport.CrashReport {
 	if s := f.current.Load(); s != nil {
 		return s.report.Load()
@@ -142,12 +142,13 @@ func (s *suspicion) isResolved() bool {
 	}
 }
 
-// mayCampaign reports whether the suspected leader's term lasts, and this node may lead.
+// mayCampaign reports whether the suspected leader's term is still the current term, and this node
+// is allowed to lead.
 func (s *suspicion) mayCampaign() bool {
 	return s.node.raft.CurrentTerm() == s.term && s.node.withdrawal.reason() == nil
 }
 
-// advance acts on the responses so far, and asks for new ones.
+// advance evaluates the probe responses so far, and triggers new probes.
 func (s *suspicion) advance() {
 	n := s.node
 	defer n.peers.probeNow()
@@ -212,8 +213,8 @@ func (s *suspicion) reportOf(id string) *transport.CrashReport {
 	return nil
 }
 
-// bestCandidate returns the witness for which all the others can vote: the one with the most
-// up-to-date log (section 5.4.1 of the Raft paper). The lowest ID breaks a tie.
+// bestCandidate returns the witness with the most up-to-date log, for which all other witnesses can
+// vote (section 5.4.1 of the Raft paper). The lowest ID breaks a tie.
 func bestCandidate(witnesses []witness) string {
 	return slices.MaxFunc(witnesses, func(a, b witness) int {
 		return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex), cmp.Compare(b.id, a.id))

@@ -75,7 +75,8 @@ func (s *identityStore) keepClusterID(ctx context.Context) {
 	}
 }
 
-// hello returns what this node tells others about itself.
+// hello returns this node's description of itself, which it sends on every new connection and in
+// every response to a probe.
 func (n *Node) hello() transport.Hello {
 	id := n.identity.get()
 	h := transport.Hello{
@@ -95,7 +96,8 @@ func (n *Node) hello() transport.Hello {
 	if n.started() {
 		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
 		h.Crash = n.failover.report()
-		// The term is read last: whoever asks relies on its being no older than the rest.
+		// Read the term last. The prober relies on the term being at least as recent as the other
+		// fields.
 		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
 	}
 	return h

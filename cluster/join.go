@@ -20,36 +20,40 @@ import (
 //	   │◀──── member since index 812 ────────────┤
 //	   ├─ saves that, starts Raft                │
 //	   │◀──── log or snapshot ───────────────────┤
-//	   │                                         └─ later, promote.go makes it a voter
+//	   │                                         └─ later, promotes it to voter (change.go)
 //
-// Repeating the request is harmless, because the incarnation shows that it is the same node. This
-// file has the node's side, admission.go has the cluster's.
+// A retry is harmless, because the incarnation shows that it comes from the same node. This file
+// contains the joining node's side, and admission.go contains the cluster's side.
 //
 // # How a member moves
 //
-// A member that starts at another address sends the same request, with the address that it had.
-// The leader agrees only if the configuration has that address, or the new one already. The member
-// saves the new address, and only then starts Raft. A copy of its directory that was left behind
-// has the old address, so the others refuse it as stale.
+// A member that starts at a new address sends the same request, and includes its old address. The
+// leader agrees only if the configuration has the old address, or already has the new one. The
+// member saves the new address, and only then starts Raft. A copy of its directory that was left
+// behind still has the old address, so the other nodes refuse that copy as stale.
 //
-// Until the move is committed, that copy can still vote and acknowledge entries, and the member knows
-// nothing of it. So a member that moves is treated like a server that has forgotten its recent past:
+// Until the move is committed, that copy can still vote and acknowledge entries without the
+// member's knowledge. So a member that moves is treated like a server that has forgotten its recent
+// past:
 //
 //  1. The move is committed by a majority of the other voters, and is never sent to the old address
 //     (raftfix/routes.go). Every later leader has the move, and so never talks to the copy.
-//  2. The member begins in the term of that commit or a later one, as if it had voted in it
-//     (raftfix.Abstain). It follows no leader that the copy has deposed, and never votes twice.
-//  3. The member takes part only in the election of a log that reaches the move (raftfix/floor.go),
-//     because the copy may have acknowledged entries that the member lacks.
+//  The member starts in the term of that commit or a later term, as if it had already voted in that
+//     term (raftfix.Abstain). So it follows no leader that the copy helped to depose, and it never
+//     votes twice.
+//  The member votes only for a candidate whose log includes the move (raftfix/floor.go), because
+//     the copy may have acknowledged entries that the member lacks.
 
 const (
 	joinRetry = time.Second
-	// joinTimeout bounds the wait for one node, which may have been cut off while another one leads.
-	// A leader that needs longer completes the change anyway, and the next request learns of it.
+	// joinTimeout limits the wait for one node, which may be a leader that has been partitioned
+	// away. A leader that needs longer still completes the change, and the next request learns the
+	// result.
 	joinTimeout = 2 * time.Second
 )
 
-// join asks once to become a member. It returns what this node waits for, or "" if it is a member.
+// join makes one attempt to become a member. It returns what this node is waiting for, or "" if the
+// node is now a member.
 func (m *membership) join(ctx context.Context, addresses []string) (waiting string, err error) {
 	admitted, waiting, err := m.requestAdmission(ctx, addresses)
 	if admitted == nil {
@@ -64,7 +68,7 @@ func (m *membership) join(ctx context.Context, addresses []string) (waiting stri
 	})
 }
 
-// move returns when the cluster knows this member at its new address.
+// move blocks until the cluster knows this member at its new address.
 func (m *membership) move(ctx context.Context) error {
 	n := m.node
 	from, to := n.identity.get().Address, n.cfg.Address
@@ -84,7 +88,7 @@ func (m *membership) move(ctx context.Context) error {
 			return n.Err()
 		}
 		if onlyVoter {
-			return moved(0, 0) // it changes the configuration itself, once it leads (promote.go)
+			return moved(0, 0) // The node updates the configuration once it is the leader; see planUpkeep.
 		}
 		admitted, waiting, err := m.requestAdmission(ctx, addresses)
 		if err != nil {
@@ -93,13 +97,13 @@ func (m *membership) move(ctx context.Context) error {
 		if admitted != nil {
 			if admitted.index > n.identity.get().AddressSince {
 				if err := raftfix.Abstain(n.stores.Stable, admitted.term); err != nil {
-					return fmt.Errorf("the term of the move cannot be saved: %w", err)
+					return fmt.Errorf("save the term of the move: %w", err)
 				}
 				return moved(admitted.logTerm, admitted.index)
 			}
-			waiting = admitted.by.ID + " knows only an outdated configuration" // it is a deposed leader
+			waiting = admitted.by.ID + " knows only an outdated configuration" // The responder is a deposed leader.
 		}
-		n.setWaiting(fmt.Sprintf("%s has moved from %s to %s, and the leader of the others has to agree: %s. If there can be none without this node, start it with --address %s again; if all have moved for good, restore the cluster from the folder that is furthest: leasehold snapshot --help",
+		n.setWaiting(fmt.Sprintf("%s has moved from %s to %s, and is waiting for a leader to accept the move: %s. If the other nodes cannot elect a leader without this node, restart it with --address %s; if all nodes have moved permanently, restore the cluster from the most up-to-date data directory (see leasehold snapshot --help)",
 			n.cfg.ID, from, to, waiting, from))
 		if err := sleep(ctx, formationRetry); err != nil {
 			return err
@@ -116,9 +120,11 @@ type admission struct {
 }
 
 // requestAdmission sends a join request to each address in turn, and follows redirects. If no
-// member admits this node, it returns what the node waits for, or the error that has stopped it.
+// member admits this node, it returns what the node is waiting for, or the error that has stopped
+// the node.
 func (m *membership) requestAdmission(ctx context.Context, addresses []string) (_ *admission, waiting string, _ error) {
-	// A join request may take long, so concurrent probes first find out where there is a node at all.
+	// A join request may take a long time, so first find out with concurrent probes which addresses
+	// respond.
 	var todo []string
 	for _, r := range m.probeAll(ctx, addresses) {
 		if r.err == nil {
@@ -128,7 +134,7 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		}
 	}
 	asked := map[string]bool{m.node.cfg.Address: true}
-	holders := make(map[[2]uint64][]string) // by PendingMove.Index and Term
+	holders := make(map[[2]uint64][]string) // voters that have stored a move, by PendingMove.Index and Term
 	for len(todo) > 0 {
 		address := todo[0]
 		todo = todo[1:]
@@ -141,14 +147,15 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 			if m.handleRefusal(refused); m.node.Err() != nil {
 				return nil, "", m.node.Err()
 			}
-			if isOlder(refused.From) {
-				waiting = errOlder(refused.From.ID).Error()
+			if isFirstRelease(refused.From) {
+				waiting = errFirstRelease(refused.From.ID).Error()
 			}
 		}
 		if p := response.Pending; p != nil {
-			// The leader may have crashed within the move, so that the others need this node's vote,
-			// and look for it at the new address. A majority without this node has stored the move
-			// and an entry of its current term, so no election can be won at the old address.
+			// The leader may have crashed during the move. The other nodes then need this node's
+			// vote, and expect it at the new address. The move is safe once a majority without this
+			// node has stored the move and an entry of its current term, because no election can
+			// then be won with the old address.
 			entry := [2]uint64{p.Index, p.Term}
 			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
 			if len(holders[entry]) >= p.Majority {
@@ -163,14 +170,14 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		case response.Leader != "":
 			todo = slices.Insert(todo, 0, response.Leader)
 		default:
-			waiting = cmp.Or(response.Waiting, waiting) // it says more than another node's silence
+			waiting = cmp.Or(response.Waiting, waiting) // This reason is more useful than another node's silence.
 		}
 	}
 	return nil, cmp.Or(waiting, "no member responds"), nil
 }
 
 // sendJoin sends one join request. It probes first, because a redirect may name a leader that has
-// just been cut off, and a probe gives up sooner.
+// just become unreachable, and a probe times out sooner.
 func (m *membership) sendJoin(ctx context.Context, address string) (transport.Admission, transport.Hello, error) {
 	if _, err := m.probe(ctx, address); err != nil {
 		return transport.Admission{}, transport.Hello{}, err

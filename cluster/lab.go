@@ -12,11 +12,12 @@ import (
 	"leasehold/lease"
 )
 
-// This file injects faults of disks and clocks, in a lab. Package transport injects those
-// of links.
+// This file injects disk and clock faults in lab mode. Each function wraps one part of the node at
+// startup, so the rest of the package does not deal with faults. Package transport injects the
+// network faults.
 
-// labDisk wraps a disk and injects the faults of an injector. They are injected below all
-// handling of errors, so the node reacts as it would to a real disk that is slow or full.
+// labDisk wraps a disk so that it suffers the injector's faults. The faults occur below all error
+// handling, so the node reacts as it would to a real disk that is slow or full.
 func labDisk(s *Stores, injector *lab.Injector) *Stores {
 	with := *s
 	with.Log = &labLog{s.Log, injector}
@@ -42,7 +43,7 @@ func beforeWrite(injector *lab.Injector) error {
 	return nil
 }
 
-// delay sleeps for d, or until the fault is over.
+// delay sleeps for d, or until the fault ends.
 func delay(a *lab.Active, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -52,10 +53,10 @@ func delay(a *lab.Active, d time.Duration) {
 	}
 }
 
-// diskFullError is syscall.ENOSPC with a text that says that it was injected.
+// diskFullError is syscall.ENOSPC with a message that marks the error as injected.
 type diskFullError struct{}
 
-func (*diskFullError) Error() string { return syscall.ENOSPC.Error() + " (a fault of this lab)" }
+func (*diskFullError) Error() string { return syscall.ENOSPC.Error() + " (injected fault)" }
 func (*diskFullError) Unwrap() error { return syscall.ENOSPC }
 
 // labLog is a log whose writes may be slow or fail.
@@ -113,9 +114,9 @@ func (s *labSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	return s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
 }
 
-// labWallClock returns a log that, in a lab, shifts the wall time of the entries that this node
-// appends as the leader. The same entries then go to the followers and the state machine, so all
-// nodes have the same time for an entry.
+// labWallClock wraps a log in lab mode, and returns it unchanged otherwise. The wrapper shifts the
+// wall-clock time of the entries that this node appends as the leader. The shifted entries then go
+// to the followers and to the state machine, so all nodes see the same time for an entry.
 func labWallClock(n *Node, log raft.LogStore) raft.LogStore {
 	if n.cfg.Lab == nil {
 		return log
@@ -178,8 +179,8 @@ func proposeLateExpiries(injector *lab.Injector, l *leadership, expiries []lease
 	}
 }
 
-// stall delays what the keeper proposes. By turns it blocks for the delay of the fault and
-// lets pass for as long.
+// stall delays the keeper's proposals. It alternates between blocking them for the fault's delay
+// and letting them pass for the same time.
 func stall(injector *lab.Injector) {
 	for a := range injector.On(faults.LateProposal) {
 		turn := a.Fault.Delay()

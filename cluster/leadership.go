@@ -11,28 +11,31 @@ import (
 	"leasehold/lease"
 )
 
-// leadership is what exists while this node leads, one for each term.
+// leadership holds the state that exists only while this node is the leader. There is one
+// leadership for each term in which the node leads.
 //
-//	elected ──▶ propose Lead ──applied──▶ serving, and arming the leases
+//	elected ──▶ propose Lead ──applied──▶ serve requests, and restart every TTL
 //	   │              │                          │
 //	   └──────────────┴──── deposed: stop ───────┘
 //
-// Until Lead is applied this node may lack entries that earlier leaders have answered, so it
-// serves no requests.
+// Lead is the first command of every term. Like the no-op entry in section 8 of the Raft paper, it
+// commits all earlier entries. Until Lead is applied, the state machine may lack writes that
+// earlier leaders acknowledged, so the node serves no requests.
 type leadership struct {
 	node    *Node
 	ctx     context.Context // ends with the leadership
 	cancel  context.CancelFunc
-	ended   chan struct{} // closed when its goroutines are gone
-	serving chan struct{} // closed when it may serve
+	ended   chan struct{} // closed when the leadership's goroutines have ended
+	serving chan struct{} // closed when Lead has been applied
 	term    uint64
 	keeper  *expiry.Keeper
 
-	inTransfer atomic.Bool // a transfer is in progress
+	inTransfer atomic.Bool // whether a leadership transfer is in progress
 }
 
-// followLeadership starts a leadership when Raft reports that this node leads, and ends it
-// when it no longer does. Raft sends every change, in order, and blocks until it is received.
+// followLeadership starts a leadership when Raft reports that this node is the leader, and ends it
+// when the node steps down. Raft sends every change in order, and blocks until the change is
+// received.
 func (n *Node) followLeadership(changes <-chan bool) {
 	for {
 		select {
@@ -40,7 +43,7 @@ func (n *Node) followLeadership(changes <-chan bool) {
 			n.endLeadership()
 			if leads {
 				l := newLeadership(n)
-				n.leading.Store(l) // before its first entry is proposed, which it has to observe
+				n.leading.Store(l) // Store it first, so that it observes its own Lead entry.
 				l.start()
 			}
 		case <-n.closing.Done():
@@ -85,12 +88,12 @@ func (l *leadership) start() {
 	}()
 }
 
-// run leads until the leadership ends.
+// run commits the Lead entry, and then runs the keeper until the leadership ends.
 func (l *leadership) run() {
 	started := time.Now()
 	lead, err := l.proposeLead()
 	if err != nil || lead.Entry.Term != l.term {
-		return // deposed before it began
+		return // The node was deposed before it could serve.
 	}
 	close(l.serving)
 	leases := 0
@@ -103,10 +106,11 @@ func (l *leadership) run() {
 	l.keeper.Run(l.ctx)
 }
 
-// observe passes the entries of this term to the keeper, on Raft's FSM goroutine. The keeper begins
-// with the state at the first of them. Entries of a later term may come before this node has
-// noticed that it no longer leads. They are left out, since the deadlines of that term are
-// kept by its own leader.
+// observe passes the results of this term's entries to the keeper. It runs on Raft's FSM goroutine.
+// The keeper starts from the state after the Lead entry.
+//
+// Entries of a later term may be applied before this node notices that it was deposed. They are
+// ignored, because the leader of that term tracks their deadlines.
 func (l *leadership) observe(r lease.Result) {
 	if r.Entry.Term != l.term {
 		return
@@ -119,8 +123,8 @@ func (l *leadership) observe(r lease.Result) {
 
 func isLead(r lease.Result) bool { return len(r.Events) == 1 && r.Events[0].Kind == lease.KindLeader }
 
-// proposeLead proposes the Lead of this term until one is applied or the leadership ends. A
-// second one in the same term does no harm.
+// proposeLead proposes this term's Lead entry, and retries until it is applied or the leadership
+// ends. A duplicate Lead in the same term is harmless.
 func (l *leadership) proposeLead() (lease.Result, error) {
 	clusterID := l.node.identity.get().ClusterID
 	if clusterID == "" {
@@ -138,7 +142,7 @@ func (l *leadership) proposeLead() (lease.Result, error) {
 			return p.result, nil
 		}
 		if !errors.Is(p.err, errNotAppended) {
-			l.node.log.Warn("the first entry of the term may be lost, proposing it again", "error", p.err)
+			l.node.log.Warn("the first entry of the term may be lost; proposing it again", "error", p.err)
 		}
 		select {
 		case <-time.After(expiry.ProposalRetry):
@@ -153,9 +157,9 @@ func (l *leadership) proposeForKeeper(c lease.Command, done func(applied bool)) 
 	l.node.proposer.propose(&proposal{term: l.term, command: c, after: done})
 }
 
-// serve returns the leadership under which this node may serve a request, or an error that
-// says who can. It waits briefly during a fast failover and just after an election, since the
-// client would otherwise have to retry.
+// requireLeader returns the current leadership if this node may serve requests. Otherwise the error
+// names the leader, or says why there is none. It waits briefly during a fast failover and just
+// after an election, which saves the client a retry.
 func (n *Node) requireLeader(ctx context.Context) (*leadership, error) {
 	if err := n.failover.hold(ctx); err != nil {
 		return nil, err

@@ -9,15 +9,17 @@ import (
 	"leasehold/transport"
 )
 
-// A restore starts a new life of a cluster. The new life keeps the cluster ID, so that its tokens
-// can be compared with earlier ones, but it has a log of its own, and a single initial member with
-// a new incarnation. Two lives that run side by side grant the same leases, so they must be told
-// apart. The same holds for a lone initial member that has lost its disk and formed a second
-// cluster, beside the cluster that had grown from it.
+// A life of a cluster is the period from its creation or a restore until the next restore. A new
+// life keeps the cluster ID, so that its tokens can be compared with earlier tokens. But it has its
+// own log, and a single initial member with a new incarnation. Two lives that ran at the same time
+// would grant the same leases, so nodes must detect that situation. The same danger arises if a
+// sole initial member loses its disk and forms a second cluster, while the cluster that grew from
+// it is still running.
 //
-// Nodes notice each other in two ways: a node that starts probes the addresses that it was given,
-// and a lone initial member receives claims, which are probes for the member that another cluster
-// or life expects at its address. Nodes that cannot reach each other notice nothing.
+// Nodes detect a conflict in two ways. A starting node probes the addresses that it was given. And
+// a sole initial member receives claims: a claim is a probe from another cluster or life that
+// expects one of its own members at this address. Nodes that cannot reach each other detect
+// nothing.
 
 // lifeID returns the ID that all nodes of one life share, or "" if the node has no cluster yet. A
 // life with several initial members did not begin with a restore, so the cluster ID names it.
@@ -45,8 +47,8 @@ func isOtherLife(me Identity, h transport.Hello) bool {
 	return me.ClusterID != "" && h.ClusterID == me.ClusterID && h.Founders != nil && !shareFounder(me.Founders, h.Founders)
 }
 
-// checkNeighbors refuses to start a member beside another life of its cluster, or beside another
-// cluster that has taken the place of its own.
+// checkNeighbors refuses to start a member if another life of its cluster is running, or if a
+// different cluster has replaced its cluster.
 func (m *membership) checkNeighbors(ctx context.Context) error {
 	n, me := m.node, m.node.identity.get()
 	addresses := m.configuredAddresses()
@@ -64,8 +66,9 @@ func (m *membership) checkNeighbors(ctx context.Context) error {
 			return fmt.Errorf("%s belongs to cluster %s and this node's data to cluster %s", h.ID, h.ClusterID, me.ClusterID)
 		}
 	}
-	// A node that has just been restored may have been given no addresses, so it listens too.
-	if last, err := n.stores.Log.LastIndex(); err != nil || last > 0 || !m.isLoneFounder() {
+	// A node that has just been restored may have been given no addresses, so it also listens for
+	// claims.
+	if last, err := n.stores.Log.LastIndex(); err != nil || last > 0 || !m.isSoleFounder() {
 		return err
 	}
 	select {
@@ -78,8 +81,8 @@ func (m *membership) checkNeighbors(ctx context.Context) error {
 	return nil
 }
 
-// isLoneFounder reports whether this node formed its cluster alone, or is about to.
-func (m *membership) isLoneFounder() bool {
+// isSoleFounder reports whether this node formed its cluster alone, or is about to.
+func (m *membership) isSoleFounder() bool {
 	me := m.node.identity.get()
 	if me.Founders == nil {
 		return len(m.node.cfg.Founders) == 1
@@ -92,15 +95,15 @@ func isRival(me Identity, h transport.Hello) bool {
 	return h.Founders != nil && h.Founders[me.ID] != me.Incarnation
 }
 
-// noteClaim passes on the hello of a node that connects to this one, if it is a claim. It does not
-// block: the other node repeats its probe.
+// noteClaim forwards the hello of a connecting node to m.claims, if the hello is a claim. It drops
+// the claim instead of blocking, because the other node repeats its probe.
 func (m *membership) noteClaim(from transport.Hello) {
 	me := m.node.identity.get()
 	named := from.To.ID == me.ID
-	if from.To.ID == "" { // earlier versions do not say whom they dial
+	if from.To.ID == "" { // Earlier versions do not name the member that they dial.
 		named = from.Formed && from.Listed[me.ID] == me.Address
 	}
-	if !named || !from.Running || !isRival(me, from) || !m.isLoneFounder() || checkApplicant(from) != nil {
+	if !named || !from.Running || !isRival(me, from) || !m.isSoleFounder() || checkApplicant(from) != nil {
 		return
 	}
 	select {
@@ -109,21 +112,24 @@ func (m *membership) noteClaim(from transport.Hello) {
 	}
 }
 
-// yieldTo stops a lone founder that has formed a second cluster. A claim by an earlier life is
-// ignored: a machine of that life may boot at any time, and must not stop the restored cluster.
+// yieldTo stops a sole founder that has formed a second cluster. It ignores a claim from an earlier
+// life, because a machine of that life may boot at any time, and must not stop the restored
+// cluster.
 func (m *membership) yieldTo(from transport.Hello) {
 	// The claim may have arrived before this node joined the claimant's cluster.
-	if me := m.node.identity.get(); m.isLoneFounder() && !isOtherLife(me, from) {
+	if me := m.node.identity.get(); m.isSoleFounder() && !isOtherLife(me, from) {
 		m.stop(addClaimant(from), errSecondCluster(me, from))
 	}
 }
 
-// addClaimant saves the address of a claimant, so that a restart does not forget its cluster.
+// addClaimant returns an update that records a claimant's address, so that this node still knows
+// about the claimant's cluster after a restart.
 func addClaimant(from transport.Hello) func(*Identity) {
 	return func(id *Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }
 }
 
-// appendRecent returns a copy of a list of addresses that includes one more. It keeps the last 8.
+// appendRecent returns a copy of the list with the address added. It keeps only the last 8
+// addresses.
 func appendRecent(list []string, address string) []string {
 	if slices.Contains(list, address) {
 		return list

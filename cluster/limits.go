@@ -9,20 +9,21 @@ import (
 	"leasehold/lease"
 )
 
-// The limits on leases, waiters, registers and bytes are flags of one node, so the state machine
-// cannot enforce them: replicas with different flags would diverge. The leader enforces them when it
-// passes a batch to Raft, and a command that it refuses never enters the log.
+// The limits on leases, waiters, registers and bytes are flags of each node, so the state machine
+// cannot enforce them: replicas with different flags would diverge. Instead the leader checks the
+// limits just before it passes a batch to Raft. A command that it refuses never enters the log.
 //
-// Concurrent requests cannot exceed a limit together, for the reasons given in reclaim.go: all
-// entries come from proposer.run, and the previous batch has been applied. Within a batch, a
+// Concurrent requests cannot exceed a limit together, because all entries come from the proposer,
+// and the previous batch has been applied (conditions.go has the full argument). Within a batch, a
 // [lease.Forecast] accounts for the earlier commands.
 //
-// A limit refuses only a command that adds to what it limits. Everything else works even if the
-// state is above the limit, as it can be after a flag was lowered.
+// A limit refuses only commands that would increase the limited quantity. All other commands work
+// even if the state is above the limit, which happens when an operator lowers a flag.
 //
-// A deposed leader judges by an outdated state. It would refuse the retry of an acquire that its
-// successor has granted, for example. So a client gets a *LimitError only if the leadership is
-// confirmed after the decision. The request waits for that, and proposer.run does not.
+// A deposed leader checks the limits against an outdated state. For example, it could refuse the
+// retry of an acquire that its successor has granted. So a client gets a *LimitError only if the
+// node confirms its leadership after the check. The request's goroutine waits for that
+// confirmation; the proposer does not.
 
 func isOverLimit(err error) bool {
 	_, ok := errors.AsType[*LimitError](err)
@@ -32,7 +33,7 @@ func isOverLimit(err error) bool {
 // checkLimits withholds p if it would exceed a limit, and otherwise adds it to the forecast.
 func (pr *proposer) checkLimits(forecast *lease.Forecast, p *proposal) {
 	if pr.checkTerm(p.term) != nil {
-		return // it makes no entry
+		return // The command will not be appended anyway.
 	}
 	p.overLimit = pr.node.cfg.checkGrowth(forecast, p.command)
 	if p.withheld = p.overLimit != nil; !p.withheld {
@@ -40,7 +41,8 @@ func (pr *proposer) checkLimits(forecast *lease.Forecast, p *proposal) {
 	}
 }
 
-// hasRoomForAny reports whether the batch fits even in the worst case, which saves the forecast.
+// hasRoomForAny reports whether the batch fits within the limits even in the worst case. Then no
+// forecast is needed.
 func (c *Config) hasRoomForAny(used lease.Usage, batch []*proposal) bool {
 	count := len(batch)
 	return used.Leases+count <= c.MaxLeases && used.Waiters+count <= c.MaxWaiters &&
@@ -55,18 +57,18 @@ func writesRegister(p *proposal) bool {
 
 func (c *Config) fitsQuota(bytes int64) bool { return c.MaxStateBytes == 0 || bytes <= c.MaxStateBytes }
 
-// checkGrowth returns a *LimitError if the command, as the next one of the forecast, would add to
-// something for which there is no room.
+// checkGrowth returns a *LimitError if the command would exceed a limit when it is applied after
+// the commands in the forecast.
 func (c *Config) checkGrowth(forecast *lease.Forecast, command lease.Command) error {
 	used, more := forecast.Usage(), forecast.Growth(command)
 	acquire, _ := command.(lease.Acquire)
 	switch {
 	case more.Leases > 0 && used.Leases >= c.MaxLeases:
-		return &LimitError{"too_many_leases", fmt.Sprintf("%d leases are in use and this server allows no more", used.Leases)}
+		return &LimitError{"too_many_leases", fmt.Sprintf("%d leases are in use, and this server allows no more (--max-leases)", used.Leases)}
 	case more.Waiters > 0 && forecast.Waiters(acquire.Name) >= c.MaxWaiters:
-		return &LimitError{"too_many_waiters", fmt.Sprintf("%d requests wait for %s and this server allows no more", forecast.Waiters(acquire.Name), acquire.Name)}
+		return &LimitError{"too_many_waiters", fmt.Sprintf("%d requests are waiting for %s, and this server allows no more (--max-waiters)", forecast.Waiters(acquire.Name), acquire.Name)}
 	case more.Registers > 0 && used.Registers >= c.MaxRegisters:
-		return &LimitError{TooManyRegisters, fmt.Sprintf("there are %d registers and this server allows no more (--max-registers); registers are never removed", used.Registers)}
+		return &LimitError{TooManyRegisters, fmt.Sprintf("there are %d registers, and this server allows no more (--max-registers); registers are never removed", used.Registers)}
 	case more.Bytes > 0 && !c.fitsQuota(used.Bytes+more.Bytes):
 		return &LimitError{"quota_exceeded", fmt.Sprintf("the state uses %d bytes of a quota of %d (--max-state-bytes), and this request needs %d more", used.Bytes, c.MaxStateBytes, more.Bytes)}
 	}
@@ -75,7 +77,7 @@ func (c *Config) checkGrowth(forecast *lease.Forecast, command lease.Command) er
 
 func (c *Config) checkTTL(ttl time.Duration) error {
 	if ttl < c.MinTTL || ttl > c.MaxTTL {
-		return &lease.FieldError{Field: "ttl_ms", Detail: fmt.Sprintf("is %d, it must be an integer from %d to %d",
+		return &lease.FieldError{Field: "ttl_ms", Detail: fmt.Sprintf("is %d, but must be an integer from %d to %d",
 			ttl.Milliseconds(), c.MinTTL.Milliseconds(), c.MaxTTL.Milliseconds())}
 	}
 	return nil

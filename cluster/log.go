@@ -16,21 +16,21 @@ import (
 // LogEntry is one entry of this node's Raft log, decoded.
 type LogEntry struct {
 	Index, Term uint64
-	At          int64  // wall-clock milliseconds, 0 if the entry has none
-	Kind        string // "acquire", "expire", …; "noop", "configuration" of Raft's own
+	At          int64  // Unix time in milliseconds; 0 if the entry has no time
+	Kind        string // a command, such as "acquire", or one of Raft's kinds: "noop", "configuration"
 	Command     lease.Command
-	Members     []Member // of a configuration
+	Members     []Member // set in a configuration entry
 }
 
-// LogPage is a part of the log. First and Last are the bounds of what the node
-// has, both 0 when it is empty.
+// LogPage is a range of log entries. First and Last are the first and last index of the node's
+// whole log. Both are 0 if the log is empty.
 type LogPage struct {
 	First, Last uint64
 	Entries     []LogEntry
 }
 
-// Log decodes up to limit entries of this node's Raft log from index from on.
-// The end of it may not be committed yet.
+// Log decodes up to limit entries of this node's Raft log, starting at the index from. The last
+// entries may not be committed yet.
 func (n *Node) Log(from uint64, limit int) (LogPage, error) {
 	return readLog(n.stores.Log, from, limit)
 }
@@ -39,18 +39,18 @@ func readLog(log raft.LogStore, from uint64, limit int) (LogPage, error) {
 	var page LogPage
 	var err error
 	if page.First, err = log.FirstIndex(); err != nil {
-		return page, fmt.Errorf("the log cannot be read: %w", err)
+		return page, fmt.Errorf("read the log: %w", err)
 	}
 	if page.Last, err = log.LastIndex(); err != nil {
-		return page, fmt.Errorf("the log cannot be read: %w", err)
+		return page, fmt.Errorf("read the log: %w", err)
 	}
 	for i := max(from, page.First); i <= page.Last && len(page.Entries) < limit && page.First > 0; i++ {
 		var l raft.Log
 		if err := log.GetLog(i, &l); err != nil {
 			if errors.Is(err, raft.ErrLogNotFound) {
-				continue // compacted meanwhile
+				continue // The entry has just been compacted.
 			}
-			return page, fmt.Errorf("log entry %d cannot be read: %w", i, err)
+			return page, fmt.Errorf("read log entry %d: %w", i, err)
 		}
 		page.Entries = append(page.Entries, decodeEntry(&l))
 	}
@@ -59,7 +59,7 @@ func readLog(log raft.LogStore, from uint64, limit int) (LogPage, error) {
 
 func decodeEntry(l *raft.Log) LogEntry {
 	e := LogEntry{Index: l.Index, Term: l.Term}
-	if !l.AppendedAt.IsZero() { // the first configuration has none
+	if !l.AppendedAt.IsZero() { // The first configuration entry has no time.
 		e.At = l.AppendedAt.UnixMilli()
 	}
 	switch l.Type {
@@ -80,7 +80,7 @@ func decodeEntry(l *raft.Log) LogEntry {
 	return e
 }
 
-// Inspection is what a data folder holds. Looking changes nothing.
+// Inspection describes the contents of a data directory.
 type Inspection struct {
 	disk.Contents
 	Log       LogPage
@@ -93,11 +93,11 @@ type SnapshotInfo struct {
 	State *lease.Table // nil if it cannot be decoded
 }
 
-// Inspect decodes a data folder: up to limit entries of the log from index from
-// on, and the snapshots.
+// Inspect reads a data directory without changing it. It decodes the snapshots, and up to limit log
+// entries starting at the index from.
 func Inspect(path string, from uint64, limit int) (in Inspection, err error) {
-	folder := &disk.Folder{Path: path, Logger: hclog.NewNullLogger()}
-	in.Contents, err = folder.Read(func(log raft.LogStore) (err error) {
+	dir := &disk.Folder{Path: path, Logger: hclog.NewNullLogger()}
+	in.Contents, err = dir.Read(func(log raft.LogStore) (err error) {
 		in.Log, err = readLog(log, from, limit)
 		return err
 	})
@@ -105,7 +105,7 @@ func Inspect(path string, from uint64, limit int) (in Inspection, err error) {
 		return in, err
 	}
 	states := make(map[string]*lease.Table)
-	files, err := folder.ReadSnapshots(func(file disk.SnapshotFile, state io.Reader) (err error) {
+	files, err := dir.ReadSnapshots(func(file disk.SnapshotFile, state io.Reader) (err error) {
 		states[file.Path], err = fsm.ReadSnapshot(state)
 		return err
 	})

@@ -74,7 +74,7 @@ func TestMembers_JoinAndReplace(t *testing.T) {
 		if removed := (*cluster.RemovedError)(nil); !errors.As(err, &removed) {
 			t.Errorf("%s came back and ended with %v, want that it was removed", dead, err)
 		}
-		if _, err := c.TryStart(dead); err == nil || !strings.Contains(err.Error(), "empty folder") {
+		if _, err := c.TryStart(dead); err == nil || !strings.Contains(err.Error(), "empty data directory") {
 			t.Errorf("started again: %v", err)
 		}
 		c.Wipe(dead)
@@ -121,7 +121,7 @@ func TestMembers_UnsafeRemoval(t *testing.T) {
 		c.Crash(rest[0]) // only now: the leader has not missed it yet
 		_, err := leader.Remove(ctx, rest[1])
 		unsafe := (*cluster.Unsafe)(nil)
-		want := fmt.Sprintf("after that 1 of 2 voters would respond (%s) and a majority is 2: the cluster would stop, and this could not be undone. Down or behind: %s", leader.ID(), rest[0])
+		want := fmt.Sprintf("after this change, 1 of 2 voters would respond (%s), but a majority is 2: the cluster would stop, and the change could not be undone. Down or behind: %s", leader.ID(), rest[0])
 		if !errors.As(err, &unsafe) || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
@@ -353,7 +353,7 @@ func TestMembers_AllMoved(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			for _, id := range ids {
 				said := c.Node(id).Status().Waiting
-				for _, hint := range []string{"--address " + clustertest.AddressOf(id) + " again", "leasehold snapshot --help"} {
+				for _, hint := range []string{"--address " + clustertest.AddressOf(id) + ";", "leasehold snapshot --help"} {
 					if strings.Contains(said, hint) != away {
 						t.Errorf("away %t: %s says %q", away, id, said)
 					}

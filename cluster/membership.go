@@ -26,19 +26,20 @@ import (
 //	                                              ▼  │ the cluster agrees    ▼
 //	                                             moving ── it disagrees ────▶ stale
 //
-// Raft runs only in the state member. The states removed and stale are permanent: such a node can
-// return only on an empty directory, as a new member. Each transition is saved in the node's
+// Raft runs only in the member state. The removed and stale states are permanent: such a node can
+// return only as a new member, with an empty directory. Each transition is saved in the node's
 // [Identity] before the node acts on it.
 //
 // Three rules hold for every transition:
 //
-//   - Silence is never consent. A cluster forms only when every address that the node was given has
-//     responded, and the members change only when a majority has just responded (change.go).
-//   - A member's address changes only by compare-and-swap, while the member does not run Raft. The
-//     other voters therefore commit the move by themselves, and every majority includes a voter
-//     that no longer talks to the old address.
-//   - Only a committed configuration that is newer than what a directory knows can declare that
-//     directory removed or stale (admission.go).
+//	A missing response never counts as agreement. A cluster forms only when every address that the
+//	   node was given has responded, and the membership changes only when a majority has just
+//	   responded (change.go).
+//	A member's address changes only by compare-and-swap, and only while the member does not run
+//	   Raft. The other voters therefore commit the move without the member, and every later majority
+//	   includes a voter that no longer talks to the old address.
+//	Only a committed configuration can declare a data directory removed or stale, and only if that
+//	   configuration is newer than the one that the directory knows (admission.go).
 //
 // One goroutine at a time drives this node's transitions: Open, then enter, then run.
 type membership struct {
@@ -60,7 +61,7 @@ func (m *membership) claimDirectory() error {
 	n := m.node
 	hasLog, err := m.hasLog()
 	if err != nil {
-		return fmt.Errorf("the data cannot be read: %w", err)
+		return fmt.Errorf("read the stored data: %w", err)
 	}
 	id := n.identity.get()
 	switch {
@@ -69,7 +70,7 @@ func (m *membership) claimDirectory() error {
 	case id.ID == "":
 		id = Identity{ID: n.cfg.ID, Incarnation: randomID()}
 	case id.ID != n.cfg.ID:
-		return fmt.Errorf("the data is that of node %s, this is node %s", id.ID, n.cfg.ID)
+		return fmt.Errorf("the data belongs to node %s, but this node is %s", id.ID, n.cfg.ID)
 	case id.RemovedAt != 0:
 		return &RemovedError{id.ID, id.RemovedAt}
 	case id.DivergedAt != 0:
@@ -77,13 +78,13 @@ func (m *membership) claimDirectory() error {
 	case id.SupersededBy != "":
 		return &StaleError{id.ID, id.SupersededBy}
 	case id.Formed && !hasLog:
-		return errors.New("this node has taken part in a cluster, but its log is empty; starting so could undo what the cluster has promised")
+		return errors.New("this node has been a member of a cluster, but its log is empty; starting it could lose acknowledged writes, so remove the member and let it join again with an empty data directory")
 	}
 	id.Formed = hasLog
 	if !hasLog && id.Founders == nil {
-		id.Address = n.cfg.Address // no cluster knows the earlier address, which may have been a mistake
+		id.Address = n.cfg.Address // No cluster knows the earlier address, which may have been a typo.
 	}
-	if id.AddressSince == 0 { // earlier versions and a restore do not save it
+	if id.AddressSince == 0 { // Earlier versions and Restore do not save this field.
 		if c := m.storedConfig(); c.addressOf(raftID(id)) == id.Address {
 			id.AddressSince = c.index
 		}
@@ -91,8 +92,8 @@ func (m *membership) claimDirectory() error {
 	return n.identity.update(func(current *Identity) { *current = id })
 }
 
-// checkStart refuses to start a node beside another cluster or life, and reports whether Raft can
-// start immediately. If it cannot, the caller runs enter first.
+// checkStart refuses to start this node if it finds a conflicting cluster (life.go). It reports
+// whether Raft can start immediately. If not, the caller must call enter first.
 func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) {
 	id := m.node.identity.get()
 	if !id.Formed && id.JoinedAt == 0 {
@@ -102,12 +103,12 @@ func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) 
 		return false, err
 	}
 	if id.Address != m.node.cfg.Address && m.isOnlyVoter() {
-		return true, m.move(ctx) // there is no other voter to wait for
+		return true, m.move(ctx) // There is no other voter to wait for.
 	}
 	return id.Address == m.node.cfg.Address, nil
 }
 
-// enter returns when this node is a member at its present address, so that Raft can start.
+// enter blocks until this node is a member at its current address, so that Raft can start.
 func (m *membership) enter(ctx context.Context) error {
 	if id := m.node.identity.get(); !id.Formed && id.JoinedAt == 0 {
 		if err := m.formOrJoin(ctx); err != nil {
@@ -120,10 +121,10 @@ func (m *membership) enter(ctx context.Context) error {
 	return nil
 }
 
-// run keeps the identity of a member up to date while Raft runs, and stops the node when it must
-// no longer take part.
+// run keeps a member's identity up to date while Raft runs, and stops the node if it may no longer
+// take part in the cluster.
 func (m *membership) run(ctx context.Context) {
-	tick := time.NewTicker(askInterval)
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	asked := time.Now()
 	for {
@@ -140,7 +141,8 @@ func (m *membership) run(ctx context.Context) {
 		if err := errors.Join(m.saveHasLog(), m.saveVersions()); err != nil {
 			m.node.log.Error("cannot save the node identity", "error", err)
 		}
-		// A member without a log has no peers to tell it of its removal, so it keeps asking to join.
+		// A member without a log knows no peers that could report its removal, so it keeps sending
+		// join requests.
 		if !m.node.identity.get().Formed && time.Since(asked) >= joinRetry {
 			if _, _, err := m.requestAdmission(ctx, m.knownAddresses()); err != nil {
 				m.node.fail(err)
@@ -150,8 +152,8 @@ func (m *membership) run(ctx context.Context) {
 	}
 }
 
-// saveHasLog records that a node which has joined has received its first entry. A directory whose
-// log is empty after that has lost it.
+// saveHasLog records that a node which has joined has received its first entry. If the log is found
+// empty later, it must have been lost.
 func (m *membership) saveHasLog() error {
 	if m.node.identity.get().Formed {
 		return nil
@@ -162,9 +164,9 @@ func (m *membership) saveHasLog() error {
 	return m.node.identity.update(func(id *Identity) { id.Formed = true })
 }
 
-// hasLog reports whether this node has a log, or a snapshot in its place. Unlike
-// raft.HasExistingState it does not count a term alone: a crash during bootstrap leaves a term
-// behind before the node has ever voted.
+// hasLog reports whether this node has log entries or a snapshot. Unlike raft.HasExistingState, it
+// ignores a stored term, because a crash during bootstrap leaves a term behind although the node
+// has never voted.
 func (m *membership) hasLog() (bool, error) {
 	last, err := m.node.stores.Log.LastIndex()
 	if err != nil || last > 0 {
@@ -200,7 +202,7 @@ func (m *membership) storedConfig() configuration {
 	for i := last; i > snapshot.Index; i-- {
 		var e raft.Log
 		if err := stores.Log.GetLog(i, &e); err != nil {
-			return configuration{} // the log has just been compacted, or cannot be read
+			return configuration{} // The log has just been compacted, or cannot be read.
 		}
 		if e.Type == raft.LogConfiguration {
 			return configuration{raft.DecodeConfiguration(e.Data).Servers, e.Index}
@@ -217,7 +219,7 @@ func (m *membership) isOnlyVoter() bool {
 // handleRefusal stops this node if a member refuses it as removed or stale.
 func (m *membership) handleRefusal(refused *transport.RefusedError) {
 	me := m.node.identity.get()
-	// An earlier version does not check that this node is of its own life before it refuses.
+	// Earlier versions refuse a node without checking that it belongs to their own life (life.go).
 	if me.ClusterID != "" && refused.From.ClusterID != me.ClusterID || !shareFounder(me.Founders, refused.From.Founders) {
 		return
 	}
@@ -226,8 +228,9 @@ func (m *membership) handleRefusal(refused *transport.RefusedError) {
 		m.stopRemoved(refused.RemovedAt)
 	case refused.MovedTo == "":
 	case slices.Contains(me.RequestedAddresses, refused.MovedTo):
-		// This directory may have made the move, and crashed before it learned the outcome. Or it
-		// was copied after it had asked, and the copy has voted since. Only the operator knows.
+		// There are two possibilities. This directory may have moved, and crashed before it learned
+		// the outcome. Or it was copied after it requested the move, and the copy has voted since.
+		// Only the operator knows which is true.
 		m.node.fail(fmt.Errorf("the cluster has moved %s to %s, as this data directory once requested; start it with --address %s, unless a copy of the directory has run there",
 			me.ID, refused.MovedTo, refused.MovedTo))
 	default:
@@ -246,7 +249,7 @@ func (m *membership) stopStale(memberAt string) {
 	m.stop(func(id *Identity) { id.SupersededBy = memberAt }, &StaleError{m.node.cfg.ID, memberAt})
 }
 
-// stop saves why this node must not run, and stops it even if that fails.
+// stop saves the reason why this node must not run, and stops the node even if the save fails.
 func (m *membership) stop(record func(*Identity), reason error) {
 	if m.node.Err() != nil {
 		return
@@ -261,15 +264,15 @@ func (m *membership) stop(record func(*Identity), reason error) {
 // again with this data directory.
 type RemovedError struct {
 	ID    string
-	Index uint64 // of the first configuration without the node that it has heard of
+	Index uint64 // index of the first configuration without the node, as far as the node knows
 }
 
 func (e *RemovedError) Error() string {
-	return fmt.Sprintf("%s was removed at index %d; to join again, give it an empty folder", e.ID, e.Index)
+	return fmt.Sprintf("%s was removed at index %d; to join again, start it with an empty data directory", e.ID, e.Index)
 }
 
 // StaleError reports that another copy of the node's data directory has become the member. This
-// copy lacks what the other one has acknowledged since, so it never takes part again.
+// copy lacks the writes that the other copy has acknowledged since, so it can never be used again.
 type StaleError struct {
 	ID      string
 	Address string // where the other copy ran
@@ -280,14 +283,15 @@ func (e *StaleError) Error() string {
 }
 
 // A member is a node ID together with one data directory. A node that has lost its directory has
-// forgotten votes and entries that the others count on, so it is a different member, even with the
-// same ID and address. Raft tells members apart by ID alone, so the directory's incarnation is part
-// of the Raft ID:
+// forgotten votes and entries that the other nodes rely on, so it is a different member, even with
+// the same ID and address. Each directory therefore has an incarnation, a random number that is
+// chosen when the directory is first used. Raft tells members apart only by ID, so the incarnation
+// is part of the Raft ID:
 //
 //	n2                     an initial member; its incarnation is in Identity.Founders
 //	n4~8fdbcd97e1968b4e    a member that has joined, with its incarnation
 //
-// Users see n2 and n4, and no configuration has two members with the same such name.
+// Users see only n2 and n4. A configuration never has two members with the same visible name.
 const incarnationMark = "~"
 
 // raftID returns the ID of a node in Raft's configuration.
@@ -310,8 +314,9 @@ func peerOf(id raft.ServerID, address raft.ServerAddress) Peer {
 	return Peer{name, string(address)}
 }
 
-// addressee returns how a dial names a member. Any other node refuses the connection, and so does
-// a copy of the member's directory that runs at another address.
+// addressee returns the description of a member that is sent when dialing it. A node that does not
+// match the description refuses the connection, and so does a copy of the member's directory that
+// runs at another address.
 func (m *membership) addressee(id raft.ServerID, address string) transport.Member {
 	name, incarnation, joined := strings.Cut(string(id), incarnationMark)
 	if !joined {
@@ -320,7 +325,7 @@ func (m *membership) addressee(id raft.ServerID, address string) transport.Membe
 	return transport.Member{ID: name, Incarnation: incarnation, Address: address}
 }
 
-// dialRaft connects to the Raft of a member.
+// dialRaft opens a Raft connection to a member.
 func (m *membership) dialRaft(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
 	return m.node.transport.DialRaft(ctx, m.addressee(member, string(address)), string(address))
 }
@@ -335,7 +340,7 @@ func (m *membership) matches(id raft.ServerID, h transport.Hello) bool {
 // not a member yet.
 func memberSince(id Identity) uint64 {
 	if id.JoinedAt == 0 && id.Formed {
-		return 1 // the first entry of every log lists the initial members
+		return 1 // The first entry of every log lists the initial members.
 	}
 	return id.JoinedAt
 }
@@ -351,7 +356,7 @@ func without(servers, others []raft.Server) []raft.Server {
 	})
 }
 
-// names returns the names that users see, in order.
+// names returns the sorted node IDs, as users see them.
 func names(servers []raft.Server) []string {
 	var all []string
 	for _, s := range servers {

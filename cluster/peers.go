@@ -15,35 +15,35 @@ import (
 )
 
 const (
-	askInterval = 200 * time.Millisecond
-	// askTimeout limits each round trip of a probe. It is short because a new attempt reaches a peer
+	probeInterval = 200 * time.Millisecond
+	// probeTimeout limits each round trip of a probe. It is short because a new attempt reaches a peer
 	// that has returned sooner than TCP's retransmissions do.
-	askTimeout = 500 * time.Millisecond
-	// reachableFor is how long a peer counts as reachable after an answer.
-	reachableFor = askInterval + askTimeout + 100*time.Millisecond
+	probeTimeout = 500 * time.Millisecond
+	// reachableFor is how long a peer counts as reachable after its last response.
+	reachableFor = probeInterval + probeTimeout + 100*time.Millisecond
 )
 
-// peers are the other nodes as seen from this one. Each is asked for its [transport.Hello]
-// every askInterval, which shows whether it can be reached. It is probed immediately when a read
-// must rule out a newer leader (readindex.go), or the leader may have crashed (fastfailover.go).
+// peers is this node's view of the other nodes. It probes each of them every probeInterval, which
+// shows whether the node is reachable. It also probes immediately when a read must rule out a newer
+// leader (readindex.go), and when the leader may have crashed (fastfailover.go).
 type peers struct {
 	node *Node
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	links   map[string]*link
-	next    *round // the one that new reads join; nil if none waits
-	running *round // the one under way, nil if there is none
+	next    *round // the round that new reads join; nil if no read is waiting
+	running *round // the round in progress; nil if there is none
 }
 
 func newPeers(n *Node) *peers {
 	return &peers{node: n, links: make(map[string]*link)}
 }
 
-// run follows the configuration until ctx ends, then waits for every link.
+// run keeps one link to each other member. When ctx ends, it waits for all links to stop.
 func (p *peers) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	tick := time.NewTicker(askInterval)
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	for {
 		p.update(ctx, &wg)
@@ -95,13 +95,13 @@ func (p *peers) probeNowLocked() {
 	for _, l := range p.links {
 		select {
 		case l.wake <- struct{}{}:
-		default: // the link has yet to act on an earlier request
+		default: // The link already has a pending request.
 		}
 	}
 }
 
-// reachable returns the ids of the voters that answer, this node included, and
-// how many voters there are.
+// reachable returns the IDs of the voters that respond, including this node, and the total number
+// of voters.
 func (p *peers) reachable() (ids []string, voters int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -121,7 +121,7 @@ func (p *peers) reachable() (ids []string, voters int) {
 	return ids, voters
 }
 
-// status lists the peers in the order of their ids.
+// status lists the peers, sorted by ID.
 func (p *peers) status() []PeerStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,7 +133,7 @@ func (p *peers) status() []PeerStatus {
 	return all
 }
 
-// contact returns the latest contact with a peer, zero if there was none.
+// contact returns what the latest probes showed about a peer, or the zero value.
 func (p *peers) contact(id string) contact {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,20 +143,21 @@ func (p *peers) contact(id string) contact {
 	return contact{}
 }
 
-// earlierIndex returns the last index that the log of a peer had at least one question ago, 0
-// if that is not known.
+// earlierIndex returns the last log index that a peer reported one probe ago, or 0 if it is
+// unknown.
 func (p *peers) earlierIndex(id string) uint64 { return p.contact(id).earlierIndex }
 
-// behind returns how many committed entries a peer lacks, by its latest answer.
+// behind returns the number of committed entries that a peer lacked in its latest response.
 func (p *peers) behind(id string) uint64 { return p.contact(id).behind }
 
-// answers reports whether a member has answered just now; this node does.
-func (p *peers) answers(id string) bool {
+// responds reports whether a member has responded recently. It is always true for this node.
+func (p *peers) responds(id string) bool {
 	reachable, _ := p.seen(id)
 	return reachable
 }
 
-// seen is answers, and returns how long ago the member answered; -1 if never.
+// seen is like responds, and also returns the time since the last response, or -1 if there was
+// none.
 func (p *peers) seen(id string) (reachable bool, ago time.Duration) {
 	if id == p.node.cfg.ID {
 		return true, 0
@@ -165,39 +166,43 @@ func (p *peers) seen(id string) (reachable bool, ago time.Duration) {
 	return c.isReachable(), c.ago()
 }
 
-// link is the connection to one peer.
+// link is the probe connection to one peer.
 type link struct {
 	peer    Peer
-	member  raft.ServerID // another one may follow under the same name
-	wake    chan struct{} // buffered 1: asks for a probe now
+	member  raft.ServerID // tells apart successive members with the same node ID
+	wake    chan struct{} // capacity 1; triggers an immediate probe
 	cancel  context.CancelFunc
-	probe   *transport.Probe // of runLink alone; nil while there is no connection
-	contact contact          // guarded by the lock of peers
-	refusal string           // the latest, of runLink alone
+	probe   *transport.Probe // used only by runLink; nil while there is no connection
+	contact contact          // guarded by peers.mu
+	refusal string           // the last refusal that was logged; used only by runLink
 }
 
-// contact is what a peer has answered.
+// contact is what the latest probes showed about a peer.
 type contact struct {
-	heard time.Time       // when it answered last; zero if never
-	hello transport.Hello // its latest answer
-	// refused is when its address last refused a connection, or zero if it has responded since.
+	heard time.Time       // time of the last response; zero if there was none
+	hello transport.Hello // the last response
+	// refused is when the peer's address last refused a connection, or zero if the peer has
+	// responded since.
 	refused time.Time
-	// earlierIndex is the last index of its log by the answer before that, 0 if there is none.
+	// earlierIndex is the last log index in the response before the last one, or 0.
 	earlierIndex uint64
-	// committed is how far the log was committed when it was asked last. behind is how many
-	// entries it lacked of those that had been committed at the question before: under load a
-	// node always lacks the newest. caughtUp is since when it has lacked none; zero if it
-	// lacks some.
+	// committed is this node's commit index when the last probe was sent.
+	//
+	// behind is the number of entries that the peer lacked, among the entries that were committed
+	// one probe earlier. The newest entries are excluded because a peer under load always lacks
+	// them.
+	//
+	// caughtUp is the time since which behind has been 0. It is zero if the peer is behind.
 	committed uint64
 	behind    uint64
 	caughtUp  time.Time
 }
 
-// next is the contact after another answer. The question was sent when the log was committed
-// up to the index committed.
+// next returns the contact after another response. committed is this node's commit index when the
+// probe was sent.
 func (c contact) next(hello transport.Hello, committed uint64) contact {
-	had, wasAway := c.committed, !c.isReachable()
-	if wasAway { // it may lack all that came since
+	had, wasUnreachable := c.committed, !c.isReachable()
+	if wasUnreachable { // The peer may lack everything that was committed in the meantime.
 		had = committed
 	}
 	next := contact{
@@ -206,14 +211,14 @@ func (c contact) next(hello transport.Hello, committed uint64) contact {
 	}
 	if next.behind == 0 {
 		next.caughtUp = next.heard
-		if !c.caughtUp.IsZero() && !wasAway {
+		if !c.caughtUp.IsZero() && !wasUnreachable {
 			next.caughtUp = c.caughtUp
 		}
 	}
 	return next
 }
 
-// ago is how long ago the peer answered, -1 if it never has.
+// ago returns the time since the peer's last response, or -1 if there was none.
 func (c contact) ago() time.Duration {
 	if c.heard.IsZero() {
 		return -1
@@ -223,7 +228,7 @@ func (c contact) ago() time.Duration {
 
 func (c contact) isReachable() bool { return !c.heard.IsZero() && c.ago() < reachableFor }
 
-// runLink asks one peer again and again until ctx ends.
+// runLink probes one peer repeatedly until ctx ends.
 func (p *peers) runLink(ctx context.Context, l *link) {
 	defer l.cancel()
 	defer l.closeProbe()
@@ -236,15 +241,15 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		case <-ctx.Done():
 			return
 		}
-		err := l.connect(ctx, p.node) // may take seconds, so it comes before the samples below
+		err := l.connect(ctx, p.node) // This may take seconds, so it comes before the two reads below.
 		p.mu.Lock()
-		r := p.running // read before the question is sent, so the answer counts for it
+		r := p.running // The response counts only for a round that began before the probe was sent.
 		p.mu.Unlock()
 		committed := p.node.raft.CommitIndex()
 
 		var hello transport.Hello
 		if err == nil {
-			hello, err = l.ask(ctx)
+			hello, err = l.sendProbe(ctx)
 		}
 		if err == nil {
 			p.mu.Lock()
@@ -259,14 +264,14 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 			}
 			l.failed(p.node, err)
 		}
-		timer.Reset(askInterval)
+		timer.Reset(probeInterval)
 	}
 }
 
-// failed takes note of a question without an answer. A refusal is told once, since somebody
-// has to do something about it.
+// failed handles a probe that got no response. If the peer refuses this node, the operator must
+// act, so the reason is logged as a warning, once.
 func (l *link) failed(n *Node, err error) {
-	n.log.Debug("a peer does not answer", "node", l.peer.ID, "error", err)
+	n.log.Debug("a peer does not respond", "node", l.peer.ID, "error", err)
 	refused, ok := errors.AsType[*transport.RefusedError](err)
 	if !ok {
 		return
@@ -281,15 +286,15 @@ func (l *link) failed(n *Node, err error) {
 // connect opens the connection to the peer, unless it is open.
 func (l *link) connect(ctx context.Context, n *Node) (err error) {
 	if l.probe == nil {
-		to := transport.Target{Address: l.peer.Address, Member: n.members.addressee(l.member, l.peer.Address), RoundTrip: askTimeout}
+		to := transport.Target{Address: l.peer.Address, Member: n.members.addressee(l.member, l.peer.Address), RoundTrip: probeTimeout}
 		l.probe, err = n.transport.ProbeTarget(ctx, to)
 	}
 	return err
 }
 
-// ask sends one probe on the open connection.
-func (l *link) ask(ctx context.Context) (hello transport.Hello, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// sendProbe sends one probe on the open connection.
+func (l *link) sendProbe(ctx context.Context) (hello transport.Hello, err error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	hello, err = l.probe.Ask(ctx)
 	if err != nil {

@@ -8,13 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft needs only the connections that a leader opens itself. A leader behind a closed port
-// therefore keeps leading, although no client can reach it. It learns of this from its own probes:
-// every response lists the members that the responding node cannot reach.
+// Raft needs only the connections that the leader itself opens. A leader whose port is blocked
+// therefore remains the leader, although no client can reach it. The leader detects this through
+// its probes: every response lists the members that the responding node cannot reach.
 //
-// Only such a report counts against a node, never the absence of probes, so older versions, which
-// report nothing, depose nobody. A node also withdraws only if another voter can take over. If the
-// others cannot form a majority without it, it may still be able to serve some clients.
+// Only such a report counts against a node. The absence of incoming probes does not count, so older
+// versions, which report nothing, never cause a withdrawal. A node also withdraws only if another
+// voter can take over. If the other voters cannot form a majority without it, the node may still be
+// able to serve some clients.
 
 // unreachableLimit is how long a node may be unreachable before it withdraws. It leaves time for
 // peers to connect to a node that has just started or moved, even if a name lookup takes 5 s.
@@ -79,12 +80,14 @@ func (r reachReports) isMajority(counts func(voter string) bool) bool {
 	return n > len(r.voters)/2
 }
 
-// shouldYield reports whether no majority reaches the node, while a majority of other voters all
-// reach each other. Whichever of those has the best log can be elected. The node's own vote does
-// not count: its log may be better than theirs, and once withdrawn it sends them no entries.
+// shouldYield reports whether the node self should withdraw: no majority can reach it, and a
+// majority of other voters can all reach each other. The voter with the most up-to-date log in that
+// group can be elected. The vote of self does not count, because self may have a more up-to-date
+// log than the group, and a withdrawn node sends no entries.
 //
-// A leader also counts a voter that it cannot hear, if the others reach that voter: it receives no
-// entries, so it does not have the best log, and only needs to vote.
+// If self is the leader, the group may also include a voter that self cannot reach, as long as the
+// other voters reach it. That voter receives no entries, so it does not have the most up-to-date
+// log and only needs to vote.
 func (r reachReports) shouldYield(self string, leads bool) bool {
 	connected := func(a, b string) bool {
 		if leads {

@@ -10,49 +10,51 @@ import (
 	"leasehold/lease"
 )
 
-// Consistency of a read.
+// Consistency says how up to date the result of a read must be.
 type Consistency string
 
 // The two kinds of reads.
 const (
-	// Linearizable: the answer is no older than the request. Leader only.
+	// Linearizable reads reflect every write that was committed before the read began. Only the
+	// leader serves them.
 	Linearizable Consistency = "linearizable"
-	// Stale: what this node has applied, however old.
+	// Stale reads return what this node has applied, which may be out of date.
 	Stale Consistency = "stale"
 )
 
-// Read describes the state that a read was answered from.
+// Read describes the state from which a read was served.
 type Read struct {
 	Consistency Consistency
-	Index, Term uint64 // of the entry applied last
+	Index, Term uint64 // index and term of the last applied entry
 	ClusterID   string
-	// Leader as this node knows it, and how long ago it heard from it (0 on the
-	// leader, -1 if never).
+	// Leader is the leader that this node knows. LastContact is the time since this node heard from
+	// a leader: 0 on the leader itself, and -1 if it has never heard from one.
 	Leader      Peer
 	LastContact time.Duration
 }
 
-// LeaseView is the answer to a read of one lease.
+// LeaseView is the result of reading one lease.
 type LeaseView struct {
 	Name  string
-	Lease *lease.Lease // nil if free
-	Last  *lease.Ended // how the previous grant ended, nil if not known
-	// Remaining is known to the leader alone; negative elsewhere.
+	Lease *lease.Lease // nil if the lease is free
+	Last  *lease.Ended // how the previous grant ended; nil if unknown
+	// Remaining is the time left of the grant or lock delay. Only the leader knows it; on other
+	// nodes it is negative.
 	Remaining time.Duration
 }
 
 // LeaseQuery selects leases for a list.
 type LeaseQuery struct {
-	Prefix string // of the name
-	After  string // names greater than this
-	Limit  int    // 1 to MaxPage
+	Prefix string // selects names that start with Prefix
+	After  string // selects names that sort after After
+	Limit  int    // most leases to return, from 1 to MaxPage
 }
 
-// MaxPage bounds the items of one list.
+// MaxPage is the largest number of items on one page of a list.
 const MaxPage = 1000
 
-// LeasePage is a part of a list, in the order of names. Next is the After of the
-// page that follows, empty at the end.
+// LeasePage is one page of a list of leases, sorted by name. Next is the value of LeaseQuery.After
+// that selects the next page, or "" on the last page.
 type LeasePage struct {
 	Leases []LeaseView
 	Next   string
@@ -71,7 +73,7 @@ func (n *Node) Lease(ctx context.Context, name string, c Consistency) (LeaseView
 func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePage, Read, error) {
 	var page LeasePage
 	if q.Limit < 1 || q.Limit > MaxPage {
-		return page, Read{}, &lease.FieldError{Field: "limit", Detail: fmt.Sprintf("is %d, it must be from 1 to %d", q.Limit, MaxPage)}
+		return page, Read{}, &lease.FieldError{Field: "limit", Detail: fmt.Sprintf("is %d, but must be from 1 to %d", q.Limit, MaxPage)}
 	}
 	read, err := n.read(ctx, c, func(t *lease.Table, l *leadership) {
 		for held := range t.Ascend(max(q.Prefix, q.After)) {
@@ -91,13 +93,13 @@ func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePa
 	return page, read, err
 }
 
-// read calls f with the table once it may be read with that consistency, and
-// says what was read. The leadership is nil on a node that does not lead.
+// read waits until the table satisfies the consistency c, calls f with the table, and describes the
+// state that f saw. On a node that is not the leader, f receives a nil leadership.
 func (n *Node) read(ctx context.Context, c Consistency, f func(*lease.Table, *leadership)) (Read, error) {
 	return n.readWith(ctx, c, (*leadership).confirm, f)
 }
 
-// readWith is read with the choice between confirm and confirmAll.
+// readWith is like read, but lets the caller choose between confirm and confirmAll.
 func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leadership, context.Context) error, f func(*lease.Table, *leadership)) (Read, error) {
 	read := Read{Consistency: c}
 	if _, diverged := n.withdrawal.reason().(*DivergedError); diverged {
@@ -126,17 +128,18 @@ func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leader
 	return read, nil
 }
 
-// confirm returns nil once this node's state includes every entry that was committed before the
-// call, under this leader or any other. These are the steps of ReadIndex (readindex.go): note the
-// commit index, confirm the leadership, and wait until that index is applied. Without the wait, a read
-// could be older than an event that a follower has already sent.
+// confirm returns nil once this node's state includes every entry that any leader committed before
+// the call. It follows the steps of ReadIndex (readindex.go): note the commit index, confirm that
+// this node is still the leader, and wait until that index is applied. Without the last step, a
+// read could miss an event that a follower has already sent to a watcher.
 //
-// Raft's no-op entry never reaches the state machine, but the Lead after it was applied before this
-// leadership began to serve.
+// The commit index is never the index of Raft's no-op entry, which the state machine does not see and so
+// could not wait for: the Lead entry follows the no-op, and was applied before this leadership
+// began to serve.
 func (l *leadership) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(l.ctx, cancel)() // ends with the leadership
+	defer context.AfterFunc(l.ctx, cancel)() // Stop waiting when the leadership ends.
 	committed := l.node.raft.CommitIndex()
 	err := l.node.peers.confirm(ctx, l.term)
 	if err == nil {
@@ -151,9 +154,9 @@ func (l *leadership) confirm(ctx context.Context) error {
 	return err
 }
 
-// confirmAll is confirm for reads that tell what became of a request. It also waits until
-// everything that was proposed before has an outcome, which may take as long as a write: a
-// request that the answer does not show must not take effect afterwards.
+// confirmAll is like confirm, for reads that report the outcome of a request. It first waits until
+// all earlier proposals have ended, which may take as long as a write. This guarantees that a
+// request that the read does not show cannot take effect later.
 func (l *leadership) confirmAll(ctx context.Context) error {
 	barrier := l.node.proposer.propose(&proposal{term: l.term})
 	select {
@@ -191,8 +194,8 @@ func viewOf(t *lease.Table, l *leadership, name string, held *lease.Lease) Lease
 	return v
 }
 
-// lastContact is how long ago this node heard from a leader: 0 if it leads, -1
-// if it never has.
+// lastContact returns the time since this node heard from a leader. It returns 0 on the leader, and
+// -1 if the node has never heard from a leader.
 func (n *Node) lastContact() time.Duration {
 	if !n.started() {
 		return -1
@@ -207,25 +210,24 @@ func (n *Node) lastContact() time.Duration {
 	return max(time.Since(last), 0)
 }
 
-// RequestQuery selects what is known of a request id.
+// RequestQuery selects the records of one request ID.
 type RequestQuery struct {
 	ID   string
-	Name string // only of this lease; empty means all
+	Name string // selects one lease; empty selects all leases
 }
 
-// RequestView is one thing known of a request id.
+// RequestView is one record of a request ID: a live grant, a waiter or an ended grant.
 type RequestView struct {
 	Name, Holder string
-	// One of these is set.
-	Grant  *lease.Grant  // live
-	Waiter *lease.Waiter // queued
-	Ended  *lease.Ended  // ended
+	// Exactly one of these fields is set.
+	Grant  *lease.Grant  // the request holds the lease
+	Waiter *lease.Waiter // the request is waiting for the lease
+	Ended  *lease.Ended  // the request held the lease earlier
 }
 
-// Requests reads what is known of a request id: the live grants it made, the
-// queues it waits in, and those of the latest ended grants that it made. A linearizable
-// read also settles a request whose outcome was unknown: it has taken effect by now, or
-// never will.
+// Requests returns the live grants, the waiters and the recently ended grants that have a given
+// request ID. After a linearizable read, a request whose outcome was unknown has either taken
+// effect or never will.
 func (n *Node) Requests(ctx context.Context, q RequestQuery, c Consistency) ([]RequestView, Read, error) {
 	var known []RequestView
 	read, err := n.readWith(ctx, c, (*leadership).confirmAll, func(t *lease.Table, _ *leadership) { known = q.find(t) })

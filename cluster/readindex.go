@@ -11,40 +11,41 @@ import (
 	"leasehold/transport"
 )
 
-// A leader may answer a read from its own state only if no other node had become leader when
-// the request arrived: that one may have granted and released what this one still shows. This
-// is the ReadIndex of the Raft thesis (section 6.4), but the leader asks every voter for its
-// term instead of sending heartbeats. A newer leader has the votes of a majority, and all of
-// these voters have its term. So if a majority, this node included, answers without a newer
-// term, no newer leader existed when the request arrived.
+// A leader may serve a read from its own state only if no newer leader existed when the request
+// arrived. A newer leader could have committed writes that this node has not seen.
 //
-// A voter must be asked after the request has arrived. Raft's VerifyLeader also counts the
-// answer to a heartbeat that was sent before. That answer may have waited in a socket while
-// this process was paused, and another leader may have come and gone since.
+// The check is the ReadIndex protocol of the Raft thesis (section 6.4), except that the leader
+// probes every voter for its term instead of sending heartbeats. A newer leader has the votes of a
+// majority, and all of those voters have adopted its term. So if a majority, including this node,
+// reports no newer term, then no newer leader existed when the request arrived.
 //
-// Reads share rounds of questions. One round is under way at a time, and a read that arrives
-// meanwhile takes part in the next one.
+// Each probe must be sent after the request has arrived. That is why the library's VerifyLeader is
+// not used: it also counts responses to earlier heartbeats. Such a response may have waited in a
+// socket while this process was paused and another node was the leader.
 //
-// A lease of the leader on its leadership would save the question, but it trusts clocks,
-// and a leader that was paused between a look at its clock and the answer is wrong.
+// Concurrent reads share one round of probes. Only one round runs at a time, and a read that
+// arrives during a round joins the next round.
+//
+// A time-based leader lease would make the probes unnecessary, but it depends on clocks. A leader
+// that is paused between checking its clock and responding would return stale data.
 
 const roundTimeout = time.Second
 
-// round is one round of questions. Its result is set before done is closed.
+// round is one round of probes to all voters. err is set before done is closed.
 type round struct {
 	done    chan struct{}
 	err     error
-	term    uint64                        // that of the leader
-	missing int                           // answers, until it is a majority
-	voters  map[raft.ServerID]raft.Server // that have not responded yet
-	timer   *time.Timer                   // ends the round when too few answer
+	term    uint64                        // the leader's term
+	missing int                           // responses that are still needed for a majority
+	voters  map[raft.ServerID]raft.Server // voters that have not responded yet
+	timer   *time.Timer                   // ends the round if too few voters respond
 }
 
-// confirm returns nil if no leader of a newer term than that existed when it was called.
+// confirm returns nil if, at the time of the call, no leader with a term higher than term existed.
 func (p *peers) confirm(ctx context.Context, term uint64) error {
 	p.mu.Lock()
 	r := p.next
-	if r != nil && r.term != term { // this node was elected again meanwhile
+	if r != nil && r.term != term { // This node has been elected again since one of the reads began.
 		if r.term > term {
 			p.mu.Unlock()
 			return newerTerm(p.node.cfg.ID, r.term, term)
@@ -73,15 +74,15 @@ func (p *peers) confirm(ctx context.Context, term uint64) error {
 	}
 }
 
-// startRoundLocked begins the next round, if anybody waits for one.
+// startRoundLocked starts the next round, if any read is waiting for one.
 func (p *peers) startRoundLocked() {
 	r := p.next
 	p.running, p.next = r, nil
 	if r == nil {
 		return
 	}
-	// This node is a voter, too. Raft may have adopted a newer term already, and not have
-	// reported that this node no longer leads.
+	// This node's own term counts too. Raft may have adopted a newer term without having reported
+	// the loss of leadership yet.
 	if own := p.node.raft.CurrentTerm(); own > r.term {
 		p.endRoundLocked(r, newerTerm(p.node.cfg.ID, own, r.term))
 		return
@@ -110,8 +111,8 @@ func (p *peers) startRoundLocked() {
 	})
 }
 
-// countLocked counts a peer's answer to a question that was asked during round r, which is
-// nil if there was none.
+// countLocked counts a peer's response to a probe that was sent during round r. If no round was
+// running then, r is nil.
 func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 	if r == nil || p.running != r {
 		return
@@ -119,9 +120,10 @@ func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 	voter, isMissing := r.voters[id]
 	switch {
 	case !isMissing || !hello.Running:
-		// The peer is no voter, was counted, or does not run Raft yet.
+		// The peer is not a voter, was already counted, or has not started Raft yet.
 	case hello.Address != string(voter.Address):
-		// Links follow a move late. A directory that was left behind does not have the voter's term.
+		// The voter has moved, and the link still uses the old address. A stale copy of the voter's
+		// data directory may run there, and its term says nothing about the voter's term.
 	case hello.Term > r.term:
 		p.endRoundLocked(r, newerTerm(hello.ID, hello.Term, r.term))
 	default:
@@ -133,10 +135,10 @@ func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 }
 
 func newerTerm(id string, newer, term uint64) error {
-	return &Unavailable{NoLeader, fmt.Sprintf("%s is in term %d: a newer leader than that of term %d may exist", id, newer, term)}
+	return &Unavailable{NoLeader, fmt.Sprintf("%s is in term %d, so the leader of term %d may have been replaced", id, newer, term)}
 }
 
-// endRoundLocked ends the round under way, once, and begins the next.
+// endRoundLocked ends r and starts the next round. It does nothing if r has already ended.
 func (p *peers) endRoundLocked(r *round, err error) {
 	if p.running != r {
 		return

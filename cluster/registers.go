@@ -7,8 +7,8 @@ import (
 	"leasehold/lease"
 )
 
-// Write writes to a register on behalf of a client. Unlike the other writes it is not
-// idempotent: a repetition overwrites what others have written since.
+// Write writes to a register, a small stored value that is protected by fencing tokens. Unlike the
+// other writes, Write is not idempotent: a retry overwrites what other clients have written since.
 func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err := c.Check(); err != nil {
 		return Outcome{}, err
@@ -28,10 +28,13 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	return l.write(ctx, c, nil)
 }
 
-// checkFirstWrite returns a *Refusal, without a log entry, for a write that would be refused and
-// would create its register. The refusal rests on a linearizable read, because a deposed leader may
-// not know the grant. If the grant ends between this check and the entry, the register is created;
-// that writer held the lease and could have created it a moment earlier.
+// checkFirstWrite refuses an invalid write to a register that does not exist yet. It appends no log
+// entry, because applying even a refused write would create the register. The refusal is based on a
+// linearizable read, because a deposed leader may not know the writer's grant.
+//
+// If the grant ends between this check and the entry, the register is created anyway. That is
+// acceptable, because the writer held the lease and could have created the register a moment
+// earlier.
 func (l *leadership) checkFirstWrite(ctx context.Context, c lease.Write) error {
 	var r lease.Result
 	refused := false
@@ -48,27 +51,27 @@ func (l *leadership) checkFirstWrite(ctx context.Context, c lease.Write) error {
 	return l.refusal(l.outcome(r))
 }
 
-// checkToken refuses a token that no grant can have yet, because the log has not reached
-// that index. A client may have sent a timestamp by mistake; if that were accepted, the
-// register would refuse every real token from then on. For a write that names a lease the
-// table checks the token.
+// checkToken refuses a token that is higher than the last log index, and so cannot belong to any
+// grant. A client may send a timestamp by mistake. If the register accepted that number, it would
+// refuse every real token from then on. If the write names a lease, the state machine checks the
+// token instead.
 func (l *leadership) checkToken(ctx context.Context, c lease.Write) error {
 	if c.Lease != "" || c.Token <= l.node.Applied().Index {
 		return nil
 	}
-	// A newer leader may have granted it, or this node may not have applied the grant yet.
+	// A newer leader may have granted the token, or this node may not have applied the grant yet.
 	if err := l.confirm(ctx); err != nil {
 		return err
 	}
-	if c.Token <= l.node.Applied().Index { // it was committed, but not yet applied here
+	if c.Token <= l.node.Applied().Index { // The grant was committed, and has now been applied here.
 		return nil
 	}
-	return &lease.FieldError{Field: "token", Detail: fmt.Sprintf("is %d, and no grant has such a token: a token is an index of the log, which has only come to %d",
+	return &lease.FieldError{Field: "token", Detail: fmt.Sprintf("is %d, but no grant has such a token: a token is a log index, and the log ends at index %d",
 		c.Token, l.node.Applied().Index)}
 }
 
-// Register reads a register. It is nil if it was never written to. A linearizable read
-// also settles writes whose outcome was unknown: they have taken effect by now, or never will.
+// Register reads a register. It returns nil if the register was never written. After a linearizable
+// read, every earlier write whose outcome was unknown has either taken effect or never will.
 func (n *Node) Register(ctx context.Context, name string, c Consistency) (*lease.Register, Read, error) {
 	var reg *lease.Register
 	read, err := n.readWith(ctx, c, (*leadership).confirmAll, func(t *lease.Table, _ *leadership) { reg = t.Register(name) })

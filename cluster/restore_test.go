@@ -168,10 +168,10 @@ func TestContinueAfter(t *testing.T) {
 	}{
 		{"a cluster that was never restored", lease.Entry{Index: 4711, At: now.UnixMilli() - 1}, 0, clock, ""},
 		{"one that was", lease.Entry{Index: clock - 1, At: now.UnixMilli()}, 0, clock, ""},
-		{"its time is in the future", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 0, 0, "one of the clocks was wrong; give --above"},
-		{"its index is", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, 0, 0, "one of the clocks was wrong; give --above"},
+		{"its time is in the future", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 0, 0, "one of the clocks was wrong; pass --above"},
+		{"its index is", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, 0, 0, "one of the clocks was wrong; pass --above"},
 		{"a person knows better", lease.Entry{Index: clock + 1, At: now.UnixMilli() + 1}, clock + 2, clock + 2, ""},
-		{"a person knows less", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, clock, 0, "the backup goes up to index"},
+		{"a person knows less", lease.Entry{Index: clock + 1, At: now.UnixMilli()}, clock, 0, "the backup ends at index"},
 		{"a person knows less than the clock", lease.Entry{Index: 4711, At: now.UnixMilli() + 1}, 5000, clock, ""},
 		{"beyond floating point", lease.Entry{Index: 4711, At: now.UnixMilli()}, 1 << 53, 0, "floating point"},
 	} {

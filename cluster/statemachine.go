@@ -10,8 +10,8 @@ import (
 	"leasehold/fsm"
 )
 
-// stateMachine is what Raft applies committed entries to: [fsm.Machine] for the leases. Entries
-// that change the members are recorded here.
+// stateMachine is the raft.FSM of a node. It passes commands to [fsm.Machine], and itself records
+// committed configurations and the applied index.
 type stateMachine struct {
 	*fsm.Machine
 	node *Node
@@ -22,8 +22,8 @@ var (
 	_ raft.ConfigurationStore = (*stateMachine)(nil)
 )
 
-// ApplyBatch implements raft.BatchingFSM. Raft measures each call, and one for each entry would
-// cost more. Raft passes configurations here, too, if there is this method.
+// ApplyBatch implements raft.BatchingFSM. Batches are cheaper than single entries, because Raft
+// records metrics for every call. Raft includes configuration entries in the batch.
 func (m *stateMachine) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	for i, l := range logs {
@@ -42,7 +42,7 @@ func (m *stateMachine) StoreConfiguration(index uint64, c raft.Configuration) {
 	m.node.committed.set(c.Servers, index)
 }
 
-// Restore implements raft.FSM. The snapshot that is restored is the newest one.
+// Restore implements raft.FSM. Raft always restores the newest snapshot in the store.
 func (m *stateMachine) Restore(in io.ReadCloser) error {
 	if err := m.Machine.Restore(in); err != nil {
 		return err
@@ -54,10 +54,10 @@ func (m *stateMachine) Restore(in io.ReadCloser) error {
 	return nil
 }
 
-// committedConfig is the latest configuration of the members that this node knows to be
-// committed, and its index, which Raft does not tell.
+// committedConfig is the latest configuration (set of members) that this node knows to be
+// committed, with its log index. The Raft library does not expose this information.
 type committedConfig struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	servers []raft.Server
 	index   uint64
 }
@@ -76,11 +76,12 @@ func (c *committedConfig) get() ([]raft.Server, uint64) {
 	return c.servers, c.index
 }
 
-// progress is how far the state machine has applied the log. Raft's AppliedIndex also counts entries
-// that are still queued, and the table's index leaves out changes of members.
+// progress tracks the index of the last entry that the state machine has applied. The two existing
+// indexes do not serve: Raft's AppliedIndex includes entries that are still queued for the state
+// machine, and the table's index omits configuration entries.
 type progress struct {
-	mu       sync.Mutex    // guards what follows
-	index    uint64        // of the latest command or configuration
+	mu       sync.Mutex    // guards the fields below
+	index    uint64        // index of the last applied command or configuration
 	advanced chan struct{} // closed when index changes; nil while nobody waits
 }
 
@@ -94,7 +95,8 @@ func (p *progress) advance(index uint64) {
 	}
 }
 
-// await returns nil once the entry at index has been applied, or the cause of ctx.
+// await returns nil once the entry at index has been applied. If ctx ends first, it returns the
+// context's cause.
 func (p *progress) await(ctx context.Context, index uint64) error {
 	for {
 		p.mu.Lock()

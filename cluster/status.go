@@ -14,7 +14,7 @@ import (
 	"leasehold/lease"
 )
 
-// Role of a node in Raft.
+// Role is the role of a node in Raft.
 type Role string
 
 // The roles. A node that has not formed or joined a cluster yet is Starting.
@@ -33,30 +33,30 @@ type Status struct {
 	Term          uint64
 	Leader        Peer
 	ClusterID     string
-	LifeID        string // changes with each restore; empty while ClusterID is
-	LastIndex     uint64 // of the log
+	LifeID        string // changes with each restore; empty if ClusterID is empty
+	LastIndex     uint64 // last index in the log
 	CommitIndex   uint64
-	AppliedIndex  uint64 // of the state machine
+	AppliedIndex  uint64 // last index that the state machine has applied
 	SnapshotIndex uint64
-	StateHash     uint64 // at AppliedIndex
+	StateHash     uint64 // hash of the state at AppliedIndex
 	LastContact   time.Duration
 	Peers         []PeerStatus
-	Leases        int // that are not free
-	Waiters       int // in all queues
+	Leases        int // leases that are held or in a lock delay
+	Waiters       int // waiters in the queues of all leases
 	Registers     int
 	Version       string
 	Uptime        time.Duration
-	Waiting       string // why a starting node is not ready, in a sentence
+	Waiting       string // why a starting node is not ready yet
 }
 
-// PeerStatus is how another node looks from here.
+// PeerStatus is this node's view of another node.
 type PeerStatus struct {
 	Peer
 	Reachable bool
-	LastHeard time.Duration // since its last answer; -1 if never
+	LastHeard time.Duration // time since the peer's last response; -1 if it has never responded
 }
 
-// Status is this node's own view of itself.
+// Status returns this node's own view of itself.
 func (n *Node) Status() Status {
 	s := Status{
 		ID: n.cfg.ID, Address: n.cfg.Address, Role: Starting,
@@ -77,7 +77,7 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Applied is the entry that this node's state machine applied last.
+// Applied returns the last entry that this node's state machine has applied.
 func (n *Node) Applied() (e lease.Entry) {
 	n.machine.View(func(t *lease.Table) { e = t.Applied() })
 	return e
@@ -104,8 +104,8 @@ func (n *Node) snapshotIndex() uint64 {
 	return snapshots[0].Index
 }
 
-// Ready returns nil if this node leads, or if its leader responds and this node has applied the
-// entries that the leader had a moment ago.
+// Ready returns nil if this node is a leader that serves requests, or a follower that can reach its
+// leader and has caught up with it.
 func (n *Node) Ready() error {
 	if err := cmp.Or(n.Err(), n.withdrawal.reason(), n.cfg.TLS.Err()); err != nil {
 		return err
@@ -117,37 +117,36 @@ func (n *Node) Ready() error {
 	switch {
 	case l.isServing():
 		return nil
-	case l != nil || leader.ID == n.cfg.ID: // Raft knows before we do
+	case l != nil || leader.ID == n.cfg.ID: // Raft may be the leader before the leadership exists.
 		return errors.New("this node has been elected and is taking over")
 	case leader.ID == "":
 		return n.noQuorumError()
 	case !n.peers.contact(leader.ID).isReachable():
 		return fmt.Errorf("the leader, %s, does not respond at %s", leader.ID, leader.Address)
 	}
-	// A follower cannot tell by itself how far it is behind. So it compares its state with
-	// the last index that the leader had a moment ago, which even under load it should have
-	// applied by now.
-	leaderHad := n.peers.earlierIndex(leader.ID)
-	if leaderHad == 0 {
-		return fmt.Errorf("this node has not heard yet how far %s, the leader, is", leader.ID)
+	// A follower cannot tell by itself how far behind it is. So it compares its state with the
+	// leader's last index from one probe ago, which it should have applied by now even under load.
+	leaderIndex := n.peers.earlierIndex(leader.ID)
+	if leaderIndex == 0 {
+		return fmt.Errorf("this node has not yet learned the last log index of the leader, %s", leader.ID)
 	}
-	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderHad || !isApplied(leaderHad, applied, n.stores.Log) {
-		return fmt.Errorf("this node is catching up: it is at %d, the leader was at %d", applied, leaderHad)
+	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderIndex || !isApplied(leaderIndex, applied, n.stores.Log) {
+		return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
 	}
 	return nil
 }
 
-// isApplied reports whether a state machine whose last entry is applied has all commands of
-// the log up to index. Raft's own entries never reach the machine, so the two numbers may
-// differ for good.
+// isApplied reports whether a state machine that has reached the index applied has seen all
+// commands up to index. Raft's own entries never reach the state machine, so applied may stay below
+// index permanently.
 //
-// Raft's AppliedIndex does not answer that: it counts entries that the machine has yet to
-// apply, thousands of them after a start with a long log.
+// Raft's AppliedIndex cannot be used for this, because it includes entries that are still queued
+// for the state machine. After a restart with a long log, there are thousands of those.
 func isApplied(index, applied uint64, log raft.LogStore) bool {
 	for i := index; i > applied; i-- {
 		var e raft.Log
 		if err := log.GetLog(i, &e); err != nil {
-			return errors.Is(err, raft.ErrLogNotFound) // it is in a snapshot, so the machine had it
+			return errors.Is(err, raft.ErrLogNotFound) // An entry that was compacted has been applied.
 		}
 		if e.Type == raft.LogCommand {
 			return false
@@ -156,12 +155,12 @@ func isApplied(index, applied uint64, log raft.LogStore) bool {
 	return true
 }
 
-// Events returns the events after an index, those of at most limit entries, by this node's
-// state machine. All nodes have the same events, but one may be behind another.
+// Events returns the events of at most limit entries after the given index. All nodes produce the
+// same events, but one node may be behind another.
 func (n *Node) Events(after uint64, limit int) fsm.EventPage { return n.machine.Events(after, limit) }
 
-// Leader is the leader and the term as this node knows them. The leader is zero
-// while it knows none.
+// Leader returns the leader and the term that this node knows. If it knows no leader, the Peer is
+// zero.
 func (n *Node) Leader() (leader Peer, term uint64) {
 	if !n.started() {
 		return Peer{}, 0
@@ -169,34 +168,35 @@ func (n *Node) Leader() (leader Peer, term uint64) {
 	return n.knownLeader(), n.raft.CurrentTerm()
 }
 
-// Member of the cluster, by the latest configuration in this node's log.
+// Member is a member of the cluster, according to the latest configuration in this node's log.
 type Member struct {
 	Peer
-	Suffrage string // "voter", "nonvoter"
+	Suffrage string // "voter" or "nonvoter"
 }
 
 // MemberStatus is a member as this node sees it.
 type MemberStatus struct {
 	Member
 	Reachable bool
-	LastHeard time.Duration // since its last answer, 0 for this node; -1 if never
-	// Behind is how many committed entries it lacks, and Waiting why it is no voter. Only
-	// the leader knows; elsewhere they are -1 and empty.
+	LastHeard time.Duration // time since the last response; 0 for this node, -1 if there was none
+	// Behind is the number of committed entries that the member lacks. Waiting says why a nonvoter
+	// has not been promoted yet. Only the leader knows these values; on other nodes they are -1 and
+	// "".
 	Behind  int64
 	Waiting string
 }
 
-// Members of the cluster.
+// Members describes the membership of the cluster.
 type Members struct {
 	ClusterID string
-	LifeID    string // changes with each restore; empty while ClusterID is
+	LifeID    string // changes with each restore; empty if ClusterID is empty
 	Leader    Peer
 	Voters    int
-	Majority  int // of the voters, without which nothing is granted
+	Majority  int // number of voters that form a quorum
 	Members   []MemberStatus
 }
 
-// Members is the latest configuration in this node's log, in the order of the ids.
+// Members returns the latest configuration in this node's log, sorted by node ID.
 func (n *Node) Members() Members {
 	m := Members{ClusterID: n.clusterID(), Leader: n.knownLeader()}
 	m.LifeID = lifeID(n.identity.get().Founders, m.ClusterID)
@@ -213,7 +213,7 @@ func (n *Node) Members() Members {
 			s.Behind = int64(n.peers.behind(member.ID))
 		}
 		if leads && !voter {
-			s.Waiting = n.members.whyNoVoter(servers[i])
+			s.Waiting = n.members.whyNotVoter(servers[i])
 		}
 		m.Members = append(m.Members, s)
 	}
@@ -236,38 +236,38 @@ func membersOf(servers []raft.Server) []Member {
 	return members
 }
 
-// whyNoVoter says what a nonvoter waits for, as far as the leader can tell.
-func (m *membership) whyNoVoter(s raft.Server) string {
+// whyNotVoter explains, from the leader's point of view, why a nonvoter has not been promoted.
+func (m *membership) whyNotVoter(s raft.Server) string {
 	n, id := m.node, peerOf(s.ID, s.Address).ID
 	behind := n.peers.behind(id)
 	next, _ := m.planUpkeep(n.servers())
 	switch {
-	case !n.peers.answers(id):
-		return "does not answer"
+	case !n.peers.responds(id):
+		return "does not respond"
 	case behind > 0:
 		return fmt.Sprintf("is catching up, %d entries behind", behind)
 	case !m.isReady(s), next != nil && slices.Contains(next.needs, s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
 	}
-	return "spare: takes the place of the next voter that is removed"
+	return "spare: replaces the next voter that is removed"
 }
 
-// Meter counts what a node does. It is called while requests wait, and partly on Raft's
-// goroutines, so it must be quick.
+// Meter receives measurements from a node. Its methods must return quickly, because requests and
+// Raft's goroutines wait for them.
 type Meter interface {
-	// Proposed: a command was applied. It was in the queue to Raft for the first time, and in
-	// Raft for the second.
+	// Proposed reports that a command was applied. queued is the time that it spent in the
+	// proposer's queue, and committing is the time that it spent in Raft.
 	Proposed(queued, committing time.Duration)
-	// Written: a write to disk has ended.
+	// Written reports the duration of one write to disk.
 	Written(took time.Duration)
-	// Led: an entry of a term in which this node leads was applied. Only one node reports each
-	// entry, so the sum over all nodes counts it once.
+	// Led reports that an entry was applied in a term in which this node is the leader. Only one
+	// node reports each entry, so a sum over all nodes counts the entry once.
 	Led(lease.Result)
-	// Stalled: the process was paused for that long, and the lease clock does not count it.
+	// Stalled reports that the process was paused. The lease clock does not count that time.
 	Stalled(time.Duration)
 }
 
-// noMeter counts nothing.
+// noMeter discards all measurements.
 type noMeter struct{}
 
 func (noMeter) Proposed(_, _ time.Duration) {}
@@ -277,18 +277,18 @@ func (noMeter) Stalled(time.Duration)       {}
 
 // Gauges are measurements of a node at one moment.
 type Gauges struct {
-	Serves                            bool // it leads, and takes requests
+	Serves                            bool // whether the node is the leader and serves requests
 	Term                              uint64
 	Held, Cooling, Waiters, Registers int
-	Applied                           uint64 // the last index that its state machine has applied
-	Behind                            uint64 // entries that the leader had a moment ago, and this node has not applied
-	Voters, Reachable                 int    // by this node's knowledge, itself among them
-	Clients, Nodes                    int    // connections
+	Applied                           uint64 // last index that the state machine has applied
+	Behind                            uint64 // entries that the leader had one probe ago and this node has not applied
+	Voters, Reachable                 int    // number of voters, and how many this node reaches, including itself
+	Clients, Nodes                    int    // open connections from clients and from other nodes
 	DivergedPeers                     int    // members whose state differed from this node's at the latest comparison
 	StateBytes, MaxStateBytes         int64  // size of the state, and this node's quota (0 if it has none)
 }
 
-// Gauges returns the present measurements.
+// Gauges returns the current measurements.
 func (n *Node) Gauges() Gauges {
 	g := Gauges{Serves: n.leading.Load().isServing(), MaxStateBytes: n.cfg.MaxStateBytes}
 	n.machine.View(func(t *lease.Table) {
@@ -305,8 +305,8 @@ func (n *Node) Gauges() Gauges {
 	if applied := n.raft.AppliedIndex(); isApplied(applied, g.Applied, n.stores.Log) {
 		g.Applied = max(g.Applied, applied)
 	}
-	if leaderHad := n.peers.earlierIndex(n.knownLeader().ID); leaderHad > g.Applied {
-		g.Behind = leaderHad - g.Applied
+	if leaderIndex := n.peers.earlierIndex(n.knownLeader().ID); leaderIndex > g.Applied {
+		g.Behind = leaderIndex - g.Applied
 	}
 	reachable, voters := n.peers.reachable()
 	g.Voters, g.Reachable = voters, len(reachable)

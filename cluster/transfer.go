@@ -14,16 +14,17 @@ import (
 	"leasehold/cluster/internal/raftfix"
 )
 
-// A transfer has three steps. Writes are refused only once a successor has shown that it works:
+// A leadership transfer (Raft thesis, section 3.10) has three steps. The leader refuses writes only
+// after a successor has shown that it is working:
 //
 //	step                                                   writes     if it fails
-//	1  wait until a voter confirms the committed entries   accepted   nothing has happened
-//	2  wait until it confirms the last entry               refused    nothing has happened
-//	3  Raft tells it to start an election                  refused    it may still be elected
+//	1  wait until a voter confirms the committed entries   accepted   nothing has changed
+//	2  wait until that voter confirms the last entry       refused    nothing has changed
+//	3  Raft tells that voter to start an election          refused    the voter may still win
 //
-// From step 2 until shortly after the end no grant expires (expiry.Keeper.HoldExpiries). A failed
-// step 3 is not repeated with another voter: the first may be a candidate with a slow disk, and a
-// second candidate would depose it. Only one transfer runs at a time.
+// No grant expires from step 2 until shortly after the transfer ends (expiry.Keeper.HoldExpiries).
+// If step 3 fails, it is not retried with another voter: the first voter may be a candidate with a
+// slow disk, and a second candidate would depose it. Only one transfer runs at a time.
 
 const (
 	// maxLag is how many entries a successor may lack when a transfer is requested.
@@ -32,8 +33,8 @@ const (
 	transferStepTimeout = time.Second
 )
 
-// Transfer makes another voter the leader and returns it. If id is empty, it chooses the first
-// voter that confirms the log. A transfer to the current leader changes nothing.
+// Transfer makes the voter with the given ID the leader, and returns that voter. If id is empty, it
+// chooses the first voter that confirms the log. A transfer to the current leader changes nothing.
 func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
@@ -57,16 +58,17 @@ func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	return n.leaderAfterTransfer(ctx, id, nil)
 }
 
-// leaderAfterTransfer waits until another leader is known; err is the result of step 3. Raft gives
-// up after an election timeout, but the successor may be a candidate with a slow disk by then. A
-// client that was told that nothing happened would retry, and leadership would move once more.
+// leaderAfterTransfer waits until another leader is known. err is the result of step 3. It waits
+// even if step 3 failed: Raft gives up after an election timeout, but the successor may be a
+// candidate with a slow disk at that point. If the client were told that the transfer had no
+// effect, it would retry, and leadership would move a second time.
 func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (Peer, error) {
 	for {
 		now := n.nextLeader(ctx)
 		next, known := errors.AsType[*NotLeader](now)
 		switch {
 		case known && id != "" && next.Leader.ID != id:
-			return Peer{}, next // the client repeats its request there
+			return Peer{}, next // Another node won. The client retries the transfer there.
 		case known:
 			return next.Leader, nil
 		case ctx.Err() != nil:
@@ -92,7 +94,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
 	defer cancel()
 	select {
-	case <-n.proposer.propose(&proposal{term: l.term}).done: // the writes that were accepted before have ended
+	case <-n.proposer.propose(&proposal{term: l.term}).done: // All writes that were accepted earlier have ended.
 	case <-catchUp.Done():
 	}
 	switch err := n.shim.Transfer(catchUp, next, n.failed); {
@@ -109,7 +111,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 // successors finds the voters that can take over from a leadership.
 type successors struct{ *leadership }
 
-// choose is step 1. It waits for the voter with that id, or for any voter if id is empty.
+// choose is step 1. It waits for the voter with the given ID, or for any voter if id is empty.
 func (s successors) choose(ctx context.Context, id string) (raft.Server, error) {
 	candidates, err := s.candidates(id)
 	if err != nil {
@@ -130,7 +132,7 @@ func (s successors) choose(ctx context.Context, id string) (raft.Server, error) 
 	return raft.Server{}, s.refuse(id, "has not confirmed the latest entries")
 }
 
-// candidates returns the voter with that id, or all other voters if id is empty.
+// candidates returns the voter with the given ID, or all other voters if id is empty.
 func (s successors) candidates(id string) ([]raft.Server, error) {
 	servers, self := s.node.servers(), s.node.cfg.ID
 	if id == "" {
@@ -152,22 +154,23 @@ func (s successors) candidates(id string) ([]raft.Server, error) {
 	return servers[i : i+1], nil
 }
 
-// obstacle returns why a member cannot lead according to the probes, as the words that follow its
-// name, or "" if it can.
+// obstacle returns why, according to the probes, a member cannot become the leader, or "" if it
+// can. The text completes a sentence that starts with the member's ID.
 func (s successors) obstacle(member raft.Server) string {
 	contact := s.node.peers.contact(peerOf(member.ID, member.Address).ID)
 	switch {
 	case member.Suffrage != raft.Voter:
-		return "is no voter"
+		return "is not a voter"
 	case !contact.isReachable():
-		return "does not answer"
+		return "does not respond"
 	case contact.behind > maxLag:
 		return fmt.Sprintf("is %d entries behind", contact.behind)
 	}
 	return ""
 }
 
-// refuse returns the error for a member that cannot lead, which names the members that could.
+// refuse returns the error for a member that cannot become the leader. The error lists the members
+// that could.
 func (s successors) refuse(id, why string) error {
 	var able []string
 	for _, c := range s.node.servers() {
@@ -177,7 +180,7 @@ func (s successors) refuse(id, why string) error {
 	}
 	others := "no other node can lead now"
 	if len(able) > 0 {
-		others = "who could lead: " + strings.Join(able, ", ")
+		others = "nodes that could lead: " + strings.Join(able, ", ")
 	}
 	return &Unsafe{fmt.Sprintf("%s %s; %s", id, why, others)}
 }

@@ -12,12 +12,13 @@ import (
 	"leasehold/cluster/disk"
 )
 
-// watchdog withdraws a node (withdrawal.go) that Raft considers healthy, but that must not lead:
+// watchdog detects a node that Raft considers healthy but that must not be the leader, and
+// withdraws that node (see withdrawal):
 //
 //	cause                               withdrawn until
 //	diverged (divergence.go)            the node has stopped, permanently
 //	unreachable (reachability.go)       a majority reaches it, or no other voter can lead
-//	unable to commit (stall.go)         the other voters have had the time for an election
+//	unable to commit (stallDetector)    the other voters have had time for an election
 //
 // A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting
 // its own ticks, so a pause of the process counts as a single tick.
@@ -37,7 +38,7 @@ func newWatchdog(n *Node) *watchdog {
 
 // run checks the node after every probe interval, until ctx ends or the node has diverged.
 func (w *watchdog) run(ctx context.Context) {
-	tick := time.NewTicker(askInterval)
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -56,13 +57,14 @@ func (w *watchdog) run(ctx context.Context) {
 
 func (w *watchdog) checkReachable(members []raft.Server) error {
 	cfg := &w.node.cfg
-	// A node that has withdrawn is judged as a leader, so that it does not lead again too early.
+	// A node that has withdrawn is checked as if it were still the leader, so that it does not lead
+	// again too early.
 	leads := w.node.raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
 	if !w.reachability.update(members).shouldYield(cfg.ID, leads) {
 		w.unreachableFor = 0
 		return nil
 	}
-	if w.unreachableFor += askInterval; w.unreachableFor < unreachableLimit {
+	if w.unreachableFor += probeInterval; w.unreachableFor < unreachableLimit {
 		return nil
 	}
 	return fmt.Errorf("no majority of the voters can reach %s at %s; check the address and the firewall", cfg.ID, cfg.Address)
@@ -82,11 +84,14 @@ func (w *watchdog) enforce(cause error) {
 	}
 }
 
-// withdrawal keeps a node from leading. The library has no call that makes a leader step down
-// without a successor, so a withdrawn node stops sending: its followers miss the heartbeats and
-// elect another leader, and its own Raft steps down for lack of a quorum. It requests no votes,
-// but it still votes and receives entries. To Raft this is a network that loses messages, which
-// is always safe. The shim drops the requests (raftfix.Config.Withdrawn).
+// withdrawal prevents a node from being the leader. The Raft library has no call that makes a
+// leader step down without a successor, so a withdrawn node stops sending requests instead. Its
+// followers miss the heartbeats and elect another leader, and its own Raft steps down for lack of a
+// quorum.
+//
+// A withdrawn node requests no votes, but it still votes and receives entries. To Raft this looks
+// like a network that loses messages, which is always safe. The shim drops the requests
+// (raftfix.Config.Withdrawn).
 //
 // Only the watchdog's goroutine begins and ends a withdrawal.
 type withdrawal struct {
@@ -113,11 +118,13 @@ func (w *withdrawal) begin(cause error) {
 
 func (w *withdrawal) end() { w.cause.Store(nil) }
 
-// Raft keeps a leader as long as its heartbeats are acknowledged, even if it commits nothing: a
-// network may drop only large packets, or the library may refuse all entries. Such a leader has
-// stalled. A slow leader has not, so every sign of progress restarts the count.
+// In Raft, a node remains the leader as long as its heartbeats are acknowledged, even if it commits
+// nothing. For example, the network may drop only large packets, or the library may refuse all
+// entries. Such a leader has stalled. A leader that is merely slow has not stalled, so any sign of
+// progress resets the timer.
 
-// stallLimit is how long a leader may make no progress. It exceeds the longest write of a working disk.
+// stallLimit is how long a leader may go without progress. It is longer than the slowest write of a
+// working disk.
 const stallLimit = disk.WriteTimeout + 2*time.Second
 
 var errStalled = fmt.Errorf("this node could not commit an entry for %v while it was the leader", stallLimit)
@@ -125,24 +132,24 @@ var errStalled = fmt.Errorf("this node could not commit an entry for %v while it
 // commitProgress changes whenever a leader moves closer to committing and applying its entries.
 type commitProgress struct {
 	term, last, committed, applied uint64
-	confirmed                      uint64 // the sum over all members
+	confirmed                      uint64 // sum of the indexes that the members have confirmed
 	snapshotBytes                  uint64
 }
 
-// stallDetector finds out whether this node leads without being able to commit. It belongs to the
-// watchdog's goroutine.
+// stallDetector detects that this node is the leader but cannot commit. Only the watchdog's
+// goroutine uses it.
 type stallDetector struct {
 	node     *Node
 	latest   commitProgress
-	stuckFor time.Duration // since latest last changed, while there was something to commit
-	restLeft time.Duration // until the node may lead again
+	stuckFor time.Duration // time without progress while there was something to commit
+	restLeft time.Duration // time until the node may be the leader again
 }
 
-// check is called on every tick of the watchdog. It returns an error from the moment of a stall
-// until the other voters have had the time to elect one of themselves.
+// check is called on every tick of the watchdog. It returns an error from the moment that it
+// detects a stall until the other voters have had time to elect a new leader.
 func (d *stallDetector) check(members []raft.Server) error {
 	if d.restLeft > 0 {
-		d.restLeft -= askInterval
+		d.restLeft -= probeInterval
 		return errStalled
 	}
 	now, waiting := d.measure(members)
@@ -150,7 +157,7 @@ func (d *stallDetector) check(members []raft.Server) error {
 		d.latest, d.stuckFor = now, 0
 		return nil
 	}
-	if d.stuckFor += askInterval; d.stuckFor < stallLimit {
+	if d.stuckFor += probeInterval; d.stuckFor < stallLimit {
 		return nil
 	}
 	d.stuckFor, d.restLeft = 0, 2*d.node.cfg.FailoverBound()

@@ -13,19 +13,19 @@ import (
 // Outcome is the result of a write.
 type Outcome struct {
 	Result lease.Result
-	// Remaining is how long the grant or lock delay in Result.Lease has left on the leader's
-	// lease clock. It is 0 if a later entry has ended it.
+	// Remaining is the time left of the grant or lock delay in Result.Lease, on the leader's lease
+	// clock. It is 0 if a later entry has ended that grant or lock delay.
 	Remaining time.Duration
 	ClusterID string
-	// Waited is how long the request stood in the queue, 0 if it did not.
+	// Waited is the time that the request spent in the lease's queue, or 0 if it did not wait.
 	Waited time.Duration
-	// Answered is nil, or does nothing.
+	// Answered is nil or a function that does nothing.
 	//
 	// Deprecated: A grant lasts whether or not its response reaches the client.
 	Answered func(written bool)
 }
 
-// Release ends a grant on behalf of its holder.
+// Release ends a grant at the request of its holder.
 func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
 	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
@@ -36,19 +36,19 @@ func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
 	return l.write(ctx, c, nil)
 }
 
-// write proposes a client's command and waits for its outcome. Done, if not nil, is called
-// when the outcome is known, which may be after write has returned.
+// write proposes a client's command and waits for its outcome. If done is not nil, it is called
+// when the proposal ends, which may be after write has returned.
 func (l *leadership) write(ctx context.Context, c lease.Command, done func(applied bool)) (Outcome, error) {
 	p := l.node.proposer.propose(&proposal{term: l.term, command: c, after: done})
 	out, err := l.awaitOutcome(ctx, p)
 	if isOverLimit(err) {
-		err = cmp.Or(l.confirm(ctx), err) // see limits.go
+		err = cmp.Or(l.confirm(ctx), err) // limits.go explains why this is needed.
 	}
 	return out, err
 }
 
-// awaitOutcome waits for the result of a client's command, and returns it as an Outcome, or as a
-// *Refusal.
+// awaitOutcome waits for the result of a client's command. If the state machine refused the
+// command, the error is a *Refusal.
 func (l *leadership) awaitOutcome(ctx context.Context, p *proposal) (Outcome, error) {
 	r, err := l.node.proposer.await(ctx, p)
 	if err != nil {
@@ -72,15 +72,17 @@ func (l *leadership) outcome(r lease.Result) Outcome {
 func (l *leadership) refusal(out Outcome) *Refusal {
 	refused := &Refusal{Outcome: out}
 	if err := out.Result.Err; errors.Is(err, lease.ErrHeld) || errors.Is(err, lease.ErrCooling) || errors.Is(err, ErrWaitTimeout) {
-		// Once the deadline has passed, the next acquire proposes the end of the
-		// grant before itself; expiry.ProposalRetry is for a renewal that is still in flight.
+		// A retry can succeed when the grant's time is up, because an acquire proposes any overdue
+		// expiry before itself. The minimum covers a grant whose expiry is waiting for a renewal
+		// that is in flight.
 		refused.RetryAfter = max(out.Remaining, expiry.ProposalRetry)
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })
 	return refused
 }
 
-// Renew keeps a grant alive. If c.UnrenewedSince does not hold, the error is a *RenewedError.
+// Renew restarts the TTL of a grant. If c.UnrenewedSince is set and the grant was renewed after
+// that index, the error is a *RenewedError.
 func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
 	if err := n.cfg.checkRenew(c); err != nil {
 		return Outcome{}, err
@@ -95,8 +97,9 @@ func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
 	return l.write(ctx, c, done)
 }
 
-// RenewMany keeps many grants of one holder alive, by one entry. Each may be refused by
-// itself, by a *Refusal; an error means that none was renewed, or that nobody knows.
+// RenewMany renews many grants of one holder with a single log entry. Each renewal has its own
+// Answer, whose Err is a *Refusal if that renewal was refused. If RenewMany itself returns an
+// error, nothing was renewed, or the outcome is unknown.
 func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, []Answer, error) {
 	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
@@ -120,9 +123,9 @@ func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, [
 	return out.Result.Entry, each, nil
 }
 
-// renewing delays the expiry of grants while their renewals are in flight, until done is
-// called. Only the renewals of the holder count, or others could keep a lease alive by
-// requests that are refused.
+// renewing delays the expiry of grants until done is called, so that a renewal that reached the
+// leader in time wins. It ignores renewals that do not come from the holder. Otherwise anyone could
+// keep a lease alive by sending renewals that are refused.
 func (l *leadership) renewing(holder string, renewals ...lease.Renewal) (done func(applied bool)) {
 	own := make([]lease.Renewal, 0, len(renewals))
 	l.node.machine.View(func(t *lease.Table) {
@@ -136,7 +139,7 @@ func (l *leadership) renewing(holder string, renewals ...lease.Renewal) (done fu
 	return func(bool) { ended() }
 }
 
-// Revoke ends a grant on behalf of an operator.
+// Revoke ends a grant at the request of an operator.
 func (n *Node) Revoke(ctx context.Context, c lease.Revoke) (Outcome, error) {
 	if err := c.Check(); err != nil {
 		return Outcome{}, err

@@ -85,7 +85,7 @@ func TestServer_Queued_SentOn(t *testing.T) {
 		if got := w.Header().Get("Location"); w.Code != 307 || got != "http://h2:2"+c.location {
 			t.Errorf("%s: got %d %s", c.name, w.Code, got)
 		}
-		if p := problemIn(t, w); p.Code != "not_leader" || p.RequestID != "r1" || !strings.Contains(p.Detail, "keeps its place") {
+		if p := problemIn(t, w); p.Code != "not_leader" || p.RequestID != "r1" || !strings.Contains(p.Detail, "to keep the queue position") {
 			t.Errorf("%s: got %+v", c.name, p)
 		}
 	}
@@ -109,7 +109,7 @@ func TestServer_Queued_NoLeader(t *testing.T) {
 	if p.Status != 503 || p.Code != "no_leader" || p.RequestID != "r1" || p.RetryAfterMillis == nil {
 		t.Errorf("got %+v", p)
 	}
-	if !strings.Contains(p.Detail, "keeps its place") || strings.Contains(p.Detail, "nothing happened") {
+	if !strings.Contains(p.Detail, "to keep the queue position") || strings.Contains(p.Detail, "nothing happened") {
 		t.Errorf("it says %q", p.Detail)
 	}
 }

@@ -1112,7 +1112,7 @@ components:
             wait_timeout:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"wait_timeout",
-                 "detail":"the wait is over: bob left the queue that it joined at index 7: its wait was over; a retry starts at the end of the queue",
+                 "detail":"the wait timed out: bob left the queue that it joined at index 7: its wait was over; a retry starts at the end of the queue",
                  "lease":{"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3598707,
                  "request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,
                  "waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":8},"retry_after_ms":3598708,"request_id":"bob-1"}

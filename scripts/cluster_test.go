@@ -225,7 +225,7 @@ func TestCluster_Members_Refused(t *testing.T) {
 	c.do(t, "start").expect(t, 0, " leads at ")
 	c.do(t, "kill", "n3").expect(t, 0)
 	for _, command := range []string{"remove", "replace"} {
-		c.do(t, command, "n2").expect(t, 1, "nothing was deleted", "after that 1 of 2 voters would respond (n1)", "Down or behind: n3")
+		c.do(t, command, "n2").expect(t, 1, "nothing was deleted", "after this change, 1 of 2 voters would respond (n1)", "Down or behind: n3")
 	}
 	if got := c.running(t); got != 2 {
 		t.Errorf("%d nodes run, want 2", got)
@@ -250,7 +250,7 @@ func TestCluster_Members_LostDisk(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(c.folder, "n3")); err != nil {
 		t.Fatal(err)
 	}
-	c.do(t, "start", "n3").expect(t, 1, "n3 is a member with another data folder", "members remove n3")
+	c.do(t, "start", "n3").expect(t, 1, "n3 is a member with another data directory", "members remove n3")
 	c.do(t, "remove", "n3").expect(t, 0, "removed n3", "2 voters, 2 reachable")
 	c.do(t, "add").expect(t, 0, "n3 starts at ", "3 voters, 3 reachable")
 	servers := "127.0.0.1:" + c.port[:len(c.port)-1]

@@ -16,7 +16,8 @@ members() {
 leave() {
   local said
   said=$(members remove "$1" 2>&1) && return
-  [[ $said == *' is no member; '* ]] || die "nothing was deleted. $said"
+  # Earlier versions say "is no member".
+  [[ $said =~ ' is '('not a'|no)' member; ' ]] || die "nothing was deleted. $said"
 }
 
 # take_out NODE: out of the cluster, and its files with it. A refusal leaves all as it is.
