@@ -86,6 +86,6 @@ func Example_items() {
 	// alice: 1 <nil>
 	// bob: 0 <nil>
 	// bob: 1 <nil>
-	// alice: the claim is over: batch 1 was claimed with fence 1, and now has fence 2, of "bob"
+	// alice: the claim has ended: batch 1 was claimed with fence 1, and was claimed again with fence 2 by "bob"
 	// bob: <nil>
 }
