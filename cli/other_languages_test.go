@@ -222,7 +222,7 @@ try:
     Lease(sys.argv[1:], "jobs/a")
 except TimeoutError as e:
     print('{"ok":true}' in str(e), "refused" in str(e))`, other, nobody)
-	bash.says(t, `lease.sh: no server answers as it should; the last: 200 {"ok":true}`)
+	bash.says(t, `lease.sh: no server returned a valid response; last response: 200 {"ok":true}`)
 	bash.ends(t, exitUnavailable)
 	python.says(t, "True True")
 	python.ends(t, 0)

@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# Measures a fresh cluster of three nodes on this machine, all on one disk.
+# Benchmarks a new three-node cluster on this machine. All nodes share one disk.
 #
-#   BENCH_CLIENTS  how many clients ask at the same time, several runs ("1 16 64 256")
-#   BENCH_WORKS     what they do ("cycle renew")
-#   BENCH_DURATION  how long each run takes ("5s")
-#   BENCH_GO_CLIENTS  how many use the Go client after that, as goroutines of one program,
-#                     which share requests, and as a program each ("64")
+# Environment variables, with their defaults:
+#
+#   BENCH_CLIENTS     the numbers of concurrent clients, one run each ("1 16 64 256")
+#   BENCH_WORKS       the workloads ("cycle renew")
+#   BENCH_DURATION    the duration of each run ("5s")
+#   BENCH_GO_CLIENTS  the numbers of clients for additional runs with the Go client ("64"): first
+#                     as goroutines of one program, which share requests, then one program each
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
@@ -14,8 +16,8 @@ source "$repo/scripts/private.sh"
 need curl sed tail mktemp
 
 build_if_missing
-# Below the repository, because the usual folder for temporary files is often kept
-# in memory. There a sync to disk costs nothing, and it is most of what we measure.
+# Keep the data inside the repository, because the temporary directory is often in memory. An fsync
+# costs nothing there, while on a disk it dominates the results.
 mkdir -p "$repo/data"
 use_private_cluster "$repo/data"
 tell_if_in_memory "$repo/data"
@@ -27,7 +29,7 @@ for node in n1 n2 n3; do
   servers+=,${address#http://}
 done
 
-# measure TITLE FLAG...: one run
+# measure TITLE FLAG...: runs one benchmark.
 measure() {
   printf '\n== %s\n' "$1"
   "$binary" bench --server "${servers#,}" --duration "${BENCH_DURATION:-5s}" "${@:2}"

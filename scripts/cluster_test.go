@@ -42,7 +42,7 @@ func TestCluster_ForeignFiles_InARunningOne(t *testing.T) {
 	c.do(t, "start", "n2").expect(t, 0, " leads at ")
 	c.do(t, "restart").expect(t, 0, " leads at ")
 	c.do(t, "stop").expect(t, 0, "stopped n1 n2 n3")
-	c.do(t, "wipe").expect(t, 0, "deleted the cluster", "other files in it (see n1, n3)")
+	c.do(t, "wipe").expect(t, 0, "deleted the cluster", "contains other files (see n1, n3)")
 	c.holdsOnly(t, files...)
 }
 
@@ -70,7 +70,7 @@ func TestCluster_FolderOfAnotherUser(t *testing.T) {
 	for _, command := range []string{"status", "start", "stop", "wipe"} {
 		line := append(asUser, "./cluster.sh", command)
 		r := c.run(t, line[0], line[1:]...)
-		r.expect(t, 1, "you may not open the folder "+c.folder)
+		r.expect(t, 1, "cannot open the directory "+c.folder)
 		if strings.Contains(r.text, "there is no cluster") {
 			t.Errorf("%s says\n%s", command, r.text)
 		}
@@ -205,8 +205,8 @@ func TestCluster_Members(t *testing.T) {
 	}
 
 	c.write(t, "n2/thesis.txt")
-	c.do(t, "replace", "n2").expect(t, 1, "n2 stays", "n2/thesis.txt")
-	c.do(t, "remove", "n2").expect(t, 0, "n2 stays, because there are other files in it", "removed n2", "4 voters, 4 reachable")
+	c.do(t, "replace", "n2").expect(t, 1, "n2 was not replaced", "n2/thesis.txt")
+	c.do(t, "remove", "n2").expect(t, 0, "n2 was kept because it contains other files", "removed n2", "4 voters, 4 reachable")
 	c.do(t, "remove", "leader").expect(t, 0, "3 voters, 3 reachable")
 	c.do(t, "add").expect(t, 0, "spare: takes the place", "3 voters, 3 reachable")
 	c.do(t, "remove", "n2").expect(t, 1, "the nodes are n1 n3 n4 n5")
@@ -236,7 +236,7 @@ func TestCluster_Members_Refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	c.do(t, "add").expect(t, 1, "nothing was started", "a program that was not started from here")
+	c.do(t, "add").expect(t, 1, "nothing was started", "a process that this script did not start")
 	c.do(t, "start").expect(t, 0, "n3 starts at ")
 	c.do(t, "remove", "n4").expect(t, 1, "the nodes are n1 n2 n3")
 }

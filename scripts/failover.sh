@@ -32,14 +32,14 @@ nodes_with_fast_failover() {
 binary_has_fast_failover() { [[ $("$binary" serve --help 2>&1 </dev/null) == *--fast-failover* ]]; }
 
 # fast_failover_flag: prints the flag that gives a new process the setting of the live nodes.
-# It prints nothing if LEASEHOLD_SERVE_FLAGS decides, or if the binary would reject the flag.
+# It prints nothing if LEASEHOLD_SERVE_FLAGS already has the flag, or if the binary would reject it.
 fast_failover_flag() {
   if [[ $(fast_failover_in "${LEASEHOLD_SERVE_FLAGS:-}") ]] || ! binary_has_fast_failover; then return; fi
   if [[ $(nodes_with_fast_failover true) ]]; then echo --fast-failover; else echo --fast-failover=false; fi
 }
 
-# report_fast_failover: prints one line about the live nodes. It writes to standard error,
-# because scripts parse the standard output of cluster.sh.
+# report_fast_failover: prints the setting of the live nodes. It writes to standard error, because
+# scripts parse the standard output of cluster.sh.
 report_fast_failover() {
   local on off value=${LEASEHOLD_SERVE_FLAGS:-} command
   on=$(nodes_with_fast_failover true)
@@ -48,12 +48,12 @@ report_fast_failover() {
   [[ $value == --fast-failover ]] || value="'${value//\'/\'\\\'\'}'"
   command="LEASEHOLD_SERVE_FLAGS=$value scripts/cluster.sh restart"
   if [[ $on && $off ]]; then
-    echo "fast failover is on for $on and off for $off; it works only if a majority has it on"
+    echo "fast failover is on for $on and off for $off; it works only if it is on for a majority of the nodes"
   elif [[ $on ]]; then
     echo "fast failover is on: a crashed leader is replaced without waiting for Raft's timers"
   elif binary_has_fast_failover; then
-    echo "fast failover is off, as in the Raft paper; turn it on with: $command"
+    echo "fast failover is off, so elections wait for a timeout as in the Raft paper; turn it on with: $command"
   else
-    echo "fast failover is off: this version of leasehold does not have it"
+    echo "fast failover is off: this version of leasehold does not support it"
   fi
 } >&2

@@ -69,5 +69,5 @@ esac
 	// fork, and executing the file would then fail with ETXTBSY.
 	c.run(t, "bash", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, older, script).expect(t, 0)
 	c.env = append(c.env, "LEASEHOLD="+older, "CURRENT="+program)
-	c.do(t, "start").expect(t, 0, " leads at ", "this version of leasehold does not have it")
+	c.do(t, "start").expect(t, 0, " leads at ", "this version of leasehold does not support it")
 }

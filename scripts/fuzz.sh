@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Feeds whatever reads input from outside with noise, one fuzz target after the other.
-# An input that breaks something is kept in testdata, and from then on run by make test.
+# Runs the fuzz targets one after the other. They cover the code that parses external input. A
+# failing input is saved in testdata, where make test runs it from then on.
 #
-#   scripts/fuzz.sh [TIME FOR EACH, 30m] [TARGET...]
+#   scripts/fuzz.sh [TIME_PER_TARGET] [TARGET...]     (default: 30m, all targets)
 set -euo pipefail
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
@@ -13,7 +13,7 @@ while IFS=: read -r file line; do
   [[ $only == "  " || $only == *" $name "* ]] && targets+=("$(dirname "$file") $name")
 done < <(grep -r --include='*_test.go' '^func Fuzz' . | sort)
 
-echo "${#targets[@]} targets, $each for each"
+echo "${#targets[@]} fuzz targets, $each each"
 for target in ${targets[@]+"${targets[@]}"}; do
   read -r package name <<<"$target"
   echo "$package $name"

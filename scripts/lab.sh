@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lists and runs the labs: experiments with real nodes, which check themselves.
+# Lists and runs the labs, which are experiments with real nodes that check their own results.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/labs/lib.sh"
@@ -8,20 +8,23 @@ usage() {
   cat <<'USAGE'
 usage: scripts/lab.sh [COMMAND]
 
-  list                what there is, and what you have done (the default)
+  list                list the labs and your results (default)
   N [OPTION…]         run lab N, for example: scripts/lab.sh 3
   next [OPTION…]      run the first lab that you have not passed
-  all                 run all short labs without questions, with protection and without
-  reset               forget the results, and stop what a killed lab has left
-  help                this text
+  all                 run all short labs without questions, with and without protection
+  reset               delete your results, and stop processes left by a killed lab
+  help                show this help
 
-Options: --yes (no questions) · --no-protection (let it go wrong) · --json
+Options:
+  --yes               do not ask questions
+  --no-protection     run without the lab's safety mechanism, to see the failure
+  --json              print the result as JSON, and all other output to stderr
 USAGE
 }
 
 labs=("$repo"/scripts/labs/[0-9][0-9]-*.sh)
 
-# verdict_of LAB: what came of its latest run.
+# verdict_of LAB: prints the verdict of the lab's latest run.
 verdict_of() { [[ -f $lab_results/$1.json ]] && field "$(<"$lab_results/$1.json")" verdict; }
 
 list() {
@@ -31,7 +34,7 @@ list() {
     title=$(sed -n '2s/^# Lab [0-9]*: //p' "$script")
     printf '%3d  %-12s  %s\n' "$((10#${lab%%-*}))" "$(verdict_of "$lab" || true)" "$title"
   done
-  printf '\n%s\n' "Run one with: scripts/lab.sh N. The texts are in docs/labs."
+  printf '\n%s\n' "Run a lab with: scripts/lab.sh N. The lab guides are in docs/labs."
 }
 
 run_lab() {
@@ -49,18 +52,18 @@ next() {
     lab=$(basename "$script" .sh)
     [[ $(verdict_of "$lab" || true) == passed ]] || run_lab "${lab%%-*}" "$@"
   done
-  echo "You have passed all labs. To begin again: scripts/lab.sh reset"
+  echo "You have passed all labs. To start over: scripts/lab.sh reset"
 }
 
-# slow are the labs that take minutes even without questions.
+# These labs take several minutes even without questions.
 slow='10 14'
 
-# all [OPTION...]: the short labs, both ways, two at a time.
+# all: runs the short labs with and without protection, two at a time.
 all() {
-  local script runs=() log=$repo/data/labs/all # apart from what the reader has done
+  local script runs=() log=$repo/data/labs/all # separate from the student's results
   build_if_missing
-  # Lab 7 builds these, and two of it at once would get in each other's way. If it fails
-  # here, it fails there too, and says so.
+  # Lab 7 builds these programs, and two concurrent builds would conflict. An error is ignored here,
+  # because lab 7 then fails in the same way and reports it.
   go -C "$repo/examples" build -buildvcs=false -o ../bin/ ./redis-server ./batch-sync || true
   rm -rf -- "$log"
   mkdir -p "$log"
@@ -71,11 +74,11 @@ all() {
   export -f run_for_all free_base_port listening die now_ms
   export log
   printf '%s\0' "${runs[@]}" | xargs -0 -n 2 -P 2 bash -c 'run_for_all "$@"' lab || true
-  [[ ! $(cat "$log"/*.failed 2>/dev/null) ]] || die "what they said is in $log"
+  [[ ! $(cat "$log"/*.failed 2>/dev/null) ]] || die "some labs failed; their output is in $log"
 }
 
-# run_for_all SCRIPT OPTION: runs a lab, and prints a line about it. One that has shown
-# nothing has a second try.
+# run_for_all SCRIPT OPTION: runs a lab and prints a one-line result. An inconclusive lab is retried
+# once.
 run_for_all() {
   local name code=0 try begun
   name=$(basename "$1" .sh)$2
@@ -84,8 +87,8 @@ run_for_all() {
     LEASEHOLD_BASE_PORT=$(free_base_port 5) LEASEHOLD_LAB_RESULTS=$log/results "$1" --yes ${2:+"$2"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
     ((code == 2)) || break
   done
-  local verdicts=('as told' 'NOT AS TOLD' inconclusive)
-  printf '%-44s %-13s %3d s%s\n' "$name" "${verdicts[code]:-CANNOT RUN}" $((($(now_ms) - begun) / 1000)) "$( ((try == 1)) || echo ', at the second try')"
+  local verdicts=(passed FAILED inconclusive)
+  printf '%-44s %-13s %3d s%s\n' "$name" "${verdicts[code]:-CANNOT RUN}" $((($(now_ms) - begun) / 1000)) "$( ((try == 1)) || echo ', on the second attempt')"
   ((code == 0)) || echo "$name" >"$log/$name.failed"
 }
 
@@ -97,7 +100,7 @@ reset() {
     rm -f -- "$lab"{,.no-protection}.json
   done
   rm -rf -- "$repo/data/labs/all"
-  echo "the results are forgotten"
+  echo "deleted the lab results"
 }
 
 case ${1:-list} in

@@ -1,47 +1,46 @@
 # shellcheck shell=bash
-# Functions that several scripts share. Sourced, never run.
+# Functions shared by several scripts. This file is sourced, not executed.
 
 if ((BASH_VERSINFO[0] < 4)); then
   echo "this script needs bash 4 or newer, and this is bash $BASH_VERSION" >&2
   exit 1
 fi
 
-# The folder of the repository, wherever the caller stands.
+# The root of the repository, independent of the working directory.
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
-# Some scripts go to another folder.
+# Make the path absolute, because some scripts change the working directory.
 [[ ${LEASEHOLD:-/} == /* ]] || export LEASEHOLD=$PWD/$LEASEHOLD
 # Used by the scripts that source this file.
 # shellcheck disable=SC2034
 binary=${LEASEHOLD:-$repo/bin/leasehold}
 
-unset LEASEHOLD_CA # the nodes that our scripts start speak no TLS, whatever others of the user do
+unset LEASEHOLD_CA # these scripts start nodes without TLS, even if the user's other clusters use it
 
 die() {
   echo "${0##*/}: $*" >&2
   exit 1
 }
 
-# need PROGRAM...: stops if one of them is not installed.
+# need PROGRAM...: exits with an error if any of the programs is not installed.
 need() {
   local program
   for program; do
     command -v "$program" >/dev/null ||
-      die "$program is needed, and it is not installed. For example: sudo apt-get install $program, or: brew install $program"
+      die "$program is required but not installed. Install it, for example with: sudo apt-get install $program, or: brew install $program"
   done
 }
 
-# ask CURL-ARGUMENTS...: curl for scripts. It ignores the user's own settings and
-# proxies, which must not come between us and a node on this machine.
+# ask CURL-ARGUMENTS...: runs curl without the user's configuration file and proxies, which must not
+# affect requests to a local node.
 ask() {
   local key=${LEASEHOLD_KEY:-}
   key=${key#$'\xef\xbb\xbf'} # a value from a file may have a byte-order mark and a line ending
   curl -q --silent --noproxy '*' --max-time 1 ${key:+--header "X-Leasehold-Key: ${key//[[:space:]]/}"} "$@"
 }
 
-# field JSON NAME: prints the value of that name in the first object of the text, a
-# string without its quotes. Objects inside that object are left out: a problem has
-# an "index", and the lease in it has another. Enough for our answers; it is not a
-# JSON parser.
+# field JSON NAME: prints the value of a field of the first JSON object in the text, without quotes.
+# Nested objects are ignored, because an error response and the lease inside it both have an
+# "index". This is sufficient for leasehold's responses, but it is not a JSON parser.
 field() {
   local text=${1#*\{} pattern
   text=${text%\}*}
@@ -56,37 +55,36 @@ field() {
   fi
 }
 
-# now_ms: the time in milliseconds, to measure how long something took.
+# now_ms: prints the current time in milliseconds, for measuring durations.
 now_ms() {
   local now=${EPOCHREALTIME:-}
   if [[ $now ]]; then
-    now=${now/[.,]/} # a decimal comma in some languages
+    now=${now/[.,]/} # some locales use a decimal comma
     echo $((now / 1000))
-  else # bash 4 knows whole seconds only
+  else # bash 4 has no EPOCHREALTIME, so use whole seconds
     echo $(($(date +%s) * 1000))
   fi
 }
 
-# listening PORT: is there a program that takes connections on this port?
+# listening PORT: succeeds if a process accepts connections on this local port.
 listening() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
-# arguments_of PID: its command line, with spaces between the arguments. Empty for
-# a process that is gone, also for one that is dead but not yet collected.
+# arguments_of PID: prints the command line of a process, with spaces between the arguments. The
+# result is empty if the process has exited or is a zombie.
 arguments_of() {
   local word line=''
   if [[ -d /proc/self ]]; then
     { while IFS= read -r -d '' word; do line+="$word "; done <"/proc/$1/cmdline"; } 2>/dev/null || true
     line=${line//$'\n'/ }
-    while [[ $line == *' ' ]]; do line=${line% }; done # as `read` leaves it
+    while [[ $line == *' ' ]]; do line=${line% }; done # trim trailing spaces, as `read` does
     printf '%s\n' "$line"
   else
     ps -ww -o args= -p "$1" 2>/dev/null || true
   fi
 }
 
-# free_base_port COUNT: prints a number such that the COUNT ports after it are
-# free. It stays below the range from which systems give ports to clients, so
-# that an outgoing connection does not take one of them a moment later.
+# free_base_port COUNT: prints a port number such that the next COUNT ports are free. The ports are
+# below the ephemeral range, so an outgoing connection cannot take one of them a moment later.
 free_base_port() {
   local try base i
   for ((try = 0; try < 100; try++)); do
@@ -97,22 +95,22 @@ free_base_port() {
     echo "$base"
     return
   done
-  die "found no $1 free ports between 20000 and 30000"
+  die "could not find $1 consecutive free ports between 20000 and 30000"
 }
 
-# tell_if_in_memory FOLDER: for those who measure nodes there.
+# tell_if_in_memory DIRECTORY: warns that a benchmark in DIRECTORY would not use a disk.
 tell_if_in_memory() {
   case $(stat -f -c %T "$1" 2>/dev/null || true) in
-    tmpfs | ramfs) echo "NOTE: $1 is kept in memory, so these numbers are without the cost of a disk." ;;
+    tmpfs | ramfs) echo "NOTE: $1 is an in-memory file system, so the results do not include the cost of disk writes." ;;
   esac
 }
 
-# build_if_missing: makes sure that there is a program to run.
+# build_if_missing: builds the leasehold binary if it does not exist.
 build_if_missing() {
   [[ -x $binary ]] && return
-  [[ ${LEASEHOLD:-} ]] && die "LEASEHOLD names $binary, which is not a program that can be run"
+  [[ ${LEASEHOLD:-} ]] && die "LEASEHOLD is set to $binary, which is not an executable file"
   command -v go >/dev/null ||
-    die "$binary is missing, and so is Go to build it. Install Go (see go.mod for the version), then: make build"
+    die "$binary is missing and Go is not installed. Install Go (see go.mod for the version), then run: make build"
   echo "$binary is missing; building it with: make build"
   make -C "$repo" --no-print-directory build
 }

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# The commands that change who belongs to the cluster. Sourced by cluster.sh, after nodes.sh.
+# The commands that change the membership of the cluster. Sourced by cluster.sh, after nodes.sh.
 # shellcheck disable=SC2154 # nodes, dir and binary come from nodes.sh and lib.sh
 
-# members COMMAND...: `leasehold members`, asked of the nodes of this folder that run. Others
-# may sit on the ports of those that do not.
+# members COMMAND...: runs `leasehold members` against the running nodes of this cluster. Stopped
+# nodes are left out, because other programs may be using their ports.
 members() {
   local node list=()
   for node in $nodes; do
@@ -12,7 +12,7 @@ members() {
   "$binary" members "$@" --server "$(IFS=, && echo "${list[*]}")"
 }
 
-# leave NODE: it is no member any more, or we end with what the cluster has against that.
+# leave NODE: removes the node from the membership, or exits with the cluster's reason for refusing.
 leave() {
   local said
   said=$(members remove "$1" 2>&1) && return
@@ -20,19 +20,20 @@ leave() {
   [[ $said =~ ' is '('not a'|no)' member; ' ]] || die "nothing was deleted. $said"
 }
 
-# take_out NODE: out of the cluster, and its files with it. A refusal leaves all as it is.
+# take_out NODE: removes the node from the cluster, stops it and deletes its files. If the cluster
+# refuses the removal, nothing changes.
 take_out() {
   need_running
-  ! in_use "$1" || pid_of "$1" >/dev/null || die "the data of $1 is in use by a process that was not started from here; stop that one first"
+  ! in_use "$1" || pid_of "$1" >/dev/null || die "the data of $1 is in use by a process that this script did not start; stop that process first"
   leave "$1"
   end_nodes "$1"
-  leave "$1" # with an empty folder it has joined again by itself
+  leave "$1" # a node with an empty data directory may have rejoined automatically
   delete_node "$1"
-  [[ ! -e $dir/$1 ]] || echo "the folder $dir/$1 stays, because there are other files in it"
+  [[ ! -e $dir/$1 ]] || echo "the directory $dir/$1 was kept because it contains other files"
 }
 
-# show_members: once those who are to become voters are. Until then one more failure may
-# stop the cluster.
+# show_members: waits until pending promotions to voter are complete, then prints the members.
+# Before that, one more failure could make the cluster unavailable.
 show_members() {
   local deadline table voters more
   deadline=$(($(now_ms) + 15000))
@@ -49,10 +50,10 @@ show_members() {
 command_add() {
   local node deadline
   build_if_missing
-  lock_folder
+  lock_directory
   need_cluster
   deadline=$(($(now_ms) + 5000))
-  until leader >/dev/null || (($(now_ms) > deadline)); do sleep 0.1; done # one may have died a moment ago
+  until leader >/dev/null || (($(now_ms) > deadline)); do sleep 0.1; done # the leader may have just crashed
   resolve leader >/dev/null
   node=$(free_name)
   # shellcheck disable=SC2046,SC2086 # lists of names
@@ -64,22 +65,22 @@ command_add() {
 command_remove() {
   local node
   build_if_missing
-  lock_folder
+  lock_directory
   need_cluster
   node=$(resolve "$1")
   take_out "$node"
   # shellcheck disable=SC2086 # a list of names
   set_nodes ${nodes/"$node"/}
   save_cluster
-  unlock_folder
-  echo "removed $node, and deleted its data"
+  unlock_directory
+  echo "removed $node and deleted its data"
   show_members
 }
 
 command_replace() {
   local file others=''
   build_if_missing
-  lock_folder
+  lock_directory
   need_cluster
   need_node "$1"
   for file in "$dir/$1"/* "$dir/$1"/{log,snapshots}/*; do
@@ -88,8 +89,8 @@ command_replace() {
       *) [[ ! -e $file ]] || others+="  $file"$'\n' ;;
     esac
   done
-  [[ ! $others ]] || die "$1 stays, because a new node takes no folder in which there are other files:
-${others}Move them first."
+  [[ ! $others ]] || die "$1 was not replaced, because a new node needs an empty data directory and these files are not leasehold's:
+${others}Move the files, then try again."
   take_out "$1"
   start_nodes "$1"
   show_members

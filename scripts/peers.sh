@@ -1,20 +1,23 @@
 #!/usr/bin/env bash
-# Measures leasehold beside etcd and ZooKeeper on this machine, and prints two Markdown tables:
-# operations per second, and the gap in service after the leader fails. It takes 12 minutes, in
-# which nothing else should run, and longer the first time, to build etcd.
+# Compares leasehold with etcd and ZooKeeper on this machine, and prints two Markdown tables:
+# operations per second, and the outage after the leader fails. A run takes 12 minutes, and longer
+# the first time because it builds etcd. Keep the machine otherwise idle.
 #
-#   PEERS      which systems are measured ("etcd zookeeper leasehold"); only those are needed
-#   BASELINE   another leasehold program, to measure beside the current one (none)
+# Environment variables, with their defaults:
+#
+#   PEERS      the systems to measure; only these must be installed ("etcd zookeeper leasehold")
+#   BASELINE   a second leasehold binary to compare with the current one (none)
 #   NODES      the size of each cluster ("3")
-#   TLS        1 runs leasehold and the baseline with TLS; the others never use it ("0")
-#   ROUNDS     how often each of them is measured ("3")
-#   WORKS      the workloads ("cycle renew queue crash freeze"), see bench/peers/doc.go
-#   CLIENTS    the numbers of clients in cycle and renew, one run each ("1 64 256"); 8 and 64 queue
-#   DURATION   how long each run takes ("4s")
-#   BUSY       the numbers of busy clients in crash and freeze, one row each ("1")
-#   TRIALS     how often the leader is crashed, and frozen, in each round ("2")
-#   ZOOKEEPER  its Java classpath ("/usr/share/java/zookeeper.jar", as Debian has it); for an
-#              unpacked release it is "FOLDER/lib/*"
+#   TLS        1 runs leasehold and the baseline with TLS; the other systems never use it ("0")
+#   ROUNDS     the number of times each system is measured ("3")
+#   WORKS      the workloads, see bench/peers/doc.go ("cycle renew queue crash freeze")
+#   CLIENTS    the client counts for cycle and renew, one run each ("1 64 256");
+#              queue always uses 8 and 64
+#   DURATION   the duration of each run ("4s")
+#   BUSY       the numbers of busy clients for crash and freeze, one row each ("1")
+#   TRIALS     the number of leader crashes, and of freezes, in each round ("2")
+#   ZOOKEEPER  ZooKeeper's Java classpath ("/usr/share/java/zookeeper.jar", as on Debian);
+#              use "DIRECTORY/lib/*" for an unpacked release
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
@@ -22,7 +25,7 @@ peers=${PEERS:-etcd zookeeper leasehold}
 nodes=${NODES:-3}
 [[ $nodes =~ ^[3-9]$ ]] || die "invalid NODES \"$nodes\": must be a number from 3 to 9"
 [[ ${TLS:-0} == [01] ]] || die "invalid TLS \"$TLS\": must be 0 or 1"
-[[ -z ${BASELINE:-} || (-f $BASELINE && -x $BASELINE) ]] || die "BASELINE names $BASELINE, which is not a program that can be run"
+[[ -z ${BASELINE:-} || (-f $BASELINE && -x $BASELINE) ]] || die "BASELINE is set to $BASELINE, which is not an executable file"
 [[ ${BASELINE:-/} == /* ]] || BASELINE=$PWD/$BASELINE
 
 # measures PEER: reports whether PEERS names it.
@@ -30,14 +33,14 @@ measures() { [[ ${peers,,} =~ (^|[[:space:],])$1($|[[:space:],]) ]]; }
 
 zookeeper=${ZOOKEEPER:-/usr/share/java/zookeeper.jar}
 if measures zookeeper && ! { command -v java && compgen -G "$zookeeper"; }; then
-  die "ZooKeeper is needed, with Java, and there is no ${zookeeper} or no java.
+  die "ZooKeeper and Java are required, but ${zookeeper} or java was not found.
 Install it (sudo apt-get install libzookeeper-java default-jre-headless), set ZOOKEEPER='DIRECTORY/lib/*' for an unpacked release, or leave it out with PEERS='etcd leasehold'."
 fi >/dev/null
 
 etcd_version=3.6.16
 etcd=$repo/bin/etcd-$etcd_version
 
-# build_etcd: with the dependencies that it asks for itself, so not in a module of ours.
+# build_etcd: builds etcd in a temporary module, so that it gets its own dependency versions.
 build_etcd() {
   local module=$repo/bin/etcd-module
   mkdir -p "$module"

@@ -76,7 +76,7 @@ func TestLab_Next(t *testing.T) {
 	}
 	c.dir = clone
 	c.run(t, "bash", "-c", "yes 1 | scripts/lab.sh next").expect(t, 0, "Lab 0: ", "You said: ")
-	c.run(t, "bash", "-c", "scripts/lab.sh next </dev/null").expect(t, 3, "Lab 1: ", "There is nobody to answer")
+	c.run(t, "bash", "-c", "scripts/lab.sh next </dev/null").expect(t, 3, "Lab 1: ", "Cannot read an answer")
 	c.run(t, "scripts/lab.sh", "list").expect(t, 0, "  0  passed ")
 	c.dir = ""
 }
@@ -99,13 +99,13 @@ func TestLab_NobodyReadsOn(t *testing.T) {
 func TestLab_BehindAProxy(t *testing.T) {
 	c := newCluster(t)
 	c.env = append(c.env, "http_proxy=http://127.0.0.1:"+c.port, "no_proxy=", "LEASEHOLD_LAB_RESULTS="+t.TempDir())
-	c.run(t, "labs/01-failover.sh", "--yes", "--no-protection").expect(t, 0, "The work stood still")
+	c.run(t, "labs/01-failover.sh", "--yes", "--no-protection").expect(t, 0, "No work was done until")
 }
 
 // An option without its value is named, and so is a setting that is no port.
 func TestScripts_BadInput(t *testing.T) {
 	noPort := shell{env: []string{"LEASEHOLD=" + program, "LEASEHOLD_BASE_PORT=abc"}}
-	noPort.run(t, "labs/00-hello-quorum.sh", "--yes").expect(t, 3, `LEASEHOLD_BASE_PORT is "abc"`)
+	noPort.run(t, "labs/00-hello-quorum.sh", "--yes").expect(t, 3, `invalid LEASEHOLD_BASE_PORT "abc"`)
 	shell{}.run(t, "./torture.sh", "pause", "--seed").expect(t, 1, "torture.sh: --seed needs a value")
 }
 
@@ -122,7 +122,7 @@ func TestScripts_ThroughSymbolicLinks(t *testing.T) {
 	for _, tt := range []struct{ script, argument, says string }{
 		{"cluster.sh", "stop", "there is no cluster"},
 		{"lab.sh", "list", "  3  "},
-		{"torture.sh", "--help", "Tortures clusters"},
+		{"torture.sh", "--help", "Runs leasehold torture on clusters"},
 		{"labs/03-pause.sh", "--help", "Lab 3: "},
 	} {
 		link := filepath.Join(c.dir, "link")

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Telling a story of commands and checking each result. Sourced after lib.sh.
+# Functions for the demo and the labs, which show each command, run it and check its result. Sourced
+# after lib.sh.
 
 if [[ -t 1 && ! ${NO_COLOR:-} ]]; then bold=$'\e[1m' plain=$'\e[0m'; else bold='' plain=''; fi
 
@@ -9,10 +10,10 @@ step() {
   printf '\n%s== %d. %s%s\n' "$bold" "$heading" "$1" "$plain"
 }
 
-# say LINE...: each argument is a line; an empty one makes a gap.
+# say LINE...: prints each argument on its own line.
 say() { printf '%s\n' "$@"; }
 
-# not_as_expected WHAT EXPECTED GOT: how a story ends that does not go as told.
+# not_as_expected WHAT EXPECTED GOT: reports a failed check and exits with code 1.
 not_as_expected() {
   printf '\nNOT AS EXPECTED: %s: expected %s, got %s\n' "$1" "$2" "${3:-nothing}" >&2
   exit 1
@@ -26,7 +27,7 @@ expect_above() {
   if [[ ! $3 =~ ^[0-9]+$ ]] || (($3 <= $2)); then not_as_expected "$1" "a number above $2" "$3"; fi
 }
 
-# typed WORD...: the words as one would type them in the folder of the repository.
+# typed WORD...: prints a command as a user would type it in the root of the repository.
 typed() {
   local word line=''
   for word; do
@@ -40,9 +41,9 @@ typed() {
 # show TEXT: prints a command line.
 show() { printf '%s$ %s%s\n' "$bold" "$1" "$plain"; }
 
-# run COMMAND...: shows it, runs it, shows its output, and keeps that in $output and
-# the exit code in $code. Descriptor 3 is ours: nodes that a command starts would keep it
-# open.
+# run COMMAND...: shows and runs the command, and prints its output. It sets $output and $code (the
+# exit code). File descriptor 3 is closed for the command, because nodes that it starts would keep
+# the descriptor open.
 run() {
   show "$(typed "$@")"
   code=0
@@ -55,15 +56,16 @@ run() {
   [[ ! $output ]] || printf '%s\n' "$output"
 }
 
-# must COMMAND...: the same for a command that cannot fail unless something is wrong.
+# must COMMAND...: like run, but the script fails unless the exit code is 0.
 must() {
   run "$@"
   expect "the exit code of ${1##*/}" 0 "$code"
 }
 
-# What the last command has answered: the status of curl -i, and a field by its name.
+# These functions read the output of the last command. http_status prints the status that curl -i
+# showed, and got NAME prints a JSON field.
 http_status() { [[ $output =~ ^HTTP/[0-9.]+\ ([0-9]+) ]] && echo "${BASH_REMATCH[1]}"; }
 got() { field "$output" "$1" || true; }
 
-# json_body NAME HOLDER FIELDS: the body of a request about a lease.
+# json_body NAME HOLDER FIELDS: prints the JSON body of a lease request.
 json_body() { printf '{"name":"%s","holder":"%s",%s}' "$1" "$2" "$3"; }

@@ -1,20 +1,21 @@
-"""Holds a leasehold lease: the rules of docs/OTHER_LANGUAGES.md in plain Python 3."""
+"""A leasehold client in plain Python 3. It follows the rules in docs/OTHER_LANGUAGES.md."""
 import collections, contextlib, http.client, json, selectors, threading, time, urllib.parse, uuid
 
 
 class Lost(Exception):
-    """The lease is not ours: refused, or lost."""
+    """The lease was refused or has been lost."""
 
 
 def send(url, body, limit):
-    """Gives the status of the answer, its Location and its text. Asks no proxy, whatever http_proxy says."""
+    """Sends one request and returns the response's status, Location and body. Ignores http_proxy."""
     to, give_up = urllib.parse.urlsplit(url), time.monotonic() + limit
     kind = http.client.HTTPSConnection if to.scheme == "https" else http.client.HTTPConnection
     connection = kind(to.netloc, timeout=limit)
     try:
         connection.request("POST" if body else "GET", to.path, body and json.dumps(body))
         if body and body.get("wait_ms"):
-            # The server lets us wait on purpose, or it is paused: then it answers nothing else either.
+            # A long wait looks the same as a paused server. Poll the status, which times out if it
+            # is paused.
             with selectors.DefaultSelector() as answer:
                 answer.register(connection.sock, selectors.EVENT_READ)
                 while time.monotonic() < give_up and not answer.select(2):
@@ -27,15 +28,15 @@ def send(url, body, limit):
 
 
 def call(servers, path, body, done, until, wait_until=0):
-    """Sends body to one server after another until one refuses it, or answers with a token and all that is in done."""
+    """Tries the servers in turn until one rejects the request, or returns a token and all fields of done."""
     said = {}
     while (now := time.monotonic()) < until:
-        servers.rotate()  # another one each time
+        servers.rotate()  # use a different server for each attempt
         url = servers[0] + path
         if wait_until:
             body["wait_ms"] = max(0, int((wait_until - now) * 1000))
-        for _ in range(2):  # the server, and the leader that it names
-            # A paused server says nothing: leave time for the others.
+        for _ in range(2):  # the server, then the leader that it redirects to
+            # A paused server never responds, so leave time for the other servers.
             limit = min(until - now, body["wait_ms"] / 1000 + 3) if wait_until else (until - now) / len(servers)
             try:
                 status, location, text = send(url, body, limit)
@@ -49,12 +50,12 @@ def call(servers, path, body, done, until, wait_until=0):
                 if status == 200 and type(answer["token"]) is int and done.items() <= answer.items():
                     return 200, answer
             except (OSError, http.client.HTTPException) as e:
-                said[url] = e  # it may have happened even so, so the same is sent again
+                said[url] = e  # the request may have been applied, so retry it unchanged
             except (ValueError, LookupError, TypeError, AttributeError):
-                pass  # not an answer of leasehold: others say 200, too
+                pass  # not a leasehold response; other servers also return 200
             break
         time.sleep(0.1)
-    raise TimeoutError(f"no server has answered as it should; the last answers: {said}")
+    raise TimeoutError(f"no server returned a valid response; last responses: {said}")
 
 
 class Lease:
@@ -73,7 +74,7 @@ class Lease:
             raise (ValueError if status == 400 else Lost)(answer["detail"])
         self.token, self.cluster_id = answer["token"], answer["cluster_id"]
         self.grant["token"] = self.token
-        self.renew(min(ttl, 5))  # since when does the TTL run? This tells, also after a wait
+        self.renew(min(ttl, 5))  # the start of the TTL is unknown, especially after a wait; a renewal restarts it
         threading.Thread(target=self.keep, daemon=True).start()
 
     def withdraw(self, request_id: str) -> None:
@@ -87,9 +88,9 @@ class Lease:
                 self.release()
 
     def held(self):
-        """Ask right before each step of the work. Only the token protects what comes after."""
+        """Call this before each step of the work. After it returns, only the fencing token protects the step."""
         if time.monotonic() >= self.until:
-            self.over.set()  # for good: an answer that comes late changes nothing
+            self.over.set()  # permanent: a late response does not restore the lease
         return not self.over.is_set()
 
     def renew(self, limit):
@@ -98,18 +99,18 @@ class Lease:
         if status != 200:
             self.over.set()
             raise Lost(answer["detail"])
-        self.until = sent + 0.95 * self.ttl  # counts from before sending, and leaves a margin
+        self.until = sent + 0.95 * self.ttl  # count from before the request, with a safety margin
 
     def keep(self):
-        # A third of the TTL after the last one that was confirmed; after a failure, soon.
+        # Renew a third of the TTL after the last confirmed renewal, or soon after a failed attempt.
         while self.held() and not self.over.wait(max(0.1, self.until - 0.62 * self.ttl - time.monotonic())):
             try:
                 self.renew(min(self.until - time.monotonic(), self.ttl / 3))
             except (Lost, TimeoutError):
-                pass  # no answer is no loss: there is time for another try
+                pass  # held() decides whether the lease is lost or there is time to retry
 
     def release(self):
-        """Only when the work has ended."""
+        """Releases the lease. Call this only after the work has stopped."""
         self.over.set()
         done = {"name": self.grant["name"], "token": self.token}
         call(self.servers, "/v1/release", self.grant, done, time.monotonic() + 5)

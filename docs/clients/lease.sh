@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Runs a command while it holds a leasehold lease: the rules of
-# docs/OTHER_LANGUAGES.md in bash with curl, for Linux.
+# Runs a command while holding a leasehold lease. This client needs bash, curl and Linux, and
+# follows the rules in docs/OTHER_LANGUAGES.md.
 #
 #   LEASEHOLD_SERVER=127.0.0.1:8001,127.0.0.1:8002 lease.sh NAME TTL_SECONDS COMMAND…
 #
-# If the script itself is killed with kill -9, or stopped, its command goes on without
-# the lease. Bash can do nothing about that; `leasehold exec` can.
+# If this script is killed with kill -9 or suspended, the command keeps running without the lease. A
+# bash script cannot prevent that, but `leasehold exec` can.
 set -u
-signal=0 ended_by=0 # a signal waits for its turn, so that no lease stays behind that is being granted
+signal=0 ended_by=0 # signals are handled later, so that an acquire in flight can still be released
 trap signal=1 HUP; trap signal=2 INT; trap signal=3 QUIT; trap signal=15 TERM
-trap '' TSTP PIPE # Ctrl-Z, or that nobody reads on, would end the renewals, not the job
-finish() { # by the signal, if there was one: then the script that has called this one ends, too
+trap '' TSTP PIPE # Ctrl-Z or a closed pipe would stop the renewals but not the job
+finish() { # re-raises the signal, if there was one, so that a calling script also stops
   ((signal)) || signal=$ended_by
   ((!signal)) || { trap - "$signal"; kill -"$signal" $$; }
   exit "$1"
@@ -20,7 +20,8 @@ finish() { # by the signal, if there was one: then the script that has called th
 exec {stderr}>&2 2>/dev/null
 report() { echo "lease.sh: $1" >&"$stderr"; }
 fail() { ((signal)) || report "$2"; finish "$1"; }
-# Sets now: milliseconds, monotonic. No $(…): bash 5.2 may lose a signal that comes while it reads one.
+# Sets $now to a monotonic time in milliseconds. It avoids $(…), because bash 5.2 can lose a signal
+# that arrives during a command substitution.
 now() { read -r now _ </proc/uptime && now=${now/./}0; }
 pause() { # pause UNTIL: sleeps for 0.1 s, but not past UNTIL
   now
@@ -29,9 +30,10 @@ pause() { # pause UNTIL: sleeps for 0.1 s, but not past UNTIL
 }
 detail() { sed -E 's/.*"detail":"(([^"\\]|\\.)*)".*/\1/; s/\\"/"/g' <<<"$answer"; }
 
-# call PATH BODY UNTIL DONE: the same to one server after another, until one refuses or its
-# answer begins with DONE: others say 200, too. Each has its share of the time that is left,
-# for one that is paused takes the request and says nothing. After a signal it asks each once more.
+# call PATH BODY UNTIL DONE: sends the request to each server in turn, until one rejects it or
+# returns a body that begins with DONE. The body is checked because other servers also return 200.
+# Each server gets a share of the remaining time, because a paused server accepts the request but
+# never responds. After a signal, each server is tried once more.
 call() {
   local server left share last=0
   while now && ((now < $3 && !last)); do
@@ -48,14 +50,14 @@ call() {
   done
   return 1
 }
-renew() { # renew UNTIL: no answer is no loss
+renew() { # renew UNTIL: a missing response does not mean that the lease is lost
   call /v1/renew "$grant}" "$1" "$grant," || return
   if [[ $status != 200 ]]; then until=0; return; fi
   # Count from before sending. The margin has 50 ms for the coarse clock and for starting processes.
   ((until = sent + ttl * 95 / 100 - 50, next = sent + ttl / 3))
 }
-left() { grep -qsE "\) [^ZX] [0-9]+ $job " /proc/[0-9]*/stat; } # anything alive in the job's process group
-end_job() { # TERM, and KILL after five seconds or when the lease is over
+left() { grep -qsE "\) [^ZX] [0-9]+ $job " /proc/[0-9]*/stat; } # succeeds if the job's process group has a live process
+end_job() { # sends TERM, then KILL after five seconds or when the lease expires
   now
   local limit=$((now + 5000))
   kill -TERM -- -$job
@@ -73,22 +75,22 @@ read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/ke
 grant="{\"name\":\"$1\",\"holder\":\"$holder\""
 now
 call /v1/acquire "$grant,\"ttl_ms\":$ttl,\"request_id\":\"$holder\"}" $((now + 10000)) "$grant,\"token\":[0-9]" ||
-  fail 125 "no server answers as it should; the last: $status $(detail)"
+  fail 125 "no server returned a valid response; last response: $status $(detail)"
 case $status in 400) fail 2 "$(detail)" ;; 409) fail 75 "$(detail)" ;; 410) fail 123 "$(detail)" ;; esac
 token=${answer#"$grant,\"token\":"} token=${token%%,*} until=1 lost=0 job=
 grant+=",\"token\":$token"
 now
-((signal)) || renew $((now + (ttl < 5000 ? ttl : 5000))) # the grant may be older than its answer
+((signal)) || renew $((now + (ttl < 5000 ? ttl : 5000))) # the TTL may have started long before the response arrived
 now
 ((signal || now < until)) || fail 123 "the lease was lost before the command began"
 
 if ((!signal)); then
   (trap - INT QUIT TSTP PIPE; LEASEHOLD_TOKEN=$token exec setsid "${@:3}" 2>&"$stderr" {stderr}>&-) <&0 &
   job=$!
-  while [[ -e /proc/$job ]] && ! left; do :; done # until setsid has made its group
+  while [[ -e /proc/$job ]] && ! left; do :; done # wait until setsid has created the process group
   while [[ -e /proc/$job ]] && now && ((!signal && now < until)); do
     pause "$until"
-    ((now < next)) || renew $((now + 2000 < until ? now + 2000 : until)) # not for long: it looks for signals, too
+    ((now < next)) || renew $((now + 2000 < until ? now + 2000 : until)) # at most 2 s, so that signals are handled
   done
 fi
 if [[ $job && ! -e /proc/$job ]]; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lab 2: Three ways to lose a lease. Give it back, die with it, or hang, and measure how long the next one waits.
+# Lab 2: Three ways to lose a lease. The holder releases it, crashes or hangs; measure how long the next client waits.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
@@ -7,7 +7,7 @@ begin_lab "$@"
 
 ttl=3 # seconds
 
-# wait_in_queue WHO: starts one who waits for the lease, and will hold and renew it.
+# wait_in_queue WHO: starts a client that waits for the lease, and then holds and renews it.
 wait_in_queue() {
   start_worker "$1" "$binary" hold --holder "$1" --ttl "${ttl}s" --wait 10m --json jobs/report
   wait_until 10 somebody_waits || not_as_expected "the queue of the lease" "$1 in it" "nobody"
@@ -16,7 +16,7 @@ somebody_waits() { [[ $(field "$(ask -L "$(url_of "$leader")/v1/leases/jobs/repo
 
 holds() { [[ $(count_of "$1" '"event":"held"') == 1 ]]; }
 
-# measure_gap WHO: how long it takes from now until WHO has the lease, in $gap.
+# measure_gap WHO: waits until WHO holds the lease, and stores the elapsed milliseconds in $gap.
 measure_gap() {
   local begun
   begun=$(now_ms)
@@ -24,8 +24,8 @@ measure_gap() {
   gap=$(($(now_ms) - begun))
 }
 
-# show_end_of WHO: how the grant of WHO has ended, as the log has it. The index of that
-# entry is in $ended, and what it did to the grant in $how.
+# show_end_of WHO: shows how the grant of WHO ended. It stores the index of that log entry in
+# $ended, and the kind of event in $how.
 show_end_of() {
   wait_until 10 grep -E " (released|expired|revoked) .* $1 " "$private_dir/watch.jsonl" || true
   run grep -E " (granted|released|expired|revoked) " "$private_dir/watch.jsonl"
@@ -38,23 +38,24 @@ lab_cluster 3
 start_worker watch "$binary" watch --since 0 --prefix jobs/
 
 if ! protected; then
-  chapter "A lock that does not end by itself"
-  say "Many locks know no TTL: a file, or a column locked_by in a table. A TTL of an hour is nearly that."
+  chapter "A lock that never expires"
+  say "Many locks have no TTL, such as a lock file or a locked_by column in a table. A TTL of one hour" \
+    "behaves almost the same."
   start_worker alice "$binary" hold --holder alice --ttl 1h --json jobs/report
   wait_until 10 holds alice || not_as_expected "the holder" alice nobody
   wait_in_queue bob
   predict "Alice is killed with kill -9. How long does bob wait?" \
-    "next to nothing: the server sees that her connection breaks" \
-    "a few seconds, until the server notices that she is dead" \
-    "*an hour, or until a person does something"
+    "almost no time: the server sees her connection close" \
+    "a few seconds, until the server notices that she has crashed" \
+    "*an hour, or until an operator intervenes"
   killed=$(now_ms)
   kill_worker alice
-  say "Bob gets $((2 * ttl)) s, twice the TTL that this lab has with protection."
-  ! wait_until $((2 * ttl)) holds bob || not_as_expected "the holder after the death of alice" "still alice" bob
+  say "We wait $((2 * ttl)) s, which is twice the TTL that this lab uses with protection."
+  ! wait_until $((2 * ttl)) holds bob || not_as_expected "the holder after alice's crash" "still alice" bob
   run curl -sL "$(url_of "$leader")/v1/leases/jobs/report"
   expect "the holder" alice "$(got holder)"
   token=$(got token)
-  reveal "The server cannot see that alice is dead. All it has is her word that she would renew within an hour."
+  reveal "The server cannot know that alice has crashed. It only knows that she has an hour to renew."
 
   chapter "Call the operator"
   must "$binary" revoke --token "$token" --reason "alice is dead" jobs/report
@@ -63,72 +64,74 @@ if ! protected; then
   show_end_of alice
   expect "the end of her grant" revoked "$how"
   evidence "milliseconds in which a dead holder kept the lease" "$waited" $((ttl * 1000))
-  end_lab "Without a TTL a dead holder keeps its lease until somebody is called out of bed."
+  end_lab "Without a TTL, a crashed holder keeps its lease until an operator revokes it."
 fi
 
-chapter "Give it back"
-say "Alice has the lease for $ttl s at a time, and renews it every second. Bob waits for it."
+chapter "The holder releases the lease"
+say "Alice holds the lease with a TTL of $ttl s and renews it every second. Bob waits for it."
 start_worker alice "$binary" hold --holder alice --ttl "${ttl}s" --json jobs/report
 wait_until 10 holds alice || not_as_expected "the holder" alice nobody
 wait_in_queue bob
-predict "Alice is asked to end (kill -TERM). She gives the lease back. How long does bob wait from then on?" \
-  "*next to nothing" \
+predict "Alice's process receives SIGTERM and releases the lease. How much longer does bob wait?" \
+  "*almost no time" \
   "up to $ttl s, the TTL" \
-  "until he asks again"
+  "until he retries"
 must kill -TERM "${workers[alice]}"
 measure_gap bob
 gap_released=$gap
 show_end_of alice
 expect "the end of her grant" released "$how"
 expect "the entry that granted to bob" "$ended" "$(granted_at bob)"
-reveal "It took $gap ms. Entry $ended of the log did both: it ended alice's grant, and made bob's."
+reveal "It took $gap ms. A single log entry, $ended, ended alice's grant and granted the lease to bob."
 
-chapter "Die with it"
+chapter "The holder crashes"
 wait_in_queue carol
-predict "Bob is killed with kill -9 and can say nothing. How long does carol wait?" \
-  "next to nothing: the server sees that his connection breaks" \
+predict "Bob is killed with kill -9 and cannot release the lease. How long does carol wait?" \
+  "almost no time: the server sees his connection close" \
   "*up to $ttl s: until the TTL has passed since he last renewed" \
-  "for ever"
+  "forever"
 kill_worker bob
 measure_gap carol
 gap_killed=$gap
 show_end_of bob
 expect "the end of his grant" expired "$how"
-reveal "It took $gap ms. A connection that breaks proves nothing: the cable may be broken, and bob at work." \
-  "So the server counts from his last renewal, and that was a moment before he died."
+reveal "It took $gap ms. A closed connection proves nothing: the network may have failed while bob is still" \
+  "working. So the server counts the TTL from his last renewal, which was shortly before the crash."
 
-chapter "Hang"
+chapter "The holder hangs"
 wait_in_queue dave
-predict "Carol is stopped with kill -STOP. Her process lives, and does nothing. How long does dave wait?" \
-  "until she goes on: the server sees that she lives" \
-  "*as long as carol has waited for the lease of the dead bob" \
-  "next to nothing"
+predict "Carol is paused with kill -STOP. Her process exists but does nothing. How long does dave wait?" \
+  "until she resumes: the server sees that her process is alive" \
+  "*about as long as carol waited after bob's crash" \
+  "almost no time"
 must kill -STOP "${workers[carol]}"
 measure_gap dave
 gap_hung=$gap
 show_end_of carol
 expect "the end of her grant" expired "$how"
-reveal "It took $gap ms. Dead, hung or cut off: the server hears nothing, and cannot tell which it is."
-say "" "But carol is not dead. What does she say when she goes on?"
+reveal "It took $gap ms. The server cannot distinguish a crash, a pause and a network partition. In each" \
+  "case, the renewals simply stop."
+say "" "But carol has not crashed. What does her process report when it resumes?"
 must kill -CONT "${workers[carol]}"
 wait_until 10 grep -q '"event":"lost"' "$private_dir/carol.jsonl" || not_as_expected "what carol learns" "that her lease is lost" "nothing"
 run tail -n 1 "$private_dir/carol.jsonl"
-say "Until this line she was sure that the lease was hers. Lab 3 is about what she might have done."
+say "Until it printed this line, her process believed that it held the lease. Lab 3 shows the damage that" \
+  "this can cause."
 
 chapter "What does a TTL cost?"
 released=$(grep -cE " released " "$private_dir/watch.jsonl" || true)
 expired=$(grep -cE " expired " "$private_dir/watch.jsonl" || true)
-printf '%-12s %5d ms without a holder\n' "given back" "$gap_released" "killed" "$gap_killed" "hung" "$gap_hung"
-predict "What would a tenth of that TTL change?" \
-  "only that the next one waits less after a crash" \
-  "*the next one waits less after a crash, but ten times as many renewals are needed, and a short pause costs the lease" \
-  "the next one waits less, also after a release"
-reveal "That is what a TTL costs: after a crash nobody has the lease for up to so long. A short one asks more of the holder:" \
-  "it must renew more often, and may never be late. And an election takes a second or so: a TTL below that does not" \
-  "outlast one."
+printf '%-12s %5d ms without a holder\n' "released" "$gap_released" "killed" "$gap_killed" "hung" "$gap_hung"
+predict "What would change if the TTL were ten times shorter?" \
+  "only that the next client waits less after a crash" \
+  "*the next client waits less after a crash, but the holder renews ten times as often and loses the lease in a short pause" \
+  "the next client waits less, even after a release"
+reveal "A long TTL leaves the lease unused for longer after a crash. A short TTL demands more of the holder," \
+  "which must renew more often and must never be late. An election also takes about a second, so a" \
+  "holder with a shorter TTL loses its lease during a leader change."
 evidence "grants that were given back" "$released"
 evidence "grants that ran out" "$expired" 2
 expect "all that ended" "1 released, 2 expired" "$released released, $expired expired"
-for gap in "$gap_killed" "$gap_hung"; do expect_above "the wait after a silent end" "$gap_released" "$gap"; done
+for gap in "$gap_killed" "$gap_hung"; do expect_above "the wait after a crash or a pause" "$gap_released" "$gap"; done
 
-end_lab "A release hands over at once. Whoever dies or hangs is waited for: up to a TTL."
+end_lab "A release hands the lease over immediately. After a crash or a pause, the next client waits for up to one TTL."

@@ -1,22 +1,21 @@
 # shellcheck shell=bash
-# What all labs share. A lab is a script that sources this file, tells a story of
-# commands on a cluster of its own, and checks that it comes out as told.
+# Functions shared by all labs. A lab is a script that sources this file, runs a sequence of
+# commands on a temporary cluster, and checks the results.
 #
-# It is bash so that nothing hides the commands: they can be typed in a second terminal.
-# Each lab also runs without what protects from its fault: an experiment must be able to fail.
+# Labs are written in bash so that students see the real commands and can type them in a second
+# terminal. Each lab can also run without its safety mechanism, to show that the failure is real.
 #
-#   begin_lab "$@"                 options; makes sure that nothing is left at the end
-#   lab_cluster 3 --lab            three nodes, with these flags of `leasehold serve`
-#   chapter "Kill the leader"      a heading; waits for the reader
-#   predict "…?" "no" "*yes"       asks for a guess; the star marks what is right
-#   run curl …                     shows a command, runs it, shows what it prints
-#   expect "what" 307 "$got"       ends the lab if something is not as told (exit 1)
-#   reveal "…"                     holds the guess against it, and says why
-#   evidence "stale writes" 3      proof that the fault bit; too little ends it (exit 2)
-#   end_lab "…"                    what was seen, in one sentence (exit 0)
+#   begin_lab "$@"                 parses the options and arranges the cleanup
+#   lab_cluster 3 --lab            starts three nodes with these flags for `leasehold serve`
+#   chapter "Kill the leader"      waits for Enter and prints a heading
+#   predict "…?" "no" "*yes"       asks for a prediction; the star marks the correct answer
+#   run curl …                     shows a command, runs it and prints its output
+#   expect "what" 307 "$got"       exits with code 1 if the result is not the expected one
+#   reveal "…"                     compares the prediction with the result and explains it
+#   evidence "stale writes" 3      records that the fault had an effect, or exits with code 2
+#   end_lab "…"                    prints the conclusion and exits with code 0
 #
-# Exit codes: 0 it went as told · 1 it did not · 2 the fault did not bite, so nothing is
-# shown · 3 the lab cannot run.
+# Exit codes: 0 passed, 1 failed, 2 inconclusive (the fault had no effect), 3 the lab cannot run.
 
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
@@ -26,10 +25,10 @@ source "$repo/scripts/private.sh"
 source "$repo/scripts/tell.sh"
 
 lab_results=${LEASEHOLD_LAB_RESULTS:-$repo/data/labs}
-# What runs now, so that the next start can clean up after a lab that was killed.
+# Each running lab has a file here, so that the next lab can clean up if it is killed.
 labs_running=$repo/data/labs/running
 
-# Its name and its first lines are shown, also after we have gone to another folder.
+# The path is absolute, because the script's header is read after changing the directory.
 lab_script=$(readlink -f "$0")
 yes='' json='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
 declare -A workers=()
@@ -45,12 +44,12 @@ begin_lab() {
       --json) json=1 ;;
       --no-protection) protection='' ;;
       --help | -h) lab_help && exit ;;
-      *) echo "$lab: there is no option $1; see --help" >&2 && exit 3 ;;
+      *) echo "$lab: unknown option $1; see --help" >&2 && exit 3 ;;
     esac
     shift
   done
-  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the texts have 8001 to 8005
-  [[ $wanted =~ ^[1-9][0-9]{3,4}$ ]] || { echo "$lab: LEASEHOLD_BASE_PORT is \"$wanted\"; it should be a number from 1000 to 65000" >&2 && exit 3; }
+  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the lab guides use ports 8001 to 8005
+  [[ $wanted =~ ^[1-9][0-9]{3,4}$ ]] || { echo "$lab: invalid LEASEHOLD_BASE_PORT \"$wanted\": must be a number from 1000 to 65000" >&2 && exit 3; }
   (need curl sed tail mktemp) || exit 3
   cd "$repo" || exit 3
   (build_if_missing) || exit 3
@@ -65,13 +64,16 @@ begin_lab() {
   printf '%s\n' "$private_dir" "$(arguments_of $$)" >"$labs_running/$$" || exit 3
   if ports_free "$wanted"; then LEASEHOLD_BASE_PORT=$wanted; fi
   sed -n '2s/^# //p' "$lab_script"
-  [[ $protection ]] || say "This is the run without protection: what goes wrong here is meant to."
+  [[ $protection ]] || say "This run is without protection, so the failures that you will see are intended."
 }
 
-# lab_help: the comment at the top of the script, and the options.
+# lab_help: prints the comment at the top of the lab's script, and the options.
 lab_help() {
   sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$lab_script"
-  printf '\n%s\n' "Options: --yes (no questions) · --no-protection (let it go wrong) · --json (the result as JSON; the story goes to stderr)"
+  printf '%s\n' "" "Options:" \
+    "  --yes             do not ask questions" \
+    "  --no-protection   run without the lab's safety mechanism, to see the failure" \
+    "  --json            print the result as JSON, and all other output to stderr"
 }
 
 protected() { [[ $protection ]]; }
@@ -83,16 +85,17 @@ ports_free() {
   done
 }
 
-# end_lab SENTENCE: all went as told.
+# end_lab CONCLUSION: ends the lab successfully.
 end_lab() {
   conclusion=$1 verdict=passed
   printf '\n%s%s%s\n' "$bold" "$1" "$plain"
   local text
-  text=$(compgen -G "docs/labs/${lab%%-*}-*.md") && say "The text of this lab is $text."
+  text=$(compgen -G "docs/labs/${lab%%-*}-*.md") && say "The guide for this lab is $text."
   exit 0
 }
 
-# close_lab: stops and removes all that was started, however the lab ends.
+# close_lab: saves the result, stops all processes and removes all temporary files. It is the EXIT
+# trap.
 close_lab() {
   local code=$? name
   set +e
@@ -100,7 +103,7 @@ close_lab() {
   for name in "${!workers[@]}"; do
     kill -CONT "${workers[$name]}" 2>/dev/null
     kill -KILL "${workers[$name]}" 2>/dev/null
-    wait "${workers[$name]}" 2>/dev/null # or bash tells of each
+    wait "${workers[$name]}" 2>/dev/null # suppresses bash's "Killed" message
   done
   ((code != 2)) || verdict=inconclusive
   if ((code < 128)); then
@@ -112,16 +115,16 @@ close_lab() {
   end_by "$code"
 }
 
-# clean_up_after_killed_labs: kill -9 leaves no time to do it oneself.
+# clean_up_after_killed_labs: cleans up after labs that could not do so because of kill -9.
 clean_up_after_killed_labs() {
   local file folder pid arguments
   for file in "$labs_running"/*; do
-    [[ -s $file ]] || continue # none, or one that is just being written
+    [[ -s $file ]] || continue # there is no file, or it is still being written
     { read -r folder && read -r arguments; } <"$file" || true
-    [[ ! $arguments || $(arguments_of "${file##*/}") != "$arguments" ]] || continue # it still runs
-    [[ $folder == */leasehold.?????? ]] || { rm -f -- "$file" && continue; } # it was killed as it wrote this
+    [[ ! $arguments || $(arguments_of "${file##*/}") != "$arguments" ]] || continue # the lab is still running
+    [[ $folder == */leasehold.?????? ]] || { rm -f -- "$file" && continue; } # the file is incomplete
     while read -r pid arguments; do
-      # Numbers of processes are given again, so it must be the same command.
+      # Process IDs are reused, so check that the command line is still the same.
       [[ ! $arguments || $(arguments_of "$pid") != "$arguments" ]] || kill -KILL "$pid" 2>/dev/null || true
     done 2>/dev/null <"$folder/workers" || true
     LEASEHOLD_BASE_PORT='' LEASEHOLD_CLUSTER_DIR=$folder/cluster "$repo/scripts/cluster.sh" stop >/dev/null 2>&1 || true
@@ -132,10 +135,10 @@ clean_up_after_killed_labs() {
 
 # ---- Questions --------------------------------------------------------------------
 
-go_on() { [[ $yes ]] || read -r -p $'\n'"(Enter goes on) " || no_answer; }
+go_on() { [[ $yes ]] || read -r -p $'\n'"(Press Enter to continue) " || no_answer; }
 
 no_answer() {
-  printf '\n%s\n' "There is nobody to answer. Without questions: --yes" >&2
+  printf '\n%s\n' "Cannot read an answer from standard input. Use --yes to run the lab without questions." >&2
   exit 3
 }
 
@@ -144,7 +147,8 @@ chapter() {
   step "$1"
 }
 
-# predict QUESTION ANSWER...: exactly one answer begins with a star: it is the right one.
+# predict QUESTION ANSWER...: asks a multiple-choice question. The correct answer begins with a
+# star.
 predict() {
   question=$1 guess='' right=0
   shift
@@ -162,11 +166,11 @@ predict() {
   printf '\n'
 }
 
-# reveal LINE...: what came, held against the latest guess, and why.
+# reveal LINE...: compares the latest guess with the correct answer, then prints the explanation.
 reveal() {
-  local opinion="It is $right: ${answers[right - 1]}."
+  local opinion="The answer is $right: ${answers[right - 1]}."
   if [[ $guess == "$right" ]]; then
-    opinion="As you said: ${answers[right - 1]}."
+    opinion="Correct: ${answers[right - 1]}."
   elif [[ $guess ]]; then
     opinion="You said: ${answers[guess - 1]}. $opinion"
   fi
@@ -175,8 +179,7 @@ reveal() {
   guesses+=("{\"question\":$(json_string "$question"),\"guess\":$(json_string "${guess:+${answers[guess - 1]}}"),\"right\":$([[ $guess == "$right" ]] && echo true || echo false)}")
 }
 
-# predict_number QUESTION: the guess is a number, and reveal_number holds it against
-# what was measured.
+# predict_number QUESTION: asks for a number, which reveal_number compares with a measurement.
 predict_number() {
   question=$1 guess=''
   printf '\n%sPredict: %s%s\n' "$bold" "$question" "$plain"
@@ -187,7 +190,7 @@ predict_number() {
   printf '\n'
 }
 
-# reveal_number MEASURED UNIT LINE...: right is what is at most off by a half.
+# reveal_number MEASURED UNIT LINE...: a guess is correct if it is within 50% of the measurement.
 reveal_number() {
   local close=false
   if [[ $guess ]] && ((2 * guess >= $1 && 2 * guess <= 3 * $1)); then close=true; fi
@@ -196,15 +199,15 @@ reveal_number() {
   guesses+=("{\"question\":$(json_string "$question"),\"guess\":$(json_string "$guess"),\"measured\":$1,\"right\":$close}")
 }
 
-# ---- Proof -------------------------------------------------------------------------
+# ---- Evidence ----------------------------------------------------------------------
 
-# evidence WHAT NUMBER [LEAST]: what shows that the fault bit, as it was counted. Less
-# than LEAST (1) and the lab has shown nothing.
+# evidence WHAT NUMBER [MINIMUM]: records a count that proves that the fault had an effect. The lab
+# is inconclusive if NUMBER is below MINIMUM (default: 1). WHAT is a key in the JSON result.
 evidence() {
   evidences+=("$(json_string "$1"):${2:-0}")
   say "evidence: $1: ${2:-0}"
   ((${2:-0} >= ${3:-1})) && return
-  say "" "INCONCLUSIVE: at least ${3:-1} would have been needed. The fault did not bite, so this run shows nothing. Run it again." >&2
+  say "" "INCONCLUSIVE: expected at least ${3:-1}. The fault did not have enough effect in this run, so please run the lab again." >&2
   exit 2
 }
 
@@ -222,10 +225,10 @@ result_json() {
     $(($(now_ms) - lab_began)) "$(date -u +%Y-%m-%dT%H:%M:%SZ)" "${evidences[*]-}" "${guesses[*]-}"
 }
 
-# ---- The cluster and those who work with it ----------------------------------------
+# ---- The cluster and its clients ---------------------------------------------------
 
-# lab_cluster NODES [FLAG...]: starts a cluster. LEASEHOLD_SERVER names its nodes to the
-# program, so that commands need not.
+# lab_cluster NODES [FLAG...]: starts a cluster. It exports LEASEHOLD_SERVER, so that later commands
+# do not need --server.
 lab_cluster() {
   local i exports panel
   export LEASEHOLD_SERVE_FLAGS=${*:2}
@@ -234,30 +237,30 @@ lab_cluster() {
   export LEASEHOLD_SERVER
   exports="export LEASEHOLD_CLUSTER_DIR=$(printf %q "$LEASEHOLD_CLUSTER_DIR") LEASEHOLD_BASE_PORT=$LEASEHOLD_BASE_PORT LEASEHOLD_SERVER=$LEASEHOLD_SERVER"
   [[ ! $LEASEHOLD_SERVE_FLAGS ]] || exports+=" LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS'"
-  say "To look around in a second terminal, stand in $repo and begin with the first line:"
+  say "To explore the cluster from a second terminal, change to $repo and run this export command:"
   show "$exports"
   must scripts/cluster.sh start "$1"
   find_leader
-  panel=$(grep -ohm 1 '#open=[a-z]*' "docs/labs/${lab%%-*}-"*.md) || panel= # where the text of the lab sees it
-  say "In a browser: http://127.0.0.1:$((LEASEHOLD_BASE_PORT + 1))/$panel"
+  panel=$(grep -ohm 1 '#open=[a-z]*' "docs/labs/${lab%%-*}-"*.md) || panel= # the panel that the lab guide uses
+  say "Web UI: http://127.0.0.1:$((LEASEHOLD_BASE_PORT + 1))/$panel"
 }
 
-# find_leader: waits for the node that leads, and keeps it in $leader. On a busy machine it
-# may be another one than before.
+# find_leader: waits for a leader and stores its ID in $leader. On a busy machine, the leader can
+# change at any time.
 find_leader() { leader=$(wait_for_leader 20) || not_as_expected "the cluster" "a leader" "none"; }
 
-# use_mutant M2: from here on leasehold is one with a fault, built from the sources.
+# use_mutant M2: builds leasehold with that deliberate bug, and uses it for the rest of the lab.
 use_mutant() {
-  command -v go >/dev/null || { echo "$lab: Go is needed to build leasehold with a fault (see go.mod for the version)" >&2 && exit 3; }
+  command -v go >/dev/null || { echo "$lab: Go is required to build leasehold with a deliberate bug (see go.mod for the version)" >&2 && exit 3; }
   TMPDIR=$private_dir must go run ./torture/mutants/build "$1" "$private_dir/$1"
   export LEASEHOLD=$private_dir/$1
   binary=$LEASEHOLD
 }
 
-# a_follower: the first node that does not lead.
+# a_follower: prints the first node that is not the leader.
 a_follower() { private_nodes | grep -vxF "$leader" | head -n 1; }
 
-# start_worker NAME COMMAND...: runs a command beside the story. What it prints is in
+# start_worker NAME COMMAND...: runs a command in the background and saves its output in
 # $private_dir/NAME.jsonl.
 start_worker() {
   local name=$1
@@ -268,7 +271,7 @@ start_worker() {
   echo "$! $(arguments_of $!)" >>"$private_dir/workers"
 }
 
-# end_worker NAME: asks it to end, and waits for it. Its exit code is in $code.
+# end_worker NAME: sends SIGTERM to the worker, waits for it, and stores its exit code in $code.
 end_worker() {
   kill -TERM "${workers[$1]}" 2>/dev/null || true
   code=0
@@ -276,30 +279,30 @@ end_worker() {
   unset "workers[$1]"
 }
 
-# worker_ended NAME: did it end by itself?
+# worker_ended NAME: succeeds if the worker has exited.
 worker_ended() { [[ ! $(arguments_of "${workers[$1]}") ]]; }
 
-# kill_worker NAME: kill -9, for all to see.
+# kill_worker NAME: kills the worker with kill -9, and shows the command.
 kill_worker() {
   must kill -KILL "${workers[$1]}"
-  wait "${workers[$1]}" 2>/dev/null || true # or bash tells of its death
+  wait "${workers[$1]}" 2>/dev/null || true # suppresses bash's "Killed" message
   unset "workers[$1]"
 }
 
 # worker_said NAME PATTERN: prints the lines of a worker that match.
 worker_said() { grep -- "$2" "$private_dir/$1.jsonl" || true; }
 
-# count_of NAME PATTERN: how many lines they are.
+# count_of NAME PATTERN: prints the number of matching lines in the worker's output.
 count_of() { grep -c -- "$2" "$private_dir/$1.jsonl" || true; }
 
-# log_time TIME: the milliseconds of the day in a time as logs have it.
+# log_time TIME: converts a log timestamp to milliseconds since midnight.
 log_time() {
   local hours minutes seconds ms
   IFS=:. read -r hours minutes seconds ms <<<"${1#*T}"
   echo $((((10#$hours * 60 + 10#$minutes) * 60 + 10#$seconds) * 1000 + 10#${ms%Z}))
 }
 
-# wait_until SECONDS COMMAND...: repeats a quiet command until it succeeds.
+# wait_until SECONDS COMMAND...: repeats a command silently until it succeeds or the time is up.
 wait_until() {
   local deadline=$(($(now_ms) + $1 * 1000))
   shift

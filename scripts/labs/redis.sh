@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Sends one command to a Redis server and prints the answer. For those without redis-cli.
+# Sends one command to a Redis server and prints the response. It replaces redis-cli.
 #   REDIS=127.0.0.1:6379 scripts/labs/redis.sh SET lock alice NX PX 2000
 set -euo pipefail
 server=${REDIS:-127.0.0.1:6379}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The same job, for one who holds a lease: makes the report, unless there is one.
+# The same job for a lease holder: it creates the report only if the report does not exist yet.
 record=$("${LEASEHOLD:-bin/leasehold}" register get --json "reports/$1") || exit
 [[ $record == *'"accepted":0,'* ]] || exit 0
 echo "making the report of $1 with token $LEASEHOLD_TOKEN"
