@@ -61,8 +61,8 @@ func (s settings) perform(ctx context.Context, out io.Writer) (r report, err err
 		return r, err
 	}
 	defer func() {
-		err = errors.Join(err, crew.close())
-		r.pids = crew.pids
+		err = errors.Join(err, crew.Close())
+		r.pids = crew.PIDs()
 	}()
 	ctx, cancel := context.WithTimeoutCause(ctx, s.waitLimit(), errors.New("it takes too long, something hangs"))
 	defer cancel()

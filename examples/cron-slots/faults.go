@@ -34,8 +34,8 @@ func (c *crew) injectFaults(ctx context.Context) (r report, err error) {
 // kill kills a replica that runs a job. It has bitten if another has to begin the
 // same slot again.
 func (c *crew) kill(ctx context.Context, victim event) (bit bool, err error) {
-	c.replicas[victim.Replica].Kill()
-	c.say("kill -9 %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
+	c.Process(victim.Replica).Kill()
+	c.Logf("kill -9 %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
 	next, err := c.awaitTakeover(ctx, victim)
 	return next.Slot == victim.Slot, err
 }
@@ -43,16 +43,16 @@ func (c *crew) kill(ctx context.Context, victim event) (bit bool, err error) {
 // pause pauses a replica that runs a job until another has begun the slot again. It
 // has bitten if the result of the first one comes, late, and is refused.
 func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
-	process := c.replicas[victim.Replica]
+	process := c.Process(victim.Replica)
 	process.Pause()
-	c.say("pause %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
+	c.Logf("pause %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
 	// Should it have been in the middle of a transaction then with SQLite nobody else
 	// can write until it goes on, so the wait is bounded.
 	limited, cancel := context.WithTimeoutCause(ctx, 5*c.ttl, errPaused)
 	defer cancel()
 	next, err := c.awaitTakeover(limited, victim)
 	process.Resume()
-	c.say("resume %s, which knows nothing of it", victim.Replica)
+	c.Logf("resume %s, which knows nothing of it", victim.Replica)
 	if errors.Is(err, errPaused) {
 		return false, nil
 	}

@@ -2,33 +2,21 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
-	"leasehold/examples/child"
+	"leasehold/examples/internal/demo"
 )
 
-// stopTime is how long a copy has to end in order.
-const stopTime = 10 * time.Second
-
-// copies is the copies of the service, each a process, and what they and the clients
-// have told. One that ends is started again at the same address.
+// copies runs the copies of the service, and records their events and the clients' results. A copy
+// that exits is restarted at the same address.
 type copies struct {
 	demoSettings
-	out       io.Writer
-	begun     time.Time
-	processes map[string]*child.Child
+	*demo.Group[event]
 	addresses map[string]string
-	pids      []int // of all processes that there were
-
-	told     chan event
-	answered chan success
-	closed   chan struct{}
-	running  sync.WaitGroup
+	answered  chan success
 
 	active    event // the latest that leads
 	quiet     bool  // the clients have ended
@@ -45,8 +33,12 @@ const (
 // startCopies starts the copies and waits until they listen and one is active.
 func startCopies(ctx context.Context, s demoSettings, out io.Writer) (*copies, error) {
 	c := &copies{
-		demoSettings: s, out: out, begun: time.Now(), processes: map[string]*child.Child{}, addresses: map[string]string{},
-		told: make(chan event), answered: make(chan success), closed: make(chan struct{}),
+		demoSettings: s, addresses: map[string]string{}, answered: make(chan success),
+		Group: demo.NewGroup(demo.Config[event]{
+			Out:     out,
+			Invalid: func(name, problem string) event { return event{Copy: name, Why: problem} },
+			Exited:  func(name string) event { return event{Copy: name, Kind: ended} },
+		}),
 	}
 	for n := range s.copies {
 		name := string(rune('a' + n))
@@ -61,23 +53,7 @@ func startCopies(ctx context.Context, s demoSettings, out io.Writer) (*copies, e
 func (c *copies) start(name string) error {
 	s := c.copySettings
 	s.name, s.address = name, c.addresses[name]
-	process, err := child.Start(func(line []byte) {
-		var e event
-		if err := json.Unmarshal(line, &e); err != nil {
-			e = event{Copy: name, Why: fmt.Sprintf("%q: %v", line, err)}
-		}
-		c.emit(e)
-	}, s.arguments()...)
-	if err != nil {
-		return err
-	}
-	c.processes[name] = process
-	c.pids = append(c.pids, process.PID())
-	c.running.Go(func() {
-		<-process.Ended()
-		c.emit(event{Copy: name, Kind: ended})
-	})
-	return nil
+	return c.Start(name, s.arguments()...)
 }
 
 func (c *copies) listening() bool {
@@ -89,19 +65,11 @@ func (c *copies) listening() bool {
 	return true
 }
 
-// emit and succeed pass on what happens to until. Once nobody listens any more it is
-// dropped.
-func (c *copies) emit(e event) {
-	select {
-	case c.told <- e:
-	case <-c.closed:
-	}
-}
-
+// succeed passes a client's result to until, or drops it if the copies have been closed.
 func (c *copies) succeed(s success) {
 	select {
 	case c.answered <- s:
-	case <-c.closed:
+	case <-c.Closed():
 	}
 }
 
@@ -109,7 +77,7 @@ func (c *copies) succeed(s success) {
 func (c *copies) until(ctx context.Context, so func() bool) error {
 	for !so() {
 		select {
-		case e := <-c.told:
+		case e := <-c.Events():
 			if err := c.note(e); err != nil {
 				return err
 			}
@@ -140,13 +108,13 @@ func (c *copies) note(e event) error {
 		c.addresses[e.Copy] = e.Address
 	case leads:
 		c.active = e
-		c.say("%s is active, token %d", e.Copy, e.Token)
+		c.Logf("%s is active, token %d", e.Copy, e.Token)
 	case refused:
 		if c.refusals++; c.refusals == 1 {
-			c.say("%s is refused: %s", e.Copy, e.Why)
+			c.Logf("%s is refused: %s", e.Copy, e.Why)
 		}
 	case failed, lost:
-		c.say("%s: %s", e.Copy, e.Why)
+		c.Logf("%s: %s", e.Copy, e.Why)
 	case quiet:
 		c.quiet = true
 	case ended:
@@ -155,26 +123,4 @@ func (c *copies) note(e event) error {
 		return fmt.Errorf("%s says what is not understood: %s", e.Copy, e.Why)
 	}
 	return nil
-}
-
-func (c *copies) say(format string, args ...any) {
-	fmt.Fprintf(c.out, "%6.2f s  %s\n", time.Since(c.begun).Seconds(), fmt.Sprintf(format, args...))
-}
-
-// close ends all copies.
-func (c *copies) close() error {
-	close(c.closed)
-	var all sync.WaitGroup
-	errs := make(chan error, len(c.processes))
-	for name, process := range c.processes {
-		all.Go(func() {
-			if err := process.Stop(stopTime); err != nil {
-				errs <- fmt.Errorf("%s: %w", name, err)
-			}
-		})
-	}
-	all.Wait()
-	c.running.Wait()
-	close(errs)
-	return <-errs // the first one tells enough
 }

@@ -61,9 +61,9 @@ func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r
 		err = errors.Join(err, c.finish(ctx, l))
 	}
 	cancel()
-	err = errors.Join(err, c.close())
+	err = errors.Join(err, c.Close())
 	l.clients.Wait()
-	r.addresses, r.successes, r.refusals, r.pids, r.wanted = c.addresses, c.successes, c.refusals, c.pids, s
+	r.addresses, r.successes, r.refusals, r.pids, r.wanted = c.addresses, c.successes, c.refusals, c.PIDs(), s
 	return r, err
 }
 
@@ -71,7 +71,7 @@ func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r
 func (c *copies) finish(ctx context.Context, l *load) error {
 	go func() {
 		l.clients.Wait()
-		c.emit(event{Kind: quiet})
+		c.Emit(event{Kind: quiet})
 	}()
 	return c.until(ctx, func() bool { return c.quiet })
 }
@@ -116,9 +116,9 @@ func (c *copies) steady(ctx context.Context) error {
 // kill kills the active copy.
 func (c *copies) kill(ctx context.Context, _ *journal) (fault, error) {
 	victim := c.active
-	c.say("kill -9 %s", victim.Copy)
+	c.Logf("kill -9 %s", victim.Copy)
 	f := fault{victim: victim.Copy, bit: true}
-	c.processes[victim.Copy].Kill()
+	c.Process(victim.Copy).Kill()
 	err := c.awaitTakeover(ctx, victim, &f)
 	return f, err
 }
@@ -127,7 +127,7 @@ func (c *copies) kill(ctx context.Context, _ *journal) (fault, error) {
 // a write that was under way comes late, and is refused.
 func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 	victim := c.active
-	process := c.processes[victim.Copy]
+	process := c.Process(victim.Copy)
 	defer process.Resume()
 	f := fault{victim: victim.Copy, pause: true}
 	for {
@@ -144,13 +144,13 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 			return f, err
 		}
 	}
-	c.say("pause %s", victim.Copy)
+	c.Logf("pause %s", victim.Copy)
 	before := c.refusals
 	limited, cancel := context.WithTimeoutCause(ctx, 5*c.ttl, errWriter)
 	defer cancel()
 	err := c.awaitTakeover(limited, victim, &f)
 	process.Resume()
-	c.say("resume %s, which knows nothing of it", victim.Copy)
+	c.Logf("resume %s, which knows nothing of it", victim.Copy)
 	if errors.Is(err, errWriter) { // that moment was longer
 		return f, nil
 	}
@@ -178,7 +178,7 @@ func (c *copies) awaitTakeover(ctx context.Context, victim event, f *fault) erro
 		return err
 	}
 	f.gap, f.successor = gap(c.successes, victim.Token), c.active.Copy
-	c.say("answered again, after %d ms", f.gap.Milliseconds())
+	c.Logf("answered again, after %d ms", f.gap.Milliseconds())
 	return nil
 }
 
