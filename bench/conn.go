@@ -88,11 +88,11 @@ func (c *conn) answer() (int, []byte, error) {
 	defer answer.Body.Close()
 	switch {
 	case answer.StatusCode < 200:
-		return 0, nil, fmt.Errorf("the answer has the status %s", answer.Status)
+		return 0, nil, fmt.Errorf("unexpected response status %s", answer.Status)
 	case answer.ContentLength < 0 && len(answer.TransferEncoding) == 0:
-		return 0, nil, errors.New("the answer has no length")
+		return 0, nil, errors.New("the response has no Content-Length")
 	case answer.ContentLength > maxBody:
-		return 0, nil, fmt.Errorf("the answer has the length %d", answer.ContentLength)
+		return 0, nil, fmt.Errorf("unexpected response length %d", answer.ContentLength)
 	}
 	if err := c.readBody(answer); err != nil {
 		return 0, nil, err

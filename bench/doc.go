@@ -1,9 +1,11 @@
-// Package bench measures how many operations a cluster does, and how long each takes.
+// Package bench measures the throughput and latency of a cluster.
 //
 //	Run ──▶ workers ──┬─ each with one connection to the leader ──▶ Result
-//	                  └─ or with the client package, where they share requests
+//	                  └─ or using package client, which batches their requests
 //
-// A worker does one operation after the other; Config says of which kind, and whether each
-// worker has a lease of its own or all want the same one. A turn is one grant of such a shared
-// lease. The load is a closed loop: a worker begins an operation when the one before has ended.
+// [Config] selects the kind of operation, and whether each worker has its own lease or all workers
+// compete for one lease. A turn is one grant of such a shared lease. The load is a closed loop: a
+// worker starts an operation when its previous operation has finished.
+//
+// Start reading at [Run] in run.go.
 package bench

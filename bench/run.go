@@ -39,7 +39,7 @@ func Run(ctx context.Context, config Config, c *client.API, progress io.Writer) 
 	r := b.result()
 	if config.Work == WorkQueue {
 		if err := r.Handovers.compareWithQueue(ctx, b); err != nil {
-			fmt.Fprintf(progress, "whether the grants were made in the order of the queue is not known: %v\n", err)
+			fmt.Fprintf(progress, "cannot check that the grants followed the queue order: %v\n", err)
 		}
 	}
 	return r, err
@@ -177,7 +177,7 @@ func (b *run) report(out io.Writer, stop <-chan struct{}) {
 				phase = fmt.Sprintf("%.0fs", now.Sub(b.begin).Seconds())
 			}
 			rate := float64(done-lastDone) / now.Sub(last).Seconds()
-			fmt.Fprintf(out, "%8s  %8.0f ops/s  %d failed tries so far\n", phase, rate, failed)
+			fmt.Fprintf(out, "%8s  %8.0f ops/s  %d failed attempts so far\n", phase, rate, failed)
 			last, lastDone = now, done
 		}
 	}

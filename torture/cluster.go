@@ -65,7 +65,7 @@ func freeAddresses(count, port int) ([]string, error) {
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("no %d free ports were found", count)
+	return nil, fmt.Errorf("could not find %d free ports", count)
 }
 
 func checkFree(from, count int) (addresses []string, err error) {
@@ -176,7 +176,7 @@ func (c *cluster) until(ctx context.Context, atMost time.Duration, what string, 
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the cluster did not come to %s within %v", what, atMost)
+			return fmt.Errorf("the cluster did not reach the expected state (%s) within %v", what, atMost)
 		}
 	}
 }

@@ -50,15 +50,15 @@ func DefaultConfig() Config {
 func (c *Config) Validate() error {
 	switch {
 	case c.Nodes != 3 && c.Nodes != 5:
-		return fmt.Errorf("%d nodes cannot be tested, 3 or 5 can", c.Nodes)
+		return fmt.Errorf("invalid number of nodes %d: must be 3 or 5", c.Nodes)
 	case c.Duration < MinDuration:
-		return fmt.Errorf("a duration of %v is less than %v: the last %v are left without faults", c.Duration, MinDuration, recoveryTime)
+		return fmt.Errorf("invalid duration %v: must be at least %v, because the last %v have no faults", c.Duration, MinDuration, recoveryTime)
 	case c.Duration > 24*time.Hour:
-		return fmt.Errorf("a duration of %v is more than 24h", c.Duration)
+		return fmt.Errorf("invalid duration %v: must be at most 24h", c.Duration)
 	case c.Port != 0 && (c.Port < 1024 || c.Port+c.Nodes > 65535):
-		return fmt.Errorf("port %d is not from 1024 to %d", c.Port, 65535-c.Nodes)
+		return fmt.Errorf("invalid port %d: must be from 1024 to %d", c.Port, 65535-c.Nodes)
 	case c.Out == "" || c.Program == "":
-		return fmt.Errorf("the program or the folder is missing")
+		return fmt.Errorf("the program and the output directory are required")
 	}
 	if c.Schedule != nil {
 		return nil

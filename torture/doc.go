@@ -1,24 +1,24 @@
-// Package torture puts real processes to the test: it starts a cluster on this machine,
-// lets the clients of package work at it while a schedule of faults is played, and has
-// package check judge what came of it.
+// Package torture tests real leasehold processes under faults. It starts a cluster on this machine,
+// runs the clients of package work while it injects a schedule of faults, and passes the recorded
+// history to package check.
 //
 //	sets ── a seed ──▶ schedule ──▶ nemesis ── kill, SIGSTOP, POST /v1/faults ──▶ nodes
 //	work ── clients ─────────────────────────── HTTP ───────────────────────────▶ nodes
 //	                                    monitor ◀── logs, samples ────────────────── │
 //	clients, monitor, nemesis ──▶ history.jsonl ──▶ check ──▶ verdict.json, report.html
 //
-// Its nouns:
+// Start reading at run.go. The main parts are:
 //
-//   - a node is one process, or those after it that go on from its folder;
-//   - the nemesis injects the faults of the schedule, and starts nodes again that have ended;
-//   - the monitor reads the log of each node before snapshots cut it off;
-//   - an [Outcome] is the result of a run, with the report for people.
+//   - A node is a data directory and the process that currently runs on it.
+//   - The nemesis injects the scheduled faults, and restarts nodes that have exited.
+//   - The monitor reads each node's log before compaction removes the entries.
+//   - An [Outcome] is the result of a run, including the human-readable report.
 //
-// Clients are goroutines of this process and not processes of their own. To be stopped
-// is for a client the same as to sleep with all its connections: package work does that
-// to them, and the evidence shows that they then believe what is no longer true. Nodes
-// are stopped by SIGSTOP, for there the kernel and the timers matter.
+// Clients are goroutines, not separate processes. Package work pauses a client by making it sleep
+// and blocking its connections, which has the same effect as stopping a process. The evidence in
+// the report shows that paused clients really do act on outdated beliefs. Nodes are paused with
+// SIGSTOP, because the behavior of the kernel and of timers matters for them.
 //
-// What a run cannot see: who leads on the wire (it has the word of the nodes for it),
-// and when a renewal reached the leader. Package sim sees both.
+// A run cannot observe Raft's messages, so it relies on each node's own report of who leads. It
+// also cannot see when a renewal reached the leader. Package sim observes both.
 package torture

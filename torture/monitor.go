@@ -101,7 +101,7 @@ func (m *nodeMonitor) poll(ctx context.Context) error {
 }
 
 // errUnclearSnapshot: it is not yet known where a snapshot came from.
-var errUnclearSnapshot = errors.New("unclear where a snapshot came from")
+var errUnclearSnapshot = errors.New("cannot determine whether a snapshot was taken locally or installed")
 
 // fetch implements history.Fetch. The lock is held.
 func (m *nodeMonitor) fetch(ctx context.Context, from uint64, limit int) (history.Page, error) {

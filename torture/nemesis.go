@@ -205,7 +205,7 @@ func (nm *nemesis) start(ctx context.Context, n *node) {
 		nm.log.Add(history.Fault{From: nm.log.Now(), To: nm.log.Now(), Kind: nm.kindOfEnd(n, "no start"), Nodes: []string{n.id}, Detail: err.Error()})
 		work.Sleep(ctx, restartAfter)
 	}
-	nm.fail(fmt.Errorf("node %s does not start any more: %w", n.id, err))
+	nm.fail(fmt.Errorf("restart node %s: %w", n.id, err))
 }
 
 // supervise starts a node again that stops by itself.

@@ -15,7 +15,7 @@ import (
 	"leasehold/torture/work"
 )
 
-var errStopped = errors.New("the run is over")
+var errStopped = errors.New("the run has ended")
 
 // Timeouts and snapshots of the nodes under test. Snapshots are frequent, so that a
 // run takes many of them, and a node that was away needs one. The monitor has to read
@@ -152,9 +152,9 @@ func (n *node) answers(ctx context.Context, api *client.API, ended <-chan struct
 		}
 		select {
 		case <-ended:
-			return fmt.Errorf("node %s ended: %s", n.id, n.output.lastLine())
+			return fmt.Errorf("node %s exited: %s", n.id, n.output.lastLine())
 		case <-ctx.Done():
-			return fmt.Errorf("node %s did not answer within %v: %w", n.id, startTimeout, err)
+			return fmt.Errorf("node %s did not respond within %v: %w", n.id, startTimeout, err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

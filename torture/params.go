@@ -19,7 +19,7 @@ func params(s faults.Schedule, nodes int, length, late time.Duration, blackBox b
 		p.LeaveOut = []string{"P5b"} // the search may take long
 	}
 	if len(s) == 0 {
-		p.Missing = []string{"no fault was played, so nothing was put to the test"}
+		p.Missing = []string{"no fault was injected, so the run proves nothing"}
 	}
 	p.Need = need(s, nodes, length)
 	p.Require = []string{"P1", "P2", "P3", "P4", "P5", "P6", "P7", "P8", "P9", "P10", "P11", "P12", "P13", "P14", "P15", "P16"}

@@ -45,7 +45,7 @@ func phases(h *history.History) []*phase {
 	if len(spans) > 0 {
 		first, last = spans[0].from, spans[len(spans)-1].to
 	}
-	before, during := &phase{Name: "before the first fault", Length: first}, &phase{Name: "while a fault is on"}
+	before, during := &phase{Name: "before the first fault", Length: first}, &phase{Name: "during faults"}
 	between, after := &phase{Name: "between faults"}, &phase{Name: "after the last fault", Length: end - last}
 	for _, s := range spans {
 		during.Length += s.to - s.from

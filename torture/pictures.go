@@ -66,7 +66,7 @@ func (c *canvas) nodeLane(id string, h *history.History, all []leadership) {
 	y := c.Lane(id, 30)
 	for _, r := range all {
 		if r.node == id {
-			c.Bar("reign "+id, r.from, r.to, y+21, 5, fmt.Sprintf("%s says that it leads in term %d", id, r.term))
+			c.Bar("reign "+id, r.from, r.to, y+21, 5, fmt.Sprintf("%s reports that it is the leader in term %d", id, r.term))
 		}
 	}
 	for _, f := range h.Faults {
@@ -111,12 +111,12 @@ func (c *canvas) throughput(h *history.History) {
 		}
 		most = max(most, answered[at]+unknown[at])
 	}
-	y := c.Lane("answers a second", height)
+	y := c.Lane("responses/s", height)
 	c.Text("tick", picture.LabelWidth-8, y+10, true, fmt.Sprint(most))
 	for i := range seconds {
 		from, to := time.Duration(i)*time.Second, min(time.Duration(i+1)*time.Second, c.To)
 		ok, lost := height*float64(answered[i])/float64(most), height*float64(unknown[i])/float64(most)
-		title := fmt.Sprintf("second %d: %d answers, %d unknown", i, answered[i], unknown[i])
+		title := fmt.Sprintf("second %d: %d responses, %d unknown", i, answered[i], unknown[i])
 		c.Box("rate", c.X(from), y+height-ok, c.X(to)-c.X(from)-1, ok, title)
 		if lost > 0 {
 			c.Box("unknown", c.X(from), y+height-ok-lost, c.X(to)-c.X(from)-1, lost, title)
@@ -238,7 +238,7 @@ func (c *canvas) clientLane(client string, h *history.History, show map[int]bool
 	}
 	for _, b := range h.Beliefs {
 		if b.Client == client {
-			c.Bar("belief", b.From, b.To, y+14, 3, fmt.Sprintf("%s believes that it holds %s by token %d", client, b.Name, b.Token))
+			c.Bar("belief", b.From, b.To, y+14, 3, fmt.Sprintf("%s believes that it holds %s with token %d", client, b.Name, b.Token))
 		}
 	}
 }

@@ -38,7 +38,7 @@ func Recheck(path string, blackBox bool) (*Outcome, error) {
 	}
 	p := params(out.Applied, out.Config.Nodes, out.Config.Duration, out.LateCPU+out.LateDisk, blackBox)
 	if !known {
-		p.Need, p.Missing = check.Need{}, []string{"it is not known which faults were played: there is no " + scheduleFile + " beside the history"}
+		p.Need, p.Missing = check.Need{}, []string{"the injected faults are unknown: there is no " + scheduleFile + " next to the history"}
 	}
 	if out.History.Torn || out.History.End == nil {
 		// Calls that were under way have left entries in the log and no operation, and
@@ -98,11 +98,11 @@ func (o *Outcome) WriteText(w io.Writer) error {
 	if err := o.Report.Write(w); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "machine: a process waited for up to %v, the disk took up to %v; the bounds allow for it\n",
+	_, err := fmt.Fprintf(w, "machine: scheduling delays of up to %v and disk writes of up to %v; the time bounds include both\n",
 		o.LateCPU.Round(time.Millisecond), o.LateDisk.Round(time.Millisecond))
 	for _, s := range o.Skipped {
 		if err == nil {
-			_, err = fmt.Fprintf(w, "not done: %s\n", s)
+			_, err = fmt.Fprintf(w, "skipped: %s\n", s)
 		}
 	}
 	for _, s := range o.Notes {

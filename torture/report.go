@@ -80,7 +80,7 @@ func (o *Outcome) showViolation(res check.Result) violation {
 		v.Others = append(v.Others, other.What)
 	}
 	if unlisted := res.Found - len(res.Violations); unlisted > 0 {
-		v.Others = append(v.Others, fmt.Sprintf("%d that are only counted", unlisted))
+		v.Others = append(v.Others, fmt.Sprintf("%d more that are not listed", unlisted))
 	}
 	return v
 }
@@ -131,7 +131,7 @@ func remark(r check.Result) string {
 func (o *Outcome) sentence() string {
 	switch o.Report.Verdict {
 	case check.Holds:
-		return "Everything that was checked holds, and the run was hard enough to count."
+		return "All checked properties hold, and the faults had enough effect for the run to count."
 	case check.IsViolated:
 		var broken []string
 		for _, res := range o.Report.Results {
@@ -139,9 +139,9 @@ func (o *Outcome) sentence() string {
 				broken = append(broken, res.ID+", "+res.Name)
 			}
 		}
-		return "What was promised was broken: " + strings.Join(broken, "; ") + "."
+		return "These properties were violated: " + strings.Join(broken, "; ") + "."
 	default:
-		return "Nothing that was checked is broken, but the run does not prove that it holds."
+		return "No violation was found, but the run does not prove that the properties hold."
 	}
 }
 

@@ -73,7 +73,7 @@ func (r *run) open() error {
 		return err
 	}
 	if len(entries) > 0 {
-		return fmt.Errorf("folder %s is not empty", r.cfg.Out)
+		return fmt.Errorf("directory %s is not empty", r.cfg.Out)
 	}
 	r.file, err = os.Create(filepath.Join(r.cfg.Out, historyFile))
 	r.recorder = history.NewRecorder(r.file)
@@ -167,7 +167,7 @@ func (r *run) judge() *Outcome {
 	out.LateCPU, out.LateDisk = r.machine.late()
 	slices.SortStableFunc(out.Applied, func(a, b faults.Step) int { return cmp.Compare(a.AtMillis, b.AtMillis) })
 	if err := r.recorder.Err(); err != nil {
-		out.Notes = append(out.Notes, "the history was not written to its end: "+err.Error())
+		out.Notes = append(out.Notes, "the history file is incomplete: "+err.Error())
 	}
 	out.params = params(out.Applied, r.cfg.Nodes, r.cfg.Duration, out.LateCPU+out.LateDisk, r.cfg.BlackBox)
 	out.Report = check.Check(out.History, out.params)

@@ -173,7 +173,7 @@ func TestTorture_None_IsInconclusive(t *testing.T) {
 	}
 	t.Parallel()
 	stdout, stderr, code := run(t, "torture", "--seed", "2", "--duration", torture.MinDuration.String(), "--faults", "none", "--out", t.TempDir())
-	if code != int(check.IsInconclusive) || !strings.HasPrefix(stdout, "inconclusive: ") || !strings.Contains(stdout, "no fault was played") {
+	if code != int(check.IsInconclusive) || !strings.HasPrefix(stdout, "inconclusive: ") || !strings.Contains(stdout, "no fault was injected") {
 		t.Errorf("exit code %d\n%s%s", code, stdout, stderr)
 	}
 	if strings.Contains(stdout, "violated") {

@@ -78,7 +78,7 @@ func (c *cluster) startNode(node int) error {
 	c.running.Go(func() {
 		defer close(p.ended)
 		if err := cmd.Wait(); !p.crashed.Load() {
-			c.cancel(fmt.Errorf("node %d of %s has ended (%v): %s", node+1, c.peer, err, output.Bytes()[max(0, output.Len()-1000):]))
+			c.cancel(fmt.Errorf("node %d of %s exited (%v): %s", node+1, c.peer, err, output.Bytes()[max(0, output.Len()-1000):]))
 		}
 	})
 	return nil
@@ -107,7 +107,7 @@ func (c *cluster) freeze(node int) error {
 		return fmt.Errorf("wait for node %d to stop: %w", node+1, err)
 	}
 	if status.Exited() || status.Signaled() {
-		return fmt.Errorf("node %d ended instead of stopping", node+1)
+		return fmt.Errorf("node %d exited instead of pausing", node+1)
 	}
 	return nil
 }

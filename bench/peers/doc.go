@@ -1,32 +1,32 @@
-// Command peers measures leasehold beside etcd and ZooKeeper on this machine, and prints the
-// medians as two Markdown tables: rates, and gaps in service after the leader fails.
-// scripts/peers.sh builds what it needs and runs it.
+// Command peers compares leasehold with etcd and ZooKeeper on this machine. It prints the medians
+// as two Markdown tables: throughput, and the gap in service after the leader fails.
+// scripts/peers.sh builds the required programs and runs this command. Start reading at main.go.
 //
 //	round ──▶ peer ── new nodes on 127.0.0.1 ─┬▶ work ───▶ run ────▶ rate
 //	                                         └▶ fault ──▶ trial ──▶ gap
 //
-// A peer is one of the three. A work is what clients do again and again, a run is one work with
-// so many clients, and its rate is how often they did it in a second. Every peer has its turn in
-// every round, so that a machine that gets slower does so for all. Whatever else runs on the
-// machine moves the ratios too, not only the rates.
+// A peer is one of the three systems. A work is a workload, an operation that the clients repeat.
+// A run measures one workload with a given number of clients, and its rate is in operations per
+// second. Every peer is measured in every round, so a machine that slows down affects all peers.
+// Other load on the machine changes the ratios between the peers as well as the rates.
 //
-// Clients are goroutines of one program, with the usual Go client of each peer. Those of leasehold
-// share requests, those of etcd a connection; of ZooKeeper each has its own. The nodes have the
-// settings that they come with, and all of them flush what they write before they answer.
+// The clients are goroutines of one program and use each peer's usual Go client. leasehold clients
+// share requests, etcd clients share a connection, and each ZooKeeper client has its own
+// connection. The nodes use their default settings, and all of them fsync before they respond.
 //
-// # What is not the same work
+// # Differences between the workloads
 //
 //	        leasehold                etcd                       ZooKeeper
 //	cycle   two log entries          two: put and delete a key  two: create and delete a node
 //	renew   a log entry              none: the leader notes it  none: a read keeps the session
-//	queue   the server grants the    clients write a key each,  clients write a node each,
-//	        lease to who is next     and watch the one before   and watch the one before
+//	queue   the server grants the    each client writes a key   each client creates a node
+//	        lease to the next waiter and watches the previous   and watches the previous
 //
-// So in renew only leasehold waits for disks: a majority has the renewal before it is confirmed.
+// In renew, only leasehold waits for the disk, because a quorum stores each renewal.
 //
-// In cycle the clients of etcd and ZooKeeper have their lease or session already, which would
-// be two more log entries. The token is part of the answers of leasehold and etcd; for that of
-// ZooKeeper a client would have to read the node, and here it does not.
+// In cycle, the etcd and ZooKeeper clients already have their lease or session, which would
+// otherwise cost two more log entries. The responses of leasehold and etcd contain the fencing
+// token. A ZooKeeper client would need an extra read to get it, and this benchmark omits that read.
 //
 // # Failover
 //

@@ -29,20 +29,20 @@ type comparison struct {
 
 func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	peers := flags.String("peers", "etcd zookeeper leasehold", "`names` of the peers to measure")
-	etcdProgram := flags.String("etcd", "etcd", "`program` of etcd")
+	etcdProgram := flags.String("etcd", "etcd", "`path` of the etcd binary")
 	classpath := flags.String("zookeeper", "", "`classpath` of ZooKeeper")
-	flags.StringVar(&c.program, "leasehold", "leasehold", "`program` of leasehold")
-	baseline := flags.String("baseline", "", "another `program` of leasehold to compare with")
+	flags.StringVar(&c.program, "leasehold", "leasehold", "`path` of the leasehold binary")
+	baseline := flags.String("baseline", "", "`path` of a second leasehold binary to compare with")
 	useTLS := flags.Bool("tls", false, "run leasehold and the baseline with TLS")
 	flags.IntVar(&c.ports.nodes, "nodes", 3, "`number` of nodes in each cluster")
-	flags.IntVar(&c.ports.base, "port", 20000, "`number` after which three ports for each node are free")
+	flags.IntVar(&c.ports.base, "port", 20000, "base `port`; the three ports per node that follow it must be free")
 	names := flags.String("works", "cycle renew queue crash freeze", "`names` of the workloads")
-	clients := flags.String("clients", "1 64 256", "`numbers` of clients in cycle and renew; 8 and 64 queue")
+	clients := flags.String("clients", "1 64 256", "`numbers` of clients in cycle and renew; queue always uses 8 and 64")
 	busy := flags.String("busy", "1", "`numbers` of busy clients in crash and freeze")
-	flags.IntVar(&c.rounds, "rounds", 3, "how often each peer is measured")
-	flags.IntVar(&c.trials, "trials", 2, "how often the leader is crashed, and frozen, in each round")
-	flags.DurationVar(&c.measured, "duration", 4*time.Second, "of each run")
-	flags.StringVar(&c.dir, "dir", ".", "`directory` on a disk, for the files of the nodes")
+	flags.IntVar(&c.rounds, "rounds", 3, "number of times each peer is measured")
+	flags.IntVar(&c.trials, "trials", 2, "number of leader crashes, and of freezes, in each round")
+	flags.DurationVar(&c.measured, "duration", 4*time.Second, "duration of each run")
+	flags.StringVar(&c.dir, "dir", ".", "`directory` for the nodes' data; it should be on a real disk")
 	if err := flags.Parse(args); err != nil {
 		return c, err
 	}

@@ -39,7 +39,7 @@ func statuses(ctx context.Context, p peer, servers ...string) ([]status, error) 
 func healthyLeader(all []status) (int, error) {
 	leader := slices.IndexFunc(all, func(s status) bool { return s.leads })
 	if leader < 0 {
-		return 0, fmt.Errorf("no node leads: %+v", all)
+		return 0, fmt.Errorf("no node is the leader: %+v", all)
 	}
 	for node, s := range all {
 		if node != leader && s != (status{term: all[leader].term, applied: all[leader].applied}) {

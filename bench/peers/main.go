@@ -107,7 +107,7 @@ func warmUp(ctx context.Context, p peer, servers []string) error {
 		case err == nil:
 			return nil
 		case time.Now().After(deadline):
-			return fmt.Errorf("%s does not serve: %w", p, err)
+			return fmt.Errorf("%s is not available: %w", p, err)
 		}
 	}
 }

@@ -128,14 +128,14 @@ func send(ctx context.Context, url string, p push) (booking int64, err error) {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return 0, fmt.Errorf("the accounting API answers %s", answer.Status)
+		return 0, fmt.Errorf("the accounting API returned %s", answer.Status)
 	}
 	var b booked
 	if err := json.NewDecoder(answer.Body).Decode(&b); err != nil {
 		return 0, err
 	}
 	if b.Booking == 0 {
-		return 0, errors.New("the accounting API names no booking")
+		return 0, errors.New("the accounting API returned no booking")
 	}
 	return b.Booking, nil
 }

@@ -1,6 +1,6 @@
-// Command batch-sync runs the same batch job in two ways, with the same pauses: with
-// a lock in Redis, as it is usually done, and with a lease, a fencing token and an
-// idempotency key. See README.md.
+// Command batch-sync runs the same batch job twice, with the same injected pauses. One run uses a
+// typical Redis lock (redisway.go). The other uses a lease, a fencing token and an idempotency key
+// (leaseholdway.go). Start with README.md, then compare those two files.
 package main
 
 import (

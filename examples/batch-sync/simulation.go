@@ -38,7 +38,7 @@ type counts struct {
 func (j *job) enter(w *worker) {
 	if j.counts.atWork.Add(1) > 1 {
 		j.counts.overlapped.Add(1)
-		w.log("%s has the lock; another has not finished", w.name)
+		w.log("%s has the lock; another worker has not finished", w.name)
 	}
 }
 

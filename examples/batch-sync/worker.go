@@ -46,7 +46,7 @@ func (w *worker) pauseAt(here place, p pause, batch int64) error {
 		w.log("%s crashes at batch %d, %v", w.name, batch, here)
 		return errCrashed
 	}
-	w.log("%s stops for %v at batch %d, %v", w.name, p.length.Round(time.Millisecond), batch, here)
+	w.log("%s pauses for %v at batch %d, %v", w.name, p.length.Round(time.Millisecond), batch, here)
 	w.process.Lock()
 	defer w.process.Unlock()
 	time.Sleep(p.length)
@@ -80,5 +80,5 @@ func (s stoppable) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (p place) String() string {
-	return [...]string{"nowhere", "before the push", "while the API answers", "between push and mark", "after the mark"}[p]
+	return [...]string{"nowhere", "before the push", "while waiting for the API", "between push and mark", "after the mark"}[p]
 }

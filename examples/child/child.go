@@ -46,7 +46,7 @@ func Start(line func([]byte), args ...string) (*Child, error) {
 	started := make(chan error)
 	go c.run(out, line, started)
 	if err := <-started; err != nil {
-		return nil, fmt.Errorf("start a child: %w", err)
+		return nil, fmt.Errorf("start child process: %w", err)
 	}
 	return c, nil
 }

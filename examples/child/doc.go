@@ -1,12 +1,10 @@
-// Package child runs a program again as processes of its own, to kill and to pause,
-// that never outlive it.
+// Package child runs the current program again as a child process, which an example can kill or
+// pause. It is support code for the examples. Start reading at [Start].
 //
-// A child ends in one of three ways with its parent, whatever becomes of that:
+// A child never outlives its parent. It exits in one of three ways:
 //
-//   - the parent closes the child's standard input ([Child.Stop]): an orderly end;
-//   - the parent dies: its end of that pipe is closed by the kernel, so the same;
-//   - on Linux the kernel also kills a child whose parent has died, even one that is
-//     paused or that does not look at its input.
-//
-// One noun: a [Child], which [Start] returns.
+//   - The parent calls [Child.Stop], which closes the child's standard input.
+//   - The parent crashes, and the kernel closes that same pipe.
+//   - On Linux, the kernel also kills a child whose parent has exited, even if the child is paused
+//     or does not read its input.
 package child

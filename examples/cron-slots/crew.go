@@ -62,14 +62,14 @@ func (c *crew) note(e event) error {
 	case begins:
 		c.Logf("%s begins slot %s%s", e.Replica, short(e.Slot), c.late(e.Slot))
 	case refused:
-		c.Logf("%s is refused, slot %s: %s", e.Replica, short(e.Slot), e.Why)
+		c.Logf("the write of %s for slot %s is refused: %s", e.Replica, short(e.Slot), e.Why)
 	case lost:
 		c.Logf("%s: %s", e.Replica, e.Why)
 	case done, allDone:
 	case ended:
 		return c.start(e.Replica)
 	default:
-		return fmt.Errorf("%s says what is not understood: %s", e.Replica, e.Why)
+		return fmt.Errorf("unexpected output from %s: %s", e.Replica, e.Why)
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func demonstrate(ctx context.Context, s settings, out io.Writer) (r report, err 
 
 // perform runs the replicas until the last slot is done.
 func (s settings) perform(ctx context.Context, out io.Writer) (r report, err error) {
-	fmt.Fprintf(out, "%d replicas, %d slots, one every %v from %s UTC on; a job takes %v, the TTL is %v\n",
+	fmt.Fprintf(out, "%d replicas, %d slots, one every %v starting at %s UTC; a job takes %v, the TTL is %v\n",
 		s.replicas, s.schedule.count, s.schedule.every, short(s.schedule.first.String()), s.work, s.ttl)
 	crew, err := newCrew(s, out)
 	if err != nil {
@@ -64,7 +64,7 @@ func (s settings) perform(ctx context.Context, out io.Writer) (r report, err err
 		err = errors.Join(err, crew.Close())
 		r.pids = crew.PIDs()
 	}()
-	ctx, cancel := context.WithTimeoutCause(ctx, s.waitLimit(), errors.New("it takes too long, something hangs"))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.waitLimit(), errors.New("the demonstration timed out"))
 	defer cancel()
 	if r, err = crew.injectFaults(ctx); err != nil {
 		return r, err

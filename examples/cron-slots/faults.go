@@ -52,7 +52,7 @@ func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
 	defer cancel()
 	next, err := c.awaitTakeover(limited, victim)
 	process.Resume()
-	c.Logf("resume %s, which knows nothing of it", victim.Replica)
+	c.Logf("resume %s, which does not know that it was paused", victim.Replica)
 	if errors.Is(err, errPaused) {
 		return false, nil
 	}
@@ -65,7 +65,7 @@ func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
 	return err == nil, err
 }
 
-var errPaused = errors.New("nobody takes over from a replica that is paused")
+var errPaused = errors.New("no replica took over from the paused replica")
 
 // awaitTakeover waits until a replica with a later grant begins a slot, or finds that
 // all are done.

@@ -1,8 +1,11 @@
-// Command cron-slots runs one job for each time slot on ten replicas, each a process of its
-// own, and kills and pauses the one that runs it. Every slot ends with one result.
+// Command cron-slots runs one job per time slot on ten replicas, which are separate processes. It
+// kills or pauses the replica that is running the job, and shows that every slot still gets exactly
+// one result.
 //
-//	cron-slots            starts everything, breaks it, and prints what became of it
-//	cron-slots replica    is one replica
+//	cron-slots            runs the demonstration and prints the results
+//	cron-slots replica    runs a single replica
+//
+// Start reading at replica.go, which uses the lease, and records.go, which fences the writes.
 package main
 
 import (
@@ -74,30 +77,30 @@ func parse(args []string, replica bool) (settings, error) {
 	var s settings
 	first := ""
 	f := flag.NewFlagSet("cron-slots", flag.ContinueOnError)
-	f.StringVar(&s.servers, "server", os.Getenv("LEASEHOLD_SERVER"), "servers of leasehold, separated by commas; none: three nodes inside of this process")
-	f.StringVar(&s.postgres, "postgres", "", "URL of a PostgreSQL to keep the results in; none: an SQLite file")
-	f.DurationVar(&s.schedule.every, "every", time.Second, "time from slot to slot")
-	f.IntVar(&s.schedule.count, "slots", 24, "number of slots; 0, for a replica: without end")
+	f.StringVar(&s.servers, "server", os.Getenv("LEASEHOLD_SERVER"), "comma-separated leasehold addresses; if empty, three nodes run inside this process")
+	f.StringVar(&s.postgres, "postgres", "", "URL of a PostgreSQL database for the results; if empty, an SQLite file is used")
+	f.DurationVar(&s.schedule.every, "every", time.Second, "interval between slots")
+	f.IntVar(&s.schedule.count, "slots", 24, "number of slots; for a replica, 0 means unlimited")
 	f.DurationVar(&s.work, "work", 300*time.Millisecond, "how long the job of a slot takes")
 	f.DurationVar(&s.ttl, "ttl", 2*time.Second, "TTL of the lease")
 	if replica {
-		f.StringVar(&s.name, "name", "", "of this replica, no other may have it")
+		f.StringVar(&s.name, "name", "", "unique name of this replica")
 		f.StringVar(&s.job, "job", "report", "name of the job, the same for all replicas")
-		f.StringVar(&s.sqlite, "sqlite", "", "file to keep the results in")
+		f.StringVar(&s.sqlite, "sqlite", "", "SQLite file for the results")
 		f.StringVar(&first, "first", "", "first slot, such as "+slotLayout)
 	} else {
 		f.IntVar(&s.replicas, "replicas", 10, "number of replicas")
-		f.IntVar(&s.kills, "kills", 4, "how often to kill the replica that runs a job")
-		f.IntVar(&s.pauses, "pauses", 2, "how often to pause it")
+		f.IntVar(&s.kills, "kills", 4, "number of times to kill the replica that is running a job")
+		f.IntVar(&s.pauses, "pauses", 2, "number of times to pause the replica that is running a job")
 	}
 	if err := f.Parse(args); err != nil {
 		return s, err
 	}
 	if f.NArg() > 0 {
-		return s, fmt.Errorf("unexpected %q", f.Arg(0))
+		return s, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
 	if s.schedule.every < time.Millisecond || s.work < 0 {
-		return s, errors.New("--every has to be 1ms or more, --work 0 or more")
+		return s, errors.New("--every must be at least 1ms, and --work must not be negative")
 	}
 	if !replica {
 		if s.schedule.count < 1 || s.replicas < 2 {

@@ -87,9 +87,9 @@ func (r *report) print(out io.Writer) {
 func (r *report) verdict() error {
 	switch sum := r.sum(); {
 	case sum.missed+sum.twice+sum.overtaken > 0:
-		return errors.New("the promise is broken: not every slot has one result, by the last that began it")
+		return errors.New("guarantee violated: every slot must have exactly one result, written by its latest attempt")
 	case r.kills < r.wanted.kills || r.pauses < r.wanted.pauses:
-		return errors.New("inconclusive: the slots were over before all faults had bitten; take more --slots")
+		return errors.New("inconclusive: the last slot finished before all faults had taken effect; use more --slots")
 	}
 	return nil
 }

@@ -1,5 +1,6 @@
-// Command kube-elector is an ordinary program with the leader election of client-go. It elects
-// through leasehold because its kubeconfig says so, and gets a fencing token by that.
+// Command kube-elector is an ordinary program that uses the leader election of Kubernetes'
+// client-go. Its kubeconfig points to leasehold instead of a Kubernetes API server, so the leader
+// also receives a fencing token. Start with README.md.
 package main
 
 import (
@@ -23,8 +24,8 @@ import (
 )
 
 func main() {
-	kubeconfig := flag.String("kubeconfig", "kubeconfig.yaml", "says where leasehold is")
-	name := flag.String("lease", "report", "what to be the leader of, in the namespace default")
+	kubeconfig := flag.String("kubeconfig", "kubeconfig.yaml", "kubeconfig file with the address of leasehold")
+	name := flag.String("lease", "report", "name of the lease, in the namespace \"default\"")
 	flag.Parse()
 	if err := run(*kubeconfig, *name); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -100,7 +100,7 @@ func (c *copies) within(ctx context.Context, d time.Duration, so func() bool) er
 	return nil
 }
 
-var errOver = errors.New("the time is over")
+var errOver = errors.New("time limit reached")
 
 func (c *copies) note(e event) error {
 	switch e.Kind {
@@ -111,7 +111,7 @@ func (c *copies) note(e event) error {
 		c.Logf("%s is active, token %d", e.Copy, e.Token)
 	case refused:
 		if c.refusals++; c.refusals == 1 {
-			c.Logf("%s is refused: %s", e.Copy, e.Why)
+			c.Logf("a write of %s is refused: %s", e.Copy, e.Why)
 		}
 	case failed, lost:
 		c.Logf("%s: %s", e.Copy, e.Why)
@@ -120,7 +120,7 @@ func (c *copies) note(e event) error {
 	case ended:
 		return c.start(e.Copy)
 	default:
-		return fmt.Errorf("%s says what is not understood: %s", e.Copy, e.Why)
+		return fmt.Errorf("unexpected output from %s: %s", e.Copy, e.Why)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (s demoSettings) demonstrate(ctx context.Context, out io.Writer) (r report,
 // perform runs copies and clients.
 func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r report, err error) {
 	waitLimit := time.Duration(s.kills+s.pauses)*(5*s.ttl+10*time.Second) + 30*time.Second
-	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, errors.New("it takes too long, something hangs"))
+	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, errors.New("the demonstration timed out"))
 	c, err := startCopies(ctx, s, out)
 	l := newLoad(slices.Sorted(maps.Values(c.addresses)), c.succeed)
 	enough := make(chan struct{})
@@ -150,7 +150,7 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 	defer cancel()
 	err := c.awaitTakeover(limited, victim, &f)
 	process.Resume()
-	c.Logf("resume %s, which knows nothing of it", victim.Copy)
+	c.Logf("resume %s, which does not know that it was paused", victim.Copy)
 	if errors.Is(err, errWriter) { // that moment was longer
 		return f, nil
 	}
@@ -165,7 +165,7 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 // stopping is how long a process takes to stop, with all its threads.
 const stopping = 50 * time.Millisecond
 
-var errWriter = errors.New("the copy was paused while it wrote, and nobody else can")
+var errWriter = errors.New("the copy was paused during a write, which blocks all other writers")
 
 // awaitTakeover waits until a copy with a later grant has answered a request, and
 // measures for how long none was answered.
@@ -178,7 +178,7 @@ func (c *copies) awaitTakeover(ctx context.Context, victim event, f *fault) erro
 		return err
 	}
 	f.gap, f.successor = gap(c.successes, victim.Token), c.active.Copy
-	c.Logf("answered again, after %d ms", f.gap.Milliseconds())
+	c.Logf("requests succeed again after %d ms", f.gap.Milliseconds())
 	return nil
 }
 

@@ -24,7 +24,7 @@ type Entry struct {
 }
 
 // errKey: the key belongs to a request that was another one.
-var errKey = errors.New("this idempotency key was used for another amount")
+var errKey = errors.New("this idempotency key was already used with a different amount")
 
 // grant is what the journal needs to know of a lease.
 type grant struct {

@@ -71,7 +71,7 @@ func (l *load) retry(ctx context.Context, key string, first int) (success, bool)
 			s.at = time.Now()
 			return s, true
 		case err != nil:
-			s.failed["no answer"]++
+			s.failed["no response"]++
 		default:
 			s.failed[fmt.Sprint(status)]++
 		}

@@ -1,11 +1,13 @@
-// Command leader-app is an HTTP service in several copies, of which one is active. The others
-// pass requests on to it, and one of them takes over when it is gone.
+// Command leader-app is an HTTP service that runs as several copies, of which one is active. The
+// other copies forward requests to the active copy, and one of them takes over if it fails.
 //
 //	leader-app --address 127.0.0.1:9001 --server 127.0.0.1:8001 --data data/app
 //	leader-app demo
 //
-// The first form runs one copy; the second starts three, and kills and pauses the
-// active one while it sends requests to all of them.
+// The first form runs one copy. The second form starts three copies, sends requests to all of them,
+// and kills and pauses the active copy.
+//
+// Start reading at app.go, which runs the election, and journal.go, which fences the writes.
 package main
 
 import (
@@ -72,24 +74,24 @@ type copySettings struct {
 }
 
 func (s *copySettings) define(f *flag.FlagSet) {
-	f.StringVar(&s.servers, "server", os.Getenv("LEASEHOLD_SERVER"), "servers of leasehold, separated by commas")
+	f.StringVar(&s.servers, "server", os.Getenv("LEASEHOLD_SERVER"), "comma-separated leasehold addresses")
 	f.DurationVar(&s.ttl, "ttl", 2*time.Second, "TTL of the lease")
 	f.DurationVar(&s.work, "work", 20*time.Millisecond, "how long a request takes before it writes")
-	f.BoolVar(&s.unfenced, "unfenced", false, "write without the check of the token, to see what goes wrong")
+	f.BoolVar(&s.unfenced, "unfenced", false, "write without checking the fencing token, to show what goes wrong")
 }
 
 func parseCopy(args []string) (s copySettings, err error) {
 	f := flag.NewFlagSet("leader-app", flag.ContinueOnError)
-	f.StringVar(&s.name, "name", "", "of this copy; empty: its address")
-	f.StringVar(&s.address, "address", "127.0.0.1:0", "to listen on; others reach this copy by it")
+	f.StringVar(&s.name, "name", "", "name of this copy; if empty, its address is used")
+	f.StringVar(&s.address, "address", "127.0.0.1:0", "address to listen on; the other copies must be able to reach it")
 	f.StringVar(&s.lease, "lease", "services/leader-app", "name of the lease of the active copy")
-	f.StringVar(&s.data, "data", "", "folder that all copies share")
+	f.StringVar(&s.data, "data", "", "data directory that all copies share")
 	s.define(f)
 	if err := f.Parse(args); err != nil {
 		return s, err
 	}
 	if f.NArg() > 0 || s.servers == "" || s.data == "" {
-		return s, errors.New("a copy needs --server and --data, and nothing else; the other form is: leader-app demo")
+		return s, errors.New("a copy requires --server and --data and takes no arguments; to run the demonstration, use: leader-app demo")
 	}
 	return s, nil
 }
@@ -113,15 +115,15 @@ type demoSettings struct {
 func parseDemo(args []string) (s demoSettings, err error) {
 	f := flag.NewFlagSet("leader-app demo", flag.ContinueOnError)
 	f.IntVar(&s.copies, "copies", 3, "number of copies")
-	f.IntVar(&s.clients, "clients", 6, "how many requests are under way at a time")
-	f.IntVar(&s.kills, "kills", 3, "how often to kill the active copy")
-	f.IntVar(&s.pauses, "pauses", 1, "how often to pause it")
+	f.IntVar(&s.clients, "clients", 6, "number of concurrent requests")
+	f.IntVar(&s.kills, "kills", 3, "number of times to kill the active copy")
+	f.IntVar(&s.pauses, "pauses", 1, "number of times to pause the active copy")
 	s.define(f)
 	if err := f.Parse(args); err != nil {
 		return s, err
 	}
 	if f.NArg() > 0 || s.copies < 2 || s.copies > 26 || s.clients < 1 {
-		return s, errors.New("a demonstration has 2 to 26 copies and at least 1 client, and takes nothing but flags")
+		return s, errors.New("the demonstration requires 2 to 26 copies and at least 1 client, and takes no arguments")
 	}
 	return s, nil
 }

@@ -109,14 +109,14 @@ func (r *report) print(out io.Writer) {
 			what = "paused"
 		}
 		if !f.bit {
-			what += " (with no write under way)"
+			what += " (with no write in flight)"
 		}
-		fmt.Fprintf(out, "  %s %s, %s took over, nothing answered for %d ms\n", f.victim, what, f.successor, f.gap.Milliseconds())
+		fmt.Fprintf(out, "  %s %s, %s took over, no request succeeded for %d ms\n", f.victim, what, f.successor, f.gap.Milliseconds())
 	}
-	fmt.Fprintf(out, "requests answered with 200: %d, of them passed on by another copy: %d, done by an earlier try: %d\n",
+	fmt.Fprintf(out, "successful requests: %d; forwarded by another copy: %d, applied by an earlier attempt: %d\n",
 		len(r.successes), sum.passedOn, sum.repeated)
-	fmt.Fprintf(out, "tries that were made again: %s\n", strings.Join(failed, ", "))
-	fmt.Fprintf(out, "journal: %d entries; answered and lost: %d, twice: %d, never answered: %d, out of order: %d\n",
+	fmt.Fprintf(out, "attempts that were retried: %s\n", strings.Join(failed, ", "))
+	fmt.Fprintf(out, "journal: %d entries; acknowledged but lost: %d, duplicated: %d, never acknowledged: %d, out of order: %d\n",
 		len(r.entries), sum.lost, sum.twice, sum.extra, sum.wrong)
 }
 
@@ -124,7 +124,7 @@ func (r *report) print(out io.Writer) {
 func (r *report) verdict() error {
 	sum := r.sum()
 	if sum.lost+sum.twice+sum.extra+sum.wrong+sum.differ > 0 {
-		return errors.New("the promise is broken: the journal is not what was answered")
+		return errors.New("guarantee violated: the journal does not match the responses")
 	}
 	return nil
 }

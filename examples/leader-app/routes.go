@@ -54,7 +54,7 @@ func (a *app) ifActive(handle func(http.ResponseWriter, *http.Request, *term)) h
 			handle(w, r, t)
 		case by != "":
 			// Two copies that each believe in the other must not pass it on for ever.
-			writeUnavailable(w, fmt.Sprintf("%s is not active, though %s took it for that", a.name, by))
+			writeUnavailable(w, fmt.Sprintf("%s is not active, although %s forwarded the request to it", a.name, by))
 		case leader == "" || leader == a.url:
 			writeUnavailable(w, "no copy is active")
 		default:
@@ -68,7 +68,7 @@ func (a *app) addEntry(w http.ResponseWriter, r *http.Request, t *term) {
 	amount, err := strconv.ParseInt(r.URL.Query().Get("amount"), 10, 32)
 	key := r.Header.Get(keyHeader)
 	if err != nil || key == "" {
-		write(w, http.StatusBadRequest, answer{Error: "wanted: ?amount=NUMBER and the header " + keyHeader, Happened: "no"})
+		write(w, http.StatusBadRequest, answer{Error: "the request needs ?amount=NUMBER and the header " + keyHeader, Happened: "no"})
 		return
 	}
 	time.Sleep(a.work) // what there is to do before the write; a pause may come here

@@ -1,5 +1,4 @@
-// Package localredis runs a small Redis in this process, so that an example can be
-// tried without any set-up. It is github.com/alicebob/miniredis, with TTLs that pass.
-//
-// One noun: a [Server].
+// Package localredis runs a small Redis server inside the current process, so that the examples
+// need no setup. It wraps github.com/alicebob/miniredis and makes its TTLs expire in real time.
+// Start reading at [Server].
 package localredis

@@ -1,9 +1,7 @@
-// Package nodes runs a small leasehold cluster in this process, so that an example
-// can be tried without any set-up: real nodes, real Raft and real disks, each node
-// at a free port of 127.0.0.1, with its data in a temporary folder.
+// Package nodes runs a small leasehold cluster inside the current process, so that the examples
+// need no setup. The nodes use real Raft and real files. Each node listens on a free port of
+// 127.0.0.1 and keeps its data in a temporary directory. Start reading at [Start].
 //
-// It is for examples and for tests. All nodes die with the one process that they are
-// in, which is what a cluster exists to avoid.
-//
-// One noun: [Nodes], which [Start] returns.
+// Use this package only for examples and tests. All nodes fail together with their process, so the
+// cluster provides no fault tolerance.
 package nodes

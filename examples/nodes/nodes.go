@@ -41,7 +41,7 @@ type node struct {
 // Start starts a cluster of n nodes and returns when it answers.
 func Start(n int) (*Nodes, error) {
 	if n < 1 {
-		return nil, fmt.Errorf("a cluster has at least 1 node, not %d", n)
+		return nil, fmt.Errorf("invalid number of nodes %d: must be at least 1", n)
 	}
 	folder, err := os.MkdirTemp("", "leasehold-nodes-")
 	if err != nil {

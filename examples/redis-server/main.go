@@ -1,5 +1,5 @@
-// Command redis-server is a small Redis for those who have none: it forgets everything
-// when it ends.
+// Command redis-server is a small Redis server for machines that do not have Redis installed. It
+// keeps its data only in memory.
 //
 //	go run ./redis-server 127.0.0.1:6379
 package main
@@ -20,7 +20,7 @@ func main() {
 		address = os.Args[1]
 	}
 	if len(os.Args) > 2 || address == "-h" || address == "--help" {
-		fmt.Fprintln(os.Stderr, "usage: redis-server [HOST:PORT], by default 127.0.0.1:6379")
+		fmt.Fprintln(os.Stderr, "usage: redis-server [HOST:PORT] (default: 127.0.0.1:6379)")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -31,6 +31,6 @@ func main() {
 		os.Exit(1)
 	}
 	defer server.Close()
-	fmt.Println("a small Redis listens on", server.Address())
+	fmt.Println("a small Redis server is listening on", server.Address())
 	<-ctx.Done()
 }

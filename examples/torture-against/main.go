@@ -29,11 +29,11 @@ func main() {
 	debug.SetTraceback("crash") // a panic would exit with 2, which is a verdict
 	flags := flag.NewFlagSet("torture-against", flag.ContinueOnError)
 	var cfg config
-	flags.StringVar(&cfg.peer, "peer", "", "etcd or redis")
-	flags.StringVar(&cfg.endpoint, "endpoint", "", "host:port of the peer")
+	flags.StringVar(&cfg.peer, "peer", "", "service to test: etcd or redis")
+	flags.StringVar(&cfg.endpoint, "endpoint", "", "host:port of the service")
 	flags.DurationVar(&cfg.duration, "duration", 30*time.Second, "how long the clients work")
-	flags.DurationVar(&cfg.forget, "forget", 0, "after so long, delete ALL data of a Redis")
-	flags.Uint64Var(&cfg.seed, "seed", 1, "of the work")
+	flags.DurationVar(&cfg.forget, "forget", 0, "delete ALL data in Redis after this time")
+	flags.Uint64Var(&cfg.seed, "seed", 1, "random seed for the workload")
 	if err := flags.Parse(os.Args[1:]); err != nil {
 		os.Exit(noVerdict)
 	}
@@ -65,13 +65,13 @@ func run(ctx context.Context, cfg config, progress io.Writer) (check.Report, err
 	if _, _, err := peer.Get(ctx, "is anybody there"); err != nil {
 		return check.Report{}, err
 	}
-	fmt.Fprintf(progress, "%s at %s: %v of work, then the check\n", cfg.peer, cfg.endpoint, cfg.duration)
+	fmt.Fprintf(progress, "%s at %s: running the clients for %v, then checking the history\n", cfg.peer, cfg.endpoint, cfg.duration)
 	to := history.NewRecorder(nil)
 	to.Add(history.Run{Title: cfg.peer, Seed: cfg.seed})
 	if cfg.forget > 0 {
 		forgetful, ok := peer.(interface{ forget(context.Context) error })
 		if !ok {
-			return check.Report{}, errors.New("--forget is for redis")
+			return check.Report{}, errors.New("--forget requires --peer redis")
 		}
 		time.AfterFunc(cfg.forget, func() { _ = forgetful.forget(ctx) })
 	}

@@ -36,5 +36,5 @@ func open(peer, endpoint string) (Peer, error) {
 	case "redis":
 		return openRedis(endpoint), nil
 	}
-	return nil, fmt.Errorf("there is no peer %q; there are etcd and redis", peer)
+	return nil, fmt.Errorf("unknown peer %q: must be etcd or redis", peer)
 }

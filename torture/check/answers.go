@@ -19,14 +19,14 @@ func checkAnswers(r *run, f *finding) {
 	for i := range r.h.Operations {
 		o := &r.h.Operations[i]
 		if o.Redirects > 1 {
-			f.violated(newViolation(fmt.Sprintf("%s was redirected %d times, where one hop is the most", o.Client, o.Redirects), o))
+			f.violated(newViolation(fmt.Sprintf("%s was redirected %d times, but at most one redirect is allowed", o.Client, o.Redirects), o))
 		}
 		if !o.Answered() || o.Kind == history.StaleGet || o.Answer.Index == 0 || o.Answer.Index < r.replay.first {
 			continue
 		}
 		if o.Answer.Index > r.replay.last {
 			if r.complete() {
-				f.violated(newViolation(fmt.Sprintf("%s was answered from index %d, and the log ends at %d", o.Client, o.Answer.Index, r.replay.last), o))
+				f.violated(newViolation(fmt.Sprintf("%s received a response from index %d, but the log ends at %d", o.Client, o.Answer.Index, r.replay.last), o))
 			} else {
 				beyond++
 			}
@@ -50,7 +50,7 @@ func checkAnswers(r *run, f *finding) {
 	}
 	if beyond > 0 {
 		f.undecided = true
-		f.note = fmt.Sprintf("%d answers lie beyond the part of the log that was read", beyond)
+		f.note = fmt.Sprintf("%d responses refer to entries beyond the part of the log that was read", beyond)
 	}
 }
 
@@ -66,7 +66,7 @@ func (r *run) explain(o *history.Operation) string {
 	}
 	if r.refusedWithoutEntry(o) {
 		if o.Guard == "" || r.replay.lease(o.Guard, o.Answer.Index).Live(o.Token) != nil {
-			return fmt.Sprintf("the first write of %s to %s was refused at index %d, where the log would accept it", o.Client, o.Register, o.Answer.Index)
+			return fmt.Sprintf("the first write of %s to %s was refused at index %d, but the log would accept it", o.Client, o.Register, o.Answer.Index)
 		}
 		return ""
 	}
@@ -78,9 +78,9 @@ func (r *run) explain(o *history.Operation) string {
 	case o.Kind == history.Acquire:
 		return r.wrongGrant(o, s, own)
 	case !own:
-		return fmt.Sprintf("%s was told that its %s took effect at index %d, where the log has something else", o.Client, o.Kind, s.entry.Index)
+		return fmt.Sprintf("%s was told that its %s took effect at index %d, but the log has a different entry there", o.Client, o.Kind, s.entry.Index)
 	case res.Err != nil:
-		return fmt.Sprintf("%s was told that its %s took effect at index %d, where the log refuses it: %v", o.Client, o.Kind, s.entry.Index, res.Err)
+		return fmt.Sprintf("%s was told that its %s took effect at index %d, but the log refuses it: %v", o.Client, o.Kind, s.entry.Index, res.Err)
 	}
 	return wrongDetail(o, res)
 }
@@ -106,17 +106,17 @@ func resultFor(o *history.Operation, s *step) (res lease.Result, own bool) {
 func (r *run) wrongGrant(o *history.Operation, s *step, own bool) string {
 	l := s.result.Lease
 	if l.State() != lease.Held || s.result.Name != o.Name || !l.HeldBy(o.Holder, o.RequestID) {
-		return fmt.Sprintf("%s was told that its request %s is granted at index %d, where the log grants it nothing", o.Client, o.RequestID, o.Answer.Index)
+		return fmt.Sprintf("%s was told that its request %s is granted at index %d, but the log grants it nothing", o.Client, o.RequestID, o.Answer.Index)
 	}
 	switch token := l.Grant.Token; {
 	case token != o.Answer.Token:
-		return fmt.Sprintf("%s was told token %d at index %d, where the log has token %d", o.Client, o.Answer.Token, o.Answer.Index, token)
+		return fmt.Sprintf("%s was told token %d at index %d, but the log has token %d", o.Client, o.Answer.Token, o.Answer.Index, token)
 	case !own && token != s.entry.Index:
-		return fmt.Sprintf("%s was told that index %d made its grant, and that entry is about something else", o.Client, o.Answer.Index)
+		return fmt.Sprintf("%s was told that index %d made its grant, but that entry is about something else", o.Client, o.Answer.Index)
 	case own && o.Answer.Replayed != s.result.Replayed:
-		return fmt.Sprintf("%s was told replayed %t at index %d, where the log says %t", o.Client, o.Answer.Replayed, o.Answer.Index, s.result.Replayed)
+		return fmt.Sprintf("%s was told replayed %t at index %d, but the log says %t", o.Client, o.Answer.Replayed, o.Answer.Index, s.result.Replayed)
 	case own && o.ReclaimToken != 0 && s.result.Ended != nil && s.result.Ended.Token != o.ReclaimToken:
-		return fmt.Sprintf("%s asked to reclaim token %d, and entry %d ended token %d", o.Client, o.ReclaimToken, o.Answer.Index, s.result.Ended.Token)
+		return fmt.Sprintf("%s asked to reclaim token %d, but entry %d ended token %d", o.Client, o.ReclaimToken, o.Answer.Index, s.result.Ended.Token)
 	}
 	return wrongRemaining(o, l.Grant)
 }
@@ -133,19 +133,19 @@ func wrongDetail(o *history.Operation, res lease.Result) string {
 	switch o.Kind {
 	case history.Renew, history.RenewMany:
 		if o.Answer.Token != 0 && o.Answer.Token != res.Lease.Grant.Token {
-			return fmt.Sprintf("%s renewed token %d and was told token %d", o.Client, o.Token, o.Answer.Token)
+			return fmt.Sprintf("%s renewed token %d but received token %d", o.Client, o.Token, o.Answer.Token)
 		}
 		return wrongRemaining(o, res.Lease.Grant)
 	case history.Release, history.Revoke:
 		if o.Answer.Already != res.Already {
-			return fmt.Sprintf("%s was told already %t at index %d, where the log says %t", o.Client, o.Answer.Already, o.Answer.Index, res.Already)
+			return fmt.Sprintf("%s was told already %t at index %d, but the log says %t", o.Client, o.Answer.Already, o.Answer.Index, res.Already)
 		}
 		if ended := o.Answer.EndedIndex; ended != 0 && ended != res.Ended.Index {
-			return fmt.Sprintf("%s was told that token %d ended at index %d, and it ended at %d", o.Client, o.Token, ended, res.Ended.Index)
+			return fmt.Sprintf("%s was told that token %d ended at index %d, but it ended at %d", o.Client, o.Token, ended, res.Ended.Index)
 		}
 	case history.Write:
 		if highest := o.Answer.HighestToken; highest != 0 && highest != res.Register.HighestToken {
-			return fmt.Sprintf("%s was told that the highest token of %s is %d, and it is %d", o.Client, o.Register, highest, res.Register.HighestToken)
+			return fmt.Sprintf("%s was told that the highest token of %s is %d, but it is %d", o.Client, o.Register, highest, res.Register.HighestToken)
 		}
 	}
 	return ""
@@ -163,7 +163,7 @@ func wrongRefusal(o *history.Operation, s *step, res lease.Result, own bool) str
 	if o.Code == "wait_timeout" {
 		c, ok := s.entry.Command.(lease.Abandon)
 		if !ok || (history.Attempt{Name: c.Name, Holder: c.Holder, RequestID: c.RequestID}) != o.Attempt() || res.Err != nil {
-			return fmt.Sprintf("%s was told that its wait was over at index %d, where the log does not end it", o.Client, o.Answer.Index)
+			return fmt.Sprintf("%s was told that its wait had ended at index %d, but the log does not end it", o.Client, o.Answer.Index)
 		}
 		return ""
 	}
@@ -171,13 +171,13 @@ func wrongRefusal(o *history.Operation, s *step, res lease.Result, own bool) str
 	waits := o.Kind == history.Acquire && o.Wait == 0 && res.Waiter != nil && (o.Code == "held" || o.Code == "cooling")
 	switch {
 	case !own:
-		return fmt.Sprintf("%s was refused with %s at index %d, where the log has something else", o.Client, o.Code, o.Answer.Index)
+		return fmt.Sprintf("%s was refused with %s at index %d, but the log has a different entry there", o.Client, o.Code, o.Answer.Index)
 	case waits:
 		return ""
 	case res.Err == nil:
-		return fmt.Sprintf("%s was refused with %s at index %d, where the log carries it out", o.Client, o.Code, o.Answer.Index)
+		return fmt.Sprintf("%s was refused with %s at index %d, but the log shows that the request was applied", o.Client, o.Code, o.Answer.Index)
 	case !slices.ContainsFunc(refusals[o.Code], func(e error) bool { return errors.Is(res.Err, e) }):
-		return fmt.Sprintf("%s was refused with %s at index %d, where the log says: %v", o.Client, o.Code, o.Answer.Index, res.Err)
+		return fmt.Sprintf("%s was refused with %s at index %d, but the log says: %v", o.Client, o.Code, o.Answer.Index, res.Err)
 	}
 	return ""
 }
@@ -190,7 +190,7 @@ func wrongLease(o *history.Operation, l *lease.Lease) string {
 	if o.Answer.State == string(l.State()) && o.Answer.Token == token && o.Answer.Holder == holder {
 		return ""
 	}
-	return fmt.Sprintf("%s read at index %d that %s is %s, token %d of %q; by the log it is %s, token %d of %q", o.Client, o.Answer.Index,
+	return fmt.Sprintf("%s read at index %d that %s is %s, token %d of %q; according to the log it is %s, token %d of %q", o.Client, o.Answer.Index,
 		o.Name, o.Answer.State, o.Answer.Token, o.Answer.Holder, l.State(), token, holder)
 }
 
@@ -202,7 +202,7 @@ func wrongRegister(o *history.Operation, reg *lease.Register) string {
 	if o.Answer.Value != nil && *o.Answer.Value == value && o.Answer.HighestToken == highest {
 		return ""
 	}
-	return fmt.Sprintf("%s read from %s at index %d what the log does not have there", o.Client, o.Register, o.Answer.Index)
+	return fmt.Sprintf("%s read a state of %s at index %d that does not match the log", o.Client, o.Register, o.Answer.Index)
 }
 
 // wrongLookup holds what was said of a request against who holds the lease.
@@ -214,7 +214,7 @@ func wrongLookup(o *history.Operation, l *lease.Lease) string {
 	if told := o.Answer.State == "granted"; told == (token != 0) && (!told || o.Answer.Token == token) {
 		return ""
 	}
-	return fmt.Sprintf("%s looked up its request %s at index %d and was told %q, token %d; by the log it holds %s under token %d",
+	return fmt.Sprintf("%s looked up its request %s at index %d and was told %q, token %d; according to the log it holds %s under token %d",
 		o.Client, o.RequestID, o.Answer.Index, o.Answer.State, o.Answer.Token, o.Name, token)
 }
 
@@ -242,7 +242,7 @@ func (r *run) checkRealTime(f *finding) {
 			continue
 		}
 		if o.Answer.Index < highest.Answer.Index || o.Answer.Index == highest.Answer.Index && hasOwnEntry(o) {
-			f.violated(newViolation(fmt.Sprintf("index %d had been answered before %s called, and its answer comes from index %d", highest.Answer.Index, o.Client, o.Answer.Index), highest, o))
+			f.violated(newViolation(fmt.Sprintf("a response from index %d was received before %s sent its request, but that request's response is from index %d", highest.Answer.Index, o.Client, o.Answer.Index), highest, o))
 		}
 	}
 }
@@ -258,12 +258,12 @@ func (r *run) checkAsked(f *finding) {
 			continue
 		}
 		s := r.replay.at(indexes[0])
-		what := fmt.Sprintf("entry %d of the log was asked for by no client", s.entry.Index)
+		what := fmt.Sprintf("entry %d of the log was not requested by any client", s.entry.Index)
 		var told *history.Operation
 		for _, o := range r.join.asked[c] {
 			if o.Outcome == history.Nothing {
 				told = o
-				what = fmt.Sprintf("%s was told that nothing happened, and entry %d carries it out", o.Client, s.entry.Index)
+				what = fmt.Sprintf("%s was told that nothing happened, but entry %d applies the request", o.Client, s.entry.Index)
 			}
 		}
 		f.violated(newViolation(what, told).withEntries(s.entry))

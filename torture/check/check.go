@@ -100,28 +100,28 @@ func Properties() []Property { return slices.Clone(properties) }
 
 var properties = []Property{
 	{"P1", "same state", "Nodes that have applied the same entries have the same state.", false, checkSameState},
-	{"P2", "one leader a term", "No term has two leaders.", false, checkLeaders},
-	{"P3", "token is the index", "A token is the index of the entry that made the grant, and names one grant.", false, checkTokens},
-	{"P4", "tokens in real time", "A grant that was answered before another was asked for has the lower token.", false, checkTokenOrder},
-	{"P5", "linearizable", "The answers about a lease fit one order in which each call took effect at one moment while it ran.", true, checkLinearLog},
-	{"P5b", "linearizable without the log", "The same, judged by the clients' answers alone.", false, checkLinearAnswers},
-	{"P6", "fenced registers", "A register takes no write with a token below one it has accepted, and fenced updates are never lost.", false, checkRegisters},
+	{"P2", "one leader per term", "No term has two leaders.", false, checkLeaders},
+	{"P3", "token is the index", "A token is the index of the log entry that made the grant, and identifies exactly one grant.", false, checkTokens},
+	{"P4", "tokens in real time", "If one grant was acknowledged before another was requested, the first grant has the lower token.", false, checkTokenOrder},
+	{"P5", "linearizable", "The calls on a lease are linearizable: each takes effect at one instant between its request and its response.", true, checkLinearLog},
+	{"P5b", "linearizable without the log", "The calls on a lease are linearizable, checked using only the responses that clients received.", false, checkLinearAnswers},
+	{"P6", "fenced registers", "A register rejects a write whose token is lower than a token it has accepted, and fenced updates are never lost.", false, checkRegisters},
 	{"P7", "one holder", "At each index a lease has at most one live token.", true, ruleOf("P7")},
-	{"P8", "never early", "A grant does not end before its TTL is over since it was last renewed, and a lock delay is served in full.", false, checkEarly},
-	{"P9", "late by a bound", "In a healed cluster a grant ends within its TTL plus a failover.", false, checkLate},
-	{"P10", "the dead stay dead", "A token whose grant is over does nothing any more, and a wait that is over makes no grant.", false, checkDead},
-	{"P11", "safe to repeat", "The same request makes one grant, however often it is sent.", false, checkRepeats},
-	{"P12", "first come, first served", "Waiters are granted in the order of the entries that queued them, and none is forgotten.", true, ruleOf("P12")},
-	{"P13", "snapshots tell all", "The state of each node, also of one that installed a snapshot, is that of the whole log replayed.", true, checkReplayHashes},
-	{"P14", "answers are in the log", "Each answer is what its entry in the log came to, in real-time order, and nothing is in the log that nobody asked for.", true, checkAnswers},
-	{"P15", "serves or says so", "With a healed quorum a lease is granted soon; without one requests fail fast, and none hangs.", false, checkProbes},
-	{"P16", "honest stale reads", "Reads that may be old say so, show a state that was, and do not go backwards on one connection.", false, checkStaleReads},
+	{"P8", "never early", "A grant does not expire until a full TTL after its last renewal, and a lock delay is never shortened.", false, checkEarly},
+	{"P9", "bounded expiry delay", "Once all faults have ended, a grant that is not renewed expires within its TTL plus one failover.", false, checkLate},
+	{"P10", "ended grants stay ended", "The token of an ended grant has no effect, and a wait that has ended never results in a grant.", false, checkDead},
+	{"P11", "safe to retry", "A request creates at most one grant, no matter how often it is sent.", false, checkRepeats},
+	{"P12", "first come, first served", "Waiters receive the lease in the order in which they were queued, and no waiter is skipped.", true, ruleOf("P12")},
+	{"P13", "snapshots are complete", "The state of every node equals the result of replaying the whole log, even if the node installed a snapshot.", true, checkReplayHashes},
+	{"P14", "responses match the log", "Every response matches the result of its log entry and respects real-time order, and the log contains no request that no client sent.", true, checkAnswers},
+	{"P15", "available or fails fast", "With a healthy quorum, a lease is granted promptly. Without a quorum, requests fail fast instead of hanging.", false, checkProbes},
+	{"P16", "consistent stale reads", "A stale read is marked as stale, returns a state that really existed, and never goes backwards on one connection.", false, checkStaleReads},
 	{"P17", "a renewal in time wins", "A renewal that reached the leader before the deadline is not overtaken by the expiry.", true, checkArrivals},
-	{"P18", "a look settles it", "What had an unknown outcome, and has not happened when its client looks, never happens.", true, checkLooks},
-	{"P19", "runs while it can", "A node whose disk is well starts again after any crash, and does not stop by itself; one that cannot start says why.", false, checkProcesses},
-	{"P20", "bad disks hold up little", "While a majority of nodes runs, bad disks interrupt the service for no longer than a node waits for its disk, plus a failover.", false, checkDisks},
-	{"P21", "the client is right", "No grant runs out while the Go client says that it is held, and what it has changed does not change back.", true, checkClient},
-	{"P22", "events tell all", "Who watches is given each event that was asked for, once and in order.", true, checkStreams},
+	{"P18", "lookups are final", "If a request had an unknown outcome and a later lookup shows that it was not applied, it is never applied.", true, checkLooks},
+	{"P19", "nodes keep running", "A node with a healthy disk restarts after any crash and never stops by itself. A node that cannot start reports why.", false, checkProcesses},
+	{"P20", "bounded disk outages", "While a majority of the nodes is running, faulty disks interrupt the service for at most the disk write timeout plus one failover.", false, checkDisks},
+	{"P21", "the Go client is correct", "No grant expires while the Go client reports it as held, and the client's changes to a lease are never reverted.", true, checkClient},
+	{"P22", "events are complete", "A watcher receives every matching event exactly once, in log order.", true, checkStreams},
 }
 
 // finding gathers what the check of one property sees.
@@ -163,7 +163,7 @@ func Check(h *history.History, p Params) Report {
 func (r *run) judge(p Property) Result {
 	res := Result{Property: p, Status: NotChecked}
 	if slices.Contains(r.p.LeaveOut, p.ID) {
-		res.Note = "left out in this run"
+		res.Note = "disabled for this run"
 		return res
 	}
 	if p.needsLog && r.replay == nil {
@@ -175,7 +175,7 @@ func (r *run) judge(p Property) Result {
 	res.Checked, res.Unit, res.Violations, res.Found, res.Note = f.checked, f.unit, f.violations, f.found, f.note
 	switch {
 	case f.found > 0 && f.found == f.late && r.p.Starved:
-		res.Status, res.Note = Inconclusive, "this machine was too busy to tell"
+		res.Status, res.Note = Inconclusive, "the machine was too busy for a reliable result"
 	case f.found > 0:
 		res.Status = Violated
 	case f.undecided:

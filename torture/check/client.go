@@ -32,7 +32,7 @@ func checkClient(r *run, f *finding) {
 		}
 		g := r.replay.lease(b.Name, s.entry.Index-1).Grant
 		if at := r.places.notAfter(s.entry.Index); at != never && b.To > at+r.ahead(g.TTL) {
-			v := Violation{What: fmt.Sprintf("%s said until %s that it holds %s, and token %d had expired by %s", b.Client, seconds(b.To), b.Name, b.Token, seconds(at))}
+			v := Violation{What: fmt.Sprintf("%s reported until %s that it held %s, but token %d had expired by %s", b.Client, seconds(b.To), b.Name, b.Token, seconds(at))}
 			v.Operations = r.around(g.Renewal, s.entry.Index)
 			f.violated(v.withEntries(r.entryAt(g.Renewal)...).withEntries(s.entry))
 		}
@@ -64,7 +64,7 @@ func (r *run) checkChanges(f *finding) {
 		first := slices.MinFunc(calls, func(a, b *history.Operation) int { return cmp.Compare(a.Call, b.Call) })
 		last := slices.MaxFunc(calls, func(a, b *history.Operation) int { return cmp.Compare(a.Return, b.Return) })
 		if before := latest[c.Token]; before != nil && last.Return < before.Call {
-			f.violated(newViolation(fmt.Sprintf("%s had set the value of %s to %q, and entry %d brings back %q from before", before.Client, c.Name, *before.Value, s.entry.Index, *c.Value), last, before).withEntries(s.entry))
+			f.violated(newViolation(fmt.Sprintf("%s had set the value of %s to %q, but entry %d restores the older value %q", before.Client, c.Name, *before.Value, s.entry.Index, *c.Value), last, before).withEntries(s.entry))
 			continue
 		}
 		if before := latest[c.Token]; before == nil || first.Call > before.Call {

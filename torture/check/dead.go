@@ -15,9 +15,9 @@ type endProof struct {
 
 func (d endProof) String() string {
 	if d.by.Outcome == history.OK && d.by.Kind == history.Release {
-		return fmt.Sprintf("its release by %s had been answered at %s", d.by.Client, seconds(d.at))
+		return fmt.Sprintf("its release by %s had been acknowledged at %s", d.by.Client, seconds(d.at))
 	}
-	return fmt.Sprintf("%s had been told at %s that it is over", d.by.Client, seconds(d.at))
+	return fmt.Sprintf("%s had been told at %s that the grant had ended", d.by.Client, seconds(d.at))
 }
 
 // used says what a client did with a token.
@@ -28,7 +28,7 @@ func used(o *history.Operation, token uint64) string {
 	case history.Renew, history.RenewMany:
 		return fmt.Sprintf("renewed token %d of %s", token, o.Name)
 	}
-	return fmt.Sprintf("used token %d with success", token)
+	return fmt.Sprintf("used token %d successfully", token)
 }
 
 // checkDead is P10, by the answers: once one client has been told that a token is
@@ -138,7 +138,7 @@ func (r *run) checkWaitsOver(f *finding) {
 		f.checked++
 		for _, token := range r.replay.attempts[a] {
 			if token > o.Answer.Index {
-				f.violated(newViolation(fmt.Sprintf("%s was told that its wait for %s was over, and is granted token %d afterwards", o.Client, o.Name, token), o).withEntries(r.entryAt(token)...))
+				f.violated(newViolation(fmt.Sprintf("%s was told that its wait for %s had ended, but was granted token %d afterwards", o.Client, o.Name, token), o).withEntries(r.entryAt(token)...))
 			}
 		}
 	}

@@ -1,13 +1,13 @@
-// Package check judges the history of a run: did the cluster keep its promises
-// while faults were injected? It knows about time, so it also tells whether a lease
-// ended too early or too late.
+// Package check checks the history of a run: did the cluster keep its guarantees while faults were
+// injected? The history includes times, so the package also detects leases that expired too early
+// or too late.
 //
-//	              ┌─ Merge ── log ── replay ──▶ the result of each entry, and
-//	              │                            what each lease was at each index
+//	              ┌─ Merge ── log ── replay ──▶ the result of each entry, and the
+//	              │                            state of each lease at each index
 //	history ──────┤                              │            │
 //	              │                              ▼            ▼
-//	              ├─ operations ─────────────▶ join         rules: the same again by
-//	              │     │                        │          a second, smaller account
+//	              ├─ operations ─────────────▶ join         rules: a second, simpler
+//	              │     │                        │          model of the lease table
 //	              │     └─▶ placement ─────┐     │            │
 //	              │         of indexes     ▼     ▼            ▼
 //	              └─ samples, faults ───▶ properties P1 … P22, each ok, violated,
@@ -15,54 +15,52 @@
 //	                         evidence ──▶   ▼
 //	                                      verdict: holds 0 · violated 1 · inconclusive 2
 //
-// Four nouns:
+// Start reading at check.go, which lists the properties and defines [Check]. The main types are:
 //
-//   - a [Property] is one promise with its check. A file is about one of them, or
-//     about a few that are alike;
-//   - a [Violation] says in one sentence what went wrong, and shows the few
-//     operations and entries that prove it;
-//   - the [Evidence] counts what shows that the run was hard enough;
-//   - the [Report] has all of it, and the verdict.
+//   - A [Property] is one guarantee and its check. Each file covers one property, or a few related
+//     properties.
+//   - A [Violation] describes what went wrong, with the operations and log entries that prove it.
+//   - [Evidence] counts the events that show that the faults had an effect.
+//   - A [Report] contains all results and the verdict.
 //
 // # Two sources
 //
-// The log is the better source: it knows what became of calls whose outcome no
-// client learned, and when leases ended. But it comes from the system under test. So
-// what can be told from the answers alone is told from them too (P3, P4, P5b,
-// P6, P8 to P11, P16), and a history without a log, such as one of etcd or Redis,
-// can still be judged by these. Such a peer must give tokens that rise with its
-// grants; an adapter for one that has none numbers them itself.
+// The log is the more complete source. It shows when leases ended, and the outcome of calls that
+// got no response. But the log comes from the system under test. Therefore P3, P4, P5b, P6, P8 to
+// P11 and P16 are also checked using only the responses. Those checks work on a history without a
+// log, such as a history of etcd or Redis. Such a system must issue increasing tokens; if it has no
+// tokens, its adapter numbers the grants.
 //
-// Also the replay could be wrong, for it uses the state machine of the cluster.
-// Where it is compiled with the same mistake, both agree. The rules therefore hold
-// each step against an account of their own (rules.go).
+// The replay could also be wrong, because it uses the cluster's own state machine, so a bug there
+// would affect both alike. rules.go therefore checks each step against an independent model.
 //
 // # Time
 //
-// The clocks of nodes are not read. An entry is placed between calls and answers
-// of clients (placement.go), always to the disadvantage of the check: what it
-// finds too early or too late is so, and what it misses is at most as long as the
-// answers on both sides took. Clocks may run apart by [Params].ClockMargin.
+// The check never reads a node's clock. It bounds the time of each log entry by the clients'
+// requests and responses (placement.go), and resolves any doubt in favor of the cluster. An expiry
+// that is reported as early or late really was early or late. An error can go unnoticed only if it
+// is smaller than the latency of the surrounding responses. Clock rates may differ by
+// [Params].ClockMargin.
 //
 // # Porcupine
 //
-// P5 and P5b search for a linear order with Porcupine, each lease by itself. With
-// the log everything is known and the search is straight. Without it, a lease may
-// run out at any moment: the model finds it over when somebody has seen that,
-// and so needs no guesses (model.go). A request with an unknown outcome that no
-// answer tells of may have been granted at any time after its call; refusals
-// that it could explain are not held against the cluster.
-// A search that is not over in time is inconclusive, and that is no "holds".
-// It needs real time: do not call [Check] inside of a synctest bubble.
+// P5 and P5b use Porcupine to search for a linearization of each lease's calls. With the log, all
+// outcomes are known and the search is fast. Without the log, a lease may expire at any moment. The
+// model then treats a lease as expired once a client has observed that, so it never has to guess
+// (model.go). A request with an unknown outcome that appears in no response may have been granted
+// at any time after it was sent, so refusals that it could explain are not violations.
+//
+// A search that times out makes the verdict inconclusive. The timeout uses real time, so do not
+// call [Check] inside a synctest bubble.
 //
 // # What is not checked
 //
-//   - lists of leases, and what is known of a request id;
-//   - how long leases and queues were held up within a time of faults: the clock of
-//     P9 begins when the last fault is over;
-//   - P17 without instrumentation inside of the leader, and P2 on the wire
-//     without a hook there;
-//   - linearizability of registers among each other: P14 holds their answers
-//     against the log, P6 checks the order of tokens;
-//   - that clients without package client believe rightly. Their belief is measured, not judged.
+//   - Lists of leases, and lookups by request ID.
+//   - Delays of expiries and queues while faults are active. P9 starts counting when the last fault
+//     has ended.
+//   - P17 without instrumentation in the leader, and P2 on the network without a hook there.
+//   - Linearizability across registers. P14 compares their responses with the log, and P6 checks the
+//     order of their tokens.
+//   - Whether clients that do not use package client are right to believe that they hold a lease.
+//     Their beliefs are only measured.
 package check

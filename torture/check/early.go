@@ -59,7 +59,7 @@ func (r *run) checkEarlyInLog(f *finding) {
 		case lease.Abandon:
 			f.checked++
 			if ended := s.result.Ended; s.result.Err == nil && ended != nil {
-				what := fmt.Sprintf("entry %d took token %d of %s back from %s because %s", s.entry.Index, ended.Token, c.Name, c.Holder, c.Reason)
+				what := fmt.Sprintf("entry %d canceled token %d of %s, held by %s, because %s", s.entry.Index, ended.Token, c.Name, c.Holder, c.Reason)
 				f.violated(newViolation(what, answered[ended.Token]).withEntries(s.entry))
 			}
 		}
@@ -77,7 +77,7 @@ func (r *run) tooShort(f *finding, s step, began uint64, span time.Duration, wha
 	if to == never || to-from >= r.p.shortest(span) {
 		return
 	}
-	v := Violation{What: fmt.Sprintf("%s at index %d, no more than %v after index %d from which %v had to pass", what, s.entry.Index, to-from, began, span)}.withEntries(s.entry)
+	v := Violation{What: fmt.Sprintf("%s at index %d, no more than %v after index %d, although %v had to pass", what, s.entry.Index, to-from, began, span)}.withEntries(s.entry)
 	if b := r.replay.at(began); b != nil {
 		v = v.withEntries(b.entry)
 	}
@@ -177,7 +177,7 @@ func (r *run) succession(f *finding, before, next *tenure) {
 	}
 	due := before.kept.Call + r.p.shortest(before.ttl) + r.p.shortest(before.delay)
 	if got := next.grant.known; got < due {
-		f.violated(newViolation(fmt.Sprintf("token %d of %s was answered at %s, although token %d could not end by itself before %s", next.grant.token,
+		f.violated(newViolation(fmt.Sprintf("token %d of %s was acknowledged at %s, although token %d could not expire before %s", next.grant.token,
 			next.grant.attempt.Name, seconds(got), before.grant.token, seconds(due)), before.kept, next.grant.first))
 	}
 }
@@ -208,7 +208,7 @@ func (r *run) looksAtTenures(f *finding, byName map[string][]*tenure) {
 		}
 		f.checked++
 		if due := last.kept.Call + r.p.shortest(last.ttl); o.Return < due {
-			f.violated(newViolation(fmt.Sprintf("%s was told at %s that %s is %s, although token %d could not end by itself before %s",
+			f.violated(newViolation(fmt.Sprintf("%s was told at %s that %s is %s, although token %d could not expire before %s",
 				o.Client, seconds(o.Return), o.Name, o.Answer.State, last.grant.token, seconds(due)), last.kept, o))
 		}
 	}

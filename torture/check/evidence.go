@@ -71,7 +71,7 @@ func (n Need) Measures(e Evidence) []Measure {
 func (n Need) missing(e Evidence) (missing []string) {
 	for _, m := range n.Measures(e) {
 		if !m.Enough() {
-			missing = append(missing, fmt.Sprintf("%s: %.4g, at least %.4g are needed", m.What, m.Got, m.Least))
+			missing = append(missing, fmt.Sprintf("%s: %.4g, at least %.4g required", m.What, m.Got, m.Least))
 		}
 	}
 	return missing

@@ -27,6 +27,6 @@ func ExampleCheck() {
 	fmt.Println(report.Of("P4").Status, "|", report.Of("P14").Status, "|", report.Of("P14").Note)
 	// Output:
 	// violated 1
-	// token 8 of jobs/x was answered at 0.500s, although token 5 could not end by itself before 0.980s
+	// token 8 of jobs/x was acknowledged at 0.500s, although token 5 could not expire before 0.980s
 	// ok | not checked | the history has no log
 }

@@ -32,7 +32,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "an entry that nobody asked for", "entry 3 of the log was asked for by no client", nil,
+		"P14", "an entry that nobody asked for", "entry 3 of the log was not requested by any client", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -46,7 +46,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "carried out although nothing was to happen", "x was told that nothing happened, and entry 3 carries it out", nil,
+		"P14", "carried out although nothing was to happen", "x was told that nothing happened, but entry 3 applies the request", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -59,7 +59,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "an answer that the log has lost", "x was answered from index 3, and the log ends at 2", nil,
+		"P14", "an answer that the log has lost", "x received a response from index 3, but the log ends at 2", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -71,7 +71,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "an order against real time", "index 4 had been answered before y called, and its answer comes from index 3", nil,
+		"P14", "an order against real time", "a response from index 4 was received before y sent its request, but that request's response is from index 3", nil,
 		func(s *story, broken bool) {
 			first, _ := s.logAcquire("a", "x", 0)
 			second, _ := s.logAcquire("b", "y", 0)
@@ -110,7 +110,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P14", "a full queue for who needs no place", "x holds a under token 2 and was refused to reclaim it", nil,
+		"P14", "a full queue for who needs no place", "x holds a under token 2 but its reclaim was refused", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			o.Answer.Node = "n1"
@@ -165,7 +165,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P16", "a stale read without its label", "does not say that it is one", nil,
+		"P16", "a stale read without its label", "is not marked as stale", nil,
 		func(s *story, broken bool) {
 			o := staleRead("c1", 9)
 			o.Answer.Stale = !broken
@@ -185,7 +185,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P17", "a renewal in time loses", "reached n1 5ms before the deadline, and entry 3 expired it before the renewal's entry 4", nil,
+		"P17", "a renewal in time loses", "reached n1 5ms before the deadline, but entry 3 expired it before the renewal's entry 4", nil,
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -200,7 +200,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P18", "a write after it was looked for", "looked at index 2, where it had not happened, and entry 3 carries it out", nil,
+		"P18", "a write after it was looked for", "a lookup at index 2 did not find it, but entry 3 applies it", nil,
 		func(s *story, broken bool) {
 			s.entry(lease.Lead{Node: "n1"})
 			o := write("r", 0, "1")
@@ -215,7 +215,7 @@ var fabricatedAnswers = []fabrication{
 		},
 	},
 	{
-		"P18", "an acquire after it was looked up", "looked at index 2, where it had not happened, and entry 3 carries it out", nil,
+		"P18", "an acquire after it was looked up", "a lookup at index 2 did not find it, but entry 3 applies it", nil,
 		func(s *story, broken bool) {
 			s.entry(lease.Lead{Node: "n1"})
 			o, at := s.logAcquire("a", "x", 0)

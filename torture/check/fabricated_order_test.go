@@ -8,7 +8,7 @@ import (
 // fabricatedOrder break the order of states, leaders, tokens and writes.
 var fabricatedOrder = []fabrication{
 	{
-		"P1", "two states at one index", "at index 7 the state of n1 is 000000000000000a and that of n2 is 000000000000000b", nil,
+		"P1", "two states at one index", "at index 7 the state of n1 is 000000000000000a but the state of n2 is 000000000000000b", nil,
 		func(s *story, broken bool) {
 			hash := history.Hash(10)
 			s.h.Samples = append(s.h.Samples, history.Sample{Node: "n1", Applied: 7, Marks: []history.Mark{{Index: 7, Hash: hash}}})
@@ -41,7 +41,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P3", "a token given twice", "token 5 names two grants, to x and to y", nil,
+		"P3", "a token given twice", "token 5 identifies two grants, to x and to y", nil,
 		func(s *story, broken bool) {
 			token := uint64(6)
 			if broken {
@@ -52,7 +52,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P4", "a later grant with a lower token", "token 7 had been answered before y asked for b, and that got token 6", nil,
+		"P4", "a later grant with a lower token", "token 7 was acknowledged before y requested b, but that request got token 6", nil,
 		func(s *story, broken bool) {
 			asked := 15 * ms
 			if broken {

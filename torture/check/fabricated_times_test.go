@@ -10,7 +10,7 @@ import (
 // fabricatedTimes let a lease end too early or too late, or come back.
 var fabricatedTimes = []fabrication{
 	{
-		"P8", "granted before the TTL was over, by the answers", "token 6 of a was answered at 0.900s", nil,
+		"P8", "granted before the TTL was over, by the answers", "token 6 of a was acknowledged at 0.900s", nil,
 		func(s *story, broken bool) {
 			known := 1000 * ms
 			if broken {
@@ -21,7 +21,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "granted before the renewed TTL was over", "could not end by itself before", nil,
+		"P8", "granted before the renewed TTL was over", "could not expire before", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			s.op(500*ms, 510*ms, renew("a", "x", 5, 0))
@@ -34,7 +34,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "granted early, although no copy of the request reclaims", "could not end by itself before", nil,
+		"P8", "granted early, although no copy of the request reclaims", "could not expire before", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			retry := acquire("a", "x", 6, 0)
@@ -47,7 +47,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "granted within the lock delay", "could not end by itself before", nil,
+		"P8", "granted within the lock delay", "could not expire before", nil,
 		func(s *story, broken bool) {
 			o := acquire("a", "x", 5, 0)
 			if broken {
@@ -126,7 +126,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "nobody holds it when somebody looks", "reader was told at 0.950s that a is free, although token 5 could not end by itself before 0.980s", nil,
+		"P8", "nobody holds it when somebody looks", "reader was told at 0.950s that a is free, although token 5 could not expire before 0.980s", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			s.op(20*ms, 30*ms, acquire("b", "x", 6, 0))
@@ -139,7 +139,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P8", "a grant taken back, although no response reported it", "entry 5 took token 4 of a back from y", nil,
+		"P8", "a grant taken back, although no response reported it", "entry 5 canceled token 4 of a, held by y", nil,
 		func(s *story, broken bool) {
 			first, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, first)
@@ -169,7 +169,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P14", "a reclaim ends a grant that it does not name", "x asked to reclaim token 1, and entry 3 ended token 2", nil,
+		"P14", "a reclaim ends a grant that it does not name", "x asked to reclaim token 1, but entry 3 ended token 2", nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -232,7 +232,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P10", "a wait that is over makes a grant", "y was told that its wait for a was over, and is granted token 6 afterwards", nil,
+		"P10", "a wait that is over makes a grant", "y was told that its wait for a had ended, but was granted token 6 afterwards", nil,
 		func(s *story, broken bool) {
 			first, at := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, first)
@@ -258,7 +258,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P21", "held beyond the expiry, by its client", "x said until 1.200s that it holds a, and token 2 had expired by 1.050s", nil,
+		"P21", "held beyond the expiry, by its client", "x reported until 1.200s that it held a, but token 2 had expired by 1.050s", nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -272,7 +272,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P21", "a value that comes back", `x had set the value of a to "new", and entry 4 brings back "old" from before`, nil,
+		"P21", "a value that comes back", `x had set the value of a to "new", but entry 4 restores the older value "old"`, nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)
@@ -293,7 +293,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P22", "an event of another lease", `x watched "a" from index 2 to 3, and was given {Index:3 Kind:granted Name:b Token:3}, which the log does not have there`, nil,
+		"P22", "an event of another lease", `x watched "a" from index 2 to 3, and received {Index:3 Kind:granted Name:b Token:3}, which is not in the log at that position`, nil,
 		func(s *story, broken bool) {
 			first, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, first)
@@ -307,7 +307,7 @@ var fabricatedTimes = []fabrication{
 		},
 	},
 	{
-		"P22", "an event that is missing", `x watched "a" from index 2 to 2, and was not given {Index:2 Kind:granted Name:a Token:2}`, nil,
+		"P22", "an event that is missing", `x watched "a" from index 2 to 2, and did not receive {Index:2 Kind:granted Name:a Token:2}`, nil,
 		func(s *story, broken bool) {
 			o, token := s.logAcquire("a", "x", 0)
 			s.op(0, 10*ms, o)

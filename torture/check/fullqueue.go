@@ -22,7 +22,7 @@ func (r *run) checkFullQueue(f *finding) {
 			continue // it is an ordinary acquire
 		}
 		if l.State() == lease.Held && l.Grant.Holder == o.Holder && r.hadApplied(o.Answer.Node, l.Grant.Token, o) {
-			f.violated(newViolation(fmt.Sprintf("%s holds %s under token %d and was refused to reclaim it, since the queue was full", o.Client, o.Name, l.Grant.Token), o).withEntries(r.entryAt(l.Grant.Token)...))
+			f.violated(newViolation(fmt.Sprintf("%s holds %s under token %d but its reclaim was refused because the queue was full", o.Client, o.Name, l.Grant.Token), o).withEntries(r.entryAt(l.Grant.Token)...))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // calls after TTL + failover and still finds the old grant, or is only then
 // answered with what the end of that grant gave it.
 func checkLate(r *run, f *finding) {
-	f.unit = "calls that met a grant, and expiries"
+	f.unit = "calls that observed a grant, and expiries"
 	if r.replay == nil {
 		r.checkLateByAnswers(f)
 		return
@@ -31,7 +31,7 @@ func checkLate(r *run, f *finding) {
 		}
 		f.checked++
 		if due := r.due(began, o.Answer.Index, span, o.Call); o.Call > due {
-			f.tooLate(newViolation(fmt.Sprintf("%s called at %s and found %s still %s, which had to be over by %s", o.Client, seconds(o.Call), o.Name, phrase(l), seconds(due)), o).
+			f.tooLate(newViolation(fmt.Sprintf("%s called at %s and found %s still %s, which should have ended by %s", o.Client, seconds(o.Call), o.Name, phrase(l), seconds(due)), o).
 				withEntries(r.entryAt(began)...))
 		}
 	}
@@ -87,7 +87,7 @@ func (r *run) lateHandOver(f *finding, o *history.Operation, l *lease.Lease) {
 	before := r.replay.lease(o.Name, o.Answer.Index-1)
 	began, span := clockOf(before)
 	if due := max(r.due(began, o.Answer.Index, span, o.Return), o.Call+r.p.Failover+r.p.Slack); o.Return > due && !r.paused(o) {
-		f.tooLate(newViolation(fmt.Sprintf("%s waited for %s and was granted at %s, although it was %s and had to be over by %s", o.Client, o.Name, seconds(o.Return), phrase(before), seconds(due)), o).
+		f.tooLate(newViolation(fmt.Sprintf("%s waited for %s and was granted at %s, although it was %s and should have ended by %s", o.Client, o.Name, seconds(o.Return), phrase(before), seconds(due)), o).
 			withEntries(r.entryAt(began)...))
 	}
 }
@@ -145,7 +145,7 @@ func (r *run) checkLateByAnswers(f *finding) {
 		f.checked++
 		due := max(t.until, r.h.LastFault(o.Call)) + 2*r.p.longest(t.ttl) + r.p.Failover + r.p.Slack
 		if o.Call > due {
-			f.tooLate(newViolation(fmt.Sprintf("%s called at %s and found %s still held under token %d, which had to be over by %s", o.Client, seconds(o.Call), o.Name, o.Answer.Token, seconds(due)), t.op, o))
+			f.tooLate(newViolation(fmt.Sprintf("%s called at %s and found %s still held under token %d, which should have ended by %s", o.Client, seconds(o.Call), o.Name, o.Answer.Token, seconds(due)), t.op, o))
 		}
 	}
 }

@@ -16,19 +16,19 @@ import (
 // checkLinearLog is P5 with the log: every grant and every end is known, also
 // those of which no client was told. Those are acts of the cluster.
 func checkLinearLog(r *run, f *finding) {
-	f.unit = "acts on leases"
+	f.unit = "lease operations"
 	r.search(r.traceOfLog(), model(leaseState.exact), f)
 }
 
 // checkLinearAnswers is P5 without it, since the first trusts what it tests.
 func checkLinearAnswers(r *run, f *finding) {
-	f.unit = "answers about leases"
+	f.unit = "responses about leases"
 	tokenless := func(o history.Operation) bool {
 		return o.Kind == history.Acquire && o.Outcome == history.OK && o.Answer.Token == 0
 	}
 	switch {
 	case r.p.Others:
-		f.note = "clients were at work that the history does not know"
+		f.note = "the history does not include all clients"
 		return
 	case slices.ContainsFunc(r.h.Operations, tokenless):
 		f.note = "there are grants without a token"
@@ -112,12 +112,12 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 			next = &ops[i]
 		}
 	}
-	v := Violation{What: fmt.Sprintf("no order of the calls for %s explains their answers", name)}
+	v := Violation{What: fmt.Sprintf("no order of the calls for %s explains their responses", name)}
 	if next != nil {
 		at := seconds(time.Duration(next.Call))
 		told := fmt.Sprintf("at %s the log says of %s", at, name)
 		if by, _ := next.Metadata.(*history.Operation); by != nil {
-			told = fmt.Sprintf("in answer to its %s of %s at %s, %s was told", by.Kind, name, at, by.Client)
+			told = fmt.Sprintf("in response to its %s of %s at %s, %s was told", by.Kind, name, at, by.Client)
 		}
 		v.What = fmt.Sprintf("%s that %s, when it was %s; no order of the calls explains that", told, next.Input.(act).claim(), m.DescribeState(state))
 		longest = append(longest[max(0, len(longest)-3):], *next)

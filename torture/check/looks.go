@@ -18,7 +18,7 @@ import (
 // It need not be so if the client gave up by itself: its request may still lie in some
 // buffer, and reach the server after the look.
 func checkLooks(r *run, f *finding) {
-	f.unit = "looks after unknown outcomes"
+	f.unit = "lookups after unknown outcomes"
 	looks := make(map[string][]*history.Operation) // by what was looked at
 	for i := range r.h.Operations {                // in the order of their answers
 		if o := &r.h.Operations[i]; (o.Kind == history.Lookup || o.Kind == history.ReadValue) && o.Outcome == history.OK {
@@ -36,7 +36,7 @@ func checkLooks(r *run, f *finding) {
 			}
 			f.checked++
 			if at := r.join.latest[c]; at > look.Answer.Index {
-				f.violated(newViolation(fmt.Sprintf("%s did not know what came of its %s, looked at index %d, where it had not happened, and entry %d carries it out",
+				f.violated(newViolation(fmt.Sprintf("%s did not know the outcome of its %s, and a lookup at index %d did not find it, but entry %d applies it",
 					unsure.Client, unsure.Kind, look.Answer.Index, at), unsure, look).withEntries(r.entryAt(at)...))
 			}
 			break // the first look is the one to believe

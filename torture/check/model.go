@@ -55,15 +55,15 @@ func (a act) claim() string {
 	case ends:
 		return fmt.Sprintf("token %d was live until then", a.token)
 	case reopens:
-		return "its lock delay is over"
+		return "its lock delay has ended"
 	case over:
-		return fmt.Sprintf("token %d is over", a.token)
+		return fmt.Sprintf("token %d has ended", a.token)
 	case notHolder:
-		return fmt.Sprintf("token %d is live, and not that of %s", a.token, a.holder)
+		return fmt.Sprintf("token %d is live but does not belong to %s", a.token, a.holder)
 	case held:
 		return "somebody holds it"
 	case cooling:
-		return "its lock delay runs"
+		return "its lock delay is in effect"
 	case notFree:
 		return "it is not free"
 	}

@@ -32,11 +32,11 @@ func checkProcesses(r *run, f *finding) {
 		}
 		switch {
 		case end.Kind == silentStart:
-			f.violated(Violation{What: fmt.Sprintf("at %s %s neither started nor said why", seconds(end.From), node)})
+			f.violated(Violation{What: fmt.Sprintf("at %s %s neither started nor reported an error", seconds(end.From), node)})
 		case end.Kind == stopped && !r.diskFailed(node, end):
-			f.violated(Violation{What: fmt.Sprintf("at %s %s stopped, and its disk was well: %s", seconds(end.From), node, end.Detail)})
+			f.violated(Violation{What: fmt.Sprintf("at %s %s stopped although its disk was healthy: %s", seconds(end.From), node, end.Detail)})
 		case end.Kind == refused && !r.diskFailed(node, end):
-			f.violated(Violation{What: fmt.Sprintf("at %s %s did not start, and its disk was well: %s", seconds(end.From), node, end.Detail)})
+			f.violated(Violation{What: fmt.Sprintf("at %s %s did not start although its disk was healthy: %s", seconds(end.From), node, end.Detail)})
 		}
 	}
 }
@@ -73,7 +73,7 @@ const diskTimeout = 11 * time.Second
 //	answers       ▪ ▪ ▪▪ ▪                      ▪ ▪▪ ▪ ▪▪ ▪ ▪
 //	                     ├─ disk timeout + failover ─┤ at most
 func checkDisks(r *run, f *finding) {
-	f.unit = "times in which a majority was well"
+	f.unit = "periods with a healthy majority"
 	bound := diskTimeout + r.p.Failover + r.p.Slack
 	answers, last := r.answers()
 	edges := []time.Duration{0, last}
@@ -97,7 +97,7 @@ func checkDisks(r *run, f *finding) {
 				continue
 			}
 			if asked := r.asked(from, from+bound); asked >= leastAsked {
-				f.tooLate(Violation{What: fmt.Sprintf("a majority was well from %s to %s, and %d requests sent in the %v from %s on have changed nothing", seconds(edges[i]), seconds(to), asked, bound, seconds(from))})
+				f.tooLate(Violation{What: fmt.Sprintf("a majority was healthy from %s to %s, but none of the %d requests sent in the %v after %s took effect", seconds(edges[i]), seconds(to), asked, bound, seconds(from))})
 				break
 			}
 		}

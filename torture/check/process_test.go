@@ -39,14 +39,14 @@ func TestCheck_RunsWhileItCan(t *testing.T) {
 		says   string // empty: no violation
 	}{
 		{"nothing", nil, ""},
-		{"it stops", []history.Fault{fault("failed", 5*s, 6*s, "n2")}, "n2 stopped, and its disk was well"},
-		{"it does not start", []history.Fault{fault("no start", 5*s, 6*s, "n2")}, "n2 did not start, and its disk was well"},
+		{"it stops", []history.Fault{fault("failed", 5*s, 6*s, "n2")}, "n2 stopped although its disk was healthy"},
+		{"it does not start", []history.Fault{fault("no start", 5*s, 6*s, "n2")}, "n2 did not start although its disk was healthy"},
 		{"its disk is full", []history.Fault{fault("disk_full", 2*s, 5*s, "n2"), fault("failed", 3*s, 4*s, "n2"), fault("no start", 4*s, 5*s, "n2")}, ""},
 		{"a write has failed", []history.Fault{fault("bad write", 5*s, 5*s, "n2"), fault("failed", 5*s, 6*s, "n2")}, ""},
 		{"another's disk is full", []history.Fault{fault("disk_full", 2*s, 5*s, "n1"), fault("failed", 3*s, 4*s, "n2")}, "n2 stopped"},
 		{"its disk was full long before", []history.Fault{fault("disk_full", 1*s, 2*s, "n2"), fault("failed", 6*s, 7*s, "n2")}, "n2 stopped"},
 		{"its disk is slow", []history.Fault{fault("slow_fsync", 2*s, 5*s, "n2"), fault("failed", 3*s, 4*s, "n2")}, "n2 stopped"},
-		{"silence, on a full disk", []history.Fault{fault("disk_full", 2*s, 5*s, "n2"), fault("silent start", 3*s, 4*s, "n2")}, "n2 neither started nor said why"},
+		{"silence, on a full disk", []history.Fault{fault("disk_full", 2*s, 5*s, "n2"), fault("silent start", 3*s, 4*s, "n2")}, "n2 neither started nor reported an error"},
 	} {
 		t.Run(test.what, func(t *testing.T) {
 			h := withNodes(0, 0)
@@ -60,7 +60,7 @@ func TestCheck_RunsWhileItCan(t *testing.T) {
 // hangs. Of other times nothing is said.
 func TestCheck_BadDisksHoldUpLittle(t *testing.T) {
 	const s = time.Second
-	const long = "have changed nothing"
+	const long = "but none of the"
 	for _, test := range []struct {
 		what     string
 		from, to time.Duration // nothing is written

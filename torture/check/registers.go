@@ -24,7 +24,7 @@ func checkRegisters(r *run, f *finding) {
 	}
 	for _, lost := range lostUpdates(r.h) {
 		if lost.first.Token != 0 && lost.second.Token != 0 {
-			f.violated(newViolation(fmt.Sprintf("%s and %s both set the counter %s to %s, and both were told that it was done: one update is lost", lost.first.Client, lost.second.Client, lost.first.Register, *lost.first.Value), lost.first, lost.second))
+			f.violated(newViolation(fmt.Sprintf("%s and %s both set the counter %s to %s, and both writes were acknowledged, so one update was lost", lost.first.Client, lost.second.Client, lost.first.Register, *lost.first.Value), lost.first, lost.second))
 		}
 	}
 	r.addRules("P6", f)

@@ -67,7 +67,7 @@ func applyRules(r *replay) map[string]*finding {
 		}
 		if name := a.now.result.Name; name != "" {
 			if of := a.account(name); of.live == nil && of.cooling == 0 && len(of.queue) > 0 {
-				a.broken("P12", "%s is free after entry %d, and the request queued at index %d was not granted", name, a.now.entry.Index, of.queue[0])
+				a.broken("P12", "%s is free after entry %d, but the request queued at index %d was not granted", name, a.now.entry.Index, of.queue[0])
 			}
 		}
 	}
@@ -150,7 +150,7 @@ func (rs *rules) granted(of *account, ev lease.Event) {
 		rs.broken("P7", "entry %d grants %s to %s while token %d of %s is live", ev.Index, ev.Name, ev.Holder, of.live.token, of.live.holder)
 	}
 	if of.cooling != 0 {
-		rs.broken("P8", "entry %d grants %s while the lock delay after token %d runs", ev.Index, ev.Name, of.cooling)
+		rs.broken("P8", "entry %d grants %s during the lock delay after token %d", ev.Index, ev.Name, of.cooling)
 	}
 	_, ownEntry := rs.now.entry.Command.(lease.Acquire)
 	reclaims := ownEntry && slices.ContainsFunc(rs.now.result.Events, func(e lease.Event) bool { return e.Kind == lease.KindReclaimed })
@@ -158,9 +158,9 @@ func (rs *rules) granted(of *account, ev lease.Event) {
 	case ev.Place == 0 && len(of.queue) > 0 && !reclaims:
 		rs.broken("P12", "entry %d grants %s to %s, ahead of the request queued at index %d", ev.Index, ev.Name, ev.Holder, of.queue[0])
 	case ev.Place != 0 && of.over[ev.Place]:
-		rs.broken("P10", "entry %d grants %s to the request queued at index %d, whose wait was over", ev.Index, ev.Name, ev.Place)
+		rs.broken("P10", "entry %d grants %s to the request queued at index %d, whose wait had ended", ev.Index, ev.Name, ev.Place)
 	case ev.Place != 0 && (len(of.queue) == 0 || of.queue[0] != ev.Place):
-		rs.broken("P12", "entry %d grants %s to the request queued at index %d, whose turn it was not", ev.Index, ev.Name, ev.Place)
+		rs.broken("P12", "entry %d grants %s to the request queued at index %d, which was not first in the queue", ev.Index, ev.Name, ev.Place)
 	}
 	of.queue = slices.DeleteFunc(of.queue, func(p uint64) bool { return p == ev.Place })
 	of.live = &holding{ev.Token, ev.Index, ev.Holder, ev.RequestID}
@@ -172,12 +172,12 @@ func (rs *rules) uses(of *account, ev lease.Event) bool {
 	token, holder := usedBy(rs.now.entry.Command, ev)
 	switch {
 	case of.live == nil:
-		rs.broken("P10", "entry %d: token %d of %s is %s, and nobody held the lease", ev.Index, token, ev.Name, ev.Kind)
+		rs.broken("P10", "entry %d: token %d of %s is %s, but nobody held the lease", ev.Index, token, ev.Name, ev.Kind)
 		return false
 	case of.live.token != token || of.live.token != ev.Token:
-		rs.broken("P10", "entry %d comes with token %d of %s and has effect on token %d; the live one is %d", ev.Index, token, ev.Name, ev.Token, of.live.token)
+		rs.broken("P10", "entry %d carries token %d of %s but affects token %d; the live token is %d", ev.Index, token, ev.Name, ev.Token, of.live.token)
 	case holder != "" && of.live.holder != holder:
-		rs.broken("P10", "entry %d: %s uses token %d of %s, which is that of %s", ev.Index, holder, token, ev.Name, of.live.holder)
+		rs.broken("P10", "entry %d: %s uses token %d of %s, which belongs to %s", ev.Index, holder, token, ev.Name, of.live.holder)
 	}
 	return true
 }
@@ -210,13 +210,13 @@ func (rs *rules) expired(of *account, ev lease.Event) {
 	c, ok := rs.now.entry.Command.(lease.Expire)
 	switch {
 	case !ok:
-		rs.broken("P8", "entry %d ends token %d of %s as expired and is no expiry", ev.Index, ev.Token, ev.Name)
+		rs.broken("P8", "entry %d ends token %d of %s as expired, but the entry is not an expiry", ev.Index, ev.Token, ev.Name)
 	case of.live == nil || of.live.token != c.Token:
 		rs.broken("P10", "entry %d expires token %d of %s, which is not live", ev.Index, c.Token, ev.Name)
 	case of.live.renewal != c.Renewal:
-		rs.broken("P8", "entry %d expires token %d of %s by its renewal at index %d, and it was renewed at index %d", ev.Index, c.Token, ev.Name, c.Renewal, of.live.renewal)
+		rs.broken("P8", "entry %d expires token %d of %s based on its renewal at index %d, but it was renewed at index %d", ev.Index, c.Token, ev.Name, c.Renewal, of.live.renewal)
 	case c.Term != rs.now.entry.Term:
-		rs.broken("P8", "entry %d of term %d expires token %d of %s by a deadline of term %d", ev.Index, rs.now.entry.Term, c.Token, ev.Name, c.Term)
+		rs.broken("P8", "entry %d of term %d expires token %d of %s based on a deadline of term %d", ev.Index, rs.now.entry.Term, c.Token, ev.Name, c.Term)
 	}
 }
 
@@ -230,17 +230,17 @@ func (rs *rules) refused(of *account, ev lease.Event) {
 	c, acquires := rs.now.entry.Command.(lease.Acquire)
 	switch {
 	case ev.Cause == lease.ErrHeld && of.live == nil:
-		rs.broken("P14", "entry %d refuses %s to %s as held, and nobody holds it", ev.Index, ev.Name, ev.Holder)
+		rs.broken("P14", "entry %d refuses %s to %s as held, but nobody holds it", ev.Index, ev.Name, ev.Holder)
 	case ev.Cause == lease.ErrHeld && acquires && of.live.holder == c.Holder && of.live.id == c.RequestID:
 		rs.broken("P11", "entry %d refuses %s to request %s of %s, which holds it under token %d", ev.Index, ev.Name, c.RequestID, c.Holder, of.live.token)
 	case ev.Cause == lease.ErrCooling && of.cooling == 0:
-		rs.broken("P14", "entry %d refuses %s to %s as cooling, and no lock delay runs", ev.Index, ev.Name, ev.Holder)
+		rs.broken("P14", "entry %d refuses %s to %s as cooling, but no lock delay is in effect", ev.Index, ev.Name, ev.Holder)
 	case (ev.Cause == lease.ErrLost || ev.Cause == lease.ErrNotLive) && live:
-		rs.broken("P14", "entry %d says that token %d of %s is over, and it is live", ev.Index, ev.Token, ev.Name)
+		rs.broken("P14", "entry %d says that token %d of %s has ended, but it is live", ev.Index, ev.Token, ev.Name)
 	case ev.Cause == lease.ErrNotHolder && (!live || of.live.holder == ev.Holder):
-		rs.broken("P14", "entry %d says that token %d of %s is not that of %s, and it is, or is over", ev.Index, ev.Token, ev.Name, ev.Holder)
+		rs.broken("P14", "entry %d says that token %d of %s belongs to a holder other than %s, but the token belongs to that holder or has ended", ev.Index, ev.Token, ev.Name, ev.Holder)
 	case ev.Cause == lease.ErrStaleToken && ev.Token >= rs.highest[ev.Name]:
-		rs.broken("P6", "entry %d refuses token %d for %s, where the highest is %d", ev.Index, ev.Token, ev.Name, rs.highest[ev.Name])
+		rs.broken("P6", "entry %d refuses token %d for %s, although the highest token is %d", ev.Index, ev.Token, ev.Name, rs.highest[ev.Name])
 	}
 }
 
@@ -254,7 +254,7 @@ func (rs *rules) written(ev lease.Event) {
 		rs.broken("P6", "entry %d writes to %s with token %d after token %d", ev.Index, c.Register, c.Token, rs.highest[c.Register])
 	}
 	if c.Token > ev.Index {
-		rs.broken("P6", "entry %d writes to %s with token %d, which no grant can have before index %d; it shuts out all who have one", ev.Index, c.Register, c.Token, c.Token)
+		rs.broken("P6", "entry %d writes to %s with token %d, which no grant can have before index %d; this locks out every writer with a real token", ev.Index, c.Register, c.Token, c.Token)
 	}
 	rs.highest[c.Register] = max(rs.highest[c.Register], c.Token)
 	if c.Lease == "" {

@@ -22,36 +22,36 @@ var forged = []struct {
 		granted(2, "x"),
 		granted(3, "y"),
 	}},
-	{"P8", "while the lock delay after token 2 runs", []step{
+	{"P8", "during the lock delay after token 2", []step{
 		granted(2, "x"),
 		forge(3, lease.Revoke{Name: "a", Token: 2}, lease.Event{Kind: lease.KindRevoked, Token: 2, Holder: "x"}, lease.Event{Kind: lease.KindCooling, Token: 2}),
 		granted(4, "y"),
 	}},
-	{"P8", "by its renewal at index 2, and it was renewed at index 3", []step{
+	{"P8", "based on its renewal at index 2, but it was renewed at index 3", []step{
 		granted(2, "x"),
 		forge(3, lease.Renew{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindRenewed, Token: 2, Holder: "x"}),
 		forge(4, lease.Expire{Name: "a", Token: 2, Renewal: 2, Term: 1}, lease.Event{Kind: lease.KindExpired, Token: 2, Holder: "x"}),
 	}},
-	{"P8", "by a deadline of term 9", []step{
+	{"P8", "based on a deadline of term 9", []step{
 		granted(2, "x"),
 		forge(3, lease.Expire{Name: "a", Token: 2, Renewal: 2, Term: 9}, lease.Event{Kind: lease.KindExpired, Token: 2, Holder: "x"}),
 	}},
-	{"P10", "comes with token 2 of a and has effect on token 4", []step{
+	{"P10", "carries token 2 of a but affects token 4", []step{
 		granted(2, "x"),
 		forge(3, lease.Release{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindReleased, Token: 2, Holder: "x"}),
 		granted(4, "y"),
 		forge(5, lease.Release{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindReleased, Token: 4, Holder: "y"}),
 	}},
-	{"P10", "token 2 of a is renewed, and nobody held the lease", []step{
+	{"P10", "token 2 of a is renewed, but nobody held the lease", []step{
 		granted(2, "x"),
 		forge(3, lease.Release{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindReleased, Token: 2, Holder: "x"}),
 		forge(4, lease.Renew{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindRenewed, Token: 2, Holder: "x"}),
 	}},
-	{"P10", "y uses token 2 of a, which is that of x", []step{
+	{"P10", "y uses token 2 of a, which belongs to x", []step{
 		granted(2, "x"),
 		forge(3, lease.Renew{Name: "a", Holder: "y", Token: 2}, lease.Event{Kind: lease.KindRenewed, Token: 2, Holder: "x"}),
 	}},
-	{"P10", "queued at index 3, whose wait was over", []step{
+	{"P10", "queued at index 3, whose wait had ended", []step{
 		granted(2, "x"),
 		queued(3, "y"),
 		forge(4, lease.Abandon{Name: "a", Holder: "y", Place: 3}, lease.Event{Kind: lease.KindAbandoned, Place: 3, Holder: "y"}),
@@ -64,13 +64,13 @@ var forged = []struct {
 		forge(5, lease.Write{Register: "r", Token: 4}, lease.Event{Kind: lease.KindWritten, Token: 4, Register: true}),
 		forge(6, lease.Write{Register: "r", Token: 2}, lease.Event{Kind: lease.KindWritten, Token: 2, Register: true}),
 	}},
-	{"P12", "grants a to the request queued at index 4, whose turn it was not", []step{
+	{"P12", "grants a to the request queued at index 4, which was not first in the queue", []step{
 		granted(2, "x"),
 		queued(3, "y"),
 		queued(4, "z"),
 		handedOn(5, 2, "z", 4),
 	}},
-	{"P12", "a is free after entry 4, and the request queued at index 3 was not granted", []step{
+	{"P12", "a is free after entry 4, but the request queued at index 3 was not granted", []step{
 		granted(2, "x"),
 		queued(3, "y"),
 		forge(4, lease.Release{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindReleased, Token: 2, Holder: "x"}),
@@ -80,18 +80,18 @@ var forged = []struct {
 		queued(3, "y"),
 		forge(4, lease.Acquire{Name: "a", Holder: "z"}, lease.Event{Kind: lease.KindReleased, Token: 2, Holder: "x"}, lease.Event{Kind: lease.KindGranted, Token: 4, Holder: "z"}),
 	}},
-	{"P14", "entry 3 refuses a to y as held, and nobody holds it", []step{
+	{"P14", "entry 3 refuses a to y as held, but nobody holds it", []step{
 		forge(3, lease.Acquire{Name: "a", Holder: "y"}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrHeld, Holder: "y"}),
 	}},
-	{"P14", "entry 3 says that token 2 of a is over, and it is live", []step{
+	{"P14", "entry 3 says that token 2 of a has ended, but it is live", []step{
 		granted(2, "x"),
 		forge(3, lease.Renew{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrLost, Token: 2, Holder: "x"}),
 	}},
-	{"P14", "entry 3 says that token 2 of a is not that of x", []step{
+	{"P14", "entry 3 says that token 2 of a belongs to a holder other than x", []step{
 		granted(2, "x"),
 		forge(3, lease.Renew{Name: "a", Holder: "x", Token: 2}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrNotHolder, Token: 2, Holder: "x"}),
 	}},
-	{"P14", "as cooling, and no lock delay runs", []step{
+	{"P14", "as cooling, but no lock delay is in effect", []step{
 		granted(2, "x"),
 		forge(3, lease.Acquire{Name: "a", Holder: "y"}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrCooling, Holder: "y"}),
 	}},
@@ -99,7 +99,7 @@ var forged = []struct {
 		forge(2, lease.Acquire{Name: "a", Holder: "x", RequestID: "r"}, lease.Event{Kind: lease.KindGranted, Token: 2, Holder: "x", RequestID: "r"}),
 		forge(3, lease.Acquire{Name: "a", Holder: "x", RequestID: "r"}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrHeld, Holder: "x"}),
 	}},
-	{"P6", "entry 6 refuses token 4 for r, where the highest is 4", []step{
+	{"P6", "entry 6 refuses token 4 for r, although the highest token is 4", []step{
 		forge(5, lease.Write{Register: "r", Token: 4}, lease.Event{Kind: lease.KindWritten, Token: 4, Register: true}),
 		forge(6, lease.Write{Register: "r", Token: 4}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrStaleToken, Token: 4, Register: true}),
 	}},

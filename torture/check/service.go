@@ -59,7 +59,7 @@ func checkStaleReads(r *run, f *finding) {
 		}
 		f.checked++
 		if !o.Answer.Stale {
-			f.violated(newViolation(fmt.Sprintf("%s asked for a read that may be old, and the answer does not say that it is one", o.Client), o))
+			f.violated(newViolation(fmt.Sprintf("%s requested a stale read, but the response is not marked as stale", o.Client), o))
 		}
 		if o.Session != "" {
 			sessions[o.Session] = append(sessions[o.Session], o)
@@ -100,7 +100,7 @@ func checkArrivals(r *run, f *finding) {
 		}
 		f.checked++
 		if s, expired := expiries[a.Token]; expired && s.entry.Term == a.Term && a.Index > s.entry.Index {
-			f.violated(Violation{What: fmt.Sprintf("a renewal of token %d of %s reached %s %v before the deadline, and entry %d expired it before the renewal's entry %d", a.Token, a.Name, a.Node, a.Left, s.entry.Index, a.Index)}.withEntries(s.entry))
+			f.violated(Violation{What: fmt.Sprintf("a renewal of token %d of %s reached %s %v before the deadline, but entry %d expired it before the renewal's entry %d", a.Token, a.Name, a.Node, a.Left, s.entry.Index, a.Index)}.withEntries(s.entry))
 		}
 	}
 }

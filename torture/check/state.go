@@ -32,7 +32,7 @@ func checkSameState(r *run, f *finding) {
 			}
 			f.checked++
 			if other.hash != m.Hash {
-				f.violated(Violation{What: fmt.Sprintf("at index %d the state of %s is %s and that of %s is %s", m.Index, other.node, other.hash, s.Node, m.Hash)})
+				f.violated(Violation{What: fmt.Sprintf("at index %d the state of %s is %s but the state of %s is %s", m.Index, other.node, other.hash, s.Node, m.Hash)})
 			}
 		}
 	}
@@ -55,19 +55,19 @@ func checkReplayHashes(r *run, f *finding) {
 				after++
 			}
 			if step.hash != m.Hash {
-				f.violated(Violation{What: fmt.Sprintf("at index %d the state of %s is %s, and the log replayed gives %s", m.Index, s.Node, m.Hash, step.hash)}.withEntries(step.entry))
+				f.violated(Violation{What: fmt.Sprintf("at index %d the state of %s is %s, but replaying the log gives %s", m.Index, s.Node, m.Hash, step.hash)}.withEntries(step.entry))
 			}
 		}
 	}
 	if f.checked > 0 {
-		f.note = fmt.Sprintf("%d of nodes that had installed a snapshot", after)
+		f.note = fmt.Sprintf("%d from nodes that had installed a snapshot", after)
 	}
 }
 
 // checkLeaders is P2: by what was seen on the wire, by what nodes said of
 // themselves, and by the first command of each term.
 func checkLeaders(r *run, f *finding) {
-	f.unit = "sightings of a leader"
+	f.unit = "leader observations"
 	leaders := make(map[uint64]string)
 	saw := func(term uint64, node, how string) {
 		f.checked++
@@ -83,7 +83,7 @@ func checkLeaders(r *run, f *finding) {
 	onWire := f.checked
 	for _, s := range r.h.Samples {
 		if s.Role == "leader" {
-			saw(s.Term, s.Node, "by its own word at "+seconds(s.At))
+			saw(s.Term, s.Node, "self-reported at "+seconds(s.At))
 		}
 	}
 	for _, e := range r.log.Entries {

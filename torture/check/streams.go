@@ -10,7 +10,7 @@ import (
 
 // checkStreams is P22: what a client was given is what the log replayed has.
 func checkStreams(r *run, f *finding) {
-	f.unit = "events that clients were given"
+	f.unit = "events that clients received"
 	for _, s := range r.h.Streams {
 		if s.After+1 < r.replay.first || s.UpTo > r.replay.last {
 			continue
@@ -32,16 +32,16 @@ func (r *run) wrongStream(s history.Stream) string {
 			}
 			want := history.Event{Index: i, Kind: string(ev.Kind), Name: ev.Name, Token: ev.Token}
 			if len(left) == 0 {
-				return fmt.Sprintf("was not given %+v", want)
+				return fmt.Sprintf("did not receive %+v", want)
 			}
 			if left[0] != want {
-				return fmt.Sprintf("was given %+v where %+v comes next", left[0], want)
+				return fmt.Sprintf("received %+v instead of %+v", left[0], want)
 			}
 			left = left[1:]
 		}
 	}
 	if len(left) > 0 {
-		return fmt.Sprintf("was given %+v, which the log does not have there", left[0])
+		return fmt.Sprintf("received %+v, which is not in the log at that position", left[0])
 	}
 	return ""
 }

@@ -75,7 +75,7 @@ func checkTokens(r *run, f *finding) {
 	for _, g := range r.seen.grants {
 		f.checked++
 		if other := byToken[g.token]; other != nil {
-			f.violated(newViolation(fmt.Sprintf("token %d names two grants, to %s and to %s", g.token, other.attempt.Holder, g.attempt.Holder), other.first, g.first))
+			f.violated(newViolation(fmt.Sprintf("token %d identifies two grants, to %s and to %s", g.token, other.attempt.Holder, g.attempt.Holder), other.first, g.first))
 			continue
 		}
 		byToken[g.token] = g
@@ -87,14 +87,14 @@ func checkTokens(r *run, f *finding) {
 func (r *run) checkTokenIndex(g *grantSeen, f *finding) {
 	for _, o := range g.answers {
 		if o.Answer.Index != 0 && g.token > o.Answer.Index {
-			f.violated(newViolation(fmt.Sprintf("%s was told token %d at index %d, before there was such an entry", o.Client, g.token, o.Answer.Index), o))
+			f.violated(newViolation(fmt.Sprintf("%s was told token %d at index %d, before that entry existed", o.Client, g.token, o.Answer.Index), o))
 		}
 	}
 	if r.replay == nil || g.token < r.replay.first || g.token > r.replay.last {
 		return
 	}
 	if made, ok := r.replay.grants[g.token]; !ok || made.name != g.attempt.Name || made.Holder != g.attempt.Holder {
-		f.violated(newViolation(fmt.Sprintf("%s was told token %d of %s, and entry %d of the log makes no such grant", g.first.Client, g.token, g.attempt.Name, g.token), g.first).
+		f.violated(newViolation(fmt.Sprintf("%s was told token %d of %s, but entry %d of the log makes no such grant", g.first.Client, g.token, g.attempt.Name, g.token), g.first).
 			withEntries(r.replay.at(g.token).entry))
 	}
 }
@@ -116,7 +116,7 @@ func checkTokenOrder(r *run, f *finding) {
 		}
 		f.checked++
 		if highest != nil && g.token <= highest.token {
-			f.violated(newViolation(fmt.Sprintf("token %d had been answered before %s asked for %s, and that got token %d", highest.token, g.first.Client, g.attempt.Name, g.token), highest.first, g.first))
+			f.violated(newViolation(fmt.Sprintf("token %d was acknowledged before %s requested %s, but that request got token %d", highest.token, g.first.Client, g.attempt.Name, g.token), highest.first, g.first))
 		}
 	}
 }

@@ -148,7 +148,7 @@ func TestCheck_Need(t *testing.T) {
 	p := check.DefaultParams()
 	p.Need = check.Need{Expiries: 5, Terms: 1, Dropped: 1, Redirects: 1, ExpiriesPerMin: 60}
 	report := check.Check(h, p)
-	want := []string{"messages held back by link faults: 0, at least 1 are needed", "redirects: 0, at least 1 are needed"}
+	want := []string{"messages held back by link faults: 0, at least 1 required", "redirects: 0, at least 1 required"}
 	if report.Verdict != check.IsInconclusive || !slices.Equal(report.Missing, want) {
 		t.Errorf("%v, missing %q", report.Verdict, report.Missing)
 	}

@@ -158,7 +158,7 @@ func FromWire(w wire.LogEntry) (Entry, error) {
 	case "write":
 		e.Command = lease.Write{Register: w.Register, Value: value, Token: w.Token, Lease: w.Lease}
 	case "unknown":
-		return e, fmt.Errorf("entry %d holds a command that the node does not know", w.Index)
+		return e, fmt.Errorf("entry %d contains a command that the node does not recognize", w.Index)
 	}
 	return e, nil
 }

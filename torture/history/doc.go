@@ -1,34 +1,32 @@
-// Package history is what is known of one run of a cluster under test: what its
-// clients did and saw, the log that the cluster agreed on, and what was done to
-// it. Package check judges it.
+// Package history records one run of a cluster under test: the clients' requests and responses, the
+// committed log, and the injected faults. Package check checks the result. Start reading at
+// [History] in history.go.
 //
-//	clients      what they asked, when, and what they were told ── Operation
-//	             how long they thought they held a lease ───────── Belief
-//	             what those were given who watched the events ──── Stream
-//	nodes        the log that is committed ─────────────────────── Entry, Start
-//	             what they say of themselves, now and then ─────── Sample
-//	the wire     who led in which term ─────────────────────────── Leadership
-//	the leader   which renewals came in time ───────────────────── Arrival
-//	the schedule what was broken from when to when ─────────────── Fault
+//	clients      each request and its response, with times ─────── Operation
+//	             when a client believed that it held a lease ───── Belief
+//	             the events that a watcher received ────────────── Stream
+//	nodes        the committed log ─────────────────────────────── Entry, Start
+//	             periodic status reports ───────────────────────── Sample
+//	the network  the leader of each term ───────────────────────── Leadership
+//	the leader   renewals that arrived before the deadline ─────── Arrival
+//	the schedule each fault, with its start and end ────────────── Fault
 //
-//	all of them ──▶ Recorder ──▶ one JSON object a line ──▶ Read ──▶ History
+//	all records ──▶ Recorder ──▶ one JSON object per line ──▶ Read ──▶ History
 //
 // # Time
 //
-// There is one clock in a history: monotonic, the same for all clients, counted
-// from the start of the run. The cluster knows nothing of it. Clocks of nodes
-// do not occur: what a node did is placed in time only by the operations and the
-// samples around it.
+// A history has a single monotonic clock, which all clients share and which starts with the run.
+// The cluster does not know this clock, and the nodes' clocks do not appear in the history. The
+// time of a node's action is known only from the operations and samples around it.
 //
 // # The log
 //
-// The log is the best source there is, but it has to be read in time: snapshots
-// cut off its beginning, in tests after a few dozen entries. So a [Collector]
-// follows the log of each node during the run. It takes only what the node had
-// applied before its log was read: beyond that a log may hold entries which are
-// yet to be replaced. If the beginning is lost on all nodes, a [Start] gives the
-// state to go on from.
+// The log is the most complete source, but it must be read before compaction removes its oldest
+// entries, which in tests happens after a few dozen entries. A [Collector] therefore follows each
+// node's log during the run. It takes only entries that the node had applied before the log was
+// read, because later entries may still be overwritten. If all nodes have discarded the beginning
+// of the log, a [Start] provides the state to continue from.
 //
-// Peers such as etcd or Redis have no log that we could read. Their histories
-// have no entries, and those properties that need them are not checked.
+// The logs of systems such as etcd or Redis are not available. Their histories have no entries, so
+// the properties that need the log are not checked.
 package history

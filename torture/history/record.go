@@ -160,5 +160,5 @@ func parse(data []byte) (Record, error) {
 	case l.End != nil:
 		return *l.End, nil
 	}
-	return nil, errors.New("it holds no record")
+	return nil, errors.New("the line contains no record")
 }

@@ -1,19 +1,21 @@
-// Package mutants breaks leasehold on purpose, to see whether the simulation
-// notices. Each mutant is a fault that some lock or lease service once had, or
-// nearly had, and names the property that it should break.
+// Package mutants adds deliberate bugs to leasehold, to check that the simulation detects them.
+// Each mutant is a bug that some lock or lease service has had or nearly had, and names the
+// property that the bug should violate.
 //
-//	testdata/M04-….txt          edits of the sources
-//	        │ Read
+//	testdata/M04-….txt          source edits
+//	        │ All
 //	        ▼
 //	     Mutant ──▶ Overlay ──▶ go test -overlay … ./torture/sim ──▶ which property
-//	                            (the sources stay as they are)         was violated?
+//	                            (the source files are unchanged)       was violated?
 //
-// A mutant may name an oracle of the search (torture/internal/swarm) instead of a property. The
-// search then hunts it.
+// Start with a file in testdata, then read mutant.go and hunt.go.
 //
-// Command build, below this package, makes a whole leasehold of one, for the torture of
-// real processes.
+// A mutant may name an oracle of the swarm search (torture/internal/swarm) instead of a property.
+// That search is then used instead of the simulation.
 //
-// A mutant is a text, not code behind a switch: nothing of it can ever be in a
-// program that is shipped. An edit that no longer fits the sources fails a test.
+// The command in the subdirectory build compiles a mutant into a complete leasehold binary, for the
+// torture test of real processes.
+//
+// A mutant is a text file and not code behind a flag, so it can never end up in a released binary.
+// A test fails if an edit no longer applies to the source files.
 package mutants

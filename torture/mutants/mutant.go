@@ -84,12 +84,12 @@ func parse(text string) (Mutant, error) {
 	var m Mutant
 	text, ended := strings.CutSuffix(text, endEdits)
 	if !ended {
-		return m, fmt.Errorf("it does not end with a line of four dashes")
+		return m, fmt.Errorf("the file must end with a line of four dashes")
 	}
 	parts := strings.Split(text, beginEdit)
 	head := strings.SplitN(parts[0], "\n", 3)
 	if len(head) < 3 || len(parts) < 2 {
-		return m, fmt.Errorf("it needs a name, a line that says what it breaks, a reason, and edits")
+		return m, fmt.Errorf("the file must have a title, a \"breaks\" line, an explanation and at least one edit")
 	}
 	m.Name, m.Why = head[0], strings.TrimSpace(head[2])
 	format, limit := "breaks %s within %d minutes", &m.Minutes
@@ -97,13 +97,13 @@ func parse(text string) (Mutant, error) {
 		format, limit = "breaks %s within %d seeds of the search", &m.SearchSeeds
 	}
 	if _, err := fmt.Sscanf(head[1], format, &m.Breaks, limit); err != nil {
-		return m, fmt.Errorf("%q does not say what it breaks, and within how many minutes or seeds: %w", head[1], err)
+		return m, fmt.Errorf("invalid line %q: must name a property or oracle, and a limit in minutes or seeds: %w", head[1], err)
 	}
 	for _, part := range parts[1:] {
 		file, change, _ := strings.Cut(part, "\n")
 		before, after, ok := strings.Cut(change+"\n", becomes)
 		if !ok {
-			return m, fmt.Errorf("the edit of %s does not say what becomes of it", file)
+			return m, fmt.Errorf("the edit of %s has no \"==== becomes\" line", file)
 		}
 		m.Edits = append(m.Edits, Edit{file, before + "\n", after})
 	}
@@ -123,7 +123,7 @@ func (m Mutant) apply(root string) (map[string]string, error) {
 			text = string(source)
 		}
 		if n := strings.Count(text, e.Before); n != 1 {
-			return nil, fmt.Errorf("%s: what the edit of %s replaces is there %d times, it must be once:\n%s", m.ID, e.File, n, e.Before)
+			return nil, fmt.Errorf("%s: the text to replace occurs in %s %d times, but must occur exactly once:\n%s", m.ID, e.File, n, e.Before)
 		}
 		changed[e.File] = strings.Replace(text, e.Before, e.After, 1)
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	hunted = flag.String("hunt", "M4,M5,M8,M11,M13,M16", "look for these mutants with the simulation; \"all\" is possible")
-	seeds  = flag.Int("seeds", 20, "in so many seeds at most")
+	hunted = flag.String("hunt", "M4,M5,M8,M11,M13,M16", "comma-separated IDs of the mutants to test, or \"all\"")
+	seeds  = flag.Int("seeds", 20, "maximum number of seeds for each mutant")
 	update = flag.Bool("update", false, "write docs/MUTANTS.md")
 )
 

@@ -1,4 +1,4 @@
-// Package sets draws schedules of faults. A [Set] is a choice of faults that belong
-// together; with a seed it becomes a schedule, always the same one. The package knows
-// nothing of who plays the schedule, and on what.
+// Package sets generates fault schedules. A [Set] is a group of related faults, and the same set
+// and seed always produce the same schedule. The package does not inject faults itself. Start
+// reading at sets.go; recipes.go defines the sets.
 package sets

@@ -114,19 +114,19 @@ var (
 )
 
 var all = []Set{
-	{"mixed", "any of the others but members, as the seed draws them", slices.Concat(kill, blackout, pause, isolate, split, oneWay, slowLinks, jam, replies, disk, clock)},
+	{"mixed", "a random mix of all other sets except members", slices.Concat(kill, blackout, pause, isolate, split, oneWay, slowLinks, jam, replies, disk, clock)},
 	{"kill", "the leader, a follower or a minority is killed or stopped, and restarted", kill},
-	{"blackout", "a majority or all nodes are killed at once", blackout},
-	{"pause", "nodes are stopped by SIGSTOP, for longer and for less than an election takes", pause},
-	{"isolate", "the leader, or a follower, is cut off from the other nodes, or from clients too; timers outlive their leadership", isolate},
-	{"split", "a minority is cut off from the rest; majorities that overlap", split},
-	{"one-way", "what a node sends is cut, or what it receives", oneWay},
-	{"slow-links", "what is sent arrives late, in jumps, or again and again not at all", slowLinks},
-	{"jam", "what is sent is kept back and comes all at once", jam},
-	{"replies", "requests are carried out and their answers lost", replies},
-	{"disk", "disks are slow, also by seconds, or hang, or are full", disk},
-	{"clock", "lease clocks run 10 % wrong or stand still, what falls due comes late, wall clocks are an hour wrong", clock},
-	{"members", "disks are lost and nodes replaced, leadership is handed over, the leader is killed", members},
+	{"blackout", "a majority or all nodes are killed at the same time", blackout},
+	{"pause", "nodes are paused with SIGSTOP, for longer or shorter than an election", pause},
+	{"isolate", "one node is partitioned from the others, or also from clients; expiry timers survive a leader change", isolate},
+	{"split", "a minority is partitioned from the rest, or the network forms overlapping majorities", split},
+	{"one-way", "a node can send but not receive, or receive but not send", oneWay},
+	{"slow-links", "messages are delayed, arrive with jitter, or are lost intermittently", slowLinks},
+	{"jam", "messages are held back and then delivered in a burst", jam},
+	{"replies", "requests are applied but their responses are lost", replies},
+	{"disk", "disks are slow (by up to seconds), hang, or are full", disk},
+	{"clock", "lease clocks drift by 10 % or stop, expiries are delayed, wall clocks are off by an hour", clock},
+	{"members", "disks are lost and nodes replaced, leadership is transferred, the leader is killed", members},
 }
 
 func delay(node string) func(*drawing) {

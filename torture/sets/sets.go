@@ -21,7 +21,7 @@ type Set struct {
 func All() []Set { return slices.Clone(all) }
 
 // None has no faults. A run with it proves nothing, and must come out as inconclusive.
-var None = Set{Name: "none", About: "nothing goes wrong"}
+var None = Set{Name: "none", About: "no faults"}
 
 // Named finds a set.
 func Named(name string) (Set, error) {
@@ -32,7 +32,7 @@ func Named(name string) (Set, error) {
 		}
 		names = append(names, s.Name)
 	}
-	return Set{}, fmt.Errorf("there is no fault set %q; there are %s", name, strings.Join(names, ", "))
+	return Set{}, fmt.Errorf("unknown fault set %q: must be one of %s", name, strings.Join(names, ", "))
 }
 
 // How often something goes wrong, on average, and from when on.

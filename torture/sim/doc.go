@@ -1,19 +1,19 @@
-// Package sim simulates a whole cluster under many faults at once: real nodes with
-// real Raft, the real HTTP API and the real client, on a network in memory, in the
-// virtual time of a testing/synctest bubble. Five minutes of a cluster take some
-// seconds, and a goroutine that hangs fails the run.
+// Package sim simulates a whole cluster under many concurrent faults. It runs real nodes, real
+// Raft, the real HTTP API and the real client on an in-memory network, in the virtual time of a
+// testing/synctest bubble. Five simulated minutes take a few seconds, and a goroutine that hangs
+// fails the run.
 //
 //	          seed
 //	 ┌─────────┴──────────┐
 //	 ▼                    ▼
-//	Generate          work.Run: clients that work, wait, look and do nothing
+//	Generate          work.Run: clients that hold, wait for and read leases
 //	 │ schedule           │ requests
 //	 ▼                    ▼
 //	nemesis ──faults──▶ n1 n2 n3 (n4 n5)   httpapi on cluster on fsm on lease
 //	 │                    │
-//	 │ when there was     ├─ about to cut off its log: it is read before ─┐
-//	 │ no quorum          ├─ AppendEntries on the wire, renewals arriving ┤
-//	 │                    └─ asked now and then: term, role, hashes ──────┤ watcher
+//	 │ periods without    ├─ log entries, read before compaction ─────────┐
+//	 │ a quorum           ├─ AppendEntries requests, arriving renewals ───┤
+//	 │                    └─ periodic samples: term, role, state hashes ──┤ watcher
 //	 ▼                                                                    ▼
 //	 └──────────────────▶ history.History ◀──── operations, beliefs ──────┘
 //	                           │
@@ -22,52 +22,51 @@
 //	                           │       ├▶ inconclusive: too little happened
 //	                           │       └▶ violated ──▶ files ──▶ Shrink ──▶ fewer faults
 //
-// A run is in one state after another:
+// Start reading at run.go. A run has five phases:
 //
-//	starting    all nodes start, and one is elected
-//	disturbed   clients are at work; something goes wrong every four seconds or so,
-//	            and several things at once
-//	healed      for the last 15 s nothing is wrong any more, and clients are at work
-//	settling    nobody asks; all nodes come to the same entry, logs are read to the end
-//	judged      by all properties of package check, and by what package clustertest
-//	            asks of any cluster when its test ends
+//	starting    all nodes start and elect a leader
+//	disturbed   the clients work; a fault starts about every four seconds, and faults overlap
+//	healed      the clients keep working for the last 15 s, without faults
+//	settling    the clients stop, all nodes reach the same index, and the logs are read
+//	checking    the properties of package check and the final checks of package clustertest run
 //
 // Throughout the run, package oracle checks Raft's invariants on every message and every write.
 //
-// Six nouns: a [Config] is what makes a simulation, an [Outcome] what came of it,
-// a [Verdict] what is to be thought of that; the nemesis does what a schedule says, a
-// process is one run of a node, the watcher records what nodes, logs and connections show.
+// A [Config] describes a simulation, an [Outcome] is what it recorded, and a [Verdict] is the
+// result of checking that outcome. The nemesis injects the scheduled faults. A process is one run
+// of a node, from its start to its crash or shutdown. The watcher records the state of the nodes,
+// their logs and their connections.
 //
-// # Where a process dies
+// # Crash points
 //
 //	node ──▶ process ──▶ disk, network
 //	            │
-//	            └─ at each write: goes on, dies before, within or after it, or it fails
+//	            └─ each write succeeds or fails, or the process crashes before, during or after it
 //
-// A node that is killed crashes at one of its next writes. The rare writes, after which
-// there is most to repair, crash it now and then without a step of the schedule,
-// by the seed alone, and stay so while a schedule is made smaller. Whatever a process
-// leaves on its disk is opened as a real data folder before the next one begins.
+// A node that is killed crashes at one of its next writes. Some rare writes need the most recovery
+// after a crash, so the simulation occasionally crashes a node at those writes without a scheduled
+// step. These crashes depend only on the seed, and remain when a schedule is shrunk. Before a node
+// restarts, the contents of its simulated disk are opened as a real data directory.
 //
-// # What the seed decides, and what it does not
+// # What the seed determines
 //
-// The schedule, what clients do in which order, and every random time in
-// package work come from the seed alone. Not so which of two goroutines
-// runs first that could both run, the order of a map, and the random times of Raft, package
-// client and a busy leader. So the same seed gives the same faults and requests, but not the same run.
-// What fails once may take a few tries to fail again; the history of the run that failed is
-// kept, and the search for a smaller schedule tries each candidate more than once.
+// The seed determines the schedule, the order of each client's actions, and all random durations in
+// package work. It does not determine goroutine scheduling, map iteration order, or the random
+// delays in Raft, in package client and in a busy leader. The same seed therefore produces the same
+// faults and requests, but not the same run, and a failure may take several attempts to reproduce.
+// The history of a failed run is saved, and shrinking tries each candidate schedule more than once.
 //
-// # What a bubble cannot show
+// # Limits of the simulation
 //
-// A pause is a node whose links stand still and whose lease clock does not move; its
-// other timers go on. Calculations take no virtual time, so that nothing is ever slow
-// unless a fault makes it so. The runs with real processes have both. Every
-// second disk keeps its log in segments, of which a crash may leave any sectors. The others have
-// all of a write or nothing, as one that is committed by bbolt or put in place by renaming; what
-// a power cut leaves of that is tested by package cluster/disk, on the file itself.
+// A simulated pause stops a node's links and its lease clock, but not its other timers. Computation
+// takes no virtual time, so nothing is slow unless a fault makes it slow. The tests with real
+// processes cover both cases.
 //
-// # By hand
+// Half of the simulated disks store the log in segments, and a crash may preserve any subset of
+// their unsynced sectors. On the other disks a write is atomic, like a bbolt commit or a rename.
+// Package cluster/disk tests the effect of a power failure on such files.
+//
+// # Running it
 //
 //	go test ./torture/sim -run TestSim -v -seeds 100 -minutes 5
 //	go test ./torture/sim -run TestSim -v -seed 17

@@ -73,7 +73,7 @@ const (
 
 var (
 	errDead     = errors.New("this process was killed")
-	errBadWrite = errors.New("input/output error (a fault of this simulation)")
+	errBadWrite = errors.New("input/output error (injected by the simulation)")
 )
 
 func newProcess(seed uint64, o hooks) *process {

@@ -16,14 +16,14 @@ import (
 )
 
 var (
-	seeds    = flag.Int("seeds", 0, "simulate so many seeds, from -seed on; 0, and no seed, means as many as fit into -for")
-	lasting  = flag.Duration("for", 20*time.Second, "begin no other seed after this time, if neither -seeds nor -seed is given")
-	seed     = flag.Uint64("seed", 0, "simulate this seed alone, or from it on")
+	seeds    = flag.Int("seeds", 0, "number of seeds to simulate, starting at -seed; if neither is set, as many as fit into -for")
+	lasting  = flag.Duration("for", 20*time.Second, "start no further seed after this time, unless -seeds or -seed is set")
+	seed     = flag.Uint64("seed", 0, "the seed to simulate, or the first seed if -seeds is set")
 	minutes  = flag.Int("minutes", 0, "virtual minutes of each simulation; 0 means 5, or 1 if neither -seeds nor -seed is given")
-	withThem = flag.Bool("faults", true, "let faults happen")
-	schedule = flag.String("schedule", "", "play the schedule in this `FILE` instead of that of the seed")
-	shrink   = flag.Duration("shrink", 2*time.Minute, "look for a smaller schedule for so long")
-	out      = flag.String("out", "", "write what failed into this `FOLDER`; empty means a new one")
+	withThem = flag.Bool("faults", true, "inject faults")
+	schedule = flag.String("schedule", "", "use the schedule in this `FILE` instead of generating one from the seed")
+	shrink   = flag.Duration("shrink", 2*time.Minute, "time limit for finding a smaller schedule that still fails")
+	out      = flag.String("out", "", "save the files of failed runs in this `DIRECTORY`; if empty, a new one is created")
 )
 
 // Clusters keep all that they promise under many faults at once, with clients that

@@ -46,7 +46,7 @@ func (nm *nemesis) start(ctx context.Context, id string) {
 // startTimeout is more than a node may take until it has started, or says why it cannot.
 const startTimeout = 30 * time.Second
 
-var errSilent = errors.New("it neither started nor said why")
+var errSilent = errors.New("the node neither started nor reported an error")
 
 // tryStart starts a node on a goroutine of its own, for one that cannot start might end it.
 func (nm *nemesis) tryStart(id string) (*cluster.Node, error) {

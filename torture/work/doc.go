@@ -1,26 +1,25 @@
-// Package work is what clients do to a cluster under test: they hold leases and
-// renew them, compete for them, queue, count in registers, renew in batches, lead,
-// read, and ask whether the cluster serves at all. Some of them fall asleep in the
-// middle, and act on what was true before. Others do nothing with what they hold.
+// Package work provides the client workload for a cluster under test. Clients hold and renew
+// leases, compete and queue for them, increment registers, renew in batches, run leader elections,
+// read, and probe whether the cluster is available. Some clients pause in the middle of their work
+// and then act on outdated state. Others hold leases without using them.
 //
 //	role ──▶ client.Client, client.API ──▶ recorder ──▶ pauser ──▶ network
 //	  │                                       │
 //	  └── beliefs, pauses ──▶ history ◀───────┘ one operation for each exchange
 //
-// Three nouns:
+// Start reading at work.go. The main concepts are:
 //
-//   - a [Worker] is one client: a name, a random source, a network of its own;
-//   - a role is what a worker does until the run is over: [Roles] names them;
-//   - an exchange is one HTTP request with its answer. It, and not the call of
-//     package client, is recorded as an operation: what the client retries, hedges or
-//     follows in the background is an operation too, and each makes one entry of the
-//     log at most. Only probes are recorded as whole calls.
+//   - A [Worker] is one client, with its own name, random source and network.
+//   - A role is the behavior of a worker during the run. [Roles] lists them.
+//   - An exchange is one HTTP request and its response. The history records exchanges, not calls to
+//     package client, so each retry, hedged request and followed redirect is a separate operation
+//     that creates at most one log entry. Only probes are recorded as whole calls.
 //
-// The package knows nothing of simulations and of processes. What it needs is a way
-// to dial. All that is random comes from the seed, with one source for each worker.
+// The package works with both simulated and real clusters, because it only needs a dial function.
+// All randomness comes from the seed, with a separate source for each worker.
 //
-// A pause of a client stands for a process that is stopped: its connections stand
-// still, in both directions, and the role sleeps. The timers of package client go
-// on. So two things are tested by it: that a lease is lost to its client before the server
-// ends it, and what the cluster and the registers make of a holder that comes back too late.
+// Pausing a client imitates a stopped process: its connections block in both directions, and its
+// role sleeps. The timers of package client keep running. A pause therefore tests two things: that
+// the client considers a lease lost before the server expires it, and how the cluster and the
+// registers treat a holder that resumes too late.
 package work

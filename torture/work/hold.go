@@ -120,7 +120,7 @@ func (w *Worker) keepTwice(ctx context.Context, c *client.Client, l *client.Leas
 	if a == nil || b == nil {
 		a = cmp.Or(a, b, l)
 	} else if a != b && (a.Err() == nil) != (b.Err() == nil) {
-		w.recordContradiction(a, "two calls of Keep have got two leases, and only one of them is held")
+		w.recordContradiction(a, "two calls of Keep returned different leases, and only one of them is held")
 	}
 	if a != l {
 		w.watch(a)
@@ -163,7 +163,7 @@ func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
 		}
 	}
 	if shown > l.Token() && l.Err() == nil {
-		w.recordContradiction(l, "it says that it is held, although "+how+" has shown that the grant is over")
+		w.recordContradiction(l, "the client reports the lease as held, although "+how+" has shown that the grant has ended")
 	}
 }
 

@@ -38,15 +38,15 @@ func DefaultConfig() Config {
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Servers) == 0 || c.Dial == nil || c.Log == nil:
-		return errors.New("servers, network or log are missing")
+		return errors.New("the servers, the network and the log are required")
 	case c.Names < 1:
-		return fmt.Errorf("there are %d names, there must be at least 1", c.Names)
+		return fmt.Errorf("invalid number of names %d: must be at least 1", c.Names)
 	case c.LongestTTL < c.MaxTTL:
-		return fmt.Errorf("the longest TTL (%v) is less than the longest of the work (%v)", c.LongestTTL, c.MaxTTL)
+		return fmt.Errorf("LongestTTL (%v) must not be less than MaxTTL (%v)", c.LongestTTL, c.MaxTTL)
 	case c.Waiters < 1:
-		return fmt.Errorf("%d may wait for a lease, it must be at least 1", c.Waiters)
+		return fmt.Errorf("invalid number of waiters %d: must be at least 1", c.Waiters)
 	case c.MinTTL < 10*time.Millisecond || c.MaxTTL < c.MinTTL:
-		return fmt.Errorf("TTLs from %v to %v make no sense", c.MinTTL, c.MaxTTL)
+		return fmt.Errorf("invalid TTL range %v to %v", c.MinTTL, c.MaxTTL)
 	}
 	return nil
 }

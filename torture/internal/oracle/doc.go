@@ -1,7 +1,7 @@
 // Package oracle checks the safety properties of Raft (figure 3 of the paper) while a simulated
 // cluster runs. Packages torture/sim and torture/internal/swarm both use it.
 //
-// It knows nothing about the internals of a node. It sees what an observer outside could see:
+// It does not use the internals of a node, only what an outside observer could see:
 //
 //	node ──▶ disk      [Process.Watch]     every write of a term, an entry or a snapshot
 //	  ├────▶ network   [Process.Dialed]    every Raft request, and its response

@@ -11,14 +11,14 @@
 //	                                     ▼
 //	                     package oracle (safety), liveness.go, members.go, elections.go
 //
-// The search has no recipes. It consists of single, independent actions, of events that may trigger
-// them, and of oracles. If a bug escapes it, add the action, the event or the oracle that was
-// missing, and check that the search then finds the bug by itself. Never add a sequence of steps.
+// The search has no scripted scenarios. It consists of independent actions, events that can trigger
+// those actions, and oracles that check invariants. If it misses a bug, add the missing action, event
+// or oracle, and check that the search then finds the bug by itself. Never add a sequence of steps.
 //
-// It uses only the exported API of a node, and what is on the wire and on the disks.
+// It uses only a node's exported API, its network traffic and its disk writes.
 //
 // A seed fixes the plan, but not the order of goroutines or the random timeouts of Raft. A
 // violation may therefore need several attempts to appear again.
 //
-// docs/VERIFICATION.md describes how to run the search.
+// Start reading at plan.go. docs/VERIFICATION.md describes how to run the search.
 package swarm

@@ -1,16 +1,16 @@
-// Command build builds a leasehold with a fault, to see what the torture of real
-// processes makes of it:
+// Command build builds a leasehold binary with a deliberate bug, so that you can see whether the
+// torture test detects it:
 //
 //	go run ./torture/mutants/build M7 bin/mutant
 //	bin/mutant torture --faults pause
 //
-// With a number instead of a name that number draws one, and it is a secret which. The
-// answer is left beside the program, in base64:
+// If the first argument is a number instead of a mutant's ID, the number selects a secret mutant.
+// The answer is saved next to the binary, in base64:
 //
 //	go run ./torture/mutants/build 1234 bin/mutant
 //	base64 -d bin/mutant.answer
 //
-// The program is for tests alone: it breaks promises.
+// Use the binary only for tests, because it violates leasehold's guarantees.
 package main
 
 import (
@@ -66,7 +66,7 @@ func choose(all []mutants.Mutant, which string) (m mutants.Mutant, secret bool, 
 	}
 	seed, err := strconv.ParseUint(which, 10, 64)
 	if err != nil {
-		return m, false, fmt.Errorf("%q is neither a mutant, M1 to M%d, nor a number that draws one", which, len(all))
+		return m, false, fmt.Errorf("invalid mutant %q: must be an ID such as M1 (there are %d mutants), or a number that selects a secret mutant", which, len(all))
 	}
 	m, _, err = choose(all, drawn[rand.New(rand.NewPCG(seed, 0)).IntN(len(drawn))])
 	return m, true, err
@@ -87,7 +87,7 @@ func build(m mutants.Mutant, version, program string) error {
 	}
 	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
-		return fmt.Errorf("call it in the repository of leasehold: go list: %w", err)
+		return fmt.Errorf("this command must run in the leasehold repository: go list: %w", err)
 	}
 	root := strings.TrimSpace(string(out))
 	dir, err := os.MkdirTemp("", "leasehold-mutant-")
