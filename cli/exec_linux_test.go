@@ -68,7 +68,7 @@ func TestResultError(t *testing.T) {
 		{supervise.Result{Status: supervise.Status{Code: 3}, Gone: true}, nil, 3, "", ""},
 		{supervise.Result{Gone: true}, revoked, exitLost, "had already ended", ""},
 		{supervise.Result{Status: supervise.Status{Code: 3}, Gone: true}, revoked, 3, "revoked", ""},
-		{supervise.Result{Status: supervise.Status{Code: 143}, Lost: revoked, Gone: true}, nil, exitLost, "the command has ended", "go on"},
+		{supervise.Result{Status: supervise.Status{Code: 143}, Lost: revoked, Gone: true}, nil, exitLost, "the command has ended", "still running"},
 		{supervise.Result{Status: supervise.Status{Code: 143}, Lost: revoked}, nil, exitLost, "could not be killed and are still running", "has ended"},
 		{supervise.Result{Status: supervise.Status{Code: 3}}, nil, 3, "could not be killed and are still running, so the lease was not released", ""},
 	} {
