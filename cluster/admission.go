@@ -52,8 +52,9 @@ func checkApplicant(from transport.Hello) error {
 	return errors.Join(checkID(from.ID), checkAddress("the address of the node", from.Address))
 }
 
-// checkCurrent refuses a node that the committed configuration shows to be removed or stale. This
-// is also the comparison in the compare-and-swap of a move.
+// checkCurrent refuses a node that the committed configuration shows to be removed or stale. For a
+// node that moves, it compares the node's old address with the address in the configuration. So
+// once one copy of a data directory has moved, another copy cannot move to a different address.
 func (m *membership) checkCurrent(h transport.Hello) error {
 	if index := m.removedAt(h); index != 0 {
 		return &transport.Removed{Index: index}
@@ -213,10 +214,11 @@ func isCopy(atOld, moving transport.Hello) bool {
 // pendingMove describes the entry in this node's log that performs the requested move. It returns
 // nil if there is no such entry, or if the log does not end in the current term.
 //
-// An entry of an earlier term can be overwritten even though a majority has stored it (Raft paper,
-// figure 8). An entry is committed once a majority has stored it, or a later entry, during the term
-// in which the stored entry was created. Terms only increase, so this node counts toward that
-// majority if it is still in the term of its last entry.
+// Counting the nodes that have stored the move is not enough: an entry of an earlier term can be
+// overwritten even though a majority has stored it (Raft paper, figure 8). The move is committed
+// once a majority has stored the move or a later entry of some term T, while T was their current
+// term. Terms only increase, so this node counts toward that majority if its current term is still
+// the term of its last entry.
 func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
 	n := m.node
 	member, ok := m.find(n.servers(), from)
@@ -272,8 +274,8 @@ func errFirstRelease(id string) error {
 	return fmt.Errorf("%s runs a version that supports only the initial members; upgrade all nodes before a node joins", id)
 }
 
-// saveVersions saves which of the other initial members run a later version, according to the
-// latest probes.
+// saveVersions saves which of the other initial members run a later version than the first release,
+// according to the latest probes.
 func (m *membership) saveVersions() error {
 	me := m.node.identity.get()
 	heard := make(map[string]bool)
@@ -318,13 +320,13 @@ func (m *membership) checkVersions(servers []raft.Server) error {
 // credential is derived from the keys file (keys.Ring.NodeCredential). Every node already has that
 // file, so no extra setup is needed.
 //
-//  A request to join or to move always needs the credential, even with TLS. This keeps out a node
-//     that was started without --keys by mistake.
-//  A Raft connection needs the credential, unless TLS has authenticated the peer or some member is
-//     known to lack the credential. Members must keep working together during an upgrade, and while
-//     the keys file is being changed. A node learns which keys the members have from its own
-//     probes, never from what a connecting node claims.
-//  A probe needs no credential, and never carries one. A probe reveals no leases, and nodes with
+//   - A request to join or to move always needs the credential, even with TLS. This keeps out a
+//     node that was started without --keys by mistake.
+//   - A Raft connection needs the credential, unless TLS has authenticated the peer or some member
+//     is known to lack the credential. Members must keep working together during an upgrade, and
+//     while the keys file is being changed. A node learns which keys the members have from its own
+//     probes, never from what a connecting node says about itself.
+//   - A probe needs no credential, and never carries one. A probe reveals no leases, and nodes with
 //     different keys must still detect each other (life.go).
 //
 // Without TLS the credential is sent in plaintext, like the API keys of clients.
@@ -356,7 +358,7 @@ func (m *membership) checkCredential(channel string, from transport.Hello) error
 	return fmt.Errorf("%s has different API keys; start the node with a copy of the --keys file of %[1]s", cfg.ID)
 }
 
-// mayHaveMemberWithout reports whether a member may lack the keys file with that ID.
+// mayHaveMemberWithout reports whether a member may lack the keys file that keysID identifies.
 func (m *membership) mayHaveMemberWithout(keysID string) bool {
 	servers, me := m.node.servers(), raftID(m.node.identity.get())
 	// A node that has just joined does not know the present members until it has caught up.

@@ -98,14 +98,17 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 // entries the cluster wrote after the backup was taken. So the log of a restored cluster continues
 // after an index that no cluster can have reached: the number of microseconds since 1970.
 //
-//	backup ──▶ 4711 … 9000         written after the backup, and lost
+//	           log indexes
+//	backup ──▶ 4711 … 9000         the original cluster; these entries are lost
 //	   ├─────▶ 1766102400000001 …  first restore; this cluster is lost too
 //	   └─────▶ 1766106000000001 …  second restore from the same backup
 //
 // To reach that index, a cluster would have to write a million entries per second, either since
-// 1970 or since its last restore. (A restore also creates entries, but each takes more than a
-// microsecond.) This method needs only a correct clock. A backup with a time in the future shows
-// that a clock was wrong, and then the operator must supply the index.
+// 1970 or since its last restore. The entries that a restore itself creates cannot overtake the
+// clock either, because each takes more than a microsecond.
+//
+// This method needs only a correct clock. A backup with a time in the future shows that a clock was
+// wrong, and then the operator must supply the index.
 
 // maxRestored is the highest index at which a restored log may continue. It keeps tokens below 2⁵³,
 // because many programs parse JSON numbers as floating point, which cannot represent all larger

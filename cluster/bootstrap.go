@@ -20,28 +20,29 @@ import (
 
 // # Bootstrap
 //
-// The initial members of a cluster are called founders in the code. A founder that has lost its
-// disk has forgotten entries that it acknowledged. It must not vote again as the same member, and
-// it must not form a second cluster. But a wiped directory looks exactly like a new one, so a node
-// with an empty directory takes these steps:
+// An initial member (a founder, in the names of the code) that has lost its disk has forgotten
+// entries that it acknowledged. It must not vote again as the same member, and it must not form a
+// second cluster. But a wiped directory looks exactly like a new directory, so a node with an empty
+// directory takes these steps:
 //
-//	The node chooses an incarnation (a random number) and saves it.
-//	The node probes every address in --cluster and --join, until one of those nodes has a cluster,
-//	   or all of them have responded twice without one. A sole founder also listens for probes,
-//	   because a cluster that grew from that founder keeps probing its address.
-//	If no node has a cluster, the node saves the incarnations of all founders, and then writes the
-//	   first Raft configuration. From then on its hello lists these incarnations.
+//  1. The node chooses an incarnation (a random number that identifies the directory) and saves it.
+//  2. The node probes every address in --cluster and --join, until one of those nodes has a cluster,
+//     or all of them have responded twice without a cluster. A sole initial member also listens for
+//     probes: if it had formed a cluster before and other nodes had joined, those nodes keep
+//     probing its address.
+//  3. If no node has a cluster, the node saves the incarnations of all initial members, and then
+//     writes the first Raft configuration. From then on its hello lists these incarnations.
 //
-// A node that finds a cluster looks for its own incarnation among the founders. If it is there,
-// the node is merely late: it has never voted, and continues with step 3. Otherwise the node can
-// only join, as a new member (join.go).
+// A node that finds a cluster looks for its own incarnation among the initial members. If the
+// incarnation is there, the node is merely late: it has never voted, and continues with step 3.
+// Otherwise the node can only join, as a new member (join.go).
 //
-// A cluster therefore forms only after every founder has started. From then on a majority is
+// A cluster therefore forms only after every initial member has started. From then on a majority is
 // enough.
 const (
 	formationRetry = 150 * time.Millisecond
-	// listenFor is how long a sole founder listens for probes. It is longer than the interval
-	// between two probes from a running member.
+	// listenFor is how long a sole initial member listens for probes. It is longer than the
+	// interval between two probes from a running member.
 	listenFor = reachableFor
 )
 
@@ -49,7 +50,7 @@ func errNoFounders(id string) error {
 	return fmt.Errorf("node %s has no data yet: for its first start, pass the cluster's initial members (--cluster) or the address of a member (--join)", id)
 }
 
-// formOrJoin forms the cluster with the other founders, or joins a cluster that exists.
+// formOrJoin forms the cluster with the other initial members, or joins a cluster that exists.
 func (m *membership) formOrJoin(ctx context.Context) error {
 	if id := m.node.identity.get(); id.Founders != nil { // An earlier process crashed in step 3.
 		return m.bootstrap(id.Founders, id.FoundersAt)
@@ -83,7 +84,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 }
 
 // tryFormOrJoin makes one attempt. It returns what this node is waiting for, or "" if the node is
-// now a member. If the previous round of probes found all founders, seen holds their incarnations.
+// now a member. If the previous round of probes found all initial members, seen holds their
+// incarnations.
 func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
 	n, me := m.node, m.node.identity.get()
 	responses := m.probeAll(ctx, m.configuredAddresses())
@@ -134,9 +136,10 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	case len(silent) > 0:
 		return fmt.Sprintf("a new cluster forms only if no other node has one already; waiting for a response from %s (%s)", strings.Join(slices.Compact(silent), ", "), problems[silent[0]]), nil
 	case !maps.Equal(founders, seen):
-		// One round is not enough. One founder may have responded just before it formed a cluster,
-		// and another founder just after it lost its disk in that cluster. A second round begins
-		// after all these directories existed, so it finds that cluster.
+		// One round of probes is not enough, because the responses are from different moments. For
+		// example, n2 responds that it has no cluster. Then a cluster forms, and its member n3
+		// loses its disk. Then n3 also responds that it has no cluster. A second round begins after
+		// all the directories of the first round existed, so it finds that cluster.
 		return m.tryFormOrJoin(ctx, founders)
 	}
 	return "", m.bootstrap(founders, listed)
@@ -152,8 +155,8 @@ func noMemberIn(responses []probeResponse) string {
 	return "none of the nodes of --join has a cluster yet"
 }
 
-// bootstrapLate bootstraps this node after the other founders have already formed the cluster with
-// it as a member.
+// bootstrapLate bootstraps this node after the other initial members have already formed a cluster
+// that includes this node.
 func (m *membership) bootstrapLate(member transport.Hello) error {
 	if listed := m.node.cfg.Founders; len(listed) > 0 && !maps.Equal(member.Listed, addressesByID(listed)) {
 		return m.errOtherList("the cluster was formed (by "+member.ID+" too)", member.Listed)
@@ -166,8 +169,8 @@ func (m *membership) errOtherList(what string, listed map[string]string) error {
 		what, formatPeers(peersOf(listed)), formatPeers(m.node.cfg.Founders))
 }
 
-// bootstrap saves the incarnations and addresses of the founders, both by ID, and writes the first
-// Raft configuration.
+// bootstrap saves the incarnations and addresses of the initial members, both by ID, and writes the
+// first Raft configuration.
 func (m *membership) bootstrap(founders, addresses map[string]string) error {
 	n := m.node
 	err := n.identity.update(func(id *Identity) {
@@ -177,7 +180,8 @@ func (m *membership) bootstrap(founders, addresses map[string]string) error {
 	if err != nil {
 		return err
 	}
-	// This is entry 1 of every founder's log, so its order must not depend on the command line.
+	// This is entry 1 in the log of every initial member, so the order of the servers must not
+	// depend on the command line.
 	var first raft.Configuration
 	for _, p := range peersOf(addresses) {
 		first.Servers = append(first.Servers, raft.Server{

@@ -14,7 +14,7 @@ import (
 // The leader changes one member at a time, each with its own log entry, so that any majority of the
 // old voters overlaps with any majority of the new voters (Raft thesis, section 4.1). Joins, moves,
 // promotions and removals all go through membership.change, so all of them pass the same safety
-// check, membership.gate.
+// check, membership.checkMajority.
 
 // memberChange adds, updates or removes one member.
 type memberChange struct {
@@ -77,7 +77,7 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		}
 		servers, index := n.committed.get()
 		if !slices.Equal(servers, n.servers()) { // An earlier caller gave up, and its change is still uncommitted.
-			if sleep(ctx, gatePoll) != nil {
+			if sleep(ctx, changePoll) != nil {
 				return 0, errChangeInProgress()
 			}
 			continue
@@ -86,7 +86,7 @@ func (m *membership) change(ctx context.Context, plan func([]raft.Server) (*memb
 		if err != nil || c == nil {
 			return index, err
 		}
-		if err := m.gate(ctx, servers, c); err != nil {
+		if err := m.checkMajority(ctx, servers, c); err != nil {
 			return 0, err
 		}
 		if c.remove && c.member.ID == raftID(n.identity.get()) {
@@ -102,12 +102,15 @@ func errChangeInProgress() error {
 	return &Unavailable{NoQuorum, "another membership change is in progress"}
 }
 
-const gatePoll = 10 * time.Millisecond
+const changePoll = 10 * time.Millisecond
 
-// gate returns nil if a majority of the voters that exist after the change has just confirmed the
-// committed log. A configuration takes effect as soon as it is appended. Without such a majority,
-// the cluster would stop, and the change could never be undone.
-func (m *membership) gate(ctx context.Context, servers []raft.Server, c *memberChange) error {
+// checkMajority returns nil if a majority of the voters that exist after the change has just
+// confirmed the committed log. A member confirms entries by responding with success to an
+// AppendEntries or InstallSnapshot request that covers them.
+//
+// A configuration takes effect as soon as it is appended. Without such a majority, the cluster
+// would stop, and the change could never be undone.
+func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c *memberChange) error {
 	voters := votersOf(c.applyTo(servers))
 	if len(voters) == 0 {
 		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", peerOf(c.member.ID, c.member.Address).ID)}
@@ -158,7 +161,7 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 			index, sentAt := n.shim.Confirmed(s.ID)
 			return s.ID == me || present.addressOf(s.ID) == string(s.Address) && index >= committed && sentAt.After(begun)
 		})
-		if done(silent) || sleep(ctx, gatePoll) != nil {
+		if done(silent) || sleep(ctx, changePoll) != nil {
 			return silent
 		}
 	}
@@ -247,10 +250,10 @@ func (e *Unsafe) Error() string { return e.Detail }
 // majority. The leader promotes nonvoters that have caught up, in such a way that the number of
 // voters is odd and at most five:
 //
-//	voters    ready    becomes
-//	2, 4      1        3, 5
-//	1, 3      2        3, 5     one right after the other
-//	1, 3, 5   1        a spare: it replaces the next voter that is removed
+//	voters now   ready nonvoters   result
+//	2 or 4       1                 3 or 5 voters
+//	1 or 3       2                 3 or 5 voters; the two are promoted one right after the other
+//	1, 3 or 5    1                 no change; this spare replaces the next voter that is removed
 //
 // The cluster never removes a silent voter by itself, because only an operator knows whether the
 // voter is lost permanently.
@@ -264,11 +267,11 @@ const (
 // lead makes the automatic membership changes, such as promotions, until the leadership ends.
 func (m *membership) lead(ctx context.Context) {
 	for sleep(ctx, promotionCheck) == nil {
-		if c, _ := m.planUpkeep(m.node.servers()); c == nil {
+		if c, _ := m.planAutomaticChange(m.node.servers()); c == nil {
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, 2*changeTimeout)
-		_, err := m.change(attempt, m.planUpkeep)
+		_, err := m.change(attempt, m.planAutomaticChange)
 		cancel()
 		if err != nil && ctx.Err() == nil {
 			m.node.log.Warn("cannot change the membership; retrying", "error", err)
@@ -276,8 +279,8 @@ func (m *membership) lead(ctx context.Context) {
 	}
 }
 
-// planUpkeep returns the next automatic membership change, or nil if none is needed.
-func (m *membership) planUpkeep(servers []raft.Server) (*memberChange, error) {
+// planAutomaticChange returns the next automatic membership change, or nil if none is needed.
+func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, error) {
 	n, voters := m.node, votersOf(servers)
 	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
 	// commits the move itself.

@@ -18,9 +18,11 @@ import (
 // hash together with its log index (fsm.Machine.Marks). A node compares each mark with its own hash
 // at that index:
 //
-//	this node has not applied that entry yet   the mark waits until it has
-//	it knows its hash at that index            the result replaces any result at a lower index
-//	it no longer knows that hash               the mark is dropped; checkpoints are kept longer
+//   - If this node has not applied that entry yet, it keeps the mark and compares it later.
+//   - If this node knows its hash at that index, it compares the two hashes. Only the comparison
+//     at the highest index counts.
+//   - If this node no longer knows that hash, it drops the mark. Every response therefore also
+//     has the mark of a checkpoint, an entry whose hash all nodes keep much longer.
 //
 // A node stops if its state differs from the state of a majority of the voters. Only an actual
 // comparison counts: a peer that sends no marks, such as an older version, or that no longer

@@ -14,7 +14,8 @@ import (
 
 // When a process crashes, its kernel closes its connections and refuses new ones. Fast failover
 // starts the election on that signal instead of waiting for the heartbeat timeout. It does nothing
-// else, and Raft is safe whenever an election starts. The only risk is an unnecessary election.
+// else, and the time at which an election starts never affects Raft's safety. The only risk is an
+// unnecessary election.
 //
 // Every follower goes through these states:
 //
@@ -29,15 +30,17 @@ import (
 //	    ▼
 //	campaigning    This ends the term, so there is at most one attempt per term.
 //
-// It returns to following when the leader reconnects, when a new leader is known, or after a
-// heartbeat timeout. Raft's timers run all the time, and take over whenever this fails. A leader
-// that is frozen, partitioned or without power sends no signal, so only the timers replace it.
+// The time that a follower spends outside the following state is called a suspicion. It ends when
+// the leader reconnects, when a new leader is known, or after a heartbeat timeout. Raft's timers
+// run all the time, and start the election if fast failover does not. A leader that is frozen,
+// partitioned or without power sends no signal, so only the timers replace it.
 //
 // These races can delay the failover, but cannot affect safety:
 //
 //   - Entries may still be in flight when the leader crashes. A connection closes only after Raft
 //     has processed its last request, so a report describes the follower's final log of the term.
-//   - The kernel may close the connections before the listener. The next probe is refused then.
+//   - The kernel may close the connections before the listener. A probe may then still connect,
+//     but the next probe is refused.
 //   - Two followers may see different majorities, and both campaign. So each waits briefly for the
 //     reports of all other voters, from which all of them choose the same candidate.
 //   - A new term may begin just before this node campaigns. See raftfix.Shim.Campaign.

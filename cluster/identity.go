@@ -17,7 +17,7 @@ type identityStore struct {
 	// saving has capacity 1, and is held during an update. It is separate from mu, so that readers
 	// do not wait for the disk.
 	saving chan struct{}
-	wake   chan struct{} // capacity 1; wakes keepClusterID
+	wake   chan struct{} // capacity 1; wakes saveClusterID
 
 	mu      sync.Mutex // guards current
 	current Identity
@@ -56,9 +56,9 @@ func (s *identityStore) clusterIDMayBeKnown() {
 	}
 }
 
-// keepClusterID saves the cluster ID once the state machine knows it. It runs on its own goroutine,
+// saveClusterID saves the cluster ID once the state machine knows it. It runs on its own goroutine,
 // because Raft's FSM goroutine must not wait for the disk.
-func (s *identityStore) keepClusterID(ctx context.Context) {
+func (s *identityStore) saveClusterID(ctx context.Context) {
 	for {
 		select {
 		case <-s.wake:
@@ -96,8 +96,8 @@ func (n *Node) hello() transport.Hello {
 	if n.started() {
 		h.Marks, h.Unreachable = n.watchdog.divergence.marks(), n.watchdog.reachability.unreachable()
 		h.Crash = n.failover.report()
-		// Read the term last. The prober relies on the term being at least as recent as the other
-		// fields.
+		// Read the term last. The node that sent the probe relies on the term being at least as
+		// recent as the other fields.
 		h.Running, h.LastIndex, h.Term = true, n.raft.LastIndex(), n.raft.CurrentTerm()
 	}
 	return h

@@ -36,12 +36,13 @@ import (
 // member's knowledge. So a member that moves is treated like a server that has forgotten its recent
 // past:
 //
-//  1. The move is committed by a majority of the other voters, and is never sent to the old address
-//     (raftfix/routes.go). Every later leader has the move, and so never talks to the copy.
-//  The member starts in the term of that commit or a later term, as if it had already voted in that
-//     term (raftfix.Abstain). So it follows no leader that the copy helped to depose, and it never
-//     votes twice.
-//  The member votes only for a candidate whose log includes the move (raftfix/floor.go), because
+//  1. The move is a configuration entry. A majority of the other voters commits it, and it is never
+//     sent to the old address (raftfix/routes.go). Every later leader has this entry in its log, and
+//     so never talks to the copy.
+//  2. The member starts in the term of that commit or a later term, as if it had already voted in
+//     that term (raftfix.Abstain). The copy may have voted in the terms up to then. So the member
+//     must not vote in them again, and must not follow a leader that those votes have deposed.
+//  3. The member votes only for a candidate whose log includes the move (raftfix/floor.go), because
 //     the copy may have acknowledged entries that the member lacks.
 
 const (
@@ -88,7 +89,7 @@ func (m *membership) move(ctx context.Context) error {
 			return n.Err()
 		}
 		if onlyVoter {
-			return moved(0, 0) // The node updates the configuration once it is the leader; see planUpkeep.
+			return moved(0, 0) // The node updates the configuration once it is the leader; see planAutomaticChange.
 		}
 		admitted, waiting, err := m.requestAdmission(ctx, addresses)
 		if err != nil {
@@ -111,11 +112,12 @@ func (m *membership) move(ctx context.Context) error {
 	}
 }
 
-// admission says that the configuration at an index has this node at its present address.
+// admission is the cluster's confirmation that the configuration at index lists this node at its
+// present address.
 type admission struct {
 	index   uint64
-	term    uint64 // no earlier than the term in which that configuration was committed
-	logTerm uint64 // of a committed entry at or after index
+	term    uint64 // at least the term in which that configuration was committed
+	logTerm uint64 // term of a committed entry at or after index
 	by      transport.Hello
 }
 
@@ -153,9 +155,10 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		}
 		if p := response.Pending; p != nil {
 			// The leader may have crashed during the move. The other nodes then need this node's
-			// vote, and expect it at the new address. The move is safe once a majority without this
-			// node has stored the move and an entry of its current term, because no election can
-			// then be won with the old address.
+			// vote, and expect this node at the new address. So this node checks by itself whether
+			// the move is committed (see pendingMove). A majority, not counting this node, must
+			// have stored the move and an entry of the same term, each while that was its current
+			// term. No candidate that still has the old address can then win an election.
 			entry := [2]uint64{p.Index, p.Term}
 			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
 			if len(holders[entry]) >= p.Majority {

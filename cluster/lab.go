@@ -147,7 +147,7 @@ func labKeepers(injector *lab.Injector) func(*leadership) *expiry.Keeper {
 	leftover <- nil
 	return func(l *leadership) *expiry.Keeper {
 		keeper := expiry.New(injector, func(c lease.Command, done func(applied bool)) {
-			stall(injector)
+			delayProposal(injector)
 			l.proposeForKeeper(c, done)
 		}, l.node.cfg.Meter.Stalled)
 		l.node.tasks.Go(func() {
@@ -179,9 +179,9 @@ func proposeLateExpiries(injector *lab.Injector, l *leadership, expiries []lease
 	}
 }
 
-// stall delays the keeper's proposals. It alternates between blocking them for the fault's delay
-// and letting them pass for the same time.
-func stall(injector *lab.Injector) {
+// delayProposal delays the keeper's proposals. It alternates between blocking them for the fault's
+// delay and letting them pass for the same time.
+func delayProposal(injector *lab.Injector) {
 	for a := range injector.On(faults.LateProposal) {
 		turn := a.Fault.Delay()
 		if into := time.Since(a.Begun) % (2 * turn); into < turn {

@@ -11,15 +11,17 @@ import (
 
 // A life of a cluster is the period from its creation or a restore until the next restore. A new
 // life keeps the cluster ID, so that its tokens can be compared with earlier tokens. But it has its
-// own log, and a single initial member with a new incarnation. Two lives that ran at the same time
-// would grant the same leases, so nodes must detect that situation. The same danger arises if a
-// sole initial member loses its disk and forms a second cluster, while the cluster that grew from
-// it is still running.
+// own log, and a sole initial member with a new incarnation (the random ID of a data directory).
 //
-// Nodes detect a conflict in two ways. A starting node probes the addresses that it was given. And
-// a sole initial member receives claims: a claim is a probe from another cluster or life that
-// expects one of its own members at this address. Nodes that cannot reach each other detect
-// nothing.
+// Two lives that ran at the same time would grant the same leases, so nodes must detect that
+// situation. The same danger arises without a restore: a node forms a cluster alone, and other
+// nodes join. The first node then loses its disk and forms a second cluster, while the other nodes
+// are still running.
+//
+// Nodes detect a conflict in two ways. First, a starting node probes the addresses that it was
+// given. Second, a sole initial member is probed by the nodes of the other cluster or life, because
+// they still expect one of their own members at its address. Such a probe is called a claim, and
+// its sender a claimant. Nodes that cannot reach each other detect nothing.
 
 // lifeID returns the ID that all nodes of one life share, or "" if the node has no cluster yet. A
 // life with several initial members did not begin with a restore, so the cluster ID names it.
@@ -81,7 +83,8 @@ func (m *membership) checkNeighbors(ctx context.Context) error {
 	return nil
 }
 
-// isSoleFounder reports whether this node formed its cluster alone, or is about to.
+// isSoleFounder reports whether this node is the sole initial member of its cluster, or of the
+// cluster that it is about to form.
 func (m *membership) isSoleFounder() bool {
 	me := m.node.identity.get()
 	if me.Founders == nil {
@@ -90,7 +93,8 @@ func (m *membership) isSoleFounder() bool {
 	return len(me.Founders) == 1 && me.Founders[me.ID] == me.Incarnation
 }
 
-// isRival reports whether a node belongs to a cluster that was formed without this directory.
+// isRival reports whether the node that sent h belongs to a cluster whose initial members do not
+// include this node with its present data directory.
 func isRival(me Identity, h transport.Hello) bool {
 	return h.Founders != nil && h.Founders[me.ID] != me.Incarnation
 }
@@ -112,10 +116,10 @@ func (m *membership) noteClaim(from transport.Hello) {
 	}
 }
 
-// yieldTo stops a sole founder that has formed a second cluster. It ignores a claim from an earlier
-// life, because a machine of that life may boot at any time, and must not stop the restored
-// cluster.
-func (m *membership) yieldTo(from transport.Hello) {
+// handleClaim stops this node if the claim shows that this node has formed a second cluster as its
+// sole initial member. It ignores a claim from an earlier life, because a machine of that life may
+// boot at any time, and must not stop the restored cluster.
+func (m *membership) handleClaim(from transport.Hello) {
 	// The claim may have arrived before this node joined the claimant's cluster.
 	if me := m.node.identity.get(); m.isSoleFounder() && !isOtherLife(me, from) {
 		m.stop(addClaimant(from), errSecondCluster(me, from))

@@ -15,16 +15,20 @@ import (
 )
 
 // membership decides who belongs to the cluster. A member is a node ID together with one data
-// directory (member.go), so these are the states of a data directory:
+// directory, which a random number called the incarnation identifies (see incarnationMark). A
+// member moves when it restarts at another address, possibly on a copy of its directory. If two
+// copies exist, only one of them remains the member, and the other copy is stale.
 //
-//	            ┌── forms the cluster (bootstrap.go) ───────────┐
-//	empty ──────┤                                               ▼
-//	            └── joins (join.go) ──▶ nonvoter ──promoted──▶ voter
-//	                                    └───────────┬──────────────┘
-//	                                              member ── removed ──────────▶ removed
-//	                    starts at another address │  ▲   └─ moved as a copy ─┐
-//	                                              ▼  │ the cluster agrees    ▼
-//	                                             moving ── it disagrees ────▶ stale
+// These are the states of a data directory:
+//
+//	state      event                                          next state
+//	empty      the node forms the cluster (bootstrap.go)      member, as a voter
+//	empty      the node joins a cluster (join.go)             member, as a nonvoter until promoted
+//	member     the node is removed (change.go)                removed
+//	member     the node starts at another address (join.go)   moving
+//	member     a copy of the directory has moved              stale
+//	moving     the cluster accepts the move                   member
+//	moving     another copy of the directory is the member    stale
 //
 // Raft runs only in the member state. The removed and stale states are permanent: such a node can
 // return only as a new member, with an empty directory. Each transition is saved in the node's
@@ -32,22 +36,24 @@ import (
 //
 // Three rules hold for every transition:
 //
-//	A missing response never counts as agreement. A cluster forms only when every address that the
-//	   node was given has responded, and the membership changes only when a majority has just
-//	   responded (change.go).
-//	A member's address changes only by compare-and-swap, and only while the member does not run
-//	   Raft. The other voters therefore commit the move without the member, and every later majority
-//	   includes a voter that no longer talks to the old address.
-//	Only a committed configuration can declare a data directory removed or stale, and only if that
-//	   configuration is newer than the one that the directory knows (admission.go).
+//   - A missing response never counts as agreement. A cluster forms only when every address that
+//     the node was given has responded, and the membership changes only when a majority has just
+//     responded (change.go).
+//   - A member's address changes only by compare-and-swap: the old address in the request must be
+//     the address in the configuration. It changes only while the member does not run Raft. The
+//     other voters therefore commit the move without the member, and every later majority includes
+//     a voter that no longer talks to the old address.
+//   - Only a committed configuration can declare a data directory removed or stale, and only if
+//     that configuration is newer than the configuration that the directory knows (admission.go).
 //
-// One goroutine at a time drives this node's transitions: Open, then enter, then run.
+// One goroutine at a time drives this node's transitions: it runs [Open], then membership.enter,
+// and then membership.run.
 type membership struct {
 	node *Node
 	// changing has capacity 1, and is held by the goroutine that changes the members.
 	changing chan struct{}
-	// claims has capacity 1. It receives the hellos of nodes that belong to another cluster or life,
-	// and expect one of their members at this node's address.
+	// claims has capacity 1. It receives the hellos of nodes that belong to another cluster or
+	// life, and expect one of their members at this node's address (life.go).
 	claims chan transport.Hello
 }
 
@@ -55,9 +61,9 @@ func newMembership(n *Node) *membership {
 	return &membership{node: n, changing: make(chan struct{}, 1), claims: make(chan transport.Hello, 1)}
 }
 
-// claimDirectory checks that the data directory belongs to this node and may still be used, and
-// gives an empty one its identity. It runs before the node listens.
-func (m *membership) claimDirectory() error {
+// prepareDirectory checks that the data directory belongs to this node and may still be used. It
+// gives an empty directory its identity. It runs before the node listens.
+func (m *membership) prepareDirectory() error {
 	n := m.node
 	hasLog, err := m.hasLog()
 	if err != nil {
@@ -131,7 +137,7 @@ func (m *membership) run(ctx context.Context) {
 		select {
 		case <-tick.C:
 		case from := <-m.claims:
-			m.yieldTo(from)
+			m.handleClaim(from)
 		case <-ctx.Done():
 			return
 		}

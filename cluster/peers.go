@@ -16,8 +16,8 @@ import (
 
 const (
 	probeInterval = 200 * time.Millisecond
-	// probeTimeout limits each round trip of a probe. It is short because a new attempt reaches a peer
-	// that has returned sooner than TCP's retransmissions do.
+	// probeTimeout limits each round trip of a probe. It is short so that a peer that comes back is
+	// noticed soon: a new attempt is faster than waiting for TCP to retransmit.
 	probeTimeout = 500 * time.Millisecond
 	// reachableFor is how long a peer counts as reachable after its last response.
 	reachableFor = probeInterval + probeTimeout + 100*time.Millisecond
@@ -31,8 +31,8 @@ type peers struct {
 
 	mu      sync.Mutex // guards the fields below
 	links   map[string]*link
-	next    *round // the round that new reads join; nil if no read is waiting
-	running *round // the round in progress; nil if there is none
+	next    *round // the round of probes that new reads join (readindex.go); nil if no read waits
+	running *round // the round of probes in progress; nil if there is none
 }
 
 func newPeers(n *Node) *peers {
@@ -184,7 +184,7 @@ type contact struct {
 	// refused is when the peer's address last refused a connection, or zero if the peer has
 	// responded since.
 	refused time.Time
-	// earlierIndex is the last log index in the response before the last one, or 0.
+	// earlierIndex is the peer's last log index according to the response before hello, or 0.
 	earlierIndex uint64
 	// committed is this node's commit index when the last probe was sent.
 	//
@@ -241,7 +241,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		case <-ctx.Done():
 			return
 		}
-		err := l.connect(ctx, p.node) // This may take seconds, so it comes before the two reads below.
+		err := l.connect(ctx, p.node) // This may take seconds, so read p.running and the commit index afterwards.
 		p.mu.Lock()
 		r := p.running // The response counts only for a round that began before the probe was sent.
 		p.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 
 // Raft needs only the connections that the leader itself opens. A leader whose port is blocked
 // therefore remains the leader, although no client can reach it. The leader detects this through
-// its probes: every response lists the members that the responding node cannot reach.
+// its probes: every response lists the members that the responding node cannot reach. The leader
+// then withdraws, which means that it stops leading and starts no elections (watchdog.go).
 //
 // Only such a report counts against a node. The absence of incoming probes does not count, so older
 // versions, which report nothing, never cause a withdrawal. A node also withdraws only if another
@@ -80,15 +81,16 @@ func (r reachReports) isMajority(counts func(voter string) bool) bool {
 	return n > len(r.voters)/2
 }
 
-// shouldYield reports whether the node self should withdraw: no majority can reach it, and a
+// shouldWithdraw reports whether the node self should withdraw: no majority can reach it, and a
 // majority of other voters can all reach each other. The voter with the most up-to-date log in that
 // group can be elected. The vote of self does not count, because self may have a more up-to-date
 // log than the group, and a withdrawn node sends no entries.
 //
 // If self is the leader, the group may also include a voter that self cannot reach, as long as the
-// other voters reach it. That voter receives no entries, so it does not have the most up-to-date
-// log and only needs to vote.
-func (r reachReports) shouldYield(self string, leads bool) bool {
+// other voters reach that voter. Whom that voter can reach is unknown, but does not matter. It
+// receives no entries, so it does not have the most up-to-date log, and only needs to respond to
+// another voter's request for votes.
+func (r reachReports) shouldWithdraw(self string, leads bool) bool {
 	connected := func(a, b string) bool {
 		if leads {
 			return !slices.Contains(r.unreachable[a], b) && !slices.Contains(r.unreachable[b], a)

@@ -38,8 +38,8 @@ type Status struct {
 	CommitIndex   uint64
 	AppliedIndex  uint64 // last index that the state machine has applied
 	SnapshotIndex uint64
-	StateHash     uint64 // hash of the state at AppliedIndex
-	LastContact   time.Duration
+	StateHash     uint64        // hash of the state at AppliedIndex
+	LastContact   time.Duration // time since contact with a leader; 0 on the leader, -1 if there was none
 	Peers         []PeerStatus
 	Leases        int // leases that are held or in a lock delay
 	Waiters       int // waiters in the queues of all leases
@@ -136,9 +136,9 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// isApplied reports whether a state machine that has reached the index applied has seen all
-// commands up to index. Raft's own entries never reach the state machine, so applied may stay below
-// index permanently.
+// isApplied reports whether the state machine has applied all commands up to index. The parameter
+// applied is the index of the last command that it has applied. Raft's own entries never reach the
+// state machine, so applied may stay below index permanently.
 //
 // Raft's AppliedIndex cannot be used for this, because it includes entries that are still queued
 // for the state machine. After a restart with a long log, there are thousands of those.
@@ -240,7 +240,7 @@ func membersOf(servers []raft.Server) []Member {
 func (m *membership) whyNotVoter(s raft.Server) string {
 	n, id := m.node, peerOf(s.ID, s.Address).ID
 	behind := n.peers.behind(id)
-	next, _ := m.planUpkeep(n.servers())
+	next, _ := m.planAutomaticChange(n.servers())
 	switch {
 	case !n.peers.responds(id):
 		return "does not respond"
@@ -263,7 +263,8 @@ type Meter interface {
 	// Led reports that an entry was applied in a term in which this node is the leader. Only one
 	// node reports each entry, so a sum over all nodes counts the entry once.
 	Led(lease.Result)
-	// Stalled reports that the process was paused. The lease clock does not count that time.
+	// Stalled reports that the whole process was paused, and for how long. The lease clock does not
+	// count that time.
 	Stalled(time.Duration)
 }
 
@@ -279,7 +280,7 @@ func (noMeter) Stalled(time.Duration)       {}
 type Gauges struct {
 	Serves                            bool // whether the node is the leader and serves requests
 	Term                              uint64
-	Held, Cooling, Waiters, Registers int
+	Held, Cooling, Waiters, Registers int    // Cooling is the number of leases in a lock delay
 	Applied                           uint64 // last index that the state machine has applied
 	Behind                            uint64 // entries that the leader had one probe ago and this node has not applied
 	Voters, Reachable                 int    // number of voters, and how many this node reaches, including itself

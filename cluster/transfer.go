@@ -93,8 +93,9 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	defer n.proposer.inFlight.pause()()
 	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
 	defer cancel()
+	// A proposal without a command ends after all writes that were accepted earlier.
 	select {
-	case <-n.proposer.propose(&proposal{term: l.term}).done: // All writes that were accepted earlier have ended.
+	case <-n.proposer.propose(&proposal{term: l.term}).done:
 	case <-catchUp.Done():
 	}
 	switch err := n.shim.Transfer(catchUp, next, n.failed); {

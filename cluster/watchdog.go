@@ -12,8 +12,8 @@ import (
 	"leasehold/cluster/disk"
 )
 
-// watchdog detects a node that Raft considers healthy but that must not be the leader, and
-// withdraws that node (see withdrawal):
+// watchdog detects that this node must not be the leader, although Raft considers it healthy. It
+// then withdraws the node: the node stops leading and starts no elections (see withdrawal).
 //
 //	cause                               withdrawn until
 //	diverged (divergence.go)            the node has stopped, permanently
@@ -60,7 +60,7 @@ func (w *watchdog) checkReachable(members []raft.Server) error {
 	// A node that has withdrawn is checked as if it were still the leader, so that it does not lead
 	// again too early.
 	leads := w.node.raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
-	if !w.reachability.update(members).shouldYield(cfg.ID, leads) {
+	if !w.reachability.update(members).shouldWithdraw(cfg.ID, leads) {
 		w.unreachableFor = 0
 		return nil
 	}
@@ -90,8 +90,8 @@ func (w *watchdog) enforce(cause error) {
 // quorum.
 //
 // A withdrawn node requests no votes, but it still votes and receives entries. To Raft this looks
-// like a network that loses messages, which is always safe. The shim drops the requests
-// (raftfix.Config.Withdrawn).
+// like a network that loses messages, which is always safe. Package raftfix drops the requests; see
+// raftfix.Config.Withdrawn.
 //
 // Only the watchdog's goroutine begins and ends a withdrawal.
 type withdrawal struct {
@@ -139,17 +139,17 @@ type commitProgress struct {
 // stallDetector detects that this node is the leader but cannot commit. Only the watchdog's
 // goroutine uses it.
 type stallDetector struct {
-	node     *Node
-	latest   commitProgress
-	stuckFor time.Duration // time without progress while there was something to commit
-	restLeft time.Duration // time until the node may be the leader again
+	node           *Node
+	latest         commitProgress
+	stuckFor       time.Duration // time without progress while there was something to commit
+	withdrawalLeft time.Duration // time until the node may be the leader again
 }
 
 // check is called on every tick of the watchdog. It returns an error from the moment that it
 // detects a stall until the other voters have had time to elect a new leader.
 func (d *stallDetector) check(members []raft.Server) error {
-	if d.restLeft > 0 {
-		d.restLeft -= probeInterval
+	if d.withdrawalLeft > 0 {
+		d.withdrawalLeft -= probeInterval
 		return errStalled
 	}
 	now, waiting := d.measure(members)
@@ -160,7 +160,7 @@ func (d *stallDetector) check(members []raft.Server) error {
 	if d.stuckFor += probeInterval; d.stuckFor < stallLimit {
 		return nil
 	}
-	d.stuckFor, d.restLeft = 0, 2*d.node.cfg.FailoverBound()
+	d.stuckFor, d.withdrawalLeft = 0, 2*d.node.cfg.FailoverBound()
 	return errStalled
 }
 

@@ -114,7 +114,7 @@ func (t *Transport) route(c *conn) error {
 	}
 	if !isNode {
 		t.markIdentified(c, false)
-		if err := c.passFrom(t.ctx, faults.Clients); err != nil {
+		if err := c.setIncomingPeer(t.ctx, faults.Clients); err != nil {
 			return err
 		}
 		return t.http.deliver(c)
@@ -131,7 +131,7 @@ func (t *Transport) route(c *conn) error {
 // channel.
 func (t *Transport) routePeer(c *conn, preamble frame) error {
 	if c.faulty != nil { // only lab mode needs the sender this early, which costs a second decoding
-		if err := c.passFrom(t.ctx, preamble.sender()); err != nil {
+		if err := c.setIncomingPeer(t.ctx, preamble.sender()); err != nil {
 			return err
 		}
 	}

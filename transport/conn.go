@@ -62,9 +62,10 @@ func (c *conn) setPeer(peer string) {
 	}
 }
 
-// passFrom is the equivalent of setPeer for an incoming connection. It also waits until the
-// injected faults would have let through the bytes that were already read.
-func (c *conn) passFrom(ctx context.Context, peer string) error {
+// setIncomingPeer is the equivalent of setPeer for an incoming connection. The first bytes were
+// read before the peer was known, so no fault has delayed them. setIncomingPeer therefore waits as
+// long as the injected faults would have held them back.
+func (c *conn) setIncomingPeer(ctx context.Context, peer string) error {
 	if c.faulty == nil {
 		return nil
 	}
@@ -111,8 +112,8 @@ func (c *conn) CloseWrite() error {
 }
 
 // SetWriteBuffer sets the size of the socket's send buffer. A streaming response uses a small
-// buffer to notice a client that has stopped reading. On a network without such a buffer, the
-// stream notices anyway.
+// buffer, so that its writes block soon after the client has stopped reading. SetWriteBuffer
+// returns errors.ErrUnsupported on a network without sockets, where such writes block anyway.
 func (c *conn) SetWriteBuffer(bytes int) error {
 	underlying := c.Conn
 	if c.faulty != nil {

@@ -9,9 +9,10 @@
 //	                       Admit decides  ├─ "probe" ──▶ handled here, see Probe
 //	                                      └─ "join" ───▶ handled by Config.Join
 //
-// With TLS, a handshake (whose first byte is 0x16) comes before all of this. The dialer identifies
-// itself through ALPN: a node offers "leasehold/1" and must present a certificate, and any other
-// dialer is a client. A transport that has a certificate refuses nodes that have none.
+// With TLS, a handshake (whose first byte is 0x16) comes before all of this. In the handshake, the
+// dialer names the protocol that it wants to use (the ALPN extension of TLS). A node names
+// "leasehold/1" and must present a certificate. Any other dialer is a client. A node that uses TLS
+// refuses nodes that connect without TLS.
 //
 // Start reading at Transport.route in accept.go for incoming connections, and at Transport.dial in
 // dial.go for outgoing connections. The main types are:
@@ -38,10 +39,13 @@
 //	response  kind 1 ok                body: the receiver's Hello
 //	          kind 2 refused           body: {"text": reason, "from": Hello}
 //
-// Neither HTTP nor TLS can begin with 0x00, so the first byte identifies the protocol, and only
-// that byte has to be replayed to the HTTP server. The two-byte length limits every body to 64 KiB
-// before any memory is allocated. The frame format and the position of the version byte never
-// change, so nodes with incompatible versions can still report the mismatch.
+// Neither HTTP nor TLS can begin with 0x00, so the first byte identifies the protocol. The
+// transport reads only that byte to decide, and returns it again in the next Read, so the HTTP
+// server sees the whole request.
+//
+// The two-byte length limits every body to 64 KiB before any memory is allocated. The frame format
+// and the position of the version byte never change, so nodes with incompatible versions can still
+// report the mismatch.
 //
 // A preamble with "to" is meant for that [Member], and every other node refuses it. An address can
 // pass from one node to another, so a response must never be attributed to a member only because it

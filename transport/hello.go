@@ -14,8 +14,8 @@ type Hello struct {
 	// cluster was formed with or, before the cluster is formed, the list that the node was started
 	// with. It is nil if the node has neither list.
 	Listed map[string]string `json:"listed,omitempty"`
-	// Founders maps the IDs of the initial members to their incarnations. It is nil until the node
-	// has seen all initial members.
+	// Founders maps the IDs of the same initial members to their incarnations. It is nil until the
+	// node has seen all initial members.
 	Founders map[string]string `json:"founders,omitempty"`
 	// MemberSince is the log index of a configuration that includes the node, and 1 for an initial
 	// member. It is 0 if the node is not a member yet, or runs a version without this field.

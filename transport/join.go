@@ -11,8 +11,8 @@ type Admission struct {
 	// Index is the log index of a configuration that includes the joining node, or 0 if the node is
 	// not a member.
 	Index uint64 `json:"index,omitempty"`
-	// Term is the responding node's term, read after that node knew that the configuration at Index
-	// was committed.
+	// Term is the responding node's term. The node reads it after learning that the configuration
+	// at Index is committed, so it is at least the term of that commit.
 	Term uint64 `json:"term,omitempty"`
 	// LogTerm is the term of a committed entry at or after Index.
 	LogTerm uint64 `json:"log_term,omitempty"`

@@ -35,7 +35,8 @@ type Config struct {
 	// [ChannelRaft], [ChannelProbe] or [ChannelJoin]. Otherwise the text of the error is sent to
 	// the peer. Admit must be safe for concurrent use and must not block.
 	Admit func(channel string, from Hello) error
-	// Expect returns an error if a dialed node is not the intended node. It may be nil.
+	// Expect is an additional check of a dialed node's Hello, which runs after the check of
+	// Target.Member. If it returns an error, the dial fails. It may be nil.
 	Expect func(channel, address string, h Hello) error
 	// Join handles the request of a node that wants to become a member. It may be nil.
 	Join func(ctx context.Context, from Hello) Admission

@@ -167,7 +167,7 @@ func (e *RefusedError) Error() string {
 
 // Removed is the error with which Config.Admit refuses a former member. Index is the log index of a
 // configuration that no longer includes that member.
-type Removed struct{ Index uint64 } // of a configuration without it
+type Removed struct{ Index uint64 }
 
 func (e *Removed) Error() string {
 	return fmt.Sprintf("you were removed from the cluster at index %d", e.Index)
@@ -175,7 +175,7 @@ func (e *Removed) Error() string {
 
 // Moved is the error with which Config.Admit refuses a member that uses a stale address. Address is
 // the address that the cluster has on record for that member.
-type Moved struct{ Address string } // at which the cluster knows the member
+type Moved struct{ Address string }
 
 func (e *Moved) Error() string { return "this member has moved to " + e.Address }
 

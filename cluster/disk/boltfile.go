@@ -87,11 +87,11 @@ type boltFile struct {
 func (b *boltFile) check() error {
 	root, last := uint64(0), uint64(0)
 	for id := range uint64(2) {
-		// bbolt accepts a file with only one intact meta page, because a crash while it writes the
-		// other meta page loses only an unacknowledged transaction. But the meta data is smaller
-		// than a disk sector, and a sector is written atomically. So a crash cannot damage a meta
-		// page, and the intact page may lack an acknowledged transaction. This check therefore
-		// requires both pages to be intact.
+		// bbolt accepts a file with only one intact meta page. It assumes that a crash interrupted
+		// the write of the other meta page, which loses only an unacknowledged transaction. But the
+		// meta data is smaller than a disk sector, and a sector is written atomically, so a crash
+		// cannot damage a meta page. A damaged page may therefore have held an acknowledged
+		// transaction, and this check requires both pages to be intact.
 		m := make([]byte, boltMetaSize)
 		if _, err := b.file.ReadAt(m, int64(id*b.pageSize+boltHeaderSize)); err != nil {
 			return fmt.Errorf("page %d: %w", id, cause(err))

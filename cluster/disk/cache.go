@@ -14,8 +14,8 @@ const (
 
 // logCache keeps the latest entries of a log in memory. It replaces raft.LogCache, which limits
 // only the number of entries and keeps the caller's pointers. On a leader those pointers point into
-// Raft's futures, so each cached entry would also retain its result, including any value that has
-// since been replaced.
+// Raft's futures, which also hold the result of applying the entry. The garbage collector could
+// then not free that result, or an old value that only the result still refers to.
 //
 // Raft's main goroutine appends and truncates, its snapshot goroutine compacts, and any goroutine
 // reads. An entry is cached only after it was stored, and the cache is emptied before a deletion.

@@ -54,9 +54,9 @@ func (f *Folder) checkState(state *raftState) error {
 	return checkTerms(state, before, newest.Term)
 }
 
-// maxElections exceeds the number of elections that can have taken place since the last entry, so a
-// term that is further ahead must be damaged. The other nodes would adopt such a term, and there
-// might be no higher term left for the next leader.
+// maxElections exceeds the number of elections that can have taken place since the last entry. If
+// the saved term exceeds the term of that entry by more than this, the saved term is damaged. The
+// other nodes would adopt such a term, and there might be no higher term left for the next leader.
 const maxElections = 1 << 32
 
 // checkTerms verifies that the saved term is at least the term of the last entry and of the newest

@@ -50,7 +50,8 @@ type Identity struct {
 	// unknown.
 	AddressSince uint64 `json:"address_since,omitempty"`
 	// MoveTerm is nonzero if the other voters have moved this node to Address. The node then votes
-	// and campaigns only for a log that reaches at least this term and the index AddressSince.
+	// only for a candidate, including itself, whose log is at least as up-to-date as a log that
+	// ends with the term MoveTerm and the index AddressSince.
 	MoveTerm uint64 `json:"move_term,omitempty"`
 	// RequestedAddresses are the addresses to which this node has asked to be moved, and for which
 	// it has not learned that the move succeeded.
@@ -61,10 +62,11 @@ type Identity struct {
 	// Founders holds the incarnations of the initial members, by node ID. It is saved before this
 	// node first takes part in the cluster.
 	Founders map[string]string `json:"founders,omitempty"`
-	// FoundersAt holds the addresses of the initial members. It is saved together with Founders.
+	// FoundersAt holds the addresses of the initial members, by node ID. It is saved together with
+	// Founders. Other nodes receive it as transport.Hello.Listed.
 	FoundersAt map[string]string `json:"founders_at,omitempty"`
-	// Formed is true once the node has taken part in the cluster. From then on, the disk must
-	// contain Raft state.
+	// Formed is true once this node has stored a log entry or a snapshot of its cluster. From then
+	// on, the disk must contain Raft state.
 	Formed bool `json:"formed"`
 	// ClusterID is empty until the first leader has assigned an ID to the cluster.
 	ClusterID string `json:"cluster_id,omitempty"`

@@ -47,8 +47,8 @@ const (
 type Folder struct {
 	Path   string
 	Logger hclog.Logger
-	// Database makes a new data directory store its log in raft.db, the format that older releases
-	// can read. It has no effect on an existing directory.
+	// Database selects the format of a new data directory. If it is true, the log is stored in
+	// raft.db, the format that older releases can read. It has no effect on an existing directory.
 	Database bool
 }
 
@@ -141,8 +141,8 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 }
 
 // makePrivate creates a subdirectory that only its owner can access, unless it already exists. The
-// libraries create world-readable files in it, and those files contain data for which clients need
-// an API key.
+// libraries create world-readable files in it. Other users of the machine could otherwise read the
+// cluster's state from those files, without an API key.
 func (f *Folder) makePrivate(name string) error {
 	if err := os.Mkdir(f.path(name), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("create %s: %w", name, cause(err))

@@ -10,8 +10,9 @@ import (
 	"leasehold/cluster/internal/raftfix"
 )
 
-// Guarded wraps the stores of a disk for use by Raft. It stops the node when a write fails, detects
-// writes that hang, and orders writes so that a crash between two writes is harmless.
+// Guarded wraps the stores of a disk for use by Raft. It stops the node when a write fails, and
+// detects writes that hang. It also orders the writes that save a vote, so that a crash between
+// them is harmless (raftfix.StableStore).
 type Guarded struct {
 	*Stores
 	writes writeTracker

@@ -18,7 +18,7 @@ const (
 var ErrHung = fmt.Errorf("the disk hangs: a write has not finished within %v; this node stops so that another node can lead", WriteTimeout)
 
 // WatchFiles blocks until the files of the disk have been deleted or replaced, and then returns an
-// error. It returns nil when ctx ends, or immediately if Missing is nil.
+// error. It returns nil when ctx ends, or immediately if [Stores.Missing] is nil.
 //
 // Writes to a deleted file succeed, but the data is lost when the process exits, even though the
 // node has acknowledged it. Checking once a second limits how much data can be lost this way.

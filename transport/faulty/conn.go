@@ -28,10 +28,12 @@ const maxHeld = 256 << 10
 // While no fault applies, reads and writes go directly to the underlying connection. Once a fault
 // affects a direction, the bytes of that direction pass through a queue and a goroutine:
 //
-//	Write ─▶ out ─▶ send    ─▶ underlying connection     until out is empty again
-//	Read  ◀─ in  ◀─ receive ◀─ underlying connection     permanently
+//	Write ─▶ out ─▶ send    ─▶ underlying connection
+//	Read  ◀─ in  ◀─ receive ◀─ underlying connection
 //
-// Deadlines are set on the underlying connection only while the queue is not in use.
+// Writes go directly to the underlying connection again once the queue out is empty. Reads use the
+// queue in permanently. Deadlines are set on the underlying connection only while the queue is not
+// in use.
 type Conn struct {
 	net.Conn // the underlying connection
 	links    *Links

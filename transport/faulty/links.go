@@ -160,7 +160,8 @@ func (l *Links) Pass(ctx context.Context, peer string, d faults.Direction) error
 }
 
 // blocked returns a fault that currently blocks a connection created at the given time, or nil if
-// there is no such fault. A jam blocks only the connections that existed when it began.
+// there is no such fault. A [faults.Cut] blocks all connections, and a [faults.Jam] blocks only the
+// connections that existed when the fault began.
 func (l *Links) blocked(peer string, d faults.Direction, created time.Time) *lab.Active {
 	for a := range l.injector.OnLink(peer, d) {
 		switch a.Fault.Kind {

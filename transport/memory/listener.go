@@ -16,7 +16,7 @@ func (a addr) String() string { return string(a) }
 // listener holds the connections that have been dialed but not yet accepted.
 type listener struct {
 	network *Network
-	host    *endpoint
+	host    *hostState
 	addr    addr
 	changed *sync.Cond // signaled when the fields below change
 

@@ -17,14 +17,14 @@ type Network struct {
 	mu sync.Mutex
 	// changed is signaled when a blocked Dial should check its condition again.
 	changed   *sync.Cond
-	hosts     map[string]*endpoint
+	hosts     map[string]*hostState
 	links     map[[2]string]*link // keyed by source and destination address
 	isolated  map[string]bool     // addresses whose new links start out cut
 	connected map[*conn]struct{}
 }
 
-// endpoint holds the state of one address.
-type endpoint struct {
+// hostState holds the state of one address.
+type hostState struct {
 	crashes  int
 	listener *listener // nil if nothing listens on the address
 }
@@ -38,7 +38,7 @@ type link struct {
 // New returns a network without faults.
 func New() *Network {
 	n := &Network{
-		hosts: make(map[string]*endpoint), links: make(map[[2]string]*link),
+		hosts: make(map[string]*hostState), links: make(map[[2]string]*link),
 		isolated: make(map[string]bool), connected: make(map[*conn]struct{}),
 	}
 	n.changed = sync.NewCond(&n.mu)
@@ -110,7 +110,7 @@ func (n *Network) Delay(from, to string, d time.Duration) {
 func (n *Network) Crash(address string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := n.endpointLocked(address)
+	h := n.hostStateLocked(address)
 	h.crashes++
 	if h.listener != nil {
 		h.listener.closeLocked()
@@ -159,10 +159,10 @@ func (n *Network) linkLocked(from, to string) *link {
 	return l
 }
 
-func (n *Network) endpointLocked(address string) *endpoint {
+func (n *Network) hostStateLocked(address string) *hostState {
 	h := n.hosts[address]
 	if h == nil {
-		h = &endpoint{}
+		h = &hostState{}
 		n.hosts[address] = h
 	}
 	return h
@@ -182,7 +182,7 @@ type Host struct {
 func (n *Network) Host(address string) *Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return &Host{network: n, address: address, crashes: n.endpointLocked(address).crashes}
+	return &Host{network: n, address: address, crashes: n.hostStateLocked(address).crashes}
 }
 
 // Listen binds the host's address. It fails with syscall.EADDRNOTAVAIL for any other address.
@@ -193,7 +193,7 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	if address != h.address {
 		return nil, &net.OpError{Op: "listen", Net: network, Addr: addr(address), Err: syscall.EADDRNOTAVAIL}
 	}
-	at := n.endpointLocked(address)
+	at := n.hostStateLocked(address)
 	if at.listener != nil {
 		return nil, &net.OpError{Op: "listen", Net: network, Addr: addr(address), Err: syscall.EADDRINUSE}
 	}
@@ -225,11 +225,11 @@ func (h *Host) dialLocked(ctx context.Context, to string) (net.Conn, error) {
 	forward, back := n.linkLocked(h.address, to), n.linkLocked(to, h.address)
 	var established time.Time // when the handshake completes; zero until it has begun
 	for {
-		at := n.endpointLocked(to)
+		at := n.hostStateLocked(to)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case h.crashes != n.endpointLocked(h.address).crashes:
+		case h.crashes != n.hostStateLocked(h.address).crashes:
 			return nil, syscall.ENETDOWN
 		case forward.cut || back.cut:
 			n.changed.Wait()

@@ -4,10 +4,11 @@
 //	log/00000000000000000001-0000000000000000.wal     entries 1 to 40,000: sealed
 //	log/00000000000000040001-0000000000000001.wal     entries from 40,001 on: the tail
 //
-// Entries are appended to the last segment, the tail. When the tail is full it is sealed, which
-// means that it gets an index and is never written again, and a new tail is created. This step is
-// called a rotation. The list of segments is kept in a raft.StableStore, beside Raft's term and
-// vote.
+// Entries are appended to the last segment, the tail. When the tail is full it is sealed: a table
+// with the offsets of its entries is appended, and the file is never written again. (raft-wal calls
+// this table the segment's index. It is unrelated to a log index.) Then a new tail is created.
+// Sealing the tail and creating the next tail is called a rotation. The list of segments is kept in
+// a raft.StableStore, beside Raft's term and vote.
 //
 // This package adds stricter checks to the library. The library treats the first invalid byte as
 // the end of the log, as if a crash had interrupted the last write. If the byte was damaged

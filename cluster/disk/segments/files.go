@@ -102,7 +102,8 @@ func (l *list) image(info types.SegmentInfo) (m image, err error) {
 	return m, err
 }
 
-// flushTail makes the tail durable as [list.check] found it, and erases an interrupted write.
+// flushTail makes the entries that [list.check] has found in the tail durable, and erases an
+// interrupted write.
 //
 // The last complete write may exist only in the page cache, because the previous process was killed
 // before its fsync or the fsync failed. Raft acknowledges the entries that it finds without storing

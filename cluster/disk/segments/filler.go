@@ -6,9 +6,9 @@ import (
 )
 
 // filler is the byte with which a new segment is filled. It is not zero, because damage often
-// consists of zeros, and zeroed entries would look as if they had never been written. No frame
-// starts with this byte, so raft-wal treats it as the end of the log. It also never occurs in UTF-8
-// text.
+// consists of zeros, and zeroed entries would look as if they had never been written. No frame (a
+// record in a segment; see scan.go) starts with this byte, so raft-wal treats it as the end of the
+// log. It also never occurs in UTF-8 text.
 const filler = 0xF6
 
 // fillPiece is the size of the writes that fill a segment. Linux may cache a file in units (folios)

@@ -40,7 +40,7 @@ type contents struct {
 	lastWrite int // offset at which the last complete write starts
 	end       int // offset just after the last commit frame
 	entries   int // number of log entries
-	index     int // offset of the index, or 0 if the segment is not sealed
+	index     int // offset of the segment's index (its table of offsets), or 0 if it is not sealed
 }
 
 // scan parses a segment and verifies all its checksums. The returned contents are valid if the
@@ -111,9 +111,9 @@ func (m image) checkRemainder(from, lastEntry int) error {
 }
 
 // endsInFrame reports whether the write that started at offset from was cut off inside the 8-byte
-// header of a frame. A power failure cannot cause this, but a file size limit can. The drawback of
-// accepting this case is that a last commit frame looks the same if damage has turned its final
-// bytes into filler.
+// header of a frame. A power failure cannot cause this, but a file size limit can. Accepting this
+// case has a drawback: if damage turns the final bytes of the last commit frame into filler, the
+// damage is mistaken for an interrupted write.
 func (m image) endsInFrame(from, frame int) bool {
 	part := m.data[frame : frame+frameSize]
 	for len(part) > 1 && part[len(part)-1] == filler {

@@ -28,7 +28,7 @@ func (f *singleWriterFiler) Create(info types.SegmentInfo) (types.SegmentWriter,
 	dropped := f.tail.retire()
 	w, err := f.SegmentFiler.Create(info)
 	if err != nil && dropped != nil {
-		_ = dropped.Close() // otherwise limitedFiles has closed its descriptor
+		_ = dropped.Close() // after a successful Create, limitedFiles has closed the descriptor
 	}
 	return f.setTail(info, w, err)
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The library appends a command in whichever term it leads when it takes the command from its
-// queue. The caller cannot prevent that by checking the term first: the node may lose and regain
-// leadership after the check, and another leader may have changed the state in between. In the
-// paper a leader appends a command in the same step in which it receives it.
+// The library gives a command the term that is current when it takes the command from its queue.
+// That may be a later term than the caller intended, even if the caller has checked the term first:
+// the node may lose and regain leadership after the check, and another leader may have changed the
+// state in between. In the paper a leader appends a command in the same step in which it receives
+// the command.
 //
 // So a command carries its intended term in the entry's Extensions until it reaches the log store,
 // which runs on Raft's main goroutine and sees the term that the entry was given. If the two terms

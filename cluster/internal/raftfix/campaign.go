@@ -7,8 +7,8 @@ import (
 )
 
 // Campaign makes this node start an election now, if it is a follower in the given term. The caller
-// must have checked that it is a voter. If the result is false, nothing has happened and the caller
-// may retry.
+// must have checked that this node is a voter. If the result is false, nothing has happened and the
+// caller may retry.
 //
 // The library has no such call, but its TimeoutNow request has that effect, and the votes for such a
 // candidate are granted even by followers that still know a leader. In the paper an election may

@@ -15,11 +15,17 @@
 // five workarounds do more, and they deserve the closest reading: skipApplied, acceptCandidate,
 // staleLeader, the response in installSnapshot, and [Shim.Campaign].
 //
-// A check that depends on Raft's state runs on Raft's main goroutine, when Raft calls a store or
-// reads a snapshot. A message waits for that goroutine, so a condition that was true when the
+// The library handles requests and changes its state on a single goroutine, here called Raft's main
+// goroutine. A check that depends on Raft's state runs on that goroutine, when Raft calls a store
+// or reads a snapshot. A message waits for that goroutine, so a condition that was true when the
 // message arrived may be false when Raft acts on it. Other goroutines rely only on facts that stay
 // true, such as "this entry has been applied". The checks in staleLeader and Campaign are
 // exceptions, because an outdated result there affects only when an election happens.
 //
 // A connection belongs to a member, not to an address (routes.go).
+//
+// The library uses two requests from the thesis that the paper does not have. With a pre-vote
+// (section 9.6), a node asks whether it could win an election before it increases its term. With
+// TimeoutNow (section 3.10), a leader transfers leadership: the receiver starts an election
+// immediately.
 package raftfix

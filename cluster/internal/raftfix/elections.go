@@ -8,11 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A vote counts once it is on disk, so an election takes up to seven fsyncs in a row:
+// A vote counts once it is on disk. A node saves three values for a vote, each with its own fsync:
+// its current term, the candidate, and the term of the vote. So an election takes up to seven fsyncs
+// in a row:
 //
-//	candidate  term · vote · candidate
-//	voter                              term · vote · candidate
-//	leader                                                     first entry
+//  1. The candidate saves its vote for itself (three fsyncs).
+//  2. A voter saves its vote (three fsyncs).
+//  3. The new leader appends its first entry (one fsync).
 //
 // The paper requires an election timeout well above the time of such an exchange (section 5.6). When
 // fsyncs are slow, two behaviors of the library keep a cluster without a leader:
@@ -75,7 +77,8 @@ func (s *Shim) refusesPreVote(term uint64) bool {
 //
 // The library sends each vote request once, although its pooled connections may lead to a process
 // that has been restarted since. In the paper a candidate retries (section 5.1). So a request that
-// fails early is repeated until the pool is used up. A voter grants at most one copy.
+// fails within the election timeout is retried, up to once for each connection that the pool can
+// hold. A voter that receives the request several times grants its vote at most once.
 func (s *Shim) RequestVote(id raft.ServerID, address raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
 	began := time.Now()
 	for failed := 0; ; failed++ {
@@ -103,8 +106,8 @@ func (s *Shim) requestVoteOnce(id raft.ServerID, address raft.ServerAddress, req
 	return err
 }
 
-// VoteTook adapts the election timeout to the duration of a vote that this node or another has just
-// cast. A vote does not count once a leader is known.
+// VoteTook adapts the election timeout to the duration of a vote that this node or another node has
+// just cast. It ignores the duration if a leader is already known.
 func (s *Shim) VoteTook(took time.Duration) {
 	r := s.raft.Load()
 	if r == nil || knowsLeader(r) {

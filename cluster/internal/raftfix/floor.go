@@ -13,14 +13,14 @@ import (
 // complete a majority of an outdated configuration. In the paper a server never forgets what it has
 // acknowledged, and refuses every candidate that lacks those entries (section 5.4.1).
 //
-// So this node neither votes nor campaigns for a log that ends before its move. The log position of
-// the move is called the floor. The check only refuses messages, and it delays no legitimate
-// leader, because the move is committed.
+// So this node does not vote for a candidate whose log ends before the move, and does not campaign
+// while its own log does. The log position of the move is called the floor. The check only refuses
+// messages, and it delays no legitimate leader, because the move is committed.
 //
-// A log that ends in a later term can pass this check without containing the move (figure 8 of the
-// paper). But the voters in that log differ from the voters at the time of the move by at most one.
-// So every majority of them includes another voter that has committed the move, and that voter
-// refuses.
+// A candidate whose log ends in a later term can pass this check without having the move (figure 8
+// of the paper). But that candidate's configuration differs from the configuration at the time of
+// the move by at most one voter. So every majority that the candidate could win includes another
+// voter that has committed the move, and that voter refuses.
 
 var errBelowFloor = errors.New("the candidate's log ends before the move of this node")
 
@@ -37,8 +37,9 @@ var errOnlyVoter = errors.New("this data directory is an outdated copy: it lacks
 // checkNotOnlyVoter refuses an encoded configuration from before the move in which this node is the
 // only voter. The node would elect itself without a message, so checkFloor could not stop it.
 //
-// The only voter appends such a configuration itself, so only an outdated copy can lack it. That copy
-// stays behind until it is sent a snapshot with a later configuration.
+// When this node became the only voter, it was the leader and appended that configuration itself.
+// So if another node sends the configuration, this data directory must be an outdated copy. The
+// copy stays behind until it is sent a snapshot with a later configuration.
 func (s *Shim) checkNotOnlyVoter(configuration []byte, index uint64) error {
 	if term, floor := s.cfg.Floor(); term == 0 || index >= floor {
 		return nil

@@ -8,10 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The library never resolves a future that is in one of its queues when it shuts down, and the only
-// way to wait for a future is to block in its Error method. So futures are awaited on goroutines of
-// their own, which callers can abandon, and Raft is shut down only after these goroutines have ended.
-// They end soon: without a network a leader steps down, and a follower rejects what is queued.
+// An asynchronous call of the library returns a future, which is resolved when the operation ends.
+// The only way to wait for a future is to block in its Error method, and the library never resolves
+// a future that is in one of its queues when it shuts down.
+//
+// So futures are awaited on goroutines of their own, which callers can abandon, and Raft is shut
+// down only after these goroutines have ended. They end soon: without a network a leader steps
+// down, and a follower rejects what is queued.
 //
 // If Raft's main goroutine has exited because the disk failed, a queued future is never resolved.
 // The goroutine that waits for it remains until the process exits, which happens soon after such a

@@ -23,10 +23,11 @@ var (
 	errCandidate = errors.New("this node is a candidate")
 )
 
-// IsMonotonic implements raft.MonotonicLogStore. It makes the library empty the log when it installs
-// a snapshot, as the paper requires (figure 13). Otherwise old entries stay before a gap, including
-// uncommitted ones. As a leader, this node would send them to a follower that is further behind,
-// which would apply them. [DropReplaced] completes this step after a crash.
+// IsMonotonic implements raft.MonotonicLogStore. It makes the library empty the log when it
+// installs a snapshot, as the paper requires (figure 13). Otherwise the old entries, including
+// uncommitted entries, would stay in the log, with a gap between them and the entries that follow
+// the snapshot. As a leader, this node would send the old entries to a follower that is further
+// behind, which would apply them. [DropReplaced] completes this step after a crash.
 func (logStore) IsMonotonic() bool { return true }
 
 // StoreLog implements raft.LogStore.
@@ -62,10 +63,12 @@ func (l logStore) StoreLogs(entries []*raft.Log) error {
 // DeleteRange implements raft.LogStore. Truncating the end of the log can undo a configuration, so a
 // candidate refuses it. Compaction, which runs on another goroutine, deletes only applied entries.
 //
-// Applied entries are deleted only from the beginning of the log. A deposed leader of an older release
-// passes on a later term's commit index (see checkSender), so a leader of a term in between may still
-// contradict an applied entry. The library would truncate it, and the log would get a gap. In the
-// paper no accepted leader contradicts a committed entry, so the request is rejected.
+// Applied entries are deleted only from the beginning of the log. In the paper no accepted leader
+// contradicts a committed entry, but with older releases in the cluster a leader may. For example,
+// the deposed leader of term 1 learns the commit index of term 3, and sends it to this node under
+// term 1 (see checkSender). This node applies entries up to that index, and then accepts the leader
+// of term 2, whose log contradicts them. The library would truncate the applied entries, and the
+// log would get a gap. So the request is rejected.
 func (l logStore) DeleteRange(first, last uint64) error {
 	if r := l.shim.raft.Load(); r != nil && first > r.AppliedIndex() {
 		if err := l.shim.checkNotCandidate(); err != nil {
@@ -83,12 +86,14 @@ func (l logStore) DeleteRange(first, last uint64) error {
 // checkNotCandidate keeps the configuration of a candidate from changing. It runs on Raft's main
 // goroutine.
 //
-// The library computes the majority once per election, before the pre-vote. It then remains a
-// candidate while it installs a snapshot of its own term, or, after a TimeoutNow, while it appends
-// entries. With more voters and the old majority, two votes of five could win. In the paper a
-// candidate that hears from a leader becomes a follower first (section 5.2). So a candidate refuses
-// every change to its log. The leader retries when the election has ended, and the next election
-// begins with the new configuration.
+// The library computes the size of a majority once per election, before the pre-vote. The node then
+// remains a candidate while it installs a snapshot of its own term, or, after a TimeoutNow, while
+// it appends entries. Both can change the configuration. If the number of voters grew from three to
+// five, the candidate could still win with two votes.
+//
+// In the paper a candidate that hears from a leader becomes a follower first (section 5.2). So a
+// candidate refuses every change to its log. The leader retries when the election has ended, and
+// the next election begins with the new configuration.
 func (s *Shim) checkNotCandidate() error {
 	if s.role().state == raft.Candidate {
 		return errCandidate
@@ -104,8 +109,9 @@ func (s *Shim) checkNotCandidate() error {
 // the paper the log is simply gone. The placeholder has term 0 and so matches no entry of any leader:
 // the library treats it as a conflict, appends the leader's entries, and corrects its last index.
 //
-// A placeholder is never applied, because a follower commits only what has matched (limitCommit),
-// and never sent, because GetLog returns none on a leader. Its type would make the library panic.
+// A placeholder is never applied, because a follower commits only what has matched (limitCommit).
+// It is never sent, because GetLog returns no placeholder on a leader. A placeholder has an invalid
+// entry type, so the library would panic instead of applying it.
 func (l logStore) GetLog(index uint64, entry *raft.Log) error {
 	err := l.LogStore.GetLog(index, entry)
 	if err == nil {

@@ -61,7 +61,8 @@ func (s *Shim) dispatch(rpc raft.RPC) {
 			request.Addr = []byte(leader)
 		}
 	case *raft.TimeoutNowRequest:
-		// A node that requests no votes would only depose its leader by starting a new term.
+		// A withdrawn node requests no votes, so it would depose its leader by starting a new term,
+		// but could not replace that leader.
 		if err := s.cfg.Withdrawn(); err != nil {
 			rpc.Respond(&raft.TimeoutNowResponse{}, err)
 			return
@@ -81,11 +82,13 @@ func (s *Shim) deliver(rpc raft.RPC) {
 // deliverAfterElection delays entries from the leader of a term while this node is a candidate in
 // that term, for an election timeout at most.
 //
-// After a TimeoutNow the library remains a candidate even if another node has won, and a candidate
+// After a TimeoutNow the node remains a candidate even if another node has won, and a candidate
 // refuses entries (checkNotCandidate). The leader would treat each refusal as a log conflict, and
 // resend entries and snapshots in a loop. In the paper the candidate becomes a follower (section
-// 5.2). A candidate that did not get a TimeoutNow becomes a follower at the next heartbeat, and a
-// delay is always safe.
+// 5.2).
+//
+// Delaying a request is always safe. For a candidate that did not get a TimeoutNow the delay is
+// short, because that candidate becomes a follower at the next heartbeat.
 func (s *Shim) deliverAfterElection(rpc raft.RPC, term uint64) {
 	ctx, cancel := context.WithTimeout(s.closing, s.cfg.ElectionTimeout)
 	defer cancel()
@@ -143,10 +146,10 @@ func (s *Shim) acceptCandidate(from *raft.RPCHeader) {
 
 // staleLeader returns the address of the leader that Raft remembers while it is a candidate, or "".
 //
-// The library refuses votes while it knows a leader, and only a follower's timer forgets that leader.
-// A candidate records one when it gets a snapshot, or an AppendEntries after a TimeoutNow. If that
-// leader then fails, the candidate refuses every vote forever, even if it cannot win itself. In the
-// paper a candidate has no leader.
+// The library refuses votes while it knows a leader, and forgets that leader only when a follower's
+// heartbeat timer fires. But a candidate also records a leader, when it gets a snapshot, or an
+// AppendEntries after a TimeoutNow. If that leader then fails, the candidate refuses every vote
+// forever, even if it cannot win itself. In the paper a candidate has no leader.
 //
 // So the shim makes requests skip this one check: it marks a vote request as part of a transfer,
 // and gives a pre-vote request, which is not saved, the address of that leader. The check only

@@ -8,9 +8,10 @@ import (
 
 // DropReplaced deletes the entries that a leader's snapshot has replaced. Call it before Raft starts.
 //
-// The library saves the snapshot and then empties the log (logStore.IsMonotonic), and after a crash
-// between the two it uses both. In the paper they are one step (figure 13). Entries that continue
-// the snapshot without a gap are kept; all others are covered by it or were never committed:
+// The library saves the snapshot and then empties the log (logStore.IsMonotonic). After a crash
+// between these steps, it uses the new snapshot together with the old log. In the paper they are
+// one step (figure 13). Entries that continue the snapshot without a gap are kept; all other
+// entries are covered by the snapshot or were never committed:
 //
 //	log        1 2 3 ▒ ▒ ▒ ▒ 8 9     a gap before the snapshot ends: 1 to 3 are deleted
 //	snapshot   ─────────── 7

@@ -17,8 +17,10 @@ import (
 // to another, one node could be counted twice in a majority, or an empty node's "my log is empty"
 // could be taken for the response of a voter.
 //
-// So the library is given a route instead of an address. It uses the route as the key of its pool
-// and passes it back to Dial, which connects only to that member. This merely refuses connections.
+// So the library is given a route instead of an address. A route is a string that consists of the
+// member's ID and its address. The library uses the route as the key of its pool and passes it back
+// to Dial, which connects only to that member. The workaround is safe because it only refuses
+// connections. A connection has these states:
 //
 //	dialing ──connected──▶ open (in a call, or in the pool) ──closed by the library──▶ gone
 //	   │                     │
@@ -58,11 +60,12 @@ func (s *Shim) noteProposedMembers(entries []*raft.Log) {
 
 // hasMovedFrom reports whether this node, as the leader of a term, has given a member another address.
 //
-// The library starts to replicate a configuration before it updates the addresses, so it may send a
-// move to the old address. A node that still runs there on the original data directory would help
-// to commit the move. The copy at the new address could then form a majority with voters that lack
-// the entries which the original has acknowledged. In the paper a configuration applies as soon as
-// it is appended (section 6). Refusing the request is safe: the library retries at the new address.
+// The library starts to replicate a configuration before it updates the addresses, so it may send
+// the entry that moves a member to that member's old address. A node that still runs there on the
+// original data directory would help to commit the move. The copy at the new address could then
+// form a majority with voters that lack the entries which the original has acknowledged. In the
+// paper a configuration applies as soon as it is appended (section 6). Refusing the request is
+// safe: the library retries at the new address.
 func (s *Shim) hasMovedFrom(member raft.ServerID, address raft.ServerAddress, term uint64) bool {
 	p := s.proposed.Load()
 	return p != nil && p.term == term &&

@@ -24,9 +24,9 @@ type Config struct {
 	// requests fail during that time, which is the only way to make the library step down without a
 	// successor.
 	Withdrawn func() error
-	// Floor returns the term and index of a committed log that includes this node's latest change
-	// of address (see floor.go). The term is 0 if the node has not moved. The result does not
-	// change while Raft runs.
+	// Floor returns the term and index that a candidate's log must have reached, because this
+	// node's latest change of address was committed there (see floor.go). The term is 0 if the node
+	// has not moved. The result does not change while Raft runs.
 	Floor func() (term, index uint64)
 	// AwaitApplied returns when the state machine has applied the entry at index, or ctx has ended.
 	AwaitApplied func(ctx context.Context, index uint64) error
@@ -51,8 +51,8 @@ type Shim struct {
 	*raft.NetworkTransport
 	cfg  Config
 	raft atomic.Pointer[raft.Raft] // nil until Start has created it
-	id   raft.ServerID             // ID of this node; set before the field raft
-	log  raft.LogStore             // the log without the workarounds; set before the field raft
+	id   raft.ServerID             // ID of this node; set before Start stores raft
+	log  raft.LogStore             // the log without the workarounds; set before Start stores raft
 	rpcs chan raft.RPC             // incoming requests for Raft's main goroutine
 
 	closing context.Context // ends when Close begins
@@ -68,7 +68,7 @@ type Shim struct {
 
 	snapshotBytes atomic.Uint64 // see SnapshotBytesSent
 	backlog       atomic.Int64  // see limitBacklog
-	batchSize     uint64        // maximum number of entries that Raft applies in one batch; set before the field raft
+	batchSize     uint64        // maximum number of entries that Raft applies in one batch; set before Start stores raft
 }
 
 var (
@@ -82,10 +82,10 @@ func New(cfg Config) *Shim {
 	s.closing, s.close = context.WithCancel(context.Background())
 	s.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streamLayer{cfg.Listener, s}, MaxPool: maxPool, Timeout: rpcTimeout,
-		// Pipelining is off, and it would bypass send.go. After a follower has rejected entries,
-		// the sender and the reader of the library's pipeline may wait for each other forever.
-		// Without a pipeline each request carries all entries that have accumulated, which is
-		// as fast.
+		// Pipelining is off for two reasons. It would bypass send.go. And after a follower has
+		// rejected entries, the sender and the reader of the library's pipeline may wait for each
+		// other forever. Replication is not slower without a pipeline, because each request carries
+		// all entries that have accumulated.
 		MaxRPCsInFlight: 1,
 		Logger:          cfg.Logger, MsgpackUseNewTimeFormat: true,
 	})
@@ -149,9 +149,10 @@ type role struct {
 	term  uint64
 }
 
-// role returns the current role of this node, or the zero role before Raft runs. It reads the state
-// first and the term last. So if term T had begun before the call, the result "leader in term T" is
-// reliable.
+// role returns the current role of this node, or the zero role before Raft runs. The state and the
+// term cannot be read atomically, so it reads the state first and the term last. Suppose that term
+// T had begun before the call, and the result is "leader in term T". Terms only increase, so the
+// term was also T when the state was read, and the result is reliable.
 func (s *Shim) role() role {
 	r := s.raft.Load()
 	if r == nil {

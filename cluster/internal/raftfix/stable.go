@@ -81,8 +81,9 @@ func (s *stableStore) setTerm(term uint64) error {
 	case term == current:
 		return nil
 	case term < current:
-		// An election has overtaken a heartbeat. The heartbeat's goroutine ends here, before it
-		// changes the term that Raft has in memory. To the leader the heartbeat is lost.
+		// A newer term was saved while this heartbeat was being processed. The heartbeat's
+		// goroutine ends here, before it changes the term that Raft has in memory. To the leader
+		// the heartbeat is lost.
 		runtime.Goexit()
 	}
 	s.termBegins(term)
@@ -92,9 +93,9 @@ func (s *stableStore) setTerm(term uint64) error {
 }
 
 // Set implements raft.StableStore. The library saves the term of a vote first and the candidate
-// second, whereas the paper saves a vote atomically. A crash between the two would leave an earlier
-// candidate with the new term, a vote that was never cast. So the term is saved last: without it
-// there is no vote.
+// second, whereas the paper saves a vote atomically. A crash between the two writes would leave an
+// earlier candidate with the new term, a vote that was never cast. So Set saves the candidate first
+// and the term of the vote last. Until the second write, the node has not voted in that term.
 func (s *stableStore) Set(key, value []byte) error {
 	if string(key) != voteKey {
 		return s.StableStore.Set(key, value)
@@ -117,8 +118,8 @@ func (s *stableStore) Set(key, value []byte) error {
 //
 // The library saves the candidate's address, and repeats the vote, without comparing logs, for any
 // candidate at that address. In the paper a vote belongs to a server, and another member may have
-// taken over the address. So a vote is never repeated. That costs a vote only if its response is
-// lost, because a candidate retries only after a failure.
+// taken over the address. So a vote is never repeated. A candidate retries a request only after a
+// failure, so it misses a vote for this reason only if the first response was lost.
 func (s *stableStore) Get(key []byte) ([]byte, error) {
 	value, err := s.StableStore.Get(key)
 	if string(key) == voteKey && value != nil {

@@ -20,8 +20,9 @@ var ErrNotCaughtUp = errors.New("the successor has not confirmed the last entry"
 
 var errTimeoutNowLate = errors.New("no response to TimeoutNow within an election timeout")
 
-// AwaitConfirmation returns the first eligible candidate that sends a new confirmation of all
-// entries that were committed before the call. It returns false if ctx ends first.
+// AwaitConfirmation chooses the successor for a leadership transfer. It returns the first of the
+// given servers that is eligible and sends a new confirmation (see [Shim.Confirmed]) of all entries
+// that were committed before the call. It returns false if ctx ends first.
 //
 // The library chooses a successor by its match index, however outdated that index is, so it may
 // choose a crashed node. The thesis (section 3.10) leaves the choice open, and any choice is safe.
@@ -46,8 +47,9 @@ func (s *Shim) AwaitConfirmation(ctx context.Context, candidates []raft.Server, 
 }
 
 // Transfer waits until the successor has confirmed the last entry, and then has Raft transfer
-// leadership to it. The caller must have stopped proposing entries. Only the wait ends with ctx;
-// the transfer itself is abandoned only when failed is closed or the shim closes.
+// leadership to it. The caller must have stopped proposing entries. ctx limits only the wait for
+// the confirmation. Once the transfer has begun, Transfer returns early only if the channel failed
+// is closed or the shim closes.
 //
 // The library refuses all entries while a transfer is in progress. To bring the successor up to
 // date, it sends on a channel that only the successor's replication goroutine reads. If that
