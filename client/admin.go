@@ -53,7 +53,7 @@ func (api *API) Version(ctx context.Context, server string) (wire.Version, error
 	return callServerOrAny[wire.Version](ctx, api, server, r)
 }
 
-// membersTimeout is how long Members waits for each node. A frozen node would otherwise delay the
+// membersTimeout is how long Members waits for each node. A paused node would otherwise delay the
 // result, and may wrongly believe that it is still the leader.
 const membersTimeout = time.Second
 
@@ -103,7 +103,7 @@ func (api *API) RemoveNode(ctx context.Context, id string) (wire.RemoveNode, err
 }
 
 // Transfer makes another node the leader and returns it. If to is empty, the first voter that
-// confirms the log takes over.
+// acknowledges the latest log entries becomes the leader.
 func (api *API) Transfer(ctx context.Context, to string) (wire.Transfer, error) {
 	r, err := post("/v1/transfer", wire.TransferRequest{To: to}, to)
 	if err != nil {
@@ -187,7 +187,8 @@ func sendOnce[T any](ctx context.Context, api *API, server string, r request, ti
 	defer cancel()
 	targets := []string{server}
 	if api.dialer != nil && r.method == http.MethodGet && server == withoutIP(server) {
-		// A read may go to all addresses of a name, so that a frozen node does not hide the others.
+		// A read may go to all addresses of a name, so that a paused node does not keep the others
+		// from responding.
 		targets = splitByIP(server, api.dialer.known(hostname(server)))
 	}
 	outcomes := make(chan outcome, len(targets))

@@ -25,7 +25,7 @@ import (
 // grant once before computing a deadline for it.
 //
 // With Reclaim and no ReclaimToken, the call first learns the token of the holder's older grant and
-// then names it, so that a delayed copy of the request cannot end a newer grant.
+// then sends it as ReclaimToken, so that a delayed copy of the request cannot end a newer grant.
 //
 // A call that is cancelled or ends with [ErrUnknown] may have been granted. Repeat it with the same
 // request ID to get that grant, or release the grant with [API.Withdraw].
@@ -64,8 +64,9 @@ func validWait(a wire.AcquireRequest) time.Duration {
 	return time.Duration(a.WaitMillis) * time.Millisecond
 }
 
-// acquire sends one acquire request, with retries. wait extends the timeout of the call, even if
-// this request does not join the queue. wait may be longer than the wait that a request can carry;
+// acquire sends one acquire request, with retries. wait is how long the caller is willing to wait
+// in total. It extends the timeout of the call even if this request does not join the queue, as in
+// step 1 of [API.reclaim]. wait may be longer than [lease.MaxWait], the limit for one HTTP request;
 // see longwait.go.
 func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
@@ -109,21 +110,22 @@ func roundUp(d time.Duration) time.Duration {
 	return (min(d, math.MaxInt64-time.Millisecond) + time.Millisecond - 1).Truncate(time.Millisecond)
 }
 
-// reclaim makes an acquire that takes over from an older grant of the same holder. It names the
-// token of that grant, so that a copy of the request that arrives late cannot end a newer grant.
-// All steps have the same request ID, which a refusal leaves unused:
+// reclaim makes an acquire that replaces an older grant of the same holder. It sends the token of
+// that grant, so that a copy of the request that arrives late cannot end a newer grant. All steps
+// can use the same request ID, because the cluster does not record the ID of a refused request:
 //
 //  1. An ordinary acquire without a wait gets a free lease, or learns the token from the 409.
 //  2. If the grant has the same holder, the acquire is sent again with that token. If the lease
-//     has another holder or is cooling, the acquire waits like any other.
-//  3. A node of an older version rejects the token. It gets a reclaim without one, which ends
-//     whichever grant the holder has when the request arrives.
+//     has another holder or is cooling (in its lock delay), the acquire waits as usual.
+//  3. A node of an older version rejects the token. The client then sends a reclaim without a
+//     token, which ends whichever grant the holder has when the request arrives.
 func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
 	waitUntil := time.Now().Add(wait)
 	step := a
-	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait) // the server rejects an invalid wait
-	var tried uint64                                                     // the token that was named last
-	open := false                                                        // an attempt of some step may still take effect
+	// The subtraction turns a valid wait into 0. An invalid wait remains, and the server rejects it.
+	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait)
+	var tried uint64 // the ReclaimToken that was sent last
+	open := false    // an attempt of some step may still take effect
 	for {
 		g, err := api.acquire(ctx, step, wait, q)
 		refusal, ok := errors.AsType[*Error](err)
@@ -153,18 +155,20 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	}
 }
 
-// isQueued reports whether an earlier call is known to have left the request in the queue. Such a
-// request does not reclaim, and step 1 of a reclaim, which does not wait, would give up its position.
+// isQueued reports whether an earlier call is known to have left the request in the queue. A queued
+// request does not reclaim, so it must be repeated as an ordinary acquire. Step 1 of [API.reclaim]
+// does not wait, and would therefore give up the queue position.
 func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.Time) bool {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	known, _ := api.Requests(ctx, a.RequestID, a.Name) // after an error, only the position is at risk
+	known, _ := api.Requests(ctx, a.RequestID, a.Name) // an error can at worst cost the queue position
 	return slices.ContainsFunc(known, func(r wire.Request) bool { return r.Holder == a.Holder && r.State == "queued" })
 }
 
 // An acquire that fails may leave an orphaned grant behind: its response was lost, or its caller
-// gave up just as the lease was granted. A server never takes such a grant back, because it cannot
-// know who has learned of it. The client therefore looks the request up, and acts on its state:
+// gave up just as the lease was granted. A current server never takes such a grant back, because it
+// cannot know who has learned of it. The client therefore looks the request up, and acts on its
+// state:
 //
 //	granted       release the grant by its token; the request is settled
 //	ended         the request is settled, since one request ID makes at most one grant
@@ -172,7 +176,7 @@ func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.
 //	not known     look again: a copy of the request may still be in flight
 //
 // The cleanup only reads and releases. It never sends the acquire again, so it cannot create a
-// grant or end the grant of a later call. A grant made after the last lookup lasts for its TTL.
+// grant or end the grant of a later call. A grant made after the last lookup expires after its TTL.
 var (
 	// firstLookups are the pauses before the lookups that are made even if the program is about to
 	// exit. Each is longer than a server needs to notice a closed connection.
@@ -187,7 +191,7 @@ const lookupTimeout = 5 * time.Second
 
 // Withdraw releases the grant, if any, of an [API.Acquire] that failed or was cancelled. It needs
 // the name, holder and request ID of that acquire, and takes about 300 ms when a leader responds.
-// If Withdraw fails, a grant lasts for its TTL.
+// If Withdraw fails, the grant expires after its TTL.
 //
 // Nobody may use the grant or repeat the request ID during or after the call. [Client.Acquire]
 // withdraws its own requests.

@@ -35,7 +35,7 @@ import (
 //
 //	waiting                    no effect
 //	gathered alone, not sent   no effect, and the next calls may be sent
-//	in a batch in flight       unknown; the request is cancelled when its last call has left
+//	in a batch in flight       unknown; the request is cancelled when all its calls have ended
 const (
 	// maxBlocking is how long a request without a response blocks the calls behind it. A renewal
 	// may be among those calls.
@@ -60,7 +60,7 @@ type batcher struct {
 
 	mu             sync.Mutex // guards the fields below
 	busy           bool       // calls are being gathered, or a request in flight blocks new calls
-	crowded        bool       // the previous flush had more than one call
+	crowded        bool       // more than one call was gathered last time
 	waiting        []*batchCall
 	unbatchedUntil time.Time // until this time, the server receives single calls
 	// These fields describe the request that blocks new calls: when it was sent, the function that
@@ -77,8 +77,8 @@ type batchCall struct {
 	turn    chan turn     // has a buffer of one
 }
 
-// turn ends the wait of a call. If sent is nil, outcome is the result of the call. Otherwise the
-// caller must send the call alone and then call sent.
+// turn is the message that wakes a waiting call. If sent is nil, outcome is the result of the call.
+// Otherwise the caller must send the call alone, and call sent when that request has ended.
 type turn struct {
 	outcome *outcome
 	sent    func()
@@ -87,7 +87,7 @@ type turn struct {
 // batchRequest is an HTTP request that carries several calls.
 type batchRequest struct {
 	calls   []*batchCall
-	callers int // number of calls whose callers have not left; guarded by the batcher's mutex
+	callers int // number of calls whose callers still wait; guarded by the batcher's mutex
 	cancel  context.CancelFunc
 }
 
@@ -175,7 +175,7 @@ func (c *batcher) flush() {
 		c.sendLocked(calls, func() {})
 		calls = c.takeLocked()
 	}
-	if len(calls) == 0 { // all callers have left
+	if len(calls) == 0 { // the contexts of all calls have ended
 		c.busy = false
 		return
 	}
@@ -251,7 +251,7 @@ func (c *batcher) blockLocked() (end func()) {
 }
 
 // limitBlockingLocked starts the timer that limits how long the request in flight blocks new calls.
-// It is called only when a call arrives, so no timer wakes the program while none waits.
+// It is called only when a call arrives, so no timer wakes the program while no call is waiting.
 func (c *batcher) limitBlockingLocked() {
 	if c.unblock != nil && c.timer == nil {
 		c.timer = time.AfterFunc(time.Until(c.blockedAt.Add(maxBlocking)), c.unblock)
@@ -324,8 +324,9 @@ func (o outcome) split(calls []*batchCall) []outcome {
 	return each
 }
 
-// forCall returns the response to one call of a batch. If the result has neither a problem nor the
-// expected value, the response keeps the body of the whole batch, which matches no call.
+// forCall returns the response to one call of a batch. If the result has neither an error
+// ([wire.Problem]) nor the expected value, the response keeps the body of the whole batch, which
+// matches no call.
 func (a response) forCall(r request, one batchResult) response {
 	switch {
 	case one.Problem != nil:

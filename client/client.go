@@ -21,11 +21,12 @@ type Client struct {
 	renewer *renewer
 	// reporter passes background errors to Config.OnError.
 	reporter reporter
-	// abandoned is the set of request IDs that are being withdrawn.
+	// abandoned is the set of the request IDs of failed acquires whose cleanup is in progress; see
+	// [Client.abandon].
 	abandoned sync.Map
 
-	// tasks are the acquires, the releases, the calls under a lease, and the background cleanup
-	// after failed acquires. Close waits for them.
+	// tasks are the acquires, the releases, the calls of Lease methods such as Write, and the
+	// background cleanup after failed acquires. Close waits for them.
 	tasks       *taskGroup
 	cleanupCtx  context.Context // ends the background cleanup, which outlasts tasks.ctx
 	stopCleanup context.CancelFunc
@@ -59,7 +60,9 @@ func (c *Client) Holder() string { return c.holder }
 // holds, and closes idle connections. Call it after the work that the leases protect has ended. It
 // takes at most 7 s: 5 s for all releases together, and 2 s for the cleanup after acquires.
 func (c *Client) Close() error {
-	leases := c.renewer.close() // first, so that this list covers every release that tasks rejects
+	// List the leases before closing tasks. If tasks then rejects a concurrent Release, that lease is
+	// in the list, so Close still waits for its release.
+	leases := c.renewer.close()
 	c.tasks.close()
 	err := Leases(leases).Release()
 	late := time.AfterFunc(closeTimeout, c.stopCleanup)
@@ -76,7 +79,8 @@ func (c *Client) untilClosed(ctx context.Context) (context.Context, context.Canc
 	return closeWith(ctx, c.tasks.ctx)
 }
 
-// begin starts a call that [Client.Close] cancels, and then waits for until done is called.
+// begin registers a call with the client. [Client.Close] cancels the returned context, and then
+// waits until the caller has called done.
 func (c *Client) begin(ctx context.Context) (_ context.Context, done func(), err error) {
 	if !c.tasks.enter() {
 		return nil, nil, ErrClosed

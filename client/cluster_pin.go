@@ -14,31 +14,38 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// A client is pinned to one life of one cluster, where each restore from a backup starts a new
-// life. The client ignores responses from anywhere else, because a node that was set up again,
-// restored from a backup or listed by mistake would grant leases that are held in the pinned
-// cluster. The "given" servers are those in Config.Servers.
+// A client accepts responses from only one cluster: it is pinned to that cluster. A restore from a
+// backup keeps the cluster ID but starts a new "life" of the cluster, so the pin also names one
+// life.
+//
+// Without the pin, the client could reach a node that was set up again with empty data, restored
+// from a backup or listed by mistake. Such a node would grant leases that are held in the pinned
+// cluster.
+//
+// The "given" servers are those in Config.Servers.
 //
 //	unknown ── first response ──▶ provisional ── first search ──▶ settled ◀─┐
 //	                                                                 │      │ move, or stay
 //	                                          a successor responds ──┴─▶ member probe
 //
 // While the pin is provisional, it is the cluster to which the largest number of given servers
-// belong. A tie goes to the larger cluster, since a node that was set up again is alone. Calls wait
-// for the first leader search, and a call that ends earlier accepts no response. With one given
-// server there is nothing to compare, so the first response settles the pin.
+// belong. A tie goes to the larger cluster, since a node that was set up again forms a cluster of
+// one node. A call accepts a response only after the first leader search has ended, and fails if
+// its context ends before then. With one given server there is nothing to compare, so the first
+// response settles the pin.
 //
 // A settled pin moves only to a successor: another life of the same cluster, or a cluster to which
-// a majority of the given servers belong. It moves only at the end of a member probe, which
-// contacts every known server, and only if no member of the pinned cluster has responded to any
-// request since the probe began.
+// a majority of the given servers belong. Before the pin moves, the client runs a member probe,
+// which contacts every known server. The pin moves at the end of the probe, unless a member of the
+// pinned cluster has responded to any request since the probe began.
 //
 // A host name with several addresses has one vote, for the cluster that at least half of its
 // responding addresses report. With Config.ClusterID, the same rules choose among the lives of that
 // one cluster.
 //
-// Calls share the first search and the member probe. Both continue when the calls leave, so that
-// callers with short timeouts succeed eventually. Closing the API ends both without a decision.
+// Calls share the first search and the member probe. Both continue after those calls have ended, so
+// that callers with short timeouts succeed eventually. Closing the API ends both without a
+// decision.
 
 var errPinUndecided = errors.New("the response arrived before the other servers had confirmed which cluster to use")
 

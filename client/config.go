@@ -52,7 +52,7 @@ type Config struct {
 	TryTimeout time.Duration
 	// Holder is the name under which a [Client] holds its leases. If it is empty, [NewHolder]
 	// provides the name. Two processes must not share a holder, unless the second is a restart of
-	// the first, which then takes over with [AcquireOptions.Reclaim].
+	// the first, which then replaces the old grants with [AcquireOptions.Reclaim].
 	Holder string
 	// TLS configures TLS, including the trusted CAs. If it is set, host:port means https. It cannot
 	// be combined with HTTPClient, which has its own TLS configuration.
@@ -62,8 +62,8 @@ type Config struct {
 	// surrounding white space are ignored.
 	Key string
 	// OnError, if set, receives the errors that no call of a [Client] returns: a renewal that
-	// failed, a lease that was lost, a wait that no server serves, and an abandoned grant that
-	// could not be released. An [API] ignores it.
+	// failed, a lease that was lost, a wait for a lease that no server can serve, and a grant from
+	// a failed Acquire that could not be released. An [API] ignores it.
 	//
 	// OnError is called from a separate goroutine, one error at a time, so it may block or call the
 	// client, including Close. While it blocks, the latest 64 errors are kept. Errors from before

@@ -17,8 +17,8 @@ import (
 // cover two things.
 //
 // First, the clocks of the client and the leader may run at different rates. A clock that is
-// disciplined by NTP stays within 0.05 % of true time, so two such clocks differ by at most 0.1 %.
-// Undisciplined crystals are about as accurate.
+// synchronized by NTP stays within 0.05 % of true time, so two such clocks differ by at most 0.1 %.
+// A quartz clock without NTP is about as accurate.
 //
 // Second, the program reacts to the deadline only after a timer has fired and goroutines have run.
 // That can take surprisingly long when all cores are busy, or when a container has used up its CPU
@@ -51,8 +51,8 @@ type ttlChange struct {
 }
 
 // confirm records the response to a request that was sent at sent. Responses may arrive out of
-// order, and the TTL may have changed between them, so the TTL of the latest log entry counts. A
-// ttl of 0 means that the response contained no TTL.
+// order, and the TTL may have changed between them, so confirm keeps the TTL of the latest log
+// entry. A ttl of 0 means that the response contained no TTL.
 func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
 	v.confirmed = later(v.confirmed, sent)
 	if ttl > 0 && index >= v.index {
@@ -62,7 +62,9 @@ func (v *validity) confirm(sent time.Time, ttl time.Duration, index uint64) {
 
 // requestTTL records that a new TTL is being requested. The server may use that TTL from now on.
 func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
-	if open := v.pending; open.ttl > 0 { // an earlier change is pending, and may expire first
+	if open := v.pending; open.ttl > 0 {
+		// An earlier change is still pending, and the server may use either TTL. Merge the two
+		// changes: take the shorter TTL, and a start time that does not make the deadline later.
 		end := deadline(later(v.confirmed, open.at), open.ttl)
 		ttl = min(ttl, open.ttl)
 		now = earlier(now, end.Add(margin(ttl)-ttl))
@@ -70,8 +72,8 @@ func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 	v.pending = ttlChange{now, ttl}
 }
 
-// basis returns the start time and the TTL from which the deadline is computed. A pending change
-// counts only if it makes the deadline earlier.
+// basis returns the start time and the TTL from which the deadline is computed. It uses a pending
+// change only if it makes the deadline earlier.
 func (v *validity) basis() (from time.Time, ttl time.Duration) {
 	if v.pending.ttl > 0 {
 		from = later(v.confirmed, v.pending.at)
@@ -99,8 +101,10 @@ func later(a, b time.Time) time.Time {
 // A lease survives an outage only if a renewal is sent between the end of the outage and the
 // deadline. Backoff, timeouts and the search for a leader could each use up that time. The renewer
 // therefore sends "final renewals" at fixed times ever closer to the deadline, regardless of what
-// else is in flight. It sends them before two points, because package supervise stops its command a
-// quarter of the TTL before the deadline:
+// else is in flight.
+//
+// The final renewals come before two points in time. One point is the deadline. The other is a
+// quarter of the TTL earlier, when package supervise stops the command that "leasehold exec" runs:
 //
 //	TTL/2              deadline - TTL/4                  deadline
 //	──┼──────•──────────•──•┼─────────────•──────────•──•┼──
@@ -110,7 +114,7 @@ func later(a, b time.Time) time.Time {
 // suit slower clusters. There are at most six, so they add little load to a cluster that is merely
 // slow. From the first final renewal on, every renewal goes to all servers concurrently.
 //
-// The table of survived silences in docs/CLIENT.md follows from these numbers.
+// docs/CLIENT.md has a table of the outages that a lease survives. It follows from these numbers.
 
 // finalRenewals returns the times of the final renewals of a lease, in ascending order.
 func finalRenewals(from time.Time, ttl time.Duration) [6]time.Time {

@@ -26,10 +26,15 @@
 //		return l.Err()
 //	}
 //
+// A lease is a named lock with a time limit. A grant gives the lease to one holder, and is live
+// until it ends. The grant expires unless the holder renews it within its TTL (time to live). Each
+// grant has a fencing token, a number that is higher than the tokens of all earlier grants.
+//
 // Most programs need only the first two of these types:
 //
-//   - A [Client] is one holder. It acquires and renews any number of leases, campaigns for
-//     leadership ([Client.Elect]) and follows a leader ([Client.Observe]).
+//   - A [Client] is one holder. It acquires and renews any number of leases. With a lease, the
+//     instances of a program can also elect their own leader ([Client.Elect]) and learn which
+//     instance leads ([Client.Observe]).
 //   - A [Lease] is one grant, with its fencing token and a context that ends when the lease
 //     is lost or released.
 //   - An [API] has one method for each call of the HTTP API. It renews nothing.
@@ -46,21 +51,26 @@
 //	          ▼
 //	       released
 //
-// The client renews a lease after a third of its TTL, and more often as the deadline nears.
-// The deadline is counted from before the latest confirmed renewal was sent, less a margin of
-// TTL/20 + 10 ms, so it passes before the server can expire the lease. The margin covers late
-// timers and clocks that run up to about 5 % apart. Use a lock delay if a clock may be slewed
-// faster than that.
+// Each Lease has a deadline, at which the client considers it lost. The deadline is the time just
+// before the latest confirmed renewal was sent, plus the TTL, minus a safety margin. It therefore
+// passes before the server can expire the lease. The client renews a lease after a third of its
+// TTL, and more often as the deadline nears.
 //
-// A process can be paused between checking its lease and acting on it, and the clock stops
-// while a machine is suspended. So send [Lease.Token] with every write, and let the resource
-// refuse older tokens. Package fence does that for HTTP servers and SQL databases.
+// The margin is TTL/20~+~10~ms. It covers late timers, and clocks whose rates differ by up to about
+// 5~%. If time synchronization may change the rate of a clock by more than that (slewing), set
+// [AcquireOptions.LockDelay], which delays the next grant after an expiry.
+//
+// A process can be paused between checking its lease and acting on it, and the monotonic clock that
+// measures the deadline stops while a machine is suspended. So send [Lease.Token] with every write,
+// and let the resource that the lease protects refuse older tokens. Package fence does that for
+// HTTP servers and SQL databases.
 //
 // # Retries and errors
 //
-// Every call finds the leader by itself and retries until it has a response or its time is up.
-// A retry never makes a second grant. Calls that are not idempotent, such as a write to a register,
-// are not retried after an attempt whose outcome is unknown.
+// Every call finds the Raft leader by itself and retries until it has a response or its time is up.
+// A retry never makes a second grant. Calls that are not idempotent, such as a write to a register
+// (a small value that the cluster stores), are not retried after an attempt whose outcome is
+// unknown.
 //
 // Test errors with [errors.Is]:
 //
@@ -69,8 +79,8 @@
 //   - [ErrUnavailable]: no server could serve the request.
 //   - [ErrUnknown]: the request may or may not have taken effect.
 //
-// An *[Error] has the details of a refusal. Config.OnError receives the errors of background
-// work, such as failed renewals.
+// If the cluster refuses a request, an *[Error] has the details. Config.OnError receives the errors
+// of background work, such as failed renewals.
 //
 // # Reading the code
 //
@@ -86,7 +96,18 @@
 //	retry.go        call, API.retry, API.hedgedAttempt  contact the servers in turn
 //	send.go         API.attempt … API.roundTrip         follow a redirect, check the cluster, send
 //
-// Then read deadline.go, which decides when a holder must stop, and renewer.go. On a first
-// reading, skip the files that add to the path above: hedge.go and search.go (silent servers),
+// The comments use these terms:
+//
+//   - A call is one operation of the [API], such as an acquire, with all its retries.
+//   - An attempt sends the request of a call to one server. A round makes an attempt at each server.
+//   - A copy of a request is what a server receives. Each attempt sends a copy, and a proxy may
+//     repeat or delay that copy.
+//   - A response is definitive if it ends the call: it is a success or a refusal; see response.go.
+//   - The given servers are those in Config.Servers. The client discovers the other servers.
+//   - The pinned cluster is the only cluster whose responses the client accepts. If that cluster is
+//     replaced, the client leaves it and moves to the new cluster; see cluster_pin.go.
+//
+// Then read deadline.go, which decides when a holder must stop, and renewer.go. On a first reading,
+// skip the files that handle special cases: hedge.go and search.go (servers that do not respond),
 // batch.go (concurrent calls), longwait.go (long waits) and cluster_pin.go (other clusters).
 package client

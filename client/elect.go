@@ -11,14 +11,15 @@ import (
 type ElectOptions struct {
 	AcquireOptions // here, a Wait of 0 means Forever
 
-	// OnError, if set, is called when a campaign fails and will be retried, when no server has
-	// served a campaign for several seconds, and when a term ends early.
+	// OnError, if set, is called when a campaign fails and will be retried, when no server could
+	// serve a campaign for several seconds, and when a term ends early. [Client.Elect] defines
+	// campaign and term.
 	OnError func(error)
 
 	// StepDown, if set, makes the leader step down once for each value that it receives. The
-	// context of lead ends, the lease is released after lead has returned, and a new campaign joins
-	// the end of the queue. Only a leader receives from the channel, so a send that would block
-	// means that this client is not the leader.
+	// context of the lead function ends, the lease is released after lead has returned, and a new
+	// campaign joins the end of the queue. Only a leader receives from the channel, so a send that
+	// would block means that this client is not the leader.
 	StepDown <-chan struct{}
 }
 
@@ -28,10 +29,13 @@ var errSteppedDown = errors.New("the leader was asked to step down")
 // pause, so that a lead function that returns immediately does not overload the cluster.
 const minTerm = time.Second
 
-// Elect repeatedly campaigns for a lease, and calls lead each time it has acquired the lease. The
-// context of lead ends when the lease is lost or ctx ends, with the reason as its cause; lead must
-// then return. The client keeps renewing the lease until lead has returned, and only then releases
-// it. The Err method of the context reads the clock, as described at [Lease.Context].
+// Elect elects a leader among the clients that call it with the same lease name. It waits for the
+// lease (a campaign), calls lead while it holds the lease (a term), and then repeats. This leader
+// and its terms belong to the application, and are unrelated to those of Raft.
+//
+// The context of lead ends when the lease is lost or ctx ends, with the reason as its cause; lead
+// must then return. The client keeps renewing the lease until lead has returned, and only then
+// releases it. The Err method of the context reads the clock, as described at [Lease.Context].
 //
 // Elect campaigns again if the lease was lost, or if lead returns nil or the error of its context.
 // Any other error of lead ends Elect. Elect also ends if the server will never accept its request,

@@ -17,8 +17,8 @@ import (
 // These errors are refusals by the cluster. They are the errors of package lease, repeated here so
 // that a program needs to import only this package.
 var (
-	// ErrHeld means that another grant of the lease is live. The [Error] says who holds it and when
-	// to retry.
+	// ErrHeld means that another grant of the lease is live, that is, has not ended. The [Error]
+	// says who holds the lease and when to retry.
 	ErrHeld = lease.ErrHeld
 	// ErrCooling means that the lock delay of the previous grant has not passed yet.
 	ErrCooling = lease.ErrCooling
@@ -39,7 +39,8 @@ var (
 	// also returns ErrNotAcquired.
 	ErrNotAcquired = errors.New("the lease was not acquired")
 	// ErrUnavailable means that no server was reachable and able to serve the request. No attempt
-	// of the client took effect, but a copy that a proxy repeated may have.
+	// of the client took effect. However, if a proxy has sent the request again by itself, that
+	// copy may have taken effect.
 	ErrUnavailable = errors.New("no server can serve the request")
 	// ErrUnknown means that the request may or may not have taken effect. To learn the outcome of
 	// an acquire, retry it with the request ID in the [Error].
@@ -158,8 +159,8 @@ func (e *Error) becomeUnknown() {
 	}
 }
 
-// Holder returns the current holder of the lease, or "" if it is unknown. It can be known with
-// [ErrNotAcquired], [ErrNotHolder] and [ErrLost].
+// Holder returns the current holder of the lease, or "" if it is unknown. Errors that match
+// [ErrNotAcquired], [ErrNotHolder] or [ErrLost] can contain the holder.
 func (e *Error) Holder() string {
 	if e.Lease == nil {
 		return ""

@@ -8,7 +8,7 @@ import (
 	"leasehold/client"
 )
 
-// A part of the work during which a longer silence must not cost the lease.
+// Refresh raises the TTL before a part of the work that must survive a longer pause or outage.
 func ExampleLease_Refresh() {
 	server := standIn()
 	defer server.Close()
@@ -29,7 +29,7 @@ func ExampleLease_Refresh() {
 	// <nil> 1m0s
 }
 
-// Who works with something that must not go on in doubt is told of each change.
+// A program that must pause its work while the lease is uncertain waits for each change of state.
 func ExampleLease_Changed() {
 	server := standIn()
 	defer server.Close()
@@ -44,7 +44,7 @@ func ExampleLease_Changed() {
 	time.AfterFunc(10*time.Millisecond, func() { _ = l.Release() })
 	for {
 		changed, state := l.Changed(), l.State()
-		fmt.Println(state) // uncertain: pause the work; held: go on with it
+		fmt.Println(state) // pause the work if uncertain, and continue it if held
 		if l.Err() != nil {
 			return
 		}
@@ -55,7 +55,8 @@ func ExampleLease_Changed() {
 	// released
 }
 
-// A process takes over the lease of another, which has told it the token.
+// One process hands its lease over to a second process. The second process needs the same holder
+// name and the token.
 func ExampleClient_Keep() {
 	server := standIn()
 	defer server.Close()
@@ -75,12 +76,12 @@ func ExampleClient_Keep() {
 		return
 	}
 	defer l.Release()
-	old.Drop() // not Release: the grant lives on
+	old.Drop() // Release would end the grant
 	fmt.Println("token", l.Token(), l.State())
 	// Output: token 42 held
 }
 
-// A transfer needs both accounts, or neither, and stops when one of them is lost.
+// A money transfer needs the leases of both accounts, and stops when either lease is lost.
 func ExampleClient_AcquireAll() {
 	server := standIn()
 	defer server.Close()
@@ -93,7 +94,7 @@ func ExampleClient_AcquireAll() {
 		return
 	}
 	defer leases.Release()
-	ctx := leases.Context() // for the work
+	ctx := leases.Context() // pass this context to the work
 	fmt.Println(leases[0].Name(), leases[1].Name(), ctx.Err())
 
 	_, err = c.AcquireAll(context.Background(), []string{"jobs/free", "jobs/taken"}, client.AcquireOptions{})
@@ -103,7 +104,7 @@ func ExampleClient_AcquireAll() {
 	// held: token 41 is live
 }
 
-// Leases that were acquired one after another can end together, too.
+// Leases that were acquired separately can share a context, which ends as soon as any of them ends.
 func ExampleLeases_Context() {
 	server := standIn()
 	defer server.Close()
@@ -127,7 +128,7 @@ func ExampleLeases_Context() {
 	// Output: the lease was released held
 }
 
-// A leader steps down when somebody outside of its work says so, here once.
+// Another goroutine makes the leader step down once. The client then campaigns again.
 func ExampleClient_Elect_stepDown() {
 	server := standIn()
 	defer server.Close()
@@ -135,7 +136,7 @@ func ExampleClient_Elect_stepDown() {
 	defer c.Close()
 
 	stepDown := make(chan struct{})
-	go func() { stepDown <- struct{}{} }() // of an operator's request, say
+	go func() { stepDown <- struct{}{} }() // for example, at the request of an operator
 	ctx, stop := context.WithCancel(context.Background())
 	terms := 0
 	_ = c.Elect(ctx, "service/leader", client.ElectOptions{StepDown: stepDown}, func(ctx context.Context, l *client.Lease) error {
@@ -151,7 +152,7 @@ func ExampleClient_Elect_stepDown() {
 	// term 2 ends: context canceled
 }
 
-// What happens to one lease, and to no other whose name begins with it.
+// Name selects the events of exactly one lease. Prefix would also select longer names.
 func ExampleClient_Watch() {
 	server := standIn()
 	defer server.Close()

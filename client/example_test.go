@@ -14,7 +14,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// standIn stands for a cluster. It grants everything but jobs/taken.
+// fakeCluster returns a server that imitates a cluster. It grants every lease except jobs/taken.
 func standIn() *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var a wire.AcquireRequest
@@ -43,8 +43,8 @@ func dial(server *httptest.Server) *client.Client {
 	return c
 }
 
-// Work that must not overlap runs under the context of a lease, and passes the
-// token on to what it changes.
+// Work that must not run twice at the same time uses the context of a lease, and sends the token
+// with every write. Lease.Write adds the token by itself.
 func ExampleClient_Acquire() {
 	server := standIn()
 	defer server.Close()
@@ -66,7 +66,8 @@ func ExampleClient_Acquire() {
 	// accepted <nil>
 }
 
-// What the outcomes of an acquire mean.
+// The error of Acquire says whether the lease is held, the cluster is unavailable, or the outcome
+// is unknown.
 func ExampleClient_Acquire_errors() {
 	server := standIn()
 	defer server.Close()
@@ -77,16 +78,16 @@ func ExampleClient_Acquire_errors() {
 	var refused *client.Error
 	switch {
 	case errors.Is(err, client.ErrHeld) && errors.As(err, &refused):
-		fmt.Println("held by", refused.Holder()+", ask again in", refused.RetryAfter())
+		fmt.Println("held by", refused.Holder()+", retry in", refused.RetryAfter())
 	case errors.Is(err, client.ErrUnavailable):
-		fmt.Println("no server can be reached, and nothing has happened")
+		fmt.Println("no server is available; the lease was not granted")
 	case errors.Is(err, client.ErrUnknown):
-		fmt.Println("nobody has answered in time; what came of it is being undone")
+		fmt.Println("no response arrived in time; the client releases any grant in the background")
 	}
-	// Output: held by worker-2, ask again in 1.5s
+	// Output: held by worker-2, retry in 1.5s
 }
 
-// Work in steps: each step begins only while the lease is held, and passes the token on.
+// Each step of the work begins only while the lease is held, and uses the token.
 func ExampleLease_WaitHeld() {
 	server := standIn()
 	defer server.Close()
@@ -114,7 +115,7 @@ func ExampleLease_WaitHeld() {
 	// another step: the lease was released
 }
 
-// One of several copies of a program leads, for as long as it has the lease.
+// One of several instances of a program is the leader for as long as it holds the lease.
 func ExampleClient_Elect() {
 	server := standIn()
 	defer server.Close()
@@ -125,7 +126,7 @@ func ExampleClient_Elect() {
 	err := c.Elect(ctx, "service/leader", client.ElectOptions{}, func(ctx context.Context, l *client.Lease) error {
 		fmt.Println("leading with token", l.Token())
 		stop()
-		<-ctx.Done() // lost, or the program is about to end: come to an end, then return
+		<-ctx.Done() // the lease is lost or the program is stopping: stop the work, then return
 		return nil
 	})
 	fmt.Println(err)
@@ -134,7 +135,7 @@ func ExampleClient_Elect() {
 	// context canceled
 }
 
-// One call, without any renewal.
+// API.Acquire makes one call and does not renew the grant, so the caller computes the deadline.
 func ExampleAPI_Acquire() {
 	server := standIn()
 	defer server.Close()
@@ -144,8 +145,8 @@ func ExampleAPI_Acquire() {
 	}
 	defer api.Close()
 
-	// Count from before the request is sent: the server starts its clock later,
-	// so this deadline passes first.
+	// Read the clock before sending the request. The server starts counting the TTL later, so this
+	// deadline passes before the grant expires.
 	begun := time.Now()
 	grant, err := api.Acquire(context.Background(), wire.AcquireRequest{Name: "jobs/nightly", Holder: "worker-1", TTLMillis: 10_000})
 	if err != nil {
@@ -153,6 +154,6 @@ func ExampleAPI_Acquire() {
 		return
 	}
 	deadline := begun.Add(10 * time.Second)
-	fmt.Println("token", grant.Token, "is mine for now:", time.Now().Before(deadline))
-	// Output: token 42 is mine for now: true
+	fmt.Println("token", grant.Token, "is still valid:", time.Now().Before(deadline))
+	// Output: token 42 is still valid: true
 }

@@ -18,15 +18,15 @@ import (
 //	                   search: n1 does not respond, n2 is the leader
 //	                        └ attempt at n2 ─────▶ response
 //
-// If the first server responds to the search, it is merely busy or is waiting on the caller's
-// behalf, and no other attempt starts. If no server responds in time, either all servers are slow
-// or this machine is. In that case only renewals are sent to the other servers too, because leases
-// depend on them. Sending other requests would add to the load, as would sending every request to
-// two servers from the start.
+// If the first server responds to the search, it is merely busy or has queued the request, and no
+// other attempt starts. If no server responds in time, either all servers are slow or this machine
+// is. In that case only renewals are sent to the other servers too, because leases depend on them.
+// Sending other requests too would only add to the load. For the same reason, the client does not
+// send every request to two servers from the start.
 const (
 	hedgeAfter = 300 * time.Millisecond
 	// searchPause is the pause before the next search, since an election may be in progress. It
-	// doubles each time, or many clients would make a slow cluster even slower.
+	// doubles each time. Otherwise many clients would make a slow cluster even slower.
 	searchPause = 100 * time.Millisecond
 	// maxSearchPause is the longest such pause. It is also the pause when the server is merely
 	// busy.
@@ -131,7 +131,7 @@ func hedgeDelay(ctx context.Context) time.Duration {
 }
 
 // broadcast sends a renewal to all servers concurrently, and returns the first definitive response.
-// A refusal because of one server's API keys or limits counts only if no other server gives a
+// It returns a refusal because of one server's API keys or limits only if no other server gives a
 // definitive response.
 func (api *API) broadcast(ctx context.Context, r request) (response, error) {
 	var attempts sync.WaitGroup

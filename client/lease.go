@@ -17,9 +17,9 @@ import (
 //
 // A process can be paused for longer than the TTL at any point, even between a call of State and
 // the next statement. The only safe protection is therefore a resource that compares fencing
-// tokens. A Lease does guarantee that a process that resumes notices a passed deadline immediately:
-// Err, State, Write, SetValue and the Err method of Context read the monotonic clock on every call.
-// Their result may still be outdated by the next statement.
+// tokens. When the process resumes, however, the Lease notices immediately if its deadline has
+// passed: Err, State, Write, SetValue and the Err method of Context read the monotonic clock on
+// every call. Their result may still be outdated by the next statement.
 //
 // The nil Lease that is returned with an error behaves like a lease that has ended with
 // [ErrNotAcquired], except that Token panics.
@@ -183,15 +183,15 @@ func (l *Lease) Write(ctx context.Context, register, value string) (wire.Write, 
 	}
 	defer done()
 	written, err := l.client.api.putRegister(ctx, l.clusterID, register, wire.WriteRequest{Value: value, Token: l.token, Lease: l.name})
-	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == "lease_lost" { // the client has left its cluster
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == "lease_lost" { // the cluster of the grant was replaced
 		l.end(lostByServer(l.name, l.token, refusal))
 		return written, l.Err()
 	}
 	return written, err
 }
 
-// begin starts a call under the lease. Its context also ends when the lease ends or the client is
-// closed, and [Client.Close] waits until done is called.
+// begin registers a call that needs the lease. The returned context also ends when the lease ends
+// or the client is closed, and [Client.Close] waits until done is called.
 func (l *Lease) begin(ctx context.Context) (_ context.Context, done func(), err error) {
 	if !l.client.tasks.enter() {
 		return nil, nil, ErrClosed
@@ -214,7 +214,7 @@ type renewalResult struct {
 // renewed records the result of a renewal, even if the renewal was sent long ago.
 func (l *Lease) renewed(r renewalResult) {
 	if left := l.client.api.pin.checkNotLeft(l.clusterID); left != nil {
-		r.err = left // a success would be about another grant with the same token
+		r.err = left // in the new cluster, the same token belongs to another grant
 	}
 	if refusal, ok := isLoss(r.err); ok {
 		l.end(lostByServer(l.name, l.token, refusal))
@@ -292,7 +292,9 @@ func (l *Lease) beginRelease() (finish func(context.Context)) {
 	if !l.releasing.CompareAndSwap(false, true) {
 		return nil
 	}
-	entered := l.client.tasks.enter() // first, because Close does not find a lease that has ended
+	// Register the task before ending the lease. The renewer forgets a lease that has ended, so from
+	// then on only the task makes Close wait for the release.
+	entered := l.client.tasks.enter()
 	before := l.Err()
 	l.end(ErrReleased)
 	return func(ctx context.Context) {

@@ -18,7 +18,7 @@ import (
 //	first   ├────────────── MaxWait ──────────────┤ closed by the client
 //	second                              ├─overlap─┼───────── MaxWait ── …
 //
-// An exchange is in one of two states:
+// A wait at one server (one call of exchangeOverlapping, "the exchange") is in one of two states:
 //
 //	          the wait of the connection is about to end
 //	single ─────────────────────────────────────────────▶ overlapping
@@ -29,19 +29,19 @@ import (
 //
 //   - The lease is granted. The server reports the grant on every connection, and replays it to a
 //     connection that arrives later. The first success ends the exchange. Closing the other
-//     connection gives up nothing: the request has left the queue, and even an older server, which
-//     takes back a grant that it could not deliver, has delivered this grant.
+//     connection is safe, because the request has left the queue. A server of an older version
+//     takes back a grant that it could not deliver, but this grant was delivered.
 //   - The second connection fails, for example at a limit on connections. The first connection
 //     still holds the position, so the second is retried. If no retry succeeds in time, the first
 //     ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a new request
 //     ID.
 //   - The first connection fails. The second connection takes over.
 //   - The leader changes. Both connections fail, and the exchange returns the later failure. The
-//     call retries at the next leader with the same request ID and a full wait, as at any other
-//     time.
-//   - The caller leaves. Both connections are closed, and the exchange waits for their goroutines,
-//     so no request begins after the call has returned. A grant on either connection is withdrawn
-//     by its request ID; see [API.Withdraw].
+//     call retries at the next leader with the same request ID and the remaining wait, up to
+//     MaxWait, like any other retry.
+//   - The caller's context ends. Both connections are closed, and the exchange waits for their
+//     goroutines, so no request begins after the call has returned. A grant on either connection is
+//     withdrawn by its request ID; see [API.Withdraw].
 //   - The process is paused for the whole overlap. The position is lost, as if the second
 //     connection had failed.
 
@@ -60,7 +60,7 @@ type waitState struct {
 	served atomic.Bool
 }
 
-// waitMillis returns as much of a wait as one request can carry.
+// waitMillis returns a wait in milliseconds, limited to the maximum for one HTTP request.
 func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWait)).Milliseconds() }
 
 // exchangeWaiting wraps [API.exchange] for a request that joins the queue.
@@ -179,7 +179,7 @@ type healthCheck struct {
 func (api *API) whileHealthy(ctx context.Context, server string) (_ context.Context, stop func()) {
 	api.mu.Lock()
 	h := api.health[server]
-	if h == nil || h.ctx.Err() != nil { // the check has failed, or the last request has left
+	if h == nil || h.ctx.Err() != nil { // the check has failed, or its last request has ended
 		h = &healthCheck{done: make(chan struct{})}
 		h.ctx, h.cancel = context.WithCancelCause(context.Background())
 		api.health[server] = h

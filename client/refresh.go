@@ -18,9 +18,10 @@ const codeRenewed = "renewed"
 // errors include a *[LostError], [ErrUnknown], [ErrUnavailable] and a [FieldError]. The call ends
 // when the lease ends.
 //
-// A shorter TTL counts from the moment it is sent. After an error it keeps counting until a later
-// Refresh or [Lease.SetValue] succeeds, because a proxy may have delivered a copy of the request
-// other than the copy that was refused.
+// The client uses a shorter TTL for the deadline from the moment it sends the request. Even after
+// an error, it uses that TTL until a later Refresh or [Lease.SetValue] succeeds. The reason is that
+// a proxy may have duplicated the request, and the server may have applied one copy and refused the
+// other.
 func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 	if err := checkNewTTL(ttl); err != nil {
 		return err
@@ -43,8 +44,9 @@ func (l *Lease) SetValue(ctx context.Context, value string) error {
 	return l.changeError(err)
 }
 
-// minNewTTL is the shortest TTL to which a lease can be changed. The margin would take about half
-// of a shorter TTL, so merely sending it would lose the lease, even if the server refused it.
+// minNewTTL is the shortest TTL to which a lease can be changed. With a shorter TTL, the [margin]
+// would take about half of the TTL or more. The client uses a shorter TTL as soon as it sends the
+// request, so it would lose the lease even if the server refused the change.
 const minNewTTL = 25 * time.Millisecond
 
 func checkNewTTL(ttl time.Duration) error {

@@ -46,7 +46,7 @@ type renewer struct {
 // schedule holds the renewer's state for one lease.
 type schedule struct {
 	at        time.Time       // when the lease next needs attention
-	covered   time.Time       // the latest renewal replaces the final renewals up to this time
+	covered   time.Time       // final renewals up to this time are skipped: a renewal was just sent
 	inFlight  bool            // a renewal has been sent, and has not timed out
 	batches   []*renewalBatch // batches in flight that contain the lease, oldest first
 	failures  int             // number of failures since the last confirmed renewal
@@ -59,8 +59,8 @@ func newRenewer(c *Client) *renewer {
 }
 
 // renewAt returns when to renew a lease whose latest confirmed request was sent at sent. The
-// renewal is due after TTL/3, less a random amount of up to a fifth of that, so that the renewals
-// of leases that were acquired together spread out over time.
+// renewal is due after TTL/3, minus a random jitter of up to TTL/15, so that the renewals of leases
+// that were acquired together spread out over time.
 func renewAt(sent time.Time, ttl time.Duration) time.Time {
 	third := ttl / 3
 	return sent.Add(third - rand.N(third/5+1))
@@ -200,7 +200,9 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 			heap.Pop(&r.leases) // Lease.expire completes the removal
 			continue
 		}
-		if now.Before(l.schedule.at) && !l.schedule.at.Before(end) { // only the deadline remains; later leases may still join the batch
+		if now.Before(l.schedule.at) && !l.schedule.at.Before(end) {
+			// This lease has no renewal left before its deadline. Set it aside, because the leases
+			// behind it in the heap may still join the batch.
 			expiring = append(expiring, heap.Pop(&r.leases).(*Lease))
 			continue
 		}
@@ -246,7 +248,8 @@ func (r *renewer) finished(l *Lease, b *renewalBatch, result renewalResult) {
 	}
 }
 
-// renewEarlier moves the next renewal of a lease forward if its TTL has become shorter.
+// renewEarlier reschedules the next renewal of a lease for an earlier time if its TTL has become
+// shorter.
 func (r *renewer) renewEarlier(l *Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -303,7 +306,8 @@ func (r *renewer) find(name string) *Lease {
 // renew-many request.
 const maxSingleRenewals = 32
 
-// renewalBatch is a group of leases that are renewed by one request.
+// renewalBatch is a group of leases that are renewed by one request (renew-many). It is unrelated
+// to the batches of batch.go, which combine independent calls.
 type renewalBatch struct {
 	renewer *renewer
 	leases  []*Lease

@@ -38,14 +38,16 @@ type request struct {
 	waitState *waitState
 	// deadline limits all attempts together.
 	deadline time.Time
-	// leaderOnly is set if only the leader can serve the call, so a server that does is the leader.
+	// leaderOnly is set if only the leader can serve the call, so a server that serves it is the
+	// leader.
 	leaderOnly bool
 	// unrenewedSince, unless it is 0, makes the server refuse a renewal if the grant was renewed
 	// after this log index.
 	unrenewedSince uint64
 	// isRenewal is set if a lease will be lost unless the request gets a response soon.
 	isRenewal bool
-	// endsGrant is set if a retry may find that an earlier attempt has ended the grant.
+	// endsGrant is set for a release or a revoke, whose retry may find that an earlier attempt has
+	// ended the grant.
 	endsGrant bool
 	// retryMode says whether the call retries, or leaves that to its caller.
 	retryMode retryMode
@@ -54,7 +56,8 @@ type request struct {
 	matches func(*response) bool
 	// anyCluster accepts the response regardless of the cluster to which the server belongs.
 	anyCluster bool
-	// cluster, if set, is the only cluster that may apply the request, even if the client moves.
+	// cluster, if set, is the only cluster that may apply the request, even if the client moves to
+	// another cluster.
 	cluster string
 	// serverChosen is set if the caller has chosen the server, and therefore the URL scheme.
 	serverChosen bool
@@ -125,9 +128,9 @@ func (r request) httpRequest(ctx context.Context, url, key string) (*http.Reques
 //	                       "new", unrenewed since 12 ──▶ applied at 17
 //
 // Each change therefore carries the log index of the latest renewal that the client knows of, and
-// the server refuses the change if there was a later renewal. That may also be a routine renewal in
-// the background, in which case the client sends the change again. Older servers ignore the header
-// and apply changes in the order of arrival.
+// the server refuses the change if there was a later renewal. The later renewal may also be a
+// routine renewal in the background, in which case the client sends the change again. Older servers
+// ignore the header and apply changes in the order of arrival.
 const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 
 // namePath returns the escaped path of a lease or register. Slashes in the name are not escaped.

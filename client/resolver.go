@@ -14,7 +14,8 @@ import (
 const (
 	// dnsTimeout bounds a DNS lookup. A resolver usually waits 5 s for each name server that is down.
 	dnsTimeout = 20 * time.Second
-	// refreshWait is how long a new connection waits for a lookup if it can use an earlier result.
+	// refreshWait is how long a new connection waits for a lookup if the result of an earlier
+	// lookup is available instead.
 	refreshWait = 50 * time.Millisecond
 )
 

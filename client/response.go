@@ -104,8 +104,9 @@ func (o outcome) classified(server string, r request) outcome {
 }
 
 // classify determines what a server's response means for the request. Another service may have
-// taken over the address of a node, so a success counts only if its body matches the request. A
-// header that names the product would be less reliable, because a proxy may drop it.
+// taken over the address of a node, so a success counts only if its body matches the request.
+// Recognizing leasehold by a response header would be less reliable, because a proxy may drop the
+// header.
 func (a response) classify(server string, r request) outcome {
 	if a.status >= 200 && a.status <= 299 {
 		if r.stream != nil && a.stream == nil {

@@ -34,7 +34,7 @@ func call[T any](ctx context.Context, api *API, r request) (T, error) {
 }
 
 // retry sends a request to the servers in turn, starting with the leader. It repeats such rounds
-// until it has a definitive response or the time is up.
+// until it has a definitive response (a success or a refusal; see [verdict]) or the time is up.
 func (api *API) retry(ctx context.Context, r request) (response, error) {
 	if api.closed.Load() {
 		return response{}, ErrClosed
@@ -89,9 +89,9 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 				return response{}, failures.err(ctx, r)
 			}
 			if o.verdict == notLeasehold {
-				// Another service may have taken over the address. Retrying is useless if that is
-				// true of all servers. It is wrong if the service may have forwarded a request that
-				// is not idempotent.
+				// Another service may have taken over the address. A retry is useless if that is
+				// true of all servers. A retry is unsafe if the request is not idempotent, because
+				// the service may have forwarded it.
 				if otherServices++; failures.unknown == nil && (r.notIdempotent || otherServices == len(order)) {
 					return response{}, o.err
 				}
@@ -181,8 +181,9 @@ func (r request) interpretRefusal(e *Error) *Error {
 	return e
 }
 
-// refusedBeforeLog reports whether a status refuses one copy of a request without consulting the
-// log, as for a wrong key or a limit. Such a refusal says nothing about other copies.
+// refusedBeforeLog reports whether a status means that the server refused one copy of a request
+// without consulting the log, for example because of a wrong API key or a limit. Another copy of
+// the request may still have taken effect.
 func refusedBeforeLog(status int) bool {
 	switch status {
 	case http.StatusConflict, http.StatusGone, http.StatusPreconditionFailed:
@@ -201,8 +202,8 @@ type failureLog struct {
 	// redirected is set if a server redirected a request. A former leader does that to a waiter, which
 	// keeps its position in the queue.
 	redirected bool
-	// refused is the last response of a server that could not serve the request. It is more
-	// informative than a connection error.
+	// refused is the last response of a server that could not serve the request, such as a 503. It
+	// is more informative than a connection error.
 	refused *Error
 	// noResponse has the last error of each server that did not respond.
 	noResponse map[string]*Error
@@ -290,9 +291,11 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // backoffTimer pauses one call between its rounds. A pause ends early when another call finds a new
-// leader, because the cluster recognizes a retry only until 1,024 more grants have ended. Only one
-// pause per call ends early. Otherwise a leader that is known under two names could keep the call
-// from ever pausing.
+// leader. An early retry matters because the cluster remembers only the last 1,024 ended grants,
+// and cannot recognize a retry whose grant it has forgotten.
+//
+// Only one pause per call ends early. If one leader is known under two addresses, every switch
+// between them looks like a new leader, and could otherwise keep the call from ever pausing.
 type backoffTimer struct{ newLeader <-chan struct{} }
 
 // wait pauses before the next round. It returns false if ctx has ended.
@@ -312,10 +315,10 @@ const reportOutageAfter = 5 * time.Second
 
 type troubleKey struct{}
 
-// WithTrouble returns a context that reports outages to calls that wait for a lease, possibly for a
-// long time or [Forever]. If no server can serve such a call for several seconds, report is called
-// with the reason, and again every few seconds while the outage lasts. The call continues. Without
-// such reports, a wrong server address looks like a lease that is held.
+// WithTrouble returns a context for calls that wait for a lease, possibly for a long time or
+// [Forever]. If no server can serve such a call for several seconds, report is called with the
+// reason, and again every few seconds while the outage lasts. The call continues. Without such
+// reports, a wrong server address looks like a lease that is held.
 func WithTrouble(ctx context.Context, report func(error)) context.Context {
 	return context.WithValue(ctx, troubleKey{}, report)
 }
@@ -337,9 +340,10 @@ func newOutageTimer(ctx context.Context, r request) outageTimer {
 
 func (failures *outageTimer) attemptStarted() { failures.attemptStart = time.Now() }
 
-// attemptFailed is called after an attempt without a definitive response. An attempt that lasted
-// longer than a health check takes to fail was waiting at a healthy server, so its time does not
-// count as an outage.
+// attemptFailed is called after an attempt without a definitive response. A health check ends an
+// attempt at an unresponsive server within healthInterval + healthTimeout; see longwait.go. An
+// attempt that lasted longer was waiting at a healthy server, so its time does not count as an
+// outage.
 func (failures *outageTimer) attemptFailed(why func() error) {
 	if time.Since(failures.attemptStart) > healthInterval+healthTimeout {
 		failures.since = time.Now()

@@ -49,8 +49,8 @@ func (api *API) findLeader(ctx context.Context) searchResult {
 	}
 }
 
-// awaitFirstSearch waits for a search that can settle the cluster pin, and reports whether the
-// search has ended. The search continues if ctx ends first.
+// awaitFirstSearch waits for the search that decides which cluster is pinned (see cluster_pin.go),
+// and reports whether the search has ended. The search continues if ctx ends first.
 func (api *API) awaitFirstSearch(ctx context.Context) bool {
 	s := api.joinSearch()
 	defer api.leaveSearch(s)

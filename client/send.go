@@ -25,8 +25,10 @@ import (
 // Two kinds of requests start further down. A request for one particular server follows no redirect
 // and starts at dispatch. Leader searches, probes and health checks start at roundTrip.
 
-// balancerAttempts is how many requests one round sends to the given servers, in total, while they
-// respond with redirects that cannot be followed. A load balancer may pick the leader next time.
+// balancerAttempts helps a client that reaches the cluster through a load balancer. If the client
+// may not follow a redirect, it sends the request to the same address again, because the load
+// balancer may pick the leader next time. balancerAttempts limits these requests per round, and is
+// divided equally among the given servers.
 const balancerAttempts = 8
 
 // attempt sends a request to one server, and follows a redirect to the leader. It follows at most
@@ -128,9 +130,9 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 		if errors.Is(err, errPinUndecided) { // the server may well be a member
 			return lostResponse(server, r, errPinUndecided)
 		}
-		// Another life of the cluster, or an older node of another cluster, may have applied the
-		// request. That has no effect on the pinned cluster, but the client may move to the other
-		// cluster before the next attempt.
+		// The server may have applied the request if it belongs to another life of the cluster (see
+		// cluster_pin.go), or to another cluster and runs an older version. That has no effect on
+		// the pinned cluster, but the client may move to the other cluster before the next attempt.
 		if r.notIdempotent && o.status == http.StatusOK {
 			return lostResponse(server, r, errors.New(strings.TrimPrefix(err.Detail, host(server)+": ")))
 		}

@@ -114,7 +114,8 @@ func (s *serverList) expand(given string) []string {
 	return s.split[given]
 }
 
-// isSingle reports whether one server was given, and it is one host.
+// isSingle reports whether Config.Servers has only one entry, and that entry stands for only one
+// machine.
 func (s *serverList) isSingle() bool { return len(s.given) == 1 && len(s.expand(s.given[0])) == 1 }
 
 // order returns the servers in the order in which to contact them, with the leader first.
@@ -200,7 +201,8 @@ func (s *serverList) failed(server string) {
 	}
 }
 
-// forgetLeader is called after a move to another cluster, whose leader and members are unknown.
+// forgetLeader is called after the client has moved to another cluster, whose leader and members
+// are unknown.
 func (s *serverList) forgetLeader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -58,10 +58,11 @@ func (l *Lease) stateLocked() State {
 }
 
 // stateNotifier notifies the callers of Changed. The state of a lease changes in two ways: time
-// passes, which the timer notices, or [Lease.update] changes the lease. The timer may be late, so a
-// caller can see the state Uncertain while seen is still Held. An update therefore compares the
-// states both before and after its change. Otherwise a renewal would hide that the lease was
-// uncertain.
+// passes, which the timer notices, or [Lease.update] changes the lease.
+//
+// The timer may be late, so a caller can see the state Uncertain before the notifier has noticed
+// it. Lease.update therefore checks the state both before and after its change. Otherwise a renewal
+// would hide that the lease was uncertain.
 type stateNotifier struct {
 	changed chan struct{} // nil if Changed has not been called since the last change
 	seen    State         // the state when the channel was made

@@ -16,7 +16,7 @@ type leaseTracker struct{ client *Client }
 
 func (t leaseTracker) beforeAcquire(a wire.AcquireRequest) {
 	if l := t.client.ownLease(a.Name, a.ReclaimToken); l != nil && a.TTLMillis > 0 {
-		// The new grant may replace this lease, and expire before the lease would.
+		// A reclaim may replace the grant of l with a new grant that expires sooner.
 		l.requestTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
 	}
 }

@@ -51,8 +51,9 @@ func (api *API) Watch(ctx context.Context, o WatchOptions) iter.Seq2[wire.Event,
 	return api.watch(ctx, o, false)
 }
 
-// watch is [API.Watch]. With needLeader, it leaves even its only server if that server knows no
-// leader, because no new events can occur there.
+// watch is [API.Watch]. A watch normally ends its stream from a server that knows no leader only if
+// there are other servers. With needLeader, it does so in any case, because no new events can occur
+// at that server.
 func (api *API) watch(ctx context.Context, o WatchOptions, needLeader bool) iter.Seq2[wire.Event, error] {
 	return func(yield func(wire.Event, error) bool) {
 		if api.closed.Load() {
@@ -78,7 +79,7 @@ type watch struct {
 	moved      func(string, error)
 	yield      func(wire.Event, error) bool
 	until      *uint64
-	needLeader bool // leave a server that knows no leader, even if it is the only server
+	needLeader bool // end the stream from a server without a leader, even if it is the only server
 	ended      bool // the caller has left the loop, or the watch has reached until
 
 	// index is the log index up to which all wanted events have been yielded. For a watch without

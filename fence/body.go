@@ -16,7 +16,8 @@ import (
 // This is safe only until the end of the body has been read. After that, net/http reads from the
 // connection in the background to detect a disconnect. If that read hits the deadline, net/http
 // treats it as a disconnect and cancels the context of this request and of all later requests on
-// the connection. If this may have happened, the connection must be closed.
+// the connection. The connection must therefore be closed if the background read may have hit the
+// deadline.
 type body struct {
 	io.ReadCloser
 	writer http.ResponseWriter
@@ -57,7 +58,7 @@ func (b *body) interruptRead() {
 		return
 	}
 	// If a handler responds without reading the body, net/http reads the rest itself. It may then
-	// have reached the end and started its background read. The only sign of this is that the
+	// have reached the end and started its background read. The only sign of that read is that the
 	// deadline cancels the client's context.
 	select {
 	case <-b.client.Done():

@@ -3,9 +3,10 @@
 // leasehold.
 //
 // A holder that was paused can resume and write while it still believes that it holds the lease.
-// Neither the holder nor the lease service can prevent this, but the resource can. Each write
-// includes the fencing token of its grant, every new grant has a higher token, and the resource
-// refuses any token that is lower than the highest token it has seen.
+// Neither the holder nor the lease service can prevent this, but the resource can. Each time the
+// service grants the lease, it gives the new holder a higher number, the fencing token. The holder
+// sends its token with each write, and the resource refuses any token that is lower than the
+// highest token it has seen.
 //
 // Start with [Guard.Do] in guard.go. [Middleware] provides the same protection for HTTP handlers.
 // The package uses these terms:

@@ -33,9 +33,10 @@ func (d Dialect) validate() error {
 	return nil
 }
 
-// FenceTable returns the statement that creates the default table of marks, "fence", if it does
-// not exist. Run it where the tables of the data are created. A mark must never be deleted while
-// anyone may hold a token for its resource, because the next token would be accepted as the first.
+// FenceTable returns the statement that creates the default table of marks, "fence", if it does not
+// exist. Run it together with the statements that create your own tables, for example in a
+// migration. A mark must never be deleted while anyone may hold a token for its resource, because
+// the next token would be accepted as the first.
 //
 // PostgreSQL resolves the name through each session's search_path. If the writers of a resource
 // may have different paths, set [Fence.Table] and use [Fence.CreateTable] instead.

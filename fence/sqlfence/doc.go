@@ -61,6 +61,7 @@
 // [InTx] retries a transaction after [ErrRetry]. The caller's own statements and COMMIT can fail
 // because of the same conflicts, and [Retryable] recognizes those errors too.
 //
-// SQLite can roll back a whole transaction when one statement fails, and then runs the following
-// statements without fencing. Return at the first error, or use [Dialect.Strict].
+// SQLite can roll back a whole transaction when one statement fails, which also undoes the check.
+// The following statements then commit one by one, without fencing. Return at the first error, or
+// use [Dialect.Strict].
 package sqlfence

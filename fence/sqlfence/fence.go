@@ -42,8 +42,8 @@ type Fence struct {
 	Table string
 }
 
-// CreateTable returns the statement that creates f.Table if it does not exist. If f.Table is
-// empty, the statement is [Dialect.FenceTable], whose notes apply in either case.
+// CreateTable returns the statement that creates f.Table if it does not exist. If f.Table is empty,
+// it returns [Dialect.FenceTable]. The documentation of FenceTable applies to every table of marks.
 func (f Fence) CreateTable() string {
 	if f.Table == "" {
 		return f.Dialect.FenceTable()
@@ -92,8 +92,9 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 // it accepts the token.
 //
 // It updates the row even if the token equals the mark. At the higher isolation levels, only an
-// update makes a transaction that started earlier fail when it reaches the same row. On a conflict,
-// PostgreSQL locks the row first and then evaluates the condition on the latest version of the row.
+// update makes a transaction that started earlier fail when it reaches the same row. If the row
+// already exists, PostgreSQL locks the row first and then evaluates the condition on the latest
+// version of the row.
 func (f Fence) checkStatement() string {
 	d := f.Dialect
 	return fmt.Sprintf(`INSERT INTO %s AS mark (resource, token, cluster_id, updated_at)

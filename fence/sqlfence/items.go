@@ -21,7 +21,8 @@ type Items[K any] struct {
 	Key     string // name of a unique column that identifies a row
 	// RandomFences makes the fences of each row start at a random number instead of 1. Set it in
 	// every worker if a new row can get the key of a deleted row, as it does with SQLite's integer
-	// PRIMARY KEY. Without it, claims of the two rows differ only by their owners.
+	// PRIMARY KEY. Otherwise a claim on the deleted row and a claim on the new row can have the
+	// same fence, and only their owners distinguish them.
 	RandomFences bool
 }
 
@@ -160,8 +161,8 @@ func millis(ttl time.Duration) int64 { return (ttl - 1).Milliseconds() + 1 }
 // the item stores a result.
 //
 // Complete can return an [*ItemError], [ErrRetry] or a database error. After an ItemError, roll
-// back the transaction. If its Done is true and its Now equals item.Fence, an earlier call with the
-// same claim has already completed the item.
+// back the transaction. If ItemError.Done is true and ItemError.Now equals item.Fence, an earlier
+// call with the same claim has already completed the item.
 func (t Items[K]) Complete(ctx context.Context, q Querier, item Item[K]) error {
 	return t.change(ctx, q, item, "done_at = "+t.Dialect.statementTime())
 }
@@ -172,9 +173,9 @@ func (t Items[K]) Release(ctx context.Context, q Querier, item Item[K]) error {
 	return t.change(ctx, q, item, "lease_until = NULL")
 }
 
-// change applies the SQL assignment set to the row if item is its latest claim. A single statement
-// compares and updates the row. If PostgreSQL has to wait for a row lock, it repeats the comparison
-// afterwards.
+// change updates the row if item is its latest claim. The parameter set is an SQL assignment. A
+// single statement compares and updates the row. If PostgreSQL has to wait for a row lock, it
+// repeats the comparison afterwards.
 func (t Items[K]) change(ctx context.Context, q Querier, item Item[K], set string, args ...any) error {
 	if err := t.validate(); err != nil {
 		return err

@@ -81,9 +81,9 @@ FROM due WHERE item.%[1]s = due.%[1]s
 RETURNING item.%[1]s, item.fence`, key, table, due, set)
 }
 
-// updateStatement returns a statement that applies the assignment change to a claimed row. Its first arguments
-// are the key, the fence and the owner; a null owner matches any owner. The statement does not
-// match a row that was completed or released.
+// updateStatement returns a statement that updates a claimed row. The parameter change is an SQL
+// assignment. The first arguments of the statement are the key, the fence and the owner; a null
+// owner matches any owner. The statement does not match a row that was completed or released.
 func (t Items[K]) updateStatement(change string) string {
 	d := t.Dialect
 	return fmt.Sprintf(`UPDATE %s SET %s
