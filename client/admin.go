@@ -121,8 +121,8 @@ func (api *API) Snapshot(ctx context.Context, consistency Consistency) (io.ReadC
 	r := get("/v1/snapshot", consistency.query())
 	r.leaderOnly = consistency.leaderOnly()
 	r.stream = &streamOptions{ctx: ctx, contentType: "application/octet-stream", idleTimeout: api.attemptTimeout}
-	a, err := api.retry(ctx, r)
-	return a.stream, err
+	res, err := api.retry(ctx, r)
+	return res.stream, err
 }
 
 // SetLogLevel temporarily changes the log level of one server. The request is not retried.

@@ -31,23 +31,23 @@ import (
 // request ID to get that grant, or release the grant with [API.Withdraw].
 func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant, error) {
 	until := time.Now().Add(time.Duration(min(a.WaitMillis, lease.MaxWait.Milliseconds())) * time.Millisecond)
-	named := a.RequestID != ""
-	if named && a.Reclaim && a.ReclaimToken == 0 && validWait(a) > 0 {
+	callerChoseID := a.RequestID != ""
+	if callerChoseID && a.Reclaim && a.ReclaimToken == 0 && validWait(a) > 0 {
 		a.Reclaim = !api.isQueued(ctx, a, until)
 		a.WaitMillis = max(time.Until(until).Milliseconds(), 1)
 	}
 	for {
-		if !named {
+		if !callerChoseID {
 			a.RequestID = rand.Text()
 		}
 		send := api.acquire
 		if a.Reclaim && a.ReclaimToken == 0 {
 			send = api.reclaim
 		}
-		q := &waitState{wait: validWait(a)}
-		g, err := send(ctx, a, q.wait, q)
+		state := &waitState{wait: validWait(a)}
+		g, err := send(ctx, a, state.wait, state)
 		left := time.Until(until)
-		if named || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
+		if callerChoseID || left <= 0 || !errors.Is(err, lease.ErrRequestEnded) {
 			return g, err
 		}
 		// The grant ended before any server could report it. The caller never had it, so the
@@ -68,7 +68,7 @@ func validWait(a wire.AcquireRequest) time.Duration {
 // in total. It extends the timeout of the call even if this request does not join the queue, as in
 // step 1 of [API.reclaim]. wait may be longer than [lease.MaxWait], the limit for one HTTP request;
 // see longwait.go.
-func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
+func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, state *waitState) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
 	if err != nil {
 		return wire.Grant{}, err
@@ -79,7 +79,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		r.batchKey = "acquire"
 	}
 	if validWait(a) > 0 {
-		r.waitState = q
+		r.waitState = state
 		r.waitBody = func(left time.Duration) []byte { // attempts may call this concurrently
 			again := a
 			again.WaitMillis = waitMillis(left)
@@ -95,7 +95,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	}
 	api.tracker.sawGrant(a.Name, g.ClusterID, g.Token, how)
 	if refused, ok := errors.AsType[*Error](err); ok {
-		refused.otherAttemptOpen = refused.otherAttemptOpen || q.overlapped.Load()
+		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
 		if refused.Lease != nil {
 			api.tracker.sawGrant(a.Name, refused.Lease.ClusterID, refused.Lease.Token, "")
 		}
@@ -119,7 +119,7 @@ func roundUp(d time.Duration) time.Duration {
 //     has another holder or is cooling (in its lock delay), the acquire waits as usual.
 //  3. A node of an older version rejects the token. The client then sends a reclaim without a
 //     token, which ends whichever grant the holder has when the request arrives.
-func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, q *waitState) (wire.Grant, error) {
+func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, state *waitState) (wire.Grant, error) {
 	waitUntil := time.Now().Add(wait)
 	step := a
 	// The subtraction turns a valid wait into 0. An invalid wait remains, and the server rejects it.
@@ -127,7 +127,7 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	var tried uint64 // the ReclaimToken that was sent last
 	open := false    // an attempt of some step may still take effect
 	for {
-		g, err := api.acquire(ctx, step, wait, q)
+		g, err := api.acquire(ctx, step, wait, state)
 		refusal, ok := errors.AsType[*Error](err)
 		if !ok {
 			return g, err

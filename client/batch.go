@@ -101,62 +101,62 @@ func (api *API) batcherFor(server, target string, r request) *batcher {
 	}
 	target = server + batchPath + query
 	api.mu.Lock()
-	c := api.batchers[target]
-	if c == nil {
-		c = &batcher{api: api, server: server, target: target}
-		api.batchers[target] = c
+	b := api.batchers[target]
+	if b == nil {
+		b = &batcher{api: api, server: server, target: target}
+		api.batchers[target] = b
 	}
 	api.mu.Unlock()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Now().Before(c.unbatchedUntil) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Now().Before(b.unbatchedUntil) {
 		return nil
 	}
-	return c
+	return b
 }
 
 // submit wraps [API.exchange] for a call that may be sent in a batch.
-func (c *batcher) submit(ctx context.Context, target string, r request) outcome {
-	r.cluster = cmp.Or(r.cluster, c.api.pin.clusterID())
+func (b *batcher) submit(ctx context.Context, target string, r request) outcome {
+	r.cluster = cmp.Or(r.cluster, b.api.pin.clusterID())
 	call := &batchCall{request: r, turn: make(chan turn, 1)}
-	c.mu.Lock()
-	c.waiting = append(c.waiting, call)
-	first := !c.busy
-	c.busy = true
-	c.limitBlockingLocked()
-	c.mu.Unlock()
+	b.mu.Lock()
+	b.waiting = append(b.waiting, call)
+	first := !b.busy
+	b.busy = true
+	b.limitBlockingLocked()
+	b.mu.Unlock()
 	if first {
-		c.flush()
+		b.flush()
 	}
 	select {
 	case t := <-call.turn:
 		if t.sent == nil {
-			c.leave(call)
+			b.leave(call)
 			return *t.outcome
 		}
 		defer t.sent()
-		return c.api.exchange(ctx, c.server, target, r)
+		return b.api.exchange(ctx, b.server, target, r)
 	case <-ctx.Done():
 	}
-	if c.leave(call) {
-		return lostResponse(c.server, r, ctx.Err())
+	if b.leave(call) {
+		return lostResponse(b.server, r, ctx.Err())
 	}
-	return outcome{verdict: noEffect, err: unreachable(c.server, ctx.Err())}
+	return outcome{verdict: noEffect, err: unreachable(b.server, ctx.Err())}
 }
 
 // leave removes a call that has its outcome or whose context has ended, and reports whether the
 // call may have been sent.
-func (c *batcher) leave(call *batchCall) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (b *batcher) leave(call *batchCall) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if s := call.batch; s != nil {
 		if s.callers--; s.callers == 0 {
 			s.cancel()
 		}
 		return true
 	}
-	if i := slices.Index(c.waiting, call); i >= 0 {
-		c.waiting = slices.Delete(c.waiting, i, i+1)
+	if i := slices.Index(b.waiting, call); i >= 0 {
+		b.waiting = slices.Delete(b.waiting, i, i+1)
 	} else {
 		t := <-call.turn // does not block, because the turn was sent with the mutex held
 		go t.sent()
@@ -165,25 +165,25 @@ func (c *batcher) leave(call *batchCall) bool {
 }
 
 // flush sends the waiting calls. The caller has set busy, so no other flush runs concurrently.
-func (c *batcher) flush() {
-	c.gather()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	calls := c.takeLocked()
-	c.crowded = len(calls) > 1
-	for len(c.waiting) > 0 { // this request is full, so the calls behind it need not wait
-		c.sendLocked(calls, func() {})
-		calls = c.takeLocked()
+func (b *batcher) flush() {
+	b.gather()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	calls := b.takeLocked()
+	b.crowded = len(calls) > 1
+	for len(b.waiting) > 0 { // this request is full, so the calls behind it need not wait
+		b.sendLocked(calls, func() {})
+		calls = b.takeLocked()
 	}
 	if len(calls) == 0 { // the contexts of all calls have ended
-		c.busy = false
+		b.busy = false
 		return
 	}
-	c.sendLocked(calls, c.blockLocked())
+	b.sendLocked(calls, b.blockLocked())
 }
 
 // sendLocked sends calls in one request. end is called when the request has ended.
-func (c *batcher) sendLocked(calls []*batchCall, end func()) {
+func (b *batcher) sendLocked(calls []*batchCall, end func()) {
 	if len(calls) == 1 {
 		calls[0].turn <- turn{sent: end}
 		return
@@ -193,17 +193,17 @@ func (c *batcher) sendLocked(calls []*batchCall, end func()) {
 	for _, call := range calls {
 		call.batch = s
 	}
-	go c.send(ctx, s, end)
+	go b.send(ctx, s, end)
 }
 
 // gather yields to other goroutines until no more calls arrive. The response to a batch wakes many
 // goroutines together, and their next calls should share a request again. A caller that was alone
 // the last time does not wait for others.
-func (c *batcher) gather() {
+func (b *batcher) gather() {
 	for quiet, before := 0, 0; quiet < 3; quiet++ {
-		c.mu.Lock()
-		now, crowded := len(c.waiting), c.crowded || len(c.waiting) > 1
-		c.mu.Unlock()
+		b.mu.Lock()
+		now, crowded := len(b.waiting), b.crowded || len(b.waiting) > 1
+		b.mu.Unlock()
 		if !crowded || now >= wire.MaxCalls {
 			return
 		}
@@ -216,59 +216,59 @@ func (c *batcher) gather() {
 
 // takeLocked removes as many waiting calls as fit into one request, in order of arrival. A request
 // names one cluster, so all of its calls must be for that cluster.
-func (c *batcher) takeLocked() []*batchCall {
+func (b *batcher) takeLocked() []*batchCall {
 	n, size := 0, 0
-	for n < min(len(c.waiting), wire.MaxCalls) {
-		if size += c.waiting[n].request.size(); size > maxBatchBytes || c.waiting[n].request.cluster != c.waiting[0].request.cluster {
+	for n < min(len(b.waiting), wire.MaxCalls) {
+		if size += b.waiting[n].request.size(); size > maxBatchBytes || b.waiting[n].request.cluster != b.waiting[0].request.cluster {
 			break
 		}
 		n++
 	}
-	calls := slices.Clone(c.waiting[:n])
-	c.waiting = slices.Delete(c.waiting, 0, n)
+	calls := slices.Clone(b.waiting[:n])
+	b.waiting = slices.Delete(b.waiting, 0, n)
 	return calls
 }
 
 // blockLocked makes new calls wait for the request that is about to be sent. They are flushed when
 // end is called after the response, or after maxBlocking.
-func (c *batcher) blockLocked() (end func()) {
-	c.blockedAt = time.Now()
-	c.unblock = sync.OnceFunc(func() {
-		c.mu.Lock()
-		c.unblock = nil
-		if c.timer != nil {
-			c.timer.Stop()
-			c.timer = nil
+func (b *batcher) blockLocked() (end func()) {
+	b.blockedAt = time.Now()
+	b.unblock = sync.OnceFunc(func() {
+		b.mu.Lock()
+		b.unblock = nil
+		if b.timer != nil {
+			b.timer.Stop()
+			b.timer = nil
 		}
-		c.busy = len(c.waiting) > 0
-		more := c.busy
-		c.mu.Unlock()
+		b.busy = len(b.waiting) > 0
+		more := b.busy
+		b.mu.Unlock()
 		if more {
-			go c.flush()
+			go b.flush()
 		}
 	})
-	return c.unblock
+	return b.unblock
 }
 
 // limitBlockingLocked starts the timer that limits how long the request in flight blocks new calls.
 // It is called only when a call arrives, so no timer wakes the program while no call is waiting.
-func (c *batcher) limitBlockingLocked() {
-	if c.unblock != nil && c.timer == nil {
-		c.timer = time.AfterFunc(time.Until(c.blockedAt.Add(maxBlocking)), c.unblock)
+func (b *batcher) limitBlockingLocked() {
+	if b.unblock != nil && b.timer == nil {
+		b.timer = time.AfterFunc(time.Until(b.blockedAt.Add(maxBlocking)), b.unblock)
 	}
 }
 
 // send sends a batch, and delivers the outcome of each call.
-func (c *batcher) send(ctx context.Context, s *batchRequest, end func()) {
+func (b *batcher) send(ctx context.Context, s *batchRequest, end func()) {
 	defer s.cancel()
 	defer end()
-	o := c.api.exchange(ctx, c.server, c.target, encodeBatch(s.calls))
+	o := b.api.exchange(ctx, b.server, b.target, encodeBatch(s.calls))
 	if o.err == nil && o.status >= 400 && o.status <= 499 && o.status != http.StatusTooManyRequests {
 		// The server or a proxy does not support batches, or one call is invalid and must not make
 		// the others fail. The batch had no effect, so each call is sent alone.
-		c.mu.Lock()
-		c.unbatchedUntil = time.Now().Add(unbatchedFor)
-		c.mu.Unlock()
+		b.mu.Lock()
+		b.unbatchedUntil = time.Now().Add(unbatchedFor)
+		b.mu.Unlock()
 		for _, call := range s.calls {
 			call.turn <- turn{sent: func() {}}
 		}
@@ -327,23 +327,23 @@ func (o outcome) split(calls []*batchCall) []outcome {
 // forCall returns the response to one call of a batch. If the result has neither an error
 // ([wire.Problem]) nor the expected value, the response keeps the body of the whole batch, which
 // matches no call.
-func (a response) forCall(r request, one batchResult) response {
+func (res response) forCall(r request, one batchResult) response {
 	switch {
 	case one.Problem != nil:
 		var p wire.Problem
 		_ = json.Unmarshal(one.Problem, &p) // classify detects a malformed problem
-		a.status, a.body = p.Status, one.Problem
+		res.status, res.body = p.Status, one.Problem
 		if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
-			a.location = "//" + escapeZone(p.Leader.Address) + r.path // keeps the scheme of this server
+			res.location = "//" + escapeZone(p.Leader.Address) + r.path // keeps the scheme of this server
 		}
 	case r.batchKey == "acquire" && one.Acquire != nil:
-		a.value = *one.Acquire
+		res.value = *one.Acquire
 	case r.batchKey == "renew" && one.Renew != nil:
-		a.value = *one.Renew
+		res.value = *one.Renew
 	case r.batchKey == "release" && one.Release != nil:
-		a.value = *one.Release
+		res.value = *one.Release
 	}
-	return a
+	return res
 }
 
 // batchResult is the result of one call in a batch. Its problem stays undecoded for

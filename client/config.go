@@ -93,7 +93,7 @@ func (c Config) Validate() error {
 	if _, err := parseKey(c.Key); err != nil {
 		return err
 	}
-	if !isToken(c.ClusterID) {
+	if !isVisibleASCII(c.ClusterID) {
 		return fmt.Errorf("invalid cluster ID %q: must be printable ASCII without spaces", c.ClusterID)
 	}
 	if c.Holder != "" {
@@ -128,13 +128,13 @@ func parseKey(text string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the key %w", err)
 	}
-	if !isToken(key) {
+	if !isVisibleASCII(key) {
 		return "", errors.New("invalid API key: must be printable ASCII without spaces")
 	}
 	return key, nil
 }
 
-// isToken reports whether s has only printable ASCII characters and no space.
-func isToken(s string) bool {
+// isVisibleASCII reports whether s has only printable ASCII characters and no space.
+func isVisibleASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }

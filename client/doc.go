@@ -56,8 +56,8 @@
 // passes before the server can expire the lease. The client renews a lease after a third of its
 // TTL, and more often as the deadline nears.
 //
-// The margin is TTL/20~+~10~ms. It covers late timers, and clocks whose rates differ by up to about
-// 5~%. If time synchronization may change the rate of a clock by more than that (slewing), set
+// The margin is TTL/20 + 10 ms. It covers late timers, and clocks whose rates differ by up to about
+// 5 %. If time synchronization may change the rate of a clock by more than that (slewing), set
 // [AcquireOptions.LockDelay], which delays the next grant after an expiry.
 //
 // A process can be paused between checking its lease and acting on it, and the monotonic clock that

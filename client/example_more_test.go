@@ -10,9 +10,9 @@ import (
 
 // Refresh raises the TTL before a part of the work that must survive a longer pause or outage.
 func ExampleLease_Refresh() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	ctx := context.Background()
@@ -31,9 +31,9 @@ func ExampleLease_Refresh() {
 
 // A program that must pause its work while the lease is uncertain waits for each change of state.
 func ExampleLease_Changed() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	l, err := c.Acquire(context.Background(), "jobs/nightly", client.AcquireOptions{})
@@ -58,9 +58,9 @@ func ExampleLease_Changed() {
 // One process hands its lease over to a second process. The second process needs the same holder
 // name and the token.
 func ExampleClient_Keep() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	before, after := dial(server), dial(server) // with the same holder
+	before, after := newClient(server), newClient(server) // with the same holder
 	defer before.Close()
 	defer after.Close()
 
@@ -83,9 +83,9 @@ func ExampleClient_Keep() {
 
 // A money transfer needs the leases of both accounts, and stops when either lease is lost.
 func ExampleClient_AcquireAll() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	leases, err := c.AcquireAll(context.Background(), []string{"accounts/7", "accounts/3"}, client.AcquireOptions{Wait: time.Minute})
@@ -106,9 +106,9 @@ func ExampleClient_AcquireAll() {
 
 // Leases that were acquired separately can share a context, which ends as soon as any of them ends.
 func ExampleLeases_Context() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	role, err := c.Acquire(context.Background(), "service/writer", client.AcquireOptions{})
@@ -130,9 +130,9 @@ func ExampleLeases_Context() {
 
 // Another goroutine makes the leader step down once. The client then campaigns again.
 func ExampleClient_Elect_stepDown() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	stepDown := make(chan struct{})
@@ -154,9 +154,9 @@ func ExampleClient_Elect_stepDown() {
 
 // Name selects the events of exactly one lease. Prefix would also select longer names.
 func ExampleClient_Watch() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	for event, err := range c.Watch(context.Background(), client.WatchOptions{Name: "jobs/nightly"}) {

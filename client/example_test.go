@@ -15,7 +15,7 @@ import (
 )
 
 // fakeCluster returns a server that imitates a cluster. It grants every lease except jobs/taken.
-func standIn() *httptest.Server {
+func fakeCluster() *httptest.Server {
 	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var a wire.AcquireRequest
 		_ = json.NewDecoder(r.Body).Decode(&a)
@@ -35,7 +35,7 @@ func standIn() *httptest.Server {
 	}))
 }
 
-func dial(server *httptest.Server) *client.Client {
+func newClient(server *httptest.Server) *client.Client {
 	c, err := client.New(client.Config{Servers: []string{server.URL}, Holder: "worker-1"})
 	if err != nil {
 		panic(err)
@@ -46,9 +46,9 @@ func dial(server *httptest.Server) *client.Client {
 // Work that must not run twice at the same time uses the context of a lease, and sends the token
 // with every write. Lease.Write adds the token by itself.
 func ExampleClient_Acquire() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	l, err := c.Acquire(context.Background(), "jobs/nightly", client.AcquireOptions{TTL: 10 * time.Second, Wait: time.Minute})
@@ -69,9 +69,9 @@ func ExampleClient_Acquire() {
 // The error of Acquire says whether the lease is held, the cluster is unavailable, or the outcome
 // is unknown.
 func ExampleClient_Acquire_errors() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	_, err := c.Acquire(context.Background(), "jobs/taken", client.AcquireOptions{})
@@ -89,9 +89,9 @@ func ExampleClient_Acquire_errors() {
 
 // Each step of the work begins only while the lease is held, and uses the token.
 func ExampleLease_WaitHeld() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	ctx := context.Background()
@@ -117,9 +117,9 @@ func ExampleLease_WaitHeld() {
 
 // One of several instances of a program is the leader for as long as it holds the lease.
 func ExampleClient_Elect() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
-	c := dial(server)
+	c := newClient(server)
 	defer c.Close()
 
 	ctx, stop := context.WithCancel(context.Background())
@@ -137,7 +137,7 @@ func ExampleClient_Elect() {
 
 // API.Acquire makes one call and does not renew the grant, so the caller computes the deadline.
 func ExampleAPI_Acquire() {
-	server := standIn()
+	server := fakeCluster()
 	defer server.Close()
 	api, err := client.NewAPI(client.Config{Servers: []string{server.URL}})
 	if err != nil {

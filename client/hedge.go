@@ -67,17 +67,17 @@ func (h *hedge) run(ctx context.Context) outcome {
 			next.Reset(searchPause)
 		case <-next.C:
 			go h.search(ctx)
-		case f := <-h.searches:
-			if slices.Contains(f.alive, h.attempted[0]) {
+		case found := <-h.searches:
+			if slices.Contains(found.alive, h.attempted[0]) {
 				if h.request.waitBody == nil { // a waiting request has a health check instead; see whileHealthy
 					next.Reset(maxSearchPause)
 				}
 				continue
 			}
-			for _, other := range h.alternatives(f) {
+			for _, other := range h.alternatives(found) {
 				h.startAttempt(ctx, other)
 			}
-			if len(f.alive) == 0 {
+			if len(found.alive) == 0 {
 				pause = maxSearchPause
 			}
 			next.Reset(pause)
@@ -102,22 +102,22 @@ func (h *hedge) startAttempt(ctx context.Context, server string) {
 }
 
 func (h *hedge) search(ctx context.Context) {
-	f := h.api.findLeader(ctx)
+	found := h.api.findLeader(ctx)
 	select {
-	case h.searches <- f:
+	case h.searches <- found:
 	case <-ctx.Done(): // the hedge has ended
 	}
 }
 
 // alternatives returns the servers that can respond instead of the first server, which is silent.
-func (h *hedge) alternatives(f searchResult) []string {
+func (h *hedge) alternatives(found searchResult) []string {
 	switch {
-	case len(f.alive) == 0 && h.request.isRenewal:
+	case len(found.alive) == 0 && h.request.isRenewal:
 		return h.api.servers.order()
-	case len(f.alive) == 0 || h.request.leaderOnly:
-		return []string{f.leader}
+	case len(found.alive) == 0 || h.request.leaderOnly:
+		return []string{found.leader}
 	}
-	return f.alive[:1] // the first server is not in alive
+	return found.alive[:1] // the first server is not in alive
 }
 
 // hedgeDelay returns how long to wait for a response before searching for the leader. The delay is

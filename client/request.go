@@ -67,15 +67,15 @@ type request struct {
 
 // matchJSON returns a function for request.matches that decodes a T and passes it to check.
 func matchJSON[T any](check func(T) bool) func(*response) bool {
-	return func(a *response) bool {
-		if value, decoded := a.value.(T); decoded {
+	return func(res *response) bool {
+		if value, decoded := res.value.(T); decoded {
 			return check(value)
 		}
 		var value T
-		if json.Unmarshal(a.body, &value) != nil {
+		if json.Unmarshal(res.body, &value) != nil {
 			return false
 		}
-		a.value = value
+		res.value = value
 		return check(value)
 	}
 }

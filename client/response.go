@@ -31,9 +31,9 @@ type response struct {
 }
 
 // discard closes the stream of a response that is not used.
-func (a response) discard() {
-	if a.stream != nil {
-		_ = a.stream.Close()
+func (res response) discard() {
+	if res.stream != nil {
+		_ = res.stream.Close()
 	}
 }
 
@@ -78,13 +78,13 @@ type outcome struct {
 }
 
 // redirectTarget returns the base URL of the server that a redirect points to, and the full URL.
-func (a response) redirectTarget(from string) (server, target string, ok bool) {
+func (res response) redirectTarget(from string) (server, target string, ok bool) {
 	base, err := url.Parse(from)
 	if err != nil {
 		return "", "", false
 	}
-	to, err := base.Parse(a.location)
-	if err != nil || a.location == "" || to.Host == "" {
+	to, err := base.Parse(res.location)
+	if err != nil || res.location == "" || to.Host == "" {
 		return "", "", false
 	}
 	// A redirect may stay at the same IP address of a name, but cannot choose an address.
@@ -107,40 +107,40 @@ func (o outcome) classified(server string, r request) outcome {
 // taken over the address of a node, so a success counts only if its body matches the request.
 // Recognizing leasehold by a response header would be less reliable, because a proxy may drop the
 // header.
-func (a response) classify(server string, r request) outcome {
-	if a.status >= 200 && a.status <= 299 {
-		if r.stream != nil && a.stream == nil {
-			what := fmt.Sprintf("%s (the content type is not %s)", excerpt(a.body), r.stream.contentType)
-			return outcome{response: a, verdict: notLeasehold, err: unexpectedResponse(server, a.status, what)}
+func (res response) classify(server string, r request) outcome {
+	if res.status >= 200 && res.status <= 299 {
+		if r.stream != nil && res.stream == nil {
+			what := fmt.Sprintf("%s (the content type is not %s)", excerpt(res.body), r.stream.contentType)
+			return outcome{response: res, verdict: notLeasehold, err: unexpectedResponse(server, res.status, what)}
 		}
-		if r.matches != nil && !r.matches(&a) {
-			return outcome{response: a, verdict: notLeasehold, err: unexpectedResponse(server, a.status, excerpt(a.body))}
+		if r.matches != nil && !r.matches(&res) {
+			return outcome{response: res, verdict: notLeasehold, err: unexpectedResponse(server, res.status, excerpt(res.body))}
 		}
-		return outcome{response: a, verdict: definitive}
+		return outcome{response: res, verdict: definitive}
 	}
 	e := &Error{Server: withoutIP(server)}
-	known := json.Unmarshal(a.body, &e.Problem) == nil && e.Code != ""
+	known := json.Unmarshal(res.body, &e.Problem) == nil && e.Code != ""
 	if !known {
-		e = unexpectedResponse(server, a.status, excerpt(a.body))
+		e = unexpectedResponse(server, res.status, excerpt(res.body))
 	}
-	e.Status = a.status
+	e.Status = res.status
 	switch {
-	case a.status == http.StatusTemporaryRedirect,
-		known && (a.status == http.StatusServiceUnavailable || a.status == http.StatusMisdirectedRequest):
-		return outcome{response: a, verdict: noEffect, err: e}
+	case res.status == http.StatusTemporaryRedirect,
+		known && (res.status == http.StatusServiceUnavailable || res.status == http.StatusMisdirectedRequest):
+		return outcome{response: res, verdict: noEffect, err: e}
 	case known && e.Code == codeUnknown && r.writes():
-		return outcome{response: a, verdict: unknownEffect, err: e}
-	case known && a.status == http.StatusInternalServerError && r.writes():
+		return outcome{response: res, verdict: unknownEffect, err: e}
+	case known && res.status == http.StatusInternalServerError && r.writes():
 		// The node had an internal error, possibly after it had proposed the log entry.
 		e.Code, e.Detail = codeUnknown, fmt.Sprintf("%s: %s; the request may or may not have taken effect", e.Code, e.Detail)
-		return outcome{response: a, verdict: unknownEffect, err: e}
-	case !known && (a.status == http.StatusBadGateway || a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout):
+		return outcome{response: res, verdict: unknownEffect, err: e}
+	case !known && (res.status == http.StatusBadGateway || res.status == http.StatusServiceUnavailable || res.status == http.StatusGatewayTimeout):
 		// A proxy lost the request or its response.
 		return lostResponse(server, r, errors.New(e.Detail))
 	case !known:
-		return outcome{response: a, verdict: notLeasehold, err: e}
+		return outcome{response: res, verdict: notLeasehold, err: e}
 	}
-	return outcome{response: a, verdict: definitive, err: e}
+	return outcome{response: res, verdict: definitive, err: e}
 }
 
 // lostResponse returns the outcome of a request that was sent but got no response.
@@ -198,8 +198,8 @@ func (s *streamOptions) roundTrip(hc *http.Client, req *http.Request) (response,
 	body.body = resp.Body
 	if !s.isStream(resp) {
 		defer body.end(nil)
-		a, err := readResponse(resp, nil)
-		return a, body.explain(err)
+		res, err := readResponse(resp, nil)
+		return res, body.explain(err)
 	}
 	if !stopAttempt() { // the attempt has ended just now, and is cancelling the stream
 		_ = body.Close()

@@ -25,12 +25,12 @@ const (
 
 // call sends a request to whichever server can serve it, and decodes the response.
 func call[T any](ctx context.Context, api *API, r request) (T, error) {
-	a, err := api.retry(ctx, r)
-	into, decoded := a.value.(T)
+	res, err := api.retry(ctx, r)
+	into, decoded := res.value.(T)
 	if err != nil || decoded {
 		return into, err
 	}
-	return into, decode(a.body, &into, api.Leader())
+	return into, decode(res.body, &into, api.Leader())
 }
 
 // retry sends a request to the servers in turn, starting with the leader. It repeats such rounds
@@ -331,25 +331,25 @@ type outageTimer struct {
 }
 
 func newOutageTimer(ctx context.Context, r request) outageTimer {
-	failures := outageTimer{since: time.Now()}
+	t := outageTimer{since: time.Now()}
 	if r.wait > 0 {
-		failures.report, _ = ctx.Value(troubleKey{}).(func(error))
+		t.report, _ = ctx.Value(troubleKey{}).(func(error))
 	}
-	return failures
+	return t
 }
 
-func (failures *outageTimer) attemptStarted() { failures.attemptStart = time.Now() }
+func (t *outageTimer) attemptStarted() { t.attemptStart = time.Now() }
 
 // attemptFailed is called after an attempt without a definitive response. A health check ends an
 // attempt at an unresponsive server within healthInterval + healthTimeout; see longwait.go. An
 // attempt that lasted longer was waiting at a healthy server, so its time does not count as an
 // outage.
-func (failures *outageTimer) attemptFailed(why func() error) {
-	if time.Since(failures.attemptStart) > healthInterval+healthTimeout {
-		failures.since = time.Now()
+func (t *outageTimer) attemptFailed(why func() error) {
+	if time.Since(t.attemptStart) > healthInterval+healthTimeout {
+		t.since = time.Now()
 	}
-	if failures.report != nil && time.Since(failures.since) >= reportOutageAfter {
-		failures.since = time.Now()
-		failures.report(why())
+	if t.report != nil && time.Since(t.since) >= reportOutageAfter {
+		t.since = time.Now()
+		t.report(why())
 	}
 }

@@ -146,7 +146,7 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 	for _, server := range api.servers.order() {
 		ask(server)
 	}
-	var f searchResult
+	var found searchResult
 	var seen []serverStatus
 	var grace <-chan time.Time
 	for responses := 0; responses < len(requested); responses++ {
@@ -154,9 +154,9 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 		select {
 		case v = <-statuses:
 		case <-grace:
-			return f
+			return found
 		case <-ctx.Done():
-			return f
+			return found
 		}
 		if v.err != nil {
 			continue
@@ -169,29 +169,29 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 				ask(named)
 			}
 		}
-		before := f.leader
-		f = api.evaluate(seen)
+		before := found.leader
+		found = api.evaluate(seen)
 		// Until enough servers have responded, the leader may belong to another cluster.
-		if f.leader != "" && (f.leader != before || grace == nil) && !api.pin.mayChange(len(requested)-responses-1) {
+		if found.leader != "" && (found.leader != before || grace == nil) && !api.pin.mayChange(len(requested)-responses-1) {
 			grace = time.After(searchGrace)
 		}
 	}
-	return f
+	return found
 }
 
 // evaluate summarizes the statuses from the pinned cluster. It considers all statuses again,
 // because the latest response may have changed the pin.
-func (api *API) evaluate(seen []serverStatus) (f searchResult) {
+func (api *API) evaluate(seen []serverStatus) (found searchResult) {
 	for _, v := range seen {
 		if api.pin.refusal(v.server, v.origin) != nil {
 			continue
 		}
-		f.alive = append(f.alive, v.server)
-		if v.status.Role == "leader" && (f.leader == "" || v.status.Term > f.term) {
-			f.leader, f.term = v.server, v.status.Term
+		found.alive = append(found.alive, v.server)
+		if v.status.Role == "leader" && (found.leader == "" || v.status.Term > found.term) {
+			found.leader, found.term = v.server, v.status.Term
 		}
 	}
-	return f
+	return found
 }
 
 func sameHost(server string) func(string) bool {

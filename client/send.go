@@ -105,8 +105,8 @@ func (api *API) dispatch(ctx context.Context, server, target string, r request) 
 	if r.waitState != nil {
 		return api.exchangeWaiting(ctx, server, target, r)
 	}
-	if c := api.batcherFor(server, target, r); c != nil {
-		return c.submit(ctx, target, r)
+	if b := api.batcherFor(server, target, r); b != nil {
+		return b.submit(ctx, target, r)
 	}
 	return api.exchange(ctx, server, target, r)
 }
@@ -157,11 +157,11 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
-	var a response
+	var res response
 	if hc := api.httpClientFor(req); r.stream != nil {
-		a, err = r.stream.roundTrip(hc, req)
+		res, err = r.stream.roundTrip(hc, req)
 	} else {
-		a, err = readResponse(hc.Do(req))
+		res, err = readResponse(hc.Do(req))
 	}
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
@@ -171,10 +171,10 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		return api.notSent(server, err)
 	case err != nil:
 		return lostResponse(server, r, err)
-	case a.status == http.StatusUnauthorized && key != *api.key.Load():
-		return outcome{verdict: noEffect, err: a.classify(server, r).err} // the next attempt has the new key
+	case res.status == http.StatusUnauthorized && key != *api.key.Load():
+		return outcome{verdict: noEffect, err: res.classify(server, r).err} // the next attempt has the new key
 	}
-	return outcome{response: a, verdict: definitive}
+	return outcome{response: res, verdict: definitive}
 }
 
 // httpClientFor returns the HTTP client for the server of a request. If the URL carries an IP
