@@ -10,7 +10,7 @@ import (
 )
 
 // Acquire requests a lease for a client. If the lease is held, the client waits in the lease's
-// queue for up to c.Wait. The caller must then cancel ctx when the client disconnects. errors.go
+// queue for up to c.Wait. The caller must cancel ctx if a waiting client disconnects. errors.go
 // describes the possible errors.
 func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err := cmp.Or(c.Check(), n.cfg.checkTTL(c.TTL)); err != nil {
@@ -30,9 +30,10 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	l.keeper.ProposeIfDue(c.Name)
 	out, err := l.write(bounded, c, nil)
 	if err == nil && out.Result.Waiter != nil {
-		// An earlier attempt with this request ID had a wait, and is still in the queue. This
-		// attempt has no wait, so it removes the waiter, unless another connection is still waiting
-		// for it.
+		// An earlier attempt with this request ID is still in the queue, but this attempt does not
+		// want to wait. acquireWaiting treats it as a wait that ends immediately, so the keeper
+		// removes the waiter. The waiter stays only if the earlier attempt is still waiting on
+		// another connection.
 		return l.acquireWaiting(ctx, c)
 	}
 	return out, err
@@ -40,6 +41,9 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 
 // acquireWaiting proposes an acquire that joins the lease's queue if the lease is not free. It
 // returns when the lease is granted or the wait ends. expiry/wait.go shows the states of a waiter.
+//
+// The response timeout (the context named bounded) limits only the steps up to the commit of the
+// acquire. The wait in the queue may take much longer, so it uses ctx.
 func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	bounded, cancel := withResponseTimeout(ctx)
 	defer cancel()
@@ -57,7 +61,7 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 		out, err = l.awaitTurn(ctx, conn)
 	}
 	if err == nil {
-		out.Answered = func(bool) {} // Callers of earlier versions call it after a wait.
+		out.Answered = func(bool) {} // Code written for earlier releases calls Answered after a wait.
 	}
 	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)

@@ -8,26 +8,28 @@ import (
 )
 
 // Two requests have a condition that the log format cannot express: a reclaim that names a token,
-// and a conditional renewal. Nodes of earlier versions would stop at a log entry with a new field,
-// so the proposer checks these conditions and then writes an ordinary entry.
+// and a conditional renewal. The format cannot get a new field, because during an upgrade the nodes
+// that still run an earlier version would stop at such an entry. So the proposer checks these
+// conditions and then writes an ordinary entry.
 //
 // # Reclaiming by token
 //
-// A reclaim is an acquire that ends the current grant and takes the lease. If it names a token, it
-// may end only the grant with that token. So the leader compares the token, and sets the reclaim
-// flag in the entry only if the token is live. Every version applies that entry in the same way.
+// A reclaim is an acquire with which a holder replaces its own grant with a new grant. If the
+// reclaim names a token, it may end only the grant with that token. So the leader sets the reclaim
+// flag in the entry only if the lease's current grant has that token. Every version applies that
+// entry in the same way.
 //
 // Comparing on the leader is as safe as comparing in the state machine, because the lease cannot
 // change between the comparison and the entry:
 //
 //   - Entries of earlier terms were applied before this leader began to serve.
-//  All entries of this term come from the proposer, which compares only after the previous batch
-//     has ended. If that batch failed, the leadership has ended.
+//   - All entries of this term come from the proposer, which compares only after the previous
+//     batch has ended. If that batch failed, the leadership has ended.
 //   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
 //     batch before the reclaim in that case.
-//  Another leader may have changed the lease without this node's knowledge. Then this node's term
-//     has ended, so its entry is never committed, and raftfix.Shim.ApplyInTerm keeps the entry out
-//     of any later term.
+//   - Another leader may have changed the lease without this node's knowledge. Then this node's
+//     term has ended, so its entry is never committed, and raftfix.Shim.ApplyInTerm keeps the entry
+//     out of any later term.
 
 // splitAtReclaim splits a batch before the first reclaim that names a token and follows another
 // proposal for the same lease. The first part is never empty.
@@ -84,13 +86,13 @@ func (pr *proposer) commandForLog(p *proposal) lease.Command {
 // index. The leader checks the condition, and then writes an ordinary renew entry or nothing. Every
 // renewal passes through the proposer, which checks in log order, just before it calls Raft:
 //
-//  Renewals of earlier terms and earlier batches are in the table, for the reasons given above.
+//   - Renewals of earlier terms and earlier batches are in the table, for the reasons given above.
 //     This includes a renewal whose client has stopped waiting: the next batch does not start until
 //     that renewal's batch has been applied or the leadership has ended.
-//  An earlier renewal in the same batch is not in the table yet. The conditional renewal is
+//   - An earlier renewal in the same batch is not in the table yet. The conditional renewal is
 //     withheld from the log, and gets its error once the earlier renewal has ended. Splitting the
 //     batch instead would cost all other clients one more commit for each such pair.
-//  A deposed leader may have an outdated table. If it accepts a renewal, the entry is never
+//   - A deposed leader may have an outdated table. If it accepts a renewal, the entry is never
 //     committed. If it refuses a renewal, it has seen a later committed renewal, so the refusal is
 //     correct.
 
@@ -135,8 +137,9 @@ func (renewed renewedGrants) overtaken(t *lease.Table, c lease.Renew) bool {
 	return renewed[grantKey{c.Name, c.Holder, c.Token}] || checkUnrenewed(t, c) != nil
 }
 
-// hasEnded reports whether the token of c can never be live again. A token beyond the applied
-// index may still be granted.
+// hasEnded reports whether the token of c is not live now and never will be. A token is a log
+// index, so an entry that has not been applied yet may still grant a token that is higher than the
+// applied index.
 func hasEnded(t *lease.Table, c lease.Renew) bool {
 	return c.Token <= t.Applied().Index && t.Get(c.Name).Live(c.Token) == nil
 }

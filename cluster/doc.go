@@ -1,5 +1,6 @@
 // Package cluster runs one node of a leasehold cluster. It connects the state machine to Raft,
-// accepts writes while the node is the leader, and serves reads.
+// accepts writes while the node is the leader, and serves reads. The documentation of package lease
+// defines the terms lease, grant, holder, fencing token, waiter and register.
 //
 //	request ──▶ Node ──▶ leadership ──▶ proposer ──▶ Raft ──committed──▶ fsm.Machine
 //	                       │    │          ▲                                 │
@@ -10,7 +11,7 @@
 // These are the main types:
 //
 //   - A [Node] is one process of the cluster, and the only type that callers need.
-//   - A leadership exists only while this node is the leader. There is a new one for each term.
+//   - A leadership holds the state that only a leader has. It lasts for at most one term.
 //   - The proposer queues commands and passes them to Raft in batches.
 //   - The keeper (package expiry) belongs to a leadership. It tracks the deadlines of leases and
 //     waiters, and proposes a command when a deadline passes.
@@ -36,9 +37,10 @@
 //
 // # Time
 //
-// Only the leader measures the time of leases, on its lease clock (expiry/clock.go). The clock
-// never changes the state directly. When a deadline passes, the leader proposes an Expire entry,
-// and the grant ends when that entry is applied.
+// Only the leader measures the time of leases. It uses the lease clock (expiry/clock.go), a
+// monotonic clock that does not count pauses of the process. The clock never changes the state
+// directly. When a deadline passes, the leader proposes an Expire entry, and the grant ends when
+// that entry is applied.
 //
 // # Outcomes of a request
 //

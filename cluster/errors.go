@@ -17,7 +17,7 @@ import (
 //	refused          *Refusal: the replicated state does not allow the request
 //	no effect        *NotLeader, *Unavailable, *LimitError, *RenewedError, *lease.FieldError
 //	unknown outcome  *Unknown: the request may or may not take effect
-//	still queued     *Queued: the waiter is in the lease's queue, and must move to the next leader
+//	still queued     *Queued: the request is in the lease's queue; retry at the next leader
 //
 // The function classify in propose.go maps the Raft library's errors to "no effect" or "unknown
 // outcome".
@@ -103,7 +103,8 @@ func (e *Queued) Unwrap() error { return e.Err }
 // that gives the reason, or [ErrWaitTimeout].
 type Refusal struct {
 	Outcome
-	// RetryAfter is the time after which a retry may succeed, or 0 if no retry will succeed.
+	// RetryAfter is how long the client should wait before it retries, or 0 if no retry will
+	// succeed.
 	RetryAfter time.Duration
 	// Last describes how the lease's previous grant ended. It is nil if that is unknown.
 	Last *lease.Ended

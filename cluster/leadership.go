@@ -43,7 +43,7 @@ func (n *Node) followLeadership(changes <-chan bool) {
 			n.endLeadership()
 			if leads {
 				l := newLeadership(n)
-				n.leading.Store(l) // Store it first, so that it observes its own Lead entry.
+				n.leading.Store(l) // Store l before it starts, so that l observes its own Lead entry.
 				l.start()
 			}
 		case <-n.closing.Done():
@@ -99,10 +99,10 @@ func (l *leadership) run() {
 	leases := 0
 	l.node.machine.View(func(t *lease.Table) { leases = t.Len() })
 	l.node.log.Info("leader", "term", l.term, "leases", leases, "took", time.Since(started).Round(time.Millisecond))
-	var arming sync.WaitGroup
-	arming.Go(func() { l.keeper.Arm(l.ctx) })
-	arming.Go(func() { l.node.members.lead(l.ctx) })
-	defer arming.Wait()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { l.keeper.Arm(l.ctx) })
+	tasks.Go(func() { l.node.members.lead(l.ctx) })
+	defer tasks.Wait()
 	l.keeper.Run(l.ctx)
 }
 
@@ -158,8 +158,9 @@ func (l *leadership) proposeForKeeper(c lease.Command, done func(applied bool)) 
 }
 
 // requireLeader returns the current leadership if this node may serve requests. Otherwise the error
-// names the leader, or says why there is none. It waits briefly during a fast failover and just
-// after an election, which saves the client a retry.
+// names the leader, or says why there is none. To save the client a retry, it waits briefly in two
+// cases: while this node suspects that the leader has crashed (fastfailover.go), and while this
+// node has been elected but has not applied its Lead entry.
 func (n *Node) requireLeader(ctx context.Context) (*leadership, error) {
 	if err := n.failover.hold(ctx); err != nil {
 		return nil, err

@@ -9,9 +9,10 @@ import (
 	"leasehold/lease"
 )
 
-// The limits on leases, waiters, registers and bytes are flags of each node, so the state machine
-// cannot enforce them: replicas with different flags would diverge. Instead the leader checks the
-// limits just before it passes a batch to Raft. A command that it refuses never enters the log.
+// Command-line flags set the limits on leases, waiters, registers and bytes. The state machine
+// cannot enforce these limits, because replicas with different flags would diverge. Instead the
+// leader checks the limits just before it passes a batch to Raft. A command that the leader refuses
+// never enters the log.
 //
 // Concurrent requests cannot exceed a limit together, because all entries come from the proposer,
 // and the previous batch has been applied (conditions.go has the full argument). Within a batch, a
@@ -41,9 +42,9 @@ func (pr *proposer) checkLimits(forecast *lease.Forecast, p *proposal) {
 	}
 }
 
-// hasRoomForAny reports whether the batch fits within the limits even in the worst case. Then no
-// forecast is needed.
-func (c *Config) hasRoomForAny(used lease.Usage, batch []*proposal) bool {
+// fitsInWorstCase reports whether the batch fits within the limits even if every command adds as
+// much as a command can. Then no forecast is needed.
+func (c *Config) fitsInWorstCase(used lease.Usage, batch []*proposal) bool {
 	count := len(batch)
 	return used.Leases+count <= c.MaxLeases && used.Waiters+count <= c.MaxWaiters &&
 		(used.Registers+count <= c.MaxRegisters || !slices.ContainsFunc(batch, writesRegister)) &&

@@ -69,7 +69,7 @@ func (n *Node) Lease(ctx context.Context, name string, c Consistency) (LeaseView
 	return view, read, err
 }
 
-// Leases reads a page of the leases that are held.
+// Leases reads a page of the leases that are held or in a lock delay.
 func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePage, Read, error) {
 	var page LeasePage
 	if q.Limit < 1 || q.Limit > MaxPage {
@@ -133,9 +133,9 @@ func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leader
 // this node is still the leader, and wait until that index is applied. Without the last step, a
 // read could miss an event that a follower has already sent to a watcher.
 //
-// The commit index is never the index of Raft's no-op entry, which the state machine does not see and so
-// could not wait for: the Lead entry follows the no-op, and was applied before this leadership
-// began to serve.
+// The state machine never sees Raft's no-op entry, so a wait for the index of that entry might
+// never end. But the commit index is always higher: the Lead entry follows the no-op, and was
+// applied before this leadership began to serve.
 func (l *leadership) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -155,8 +155,8 @@ func (l *leadership) confirm(ctx context.Context) error {
 }
 
 // confirmAll is like confirm, for reads that report the outcome of a request. It first waits until
-// all earlier proposals have ended, which may take as long as a write. This guarantees that a
-// request that the read does not show cannot take effect later.
+// all earlier proposals have ended, which may take as long as a write. So if the read does not show
+// an earlier request, that request can no longer take effect.
 func (l *leadership) confirmAll(ctx context.Context) error {
 	barrier := l.node.proposer.propose(&proposal{term: l.term})
 	select {

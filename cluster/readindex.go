@@ -26,8 +26,10 @@ import (
 // Concurrent reads share one round of probes. Only one round runs at a time, and a read that
 // arrives during a round joins the next round.
 //
-// A time-based leader lease would make the probes unnecessary, but it depends on clocks. A leader
-// that is paused between checking its clock and responding would return stale data.
+// The thesis also describes an alternative without probes, in which a leader assumes that it stays
+// the leader for a fixed time. (This is called a leader lease, and is unrelated to the leases of
+// clients.) That alternative depends on clocks: a leader that is paused between checking its clock
+// and responding would return stale data.
 
 const roundTimeout = time.Second
 
@@ -122,8 +124,9 @@ func (p *peers) countLocked(r *round, id raft.ServerID, hello transport.Hello) {
 	case !isMissing || !hello.Running:
 		// The peer is not a voter, was already counted, or has not started Raft yet.
 	case hello.Address != string(voter.Address):
-		// The voter has moved, and the link still uses the old address. A stale copy of the voter's
-		// data directory may run there, and its term says nothing about the voter's term.
+		// The voter has moved to a new address, but the probe went to the old address. A node with
+		// a stale copy of the voter's data directory may run there, and its term says nothing about
+		// the voter's term.
 	case hello.Term > r.term:
 		p.endRoundLocked(r, newerTerm(hello.ID, hello.Term, r.term))
 	default:

@@ -28,9 +28,10 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	return l.write(ctx, c, nil)
 }
 
-// checkFirstWrite refuses an invalid write to a register that does not exist yet. It appends no log
-// entry, because applying even a refused write would create the register. The refusal is based on a
-// linearizable read, because a deposed leader may not know the writer's grant.
+// checkFirstWrite refuses a write to a register that does not exist yet, if the write names a lease
+// that the writer does not hold. It appends no log entry, because applying even a refused write
+// would create the register. The refusal is based on a linearizable read, because a deposed leader
+// may not know the writer's grant.
 //
 // If the grant ends between this check and the entry, the register is created anyway. That is
 // acceptable, because the writer held the lease and could have created the register a moment

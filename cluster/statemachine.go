@@ -42,7 +42,8 @@ func (m *stateMachine) StoreConfiguration(index uint64, c raft.Configuration) {
 	m.node.committed.set(c.Servers, index)
 }
 
-// Restore implements raft.FSM. Raft always restores the newest snapshot in the store.
+// Restore implements raft.FSM. Raft always restores the newest snapshot in the store, so Restore
+// takes the committed configuration from the metadata of that snapshot.
 func (m *stateMachine) Restore(in io.ReadCloser) error {
 	if err := m.Machine.Restore(in); err != nil {
 		return err
@@ -76,9 +77,9 @@ func (c *committedConfig) get() ([]raft.Server, uint64) {
 	return c.servers, c.index
 }
 
-// progress tracks the index of the last entry that the state machine has applied. The two existing
-// indexes do not serve: Raft's AppliedIndex includes entries that are still queued for the state
-// machine, and the table's index omits configuration entries.
+// progress tracks the index of the last entry that the state machine has applied. Two similar
+// indexes exist, but neither is suitable: Raft's AppliedIndex includes entries that are still
+// queued for the state machine, and the table's index omits configuration entries.
 type progress struct {
 	mu       sync.Mutex    // guards the fields below
 	index    uint64        // index of the last applied command or configuration

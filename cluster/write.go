@@ -72,9 +72,9 @@ func (l *leadership) outcome(r lease.Result) Outcome {
 func (l *leadership) refusal(out Outcome) *Refusal {
 	refused := &Refusal{Outcome: out}
 	if err := out.Result.Err; errors.Is(err, lease.ErrHeld) || errors.Is(err, lease.ErrCooling) || errors.Is(err, ErrWaitTimeout) {
-		// A retry can succeed when the grant's time is up, because an acquire proposes any overdue
-		// expiry before itself. The minimum covers a grant whose expiry is waiting for a renewal
-		// that is in flight.
+		// A retry can succeed as soon as the remaining time has passed, because Acquire first
+		// proposes an expiry that is overdue. Remaining may be 0 while the lease is still held, if
+		// the expiry is held back for a renewal in flight. So RetryAfter has a lower bound.
 		refused.RetryAfter = max(out.Remaining, expiry.ProposalRetry)
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })
@@ -123,9 +123,9 @@ func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, [
 	return out.Result.Entry, each, nil
 }
 
-// renewing delays the expiry of grants until done is called, so that a renewal that reached the
-// leader in time wins. It ignores renewals that do not come from the holder. Otherwise anyone could
-// keep a lease alive by sending renewals that are refused.
+// renewing holds back the expiry of grants until done is called, so that a grant does not expire
+// while its renewal is in flight. It ignores renewals that do not come from the holder. Otherwise
+// anyone could keep a lease alive by sending renewals that are refused.
 func (l *leadership) renewing(holder string, renewals ...lease.Renewal) (done func(applied bool)) {
 	own := make([]lease.Renewal, 0, len(renewals))
 	l.node.machine.View(func(t *lease.Table) {

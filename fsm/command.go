@@ -72,8 +72,9 @@ func EncodeCommand(c lease.Command) []byte {
 		w.str(c.Name, c.Holder, c.RequestID)
 		w.num(millis(c.TTL), millis(c.Wait), millis(c.LockDelay))
 		w.str(c.Value)
-		// ReclaimToken is not stored. If the caller has not resolved it, drop the reclaim: the
-		// entry would otherwise replace any grant of the holder, whatever its token.
+		// ReclaimToken is not stored, so the caller must first remove it with Table.ResolveReclaim.
+		// If the token is still set, encode an ordinary acquire. A reclaim without the token would
+		// replace any grant of the holder.
 		w.flag(c.Reclaim && c.ReclaimToken == 0)
 	case lease.Renew:
 		head(kindRenew)

@@ -1,6 +1,7 @@
-// Package fsm connects the lease table to Raft. Its [Machine] implements raft.FSM, the interface
-// through which hashicorp/raft drives a replicated state machine (FSM stands for finite-state
-// machine). The package also defines how log entries and snapshots are encoded.
+// Package fsm connects the table of leases ([lease.Table]) to Raft. Its [Machine] implements
+// raft.FSM, the interface through which hashicorp/raft drives a replicated state machine (FSM
+// stands for finite-state machine). The package also defines how log entries and snapshots are
+// encoded.
 //
 // Start with [Machine.Apply] in machine.go. It decodes a committed log entry, applies the command
 // to the table, and delivers the result:
@@ -23,7 +24,7 @@
 // decode, because a replica that skipped the entry would silently diverge from the others.
 //
 // Raft calls Apply, Snapshot and Restore one at a time, on a goroutine that the comments call
-// Raft's FSM goroutine. No-op, configuration and barrier entries never reach the machine. Its
-// applied index can therefore stay below Raft's commit index indefinitely, and no code may wait for
-// the two to become equal.
+// Raft's FSM goroutine. Only entries that contain a command reach the machine; Raft's own entries,
+// such as no-ops and configuration changes, do not. The machine's applied index can therefore stay
+// below Raft's commit index indefinitely, and no code may wait for the two to become equal.
 package fsm

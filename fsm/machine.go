@@ -37,8 +37,8 @@ type Machine struct {
 	// because the simulated clock of testing/synctest does not advance while a goroutine waits for
 	// a mutex.
 	snapshotLock chan struct{}
-	// restores counts the restored snapshots. Raft's FSM goroutine writes it with snapshotLock
-	// held.
+	// restores counts the restored snapshots, so that Persist can detect that its snapshot has been
+	// superseded. Raft's FSM goroutine writes the field with snapshotLock held.
 	restores int
 
 	// failed is set when an entry cannot be decoded. Only Raft's FSM goroutine accesses it.

@@ -3,8 +3,8 @@ package fsm
 import "leasehold/lease"
 
 const (
-	// hashesKept is the number of recent entries whose state hashes are kept. The same number of
-	// checkpoints is kept.
+	// hashesKept is the number of recent entries whose state hashes are kept. It is also the number
+	// of checkpoints (see below) whose hashes are kept.
 	hashesKept = 1024
 	// checkpointEvery defines the checkpoints: the entries whose index is a multiple of this
 	// number. Under load, a node forgets the hash of an ordinary entry within milliseconds, before

@@ -11,9 +11,9 @@ import (
 // snapshot implements raft.FSMSnapshot.
 //
 // Raft persists a snapshot on a separate goroutine, and may install a newer snapshot from the
-// leader at the same time. hashicorp/raft v1.8.0 records whichever finishes last as the newest. If
-// that is the older snapshot, Raft believes that its log ends earlier than it does. The two
-// operations therefore exclude each other:
+// leader at the same time. hashicorp/raft v1.8.0 assumes that the snapshot that finishes last is
+// the newest. If the older snapshot finishes last, Raft believes that its log ends earlier than it
+// does. Persist and Restore therefore exclude each other:
 //
 //   - If Persist starts first, Restore waits for Release, which Raft calls after it has recorded
 //     this snapshot.

@@ -15,7 +15,8 @@ var (
 	callFields  = strictjson.Fields{Names: []string{"acquire", "renew", "release"}}
 )
 
-// batchItem is one call in a batch. If err is nil, command is ready to be proposed.
+// batchItem is one element of the "calls" array of a batch. In this file, a call means such an
+// element: an acquire, a renewal or a release. If err is nil, command is ready to be proposed.
 type batchItem struct {
 	call    string // "acquire", "renew" or "release"; empty if the item names no call
 	name    string // name of the lease

@@ -24,7 +24,7 @@ const maxBody = 64 << 10
 type call struct {
 	r     *http.Request
 	key   *keys.Key // the client's API key; nil if the node or the route requires no key
-	notes []any     // keys and values that logAdmin adds to the log line of an admin call
+	notes []any     // extra fields for the log line of logAdmin, as name-value pairs
 	query map[string]string
 	// body points into buf, which is reused, so a handler must not keep body after it returns.
 	body []byte
@@ -75,7 +75,7 @@ func (c *call) readBody(w http.ResponseWriter) error {
 //
 //   - An acquire would create a grant that nobody uses and that blocks the lease until it expires.
 //   - A renewal or a register write could restore an old value.
-//   - A removal could remove the node that has replaced the intended node.
+//   - The removal of a member could remove a new node that has joined with the same ID.
 //
 // A release or a revoke needs no such check. It names a specific grant, so it is harmless when it
 // arrives late.

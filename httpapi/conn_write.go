@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// Every byte that Serve sends passes through [clientConn.Write], including what net/http writes
-// by itself. So the write deadline is set here, where no handler can bypass it. It limits only the
-// time without progress: a large response takes as long as its reader needs, and no deadline runs
-// while a request waits or a stream is idle.
+// Every byte that Serve sends passes through [clientConn.Write], including what net/http writes by
+// itself. So the write deadline is set here, where no handler can bypass it.
+//
+// Write splits its data into pieces of writePiece bytes, and each piece gets a new deadline. The
+// deadline therefore limits only the time without progress. A large response takes as long as its
+// reader needs, and no deadline runs while a request waits or a stream is idle.
 const (
 	// writeTimeout is how long a client may take to accept one piece of a response.
 	writeTimeout = 30 * time.Second
@@ -22,8 +24,8 @@ const (
 )
 
 // writeDeadlines combines the two write deadlines of a connection. The writing goroutine sets the
-// first deadline for each piece. Any goroutine may set the second deadline, as the stream watchdog
-// does to interrupt a write. The earlier deadline applies, so neither can extend the other.
+// first deadline for each piece. Any goroutine may set the second deadline; Server.watchStreams
+// does so to interrupt a write. The earlier deadline applies, so neither can extend the other.
 type writeDeadlines struct {
 	mu         sync.Mutex // guards what follows, and orders the changes of the socket's deadline
 	pieceBegan time.Time  // zero between writes

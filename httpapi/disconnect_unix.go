@@ -5,8 +5,8 @@ package httpapi
 import "syscall"
 
 // socketDisconnected reports whether the client has closed its direction of a connection. It
-// queries the kernel, which detects a disconnect before Go does. On these systems, unread bytes
-// hide the end of the stream.
+// queries the kernel, which detects a disconnect before Go does. On these systems, the query does
+// not detect a disconnect while the socket still has unread bytes.
 func socketDisconnected(conn syscall.RawConn) (closed bool) {
 	err := conn.Control(func(fd uintptr) {
 		var one [1]byte

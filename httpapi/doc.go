@@ -1,5 +1,6 @@
 // Package httpapi serves the HTTP API of a node. It converts requests into the commands and queries
-// of package cluster, and converts their results into JSON.
+// of package cluster, and converts their results into JSON. The documentation of package lease
+// defines the terms lease, grant, holder, fencing token, waiter and register.
 //
 //	request ──▶ Server ──▶ route ──▶ call ──▶ handler ──▶ Backend
 //	                                             │
@@ -7,19 +8,20 @@
 //
 // # Where to start reading
 //
-// Follow an acquire through these files:
+// An acquire is a request for a lease (POST /v1/acquire). Follow an acquire through these files:
 //
 //   - routes.go lists the endpoints. [Server.ServeHTTP] finds the route of a request, and
 //     Server.run checks the API key, reads the body and calls the handler.
 //   - leases.go has the handler, Server.acquire. It decodes the body (decode.go) and calls the
-//     [Backend], which is a *cluster.Node.
+//     [Backend], which is a *cluster.Node. The path to Raft continues in cluster/acquire.go.
 //   - response.go sends the result if the handler succeeds.
 //   - problem.go sends the error if the handler fails. Its table is the only place that maps errors
 //     to codes and statuses.
 //
 // The other handlers are in files that are named after their subject. conn.go, conn_write.go and
-// stream.go protect the node from slow clients, and lab.go injects faults in lab mode. Package wire
-// defines the JSON bodies, and internal/kubeapi implements the Kubernetes API.
+// stream.go protect the node from slow clients. lab.go injects faults in lab mode (--lab), in which
+// a user can cause failures on purpose. Package wire defines the JSON bodies, and internal/kubeapi
+// implements the Kubernetes API.
 //
 // # Terms
 //

@@ -18,9 +18,9 @@ import (
 // heartbeatPeriod is how often an event stream sends a heartbeat.
 const heartbeatPeriod = time.Second
 
-// eventsPerWrite is the maximum number of log entries whose events are sent in one write. It is
+// entriesPerWrite is the maximum number of log entries whose events are sent in one write. It is
 // small, so that a blocked write indicates a slow reader.
-const eventsPerWrite = 64
+const entriesPerWrite = 64
 
 // These kinds of server-sent events do not come from the log.
 const (
@@ -98,7 +98,7 @@ func (sub *subscription) run(out *stream) error {
 		return err
 	}
 	for heartbeatDue := false; ; {
-		page = sub.server.backend.Events(sub.sent, eventsPerWrite)
+		page = sub.server.backend.Events(sub.sent, entriesPerWrite)
 		if sub.sent < page.Floor {
 			return out.send(sub.compacted(page))
 		}
@@ -176,10 +176,10 @@ func (sub *subscription) frames(e *fsm.EventEntry) []byte {
 // reconnects sends only the last ID that it has seen, and it may not have received a log event for
 // a long time.
 //
-// Some clients treat every event that has an ID as a log event. To hide the ID from them, it
-// follows a colon and a carriage return. A browser ends a line at the carriage return, as the HTML
-// standard requires, and so reads a comment and then an ID. A client that ends lines only at line
-// feeds reads just a comment.
+// Some clients treat every event that has an ID as a log event. To hide the ID from those clients,
+// the line with the ID starts with a colon and a carriage return. A browser ends a line at the
+// carriage return, as the HTML standard requires, and so reads a comment and then an ID. A client
+// that ends lines only at line feeds reads just a comment.
 func (sub *subscription) heartbeat(to []byte, page fsm.EventPage) []byte {
 	leader, term := sub.server.backend.Leader()
 	beat := wire.Heartbeat{

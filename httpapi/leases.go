@@ -32,7 +32,8 @@ func (s *Server) acquire(c *call) (response, error) {
 	}
 	ctx, stop := c.r.Context(), func() {}
 	if cmd.Wait > 0 {
-		// Return the buffer before the wait, because an earlier request may have made it large.
+		// Return the body's buffer to its pool now, so that a long wait does not retain it. The
+		// buffer may be large, because earlier requests have used it too.
 		c.freeBody()
 		c.cancelOnKeyRemoval()
 		ctx, stop = untilDisconnect(c.r)
@@ -177,16 +178,16 @@ func (s *Server) requests(c *call) (response, error) {
 	return viewsResponse([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
 }
 
-// unrenewedHeader makes a renewal conditional. Its value is the index of an earlier response about
-// the grant, and the renewal is refused if the grant was renewed after that index. Without the
-// condition, an attempt that the network has delayed could restore an old value or TTL. This
-// package only parses the header; package cluster checks the condition.
+// unrenewedHeader makes a renewal conditional. Its value is a log index, which the client takes
+// from an earlier response about the grant. The renewal is refused if the grant was renewed after
+// that index. Without the condition, an attempt that the network has delayed could restore an old
+// value or TTL. This package only parses the header; package cluster checks the condition.
 const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
 
 const renewPath = "/v1/renew"
 
-// refuseUnsupportedCondition refuses the header on a route that would ignore it, because its sender
-// relies on a check that would not be made.
+// refuseUnsupportedCondition refuses a request that has unrenewedHeader on a route that would
+// ignore the header. Otherwise the client would rely on a check that is never made.
 func refuseUnsupportedCondition(r *http.Request, rt route) error {
 	if _, given := r.Header[unrenewedHeader]; given && rt.pattern != renewPath {
 		return &lease.FieldError{Field: unrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renewal as a separate request"}

@@ -9,14 +9,14 @@ import (
 	"leasehold/cluster"
 )
 
-// A limit on the number of items does not bound the size of a response well, because one item may
-// take 100 bytes or 100 kB. The server cannot shorten a large list either, because a client may
-// mistake a short page for the last page. So each item is encoded only when the client has read the
-// preceding items.
+// The response to a list request can be large even though the number of items is limited, because
+// one item may take 100 bytes or 100 kB. The server must not return fewer items to save memory,
+// because a client may mistake a short page for the last page. Instead, the server encodes each
+// item only when the client has read the preceding items.
 
-// listResponse returns a response with the JSON of envelope, whose first empty array is filled with
-// the items. retained is the number of bytes that items keeps in memory. An error from items aborts
-// the response.
+// listResponse returns a response that contains a list. envelope is the body without the items: the
+// items are inserted into the first empty array of its JSON. retained is the number of bytes that
+// the iterator keeps in memory. An error from the iterator aborts the response.
 func listResponse(envelope any, items iter.Seq2[any, error], retained int, at position) response {
 	encode := func(w io.Writer) error {
 		b := new(bytes.Buffer)

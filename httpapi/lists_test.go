@@ -90,15 +90,15 @@ func TestEvents_BacklogOfLargeEntriesIsSentInPieces(t *testing.T) {
 			name := fmt.Sprint(i)
 			many.Renewals = append(many.Renewals, lease.Renewal{Name: name, Token: b.acquire(name)})
 		}
-		for range eventsPerWrite {
+		for range entriesPerWrite {
 			b.apply(many)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
 		defer cancel()
 		w := &largestWrite{ResponseRecorder: httptest.NewRecorder()}
 		newServer(t, b).ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", "/v1/events?since=0", nil))
-		if got := strings.Count(w.Body.String(), "event: renewed"); got != 50*eventsPerWrite || w.bytes > 2*writePiece {
-			t.Errorf("got %d of %d renewals in writes of up to %d bytes", got, 50*eventsPerWrite, w.bytes)
+		if got := strings.Count(w.Body.String(), "event: renewed"); got != 50*entriesPerWrite || w.bytes > 2*writePiece {
+			t.Errorf("got %d of %d renewals in writes of up to %d bytes", got, 50*entriesPerWrite, w.bytes)
 		}
 	})
 }

@@ -36,9 +36,9 @@ func (s *Server) metrics(*call) (response, error) {
 	return response{text: text, contentType: "text/plain; version=0.0.4; charset=utf-8"}, err
 }
 
-// name returns the route's label in the metrics: the first fixed segment of the path, prefixed by
-// the method for PUT and DELETE. The label does not depend on the request, so clients cannot
-// increase the number of labels.
+// name returns the route's label value in the metrics: the first fixed segment of the path,
+// prefixed by the method for PUT and DELETE. The value does not depend on the request, so clients
+// cannot increase the number of time series.
 func (rt route) name() string {
 	path, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(rt.pattern, "/"), "v1/"), "/")
 	if rt.method == "PUT" || rt.method == "DELETE" {

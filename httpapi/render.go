@@ -62,7 +62,7 @@ func addGrant(l *wire.Lease, g *lease.Grant, left time.Duration) {
 func addCooldown(l *wire.Lease, c *lease.Cooldown, left time.Duration) {
 	l.LockDelayMillis, l.CoolingSince = c.Delay.Milliseconds(), c.Since
 	if left >= 0 {
-		l.RemainingMillis = new(min(ceilMillis(left), c.Delay.Milliseconds())) // rounded up, because clients wait this long
+		l.RemainingMillis = new(min(ceilMillis(left), c.Delay.Milliseconds())) // rounded up, so that a client does not retry too early
 	}
 	if l.Last == nil { // the record of the grant has been dropped to make room for newer records
 		l.Last = &wire.Last{

@@ -17,11 +17,11 @@ import (
 type response struct {
 	body   any                   // a value that is sent as JSON
 	text   string                // a body that is sent as it is
-	stream func(*stream) error   // sends events until it returns, or
+	stream func(*stream) error   // sends the events of a stream, and returns when the stream ends
 	encode func(io.Writer) error // writes a body that is too large to keep in memory
 	at     position
 
-	contentType string // for text (default: plain text), stream (default: events) and encode
+	contentType string // Content-Type; optional for text and stream, and ignored for body
 	retained    int    // number of bytes that encode keeps in memory until it returns
 
 	// after, if set, is called once the response has been flushed or the write has failed.
@@ -62,7 +62,7 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 		s.writeJSON(w, http.StatusOK, "application/json", resp.body, resp.at)
 	}
 	if resp.after != nil {
-		_ = http.NewResponseController(w).Flush() // the call takes effect even if its client is gone
+		_ = http.NewResponseController(w).Flush() // resp.after must run even if the flush fails
 		resp.after()
 	}
 	s.count(c, "ok", nil)

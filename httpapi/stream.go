@@ -53,7 +53,7 @@ type stream struct {
 // deadline passes.
 func (st *stream) send(data []byte) error {
 	if st.stopping.Err() != nil {
-		return errStopping // the watchdog has set a deadline only for the writes in progress
+		return errStopping // begin no new write: stopGrace is only for the writes in progress
 	}
 	st.writeBegan.Store(max(1, int64(time.Since(st.started))))
 	defer st.writeBegan.Store(0)

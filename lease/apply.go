@@ -19,7 +19,8 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	if l.HeldBy(c.Holder, c.RequestID) {
 		r.Replayed = true
 		if c.Wait == 0 && !l.Grant.Taken {
-			// Taken is part of the state hash, so all versions must set it in the same way.
+			// Grant.Taken matters only for entries written by earlier versions. But it is part of
+			// the state hash, so all versions must set it in the same way.
 			g := *l.Grant
 			g.Taken = true
 			r.Lease = &Lease{Name: c.Name, Grant: &g, Waiters: l.Waiters}
@@ -109,8 +110,8 @@ func (t *Table) renew(e Entry, c Renew, events []Event) Result {
 }
 
 func (c RenewMany) apply(t *Table, e Entry) Result {
-	// Each renewal appends its one event to its own element of r.Events, so the individual results
-	// and the combined result share a single slice.
+	// The individual results and the combined result share one array of events. Renewal i gets an
+	// empty slice with room for one event, so its append fills r.Events[i].
 	r := Result{Each: make([]Result, len(c.Renewals)), Events: make([]Event, len(c.Renewals))}
 	for i, renewal := range c.Renewals {
 		r.Each[i] = t.renew(e, Renew{Name: renewal.Name, Holder: c.Holder, Token: renewal.Token}, r.Events[i:i:i+1])
@@ -141,8 +142,8 @@ func (c Expire) apply(t *Table, e Entry) Result {
 	r := Result{Name: c.Name, Lease: l}
 
 	// The state may have changed since the leader proposed the expiry. The command takes effect
-	// only if it names the live grant and its latest renewal, and if the deadline was set in the
-	// term of this entry. A refusal produces an event, so that the outcome is visible.
+	// only if the grant is still live, the grant has not been renewed since, and the term has not
+	// changed. A refusal produces an event, so that the outcome is visible.
 	switch {
 	case l.Live(c.Token) == nil:
 		return t.refuseToken(e, r, ErrLost, "", c.Token)
@@ -300,7 +301,8 @@ func (t *Table) grantNext(e Entry, r Result, waiters int) Result {
 }
 
 // grant grants the lease to w, which is either a waiter from the queue or a request that did not
-// have to wait. The argument waiters is the number of waiters that remain in the queue.
+// have to wait. The argument waiters is the number of waiters that remain in the queue, and taken
+// becomes [Grant.Taken].
 //
 // An entry makes at most one grant, so the index of the entry can serve as the fencing token.
 func (t *Table) grant(e Entry, r Result, w Waiter, waiters int, taken bool) Result {

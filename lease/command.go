@@ -115,9 +115,10 @@ type Release struct {
 
 // Expire ends a grant that was not renewed within its TTL. The leader proposes it.
 //
-// Renewal is the index of the renewal from which the leader measured the TTL, and Term is the term
-// in which it did so. The command has no effect if the grant has been renewed since then, or if the
-// term has changed, because a new leader restarts the TTL of every grant.
+// The leader measures the TTL from the latest renewal of the grant. Renewal is the index of that
+// renewal, and Term is the leader's term. The command has no effect if the grant has been renewed
+// again. It also has no effect if it is appended in a later term, because a new leader restarts the
+// TTL of every grant.
 type Expire struct {
 	Name    string
 	Token   uint64
@@ -134,10 +135,12 @@ type Reopen struct {
 
 // Abandon removes a waiter from its queue because the client is no longer waiting.
 //
-// Leaders propose it only with the reason [WaitOver], and with that reason it never ends a grant.
-// Logs written by earlier versions also contain the other reasons. With one of those, Abandon also
-// releases a grant that the waiter has received in the meantime, unless [Grant.Taken] is set. This
-// rule must stay, so that such logs replay to the same state.
+// Leaders propose an Abandon only with the reason [WaitOver], and such an Abandon never ends a
+// grant.
+//
+// Logs written by earlier versions also contain the other reasons. An Abandon with another reason
+// also releases a grant that the waiter has received in the meantime, unless [Grant.Taken] is set.
+// This rule must stay, so that such logs replay to the same state.
 type Abandon struct {
 	Name, Holder, RequestID string
 	// Place is the index of the entry that queued the waiter. An abandoned request may be queued

@@ -12,9 +12,15 @@
 //   - A [Grant] is one period during which a client holds a lease. The holder must renew the grant
 //     within its TTL (time to live), or the grant expires. A grant is live until it ends.
 //   - The fencing token of a grant is the index of the log entry that made the grant. Tokens
-//     therefore increase strictly, and each token identifies one grant.
+//     therefore increase strictly, and each token identifies one grant. A token is live while its
+//     grant is live.
+//   - Fencing protects a resource from a former holder that has not noticed the end of its grant.
+//     The holder sends its token with each write. The resource refuses a stale token, which is a
+//     token lower than the highest that it has accepted.
+//   - A request ID identifies an acquire request, so that a retry does not get a second grant.
+//   - A reclaim is an acquire with which a holder replaces its own grant, usually after a restart.
 //   - A lock delay is an optional period after an expiry or a revocation during which the lease is
-//     not granted to anyone. During its lock delay, a lease is cooling.
+//     not granted to anyone. During its lock delay, a lease is cooling and has a [Cooldown].
 //   - A [Waiter] is an acquire request in the queue of a lease. Its queue position, called Place in
 //     the code, is the index of the entry that queued it.
 //   - A [Register] is a stored value that refuses writes with a stale token.

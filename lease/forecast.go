@@ -3,8 +3,9 @@ package lease
 // Forecast predicts the [Usage] of a table after a sequence of commands, without changing the
 // table. A leader uses it to enforce its limits on commands that it proposes together.
 //
-// It applies the commands to a scratch table, into which it first copies the records that each
-// command can read. The table must not change while the forecast is in use.
+// A forecast applies the commands to a scratch table. Before each command, it copies the records
+// that the command can read from the real table into the scratch table. The real table must not
+// change while the forecast is in use.
 type Forecast struct {
 	table   *Table
 	scratch Table
@@ -13,7 +14,7 @@ type Forecast struct {
 
 	// leases and waiters record what has been copied to the scratch table. A record must be copied
 	// only once, because a command may have removed it from the scratch table since then.
-	leases  map[string]uint64 // lease name to the position up to which its queue has been copied
+	leases  map[string]uint64 // for each copied lease, the last queue position that was copied
 	waiters map[*Waiter]bool
 }
 

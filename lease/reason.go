@@ -3,8 +3,8 @@ package lease
 import "strings"
 
 // SignedReason combines the reason for a [Revoke] and the name of the API key that sent it into one
-// string, such as "the disk is full (by ops)". Log entries, snapshots and the state hash use this
-// form.
+// string, such as "the disk is full (by ops)". No cryptographic signature is involved. Log entries,
+// snapshots and the state hash use this form.
 //
 // The name is not stored as a separate field because, during an upgrade, nodes of an earlier
 // version would stop at an entry with an unknown field. Those nodes display the name as part of the

@@ -48,7 +48,7 @@ const (
 // both:
 //
 //   - The token must not be lower than any token accepted before. This shows that no later holder
-//     has written yet, and it is all that an external resource can check.
+//     has written yet. A resource outside of leasehold can make only this check.
 //   - The token must be live. This shows that the writer holds the lease at this log index. Only a
 //     resource that shares the log with the lease can check this.
 func (c Write) apply(t *Table, e Entry) Result {
@@ -97,7 +97,8 @@ func (c Write) outcome(t *Table, e Entry) Result {
 // its token is not live. If so, r is the refusal as of the last applied entry.
 //
 // The leader responds with r instead of proposing c, because applying c would create the register
-// despite the refusal. That behavior cannot change, since old logs must replay to the same state.
+// despite the refusal. The table cannot stop creating such registers, since old logs must replay to
+// the same state.
 func (t *Table) RefuseFirstWrite(c Write) (r Result, refused bool) {
 	if t.Register(c.Register) != nil {
 		return Result{}, false

@@ -18,9 +18,9 @@ type endedRing struct {
 	hashes [EndedKept]stateHash // hash of the record in each slot
 	tokens [EndedKept]uint64    // token in each slot; searched linearly, as only refusals and retries need it
 
-	// recent indexes the records added in the current pass around the ring, and earlier indexes
-	// those of the previous pass. Each new pass clears the older index as a whole, which is faster
-	// than deleting one key for every overwritten slot.
+	// The map lookups use two indexes. The field recent covers the records added in the current
+	// pass around the ring, and the field earlier covers the previous pass. Each new pass clears
+	// the older index as a whole, which is faster than deleting one key for every overwritten slot.
 	recent, earlier endedIndex
 }
 

@@ -23,10 +23,13 @@
 //     process.
 //   - A deadline is the lease time at which the keeper proposes a command. It is due once that time
 //     has been reached.
+//   - To arm a lease is to start its timer, that is, to set its deadline.
 //   - A lock delay is an optional period after an expiry or revocation during which the lease is
 //     not granted again. The lease is "cooling" during that period.
-//   - A wait is the keeper's record of an acquire request that may have to queue, and a [Conn] is
-//     one connection on which the client of that request waits for the response.
+//   - A waiter is an acquire request in the queue of a lease. It is part of the replicated state.
+//     Its wait time is how long its client is willing to wait (wait_ms).
+//   - A wait is the keeper's own record of a request that is a waiter or may become a waiter. A
+//     [Conn] is one connection on which the client of that request waits for the response.
 //
 // # Where to start
 //

@@ -3,8 +3,9 @@ package expiry
 import "time"
 
 // A leader refuses renewals while it transfers its leadership. If the transfer fails, the same
-// keeper continues, and a holder must not lose its lease because its renewals were refused. So the
-// leader places a hold on all expiries:
+// keeper continues, and a client must not lose its lease because its renewals were refused. So the
+// leader holds back all expiries. This suspension is called a hold, and is unrelated to holding a
+// lease:
 //
 //	renewals   accepted ├── refused ──┤ accepted
 //	expiries   proposed ├── held back ─────────────────┤ proposed

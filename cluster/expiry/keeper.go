@@ -26,8 +26,9 @@ import (
 //     outcome of the renewal is known. So a renewal that arrives after the deadline still succeeds
 //     if the Expire has not been proposed yet. A renewal that follows the Expire in the log is
 //     refused.
-//   - An Expire follows a renewal in the log, or was created in an earlier term. The table refuses
-//     the Expire, which names the renewal and the term for which the deadline was set.
+//   - An Expire follows a renewal in the log, or was created in an earlier term. Every Expire names
+//     the renewal and the term for which its deadline was set. The table sees that one of them is
+//     outdated, and refuses the Expire.
 //   - An acquire arrives after the deadline, but before Run has noticed the deadline. ProposeIfDue
 //     proposes the Expire (or Reopen) first, so the old grant does not block the acquire.
 //   - The node loses its leadership. The keeper stops, and the next leader restarts every TTL and
@@ -61,8 +62,8 @@ type Keeper struct {
 // function must call done exactly once. It passes true if the command was applied, even if the
 // table refused the command, and false if the proposal failed or its outcome is unknown.
 //
-// The injector supplies clock faults in lab mode, and is nil otherwise. If stalled is not nil, the
-// lease clock calls it after each pause of the process with the time that was not counted.
+// The injector supplies clock faults in lab mode (--lab), and is nil otherwise. If stalled is not
+// nil, the lease clock calls it after each pause of the process with the time that was not counted.
 func New(injector *lab.Injector, propose func(c lease.Command, done func(applied bool)), stalled func(time.Duration)) *Keeper {
 	return &Keeper{
 		clock: newLeaseClock(rateFor(injector), stalled), propose: propose,

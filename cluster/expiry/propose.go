@@ -50,8 +50,9 @@ func (k *Keeper) Run(ctx context.Context) {
 // proposeDue proposes the commands of all due deadlines, up to maxInFlight, and returns how long
 // Run should sleep.
 //
-// The loop must check ctx, or it might never end: if Raft rejects all proposals and many deadlines
-// are due, the first deadlines are ready for a retry before the last one has been attempted.
+// The loop must check ctx, or it might never end. If Raft rejects every proposal, each deadline
+// becomes due again after ProposalRetry. With many deadlines, that happens before the loop has
+// attempted them all.
 func (k *Keeper) proposeDue(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
 		now := k.clock.Now()

@@ -19,11 +19,13 @@ import (
 //   - The wait time of the request has passed.
 //   - The client has closed its last connection.
 //   - The request has had no connection for WaitGrace. This happens if the request was queued under
-//     an earlier leader, or if the client received a response and did not retry.
+//     an earlier leader, or if the client received an error, such as outcome_unknown, and did not
+//     retry.
 //
-// An Abandon gives up a queue position, never a grant. The leader cannot know whether a client has
-// learned of its grant, because proxies, reads and events report grants too. A grant whose client
-// is gone therefore lasts until its TTL has passed, like the grant of a crashed holder.
+// An Abandon gives up a queue position, never a grant. A client that has disconnected may still
+// know of its grant, for example through a proxy, a read or an event, and the leader cannot tell. A
+// grant whose client is gone therefore lasts until its TTL has passed, like the grant of a crashed
+// holder.
 //
 // Races and their outcomes:
 //
@@ -82,8 +84,9 @@ func (k *Keeper) newWaitLocked(r requestKey) *wait {
 }
 
 // abandonCommand returns the Abandon for this request. The reason is always WaitOver, even if the
-// client has disconnected: with any other reason, the table (in every version of leasehold) would
-// end a grant that was made while the Abandon was in flight.
+// client has disconnected. With any other reason, the Abandon would also end a grant that was made
+// while the Abandon was in flight. Every version of leasehold applies this rule; see
+// [lease.Abandon].
 func (w *wait) abandonCommand() lease.Command {
 	r := w.request
 	return lease.Abandon{Name: r.name, Holder: r.holder, RequestID: r.id, Place: w.place, Reason: lease.WaitOver}
