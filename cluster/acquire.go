@@ -9,9 +9,9 @@ import (
 	"leasehold/lease"
 )
 
-// Acquire requests a lease for a client. If the lease is held, the client waits in the lease's
-// queue for up to c.Wait. The caller must cancel ctx if a waiting client disconnects. errors.go
-// describes the possible errors.
+// Acquire requests a lease for a client. If the lease is not free, the client waits in the
+// lease's queue for up to c.Wait. The caller must cancel ctx if a waiting client disconnects.
+// errors.go describes the possible errors.
 func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err := cmp.Or(c.Check(), n.cfg.checkTTL(c.TTL)); err != nil {
 		return Outcome{}, err

@@ -59,7 +59,7 @@ func ReadBackup(in io.Reader) (*lease.Table, error) {
 
 // SaveBackup calls write to fill a temporary file, reads the file back, and returns its state. The
 // file is renamed to path only if it is a valid backup. If path exists, the new file keeps its
-// owner and permissions. If path is a symbolic link, the link's target is replaced.
+// owner and permissions where possible. If path is a symbolic link, the link's target is replaced.
 func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) {
 	old, err := os.Stat(path)
 	exists := err == nil

@@ -42,8 +42,8 @@ import (
 //  2. The member starts in the term of that commit or a later term, as if it had already voted in
 //     that term (raftfix.Abstain). The copy may have voted in the terms up to then. So the member
 //     must not vote in them again, and must not follow a leader that those votes have deposed.
-//  3. The member votes only for a candidate whose log includes the move (raftfix/floor.go), because
-//     the copy may have acknowledged entries that the member lacks.
+//  3. The member neither votes nor campaigns for a log that ends before the move
+//     (raftfix/floor.go), because the copy may have acknowledged entries that the member lacks.
 
 const (
 	joinRetry = time.Second
