@@ -60,14 +60,13 @@ took=$(($(now_ms) - begin))
 must curl -s "$(url_of "$leader")/v1/status"
 expect_above "the new term" "$old_term" "$(got term)"
 say "$leader became the leader within $took ms of the crash. The two remaining nodes waited until the" \
-  "heartbeats of $dead timed out, and then held an election. The term rose from $old_term to" \
-  "$(got term)." \
-  "(Fast failover skips this wait after a crash. scripts/cluster.sh turns it off by default; see lab" \
-  "1.)"
+  "heartbeats of $dead timed out, and then held an election." \
+  "The term rose from $old_term to $(got term)." \
+  "Fast failover skips this wait after a crash, but scripts/cluster.sh turns it off (see lab 1)."
 
 step "The lease survives the leader change"
-say "The grant is in the log of both remaining nodes, so alice can renew her lease with the same token," \
-  "$token."
+say "The grant is in the log of both remaining nodes, so alice can renew" \
+  "her lease with the same token, $token."
 must curl -sL "$(url_of "$leader")/v1/renew" -d "$(json_body demo/job alice "\"token\":$token")"
 expect "the token after the renewal" "$token" "$(got token)"
 

@@ -115,8 +115,8 @@ say "" "But carol has not crashed. What does her process report when it resumes?
 must kill -CONT "${workers[carol]}"
 wait_until 10 grep -q '"event":"lost"' "$private_dir/carol.jsonl" || not_as_expected "what carol learns" "that her lease is lost" "nothing"
 run tail -n 1 "$private_dir/carol.jsonl"
-say "Until it printed this line, her process believed that it held the lease. Lab 3 shows the damage that" \
-  "this can cause."
+say "Until it printed this line, her process believed that it held the lease. Lab 3" \
+  "shows the damage that this can cause."
 
 chapter "What does a TTL cost?"
 released=$(grep -cE " released " "$private_dir/watch.jsonl" || true)

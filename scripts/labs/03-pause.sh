@@ -43,8 +43,8 @@ wait_until 15 has_written bob 4 || not_as_expected "bob" "four numbers written" 
 worker_said bob '"event":"held"'
 worker_said bob '"event":"wrote"' | tail -n 1
 reveal "A paused process can neither release nor renew its lease, which is why leases have a TTL. Garbage" \
-  "collection, a suspended laptop or the migration of a virtual machine can have the same effect as" \
-  "kill -STOP."
+  "collection, a suspended laptop or the migration of a virtual machine" \
+  "can have the same effect as kill -STOP."
 
 chapter "Resume alice"
 say "Alice was paused in the middle of her work. She read the counter before the pause, and will now" \

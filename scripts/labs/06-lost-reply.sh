@@ -17,8 +17,8 @@ acquire_without_response() {
   run curl -s "$(url_of "$leader")/v1/acquire" -d "$1"
   evidence "answers lost" $((code == 52)) # 0 if another node leads by now
   reveal "Curl's exit code 52 means an empty reply. We know that $leader applied her request, because we" \
-    "injected the fault. But alice would see the same error if $leader had crashed before reading the" \
-    "request."
+    "injected the fault. But alice would see the same error if $leader" \
+    "had crashed before reading the request."
 }
 
 # requests_in_log: stores in $intents how many distinct requests of alice the log has, starting at
@@ -54,8 +54,8 @@ if ! protected; then
   expect "how the grant before ended" expired "$(field "$last" how || true)"
   token=$(field "$last" token || true)
   reveal "She waited $waited ms for her own grant to expire. Token $token was also hers, but she never learned" \
-    "that. No client could work in the meantime. With a TTL of ten minutes, the delay would have been ten" \
-    "minutes."
+    "that. No client could work in the meantime. With a TTL of ten minutes," \
+    "the delay would have been ten minutes."
   requests_in_log
   say "The log has $intents separate requests from alice, so there were two grants: $token and $second."
   evidence "requests in the log for one wish" "$intents" 2
@@ -91,8 +91,8 @@ run curl -sL "$(url_of "$leader")/v1/acquire" -d "$named"
 expect "the token" "$token" "$(got token)"
 expect "replayed" true "$(got replayed)"
 reveal "The request ID is the same, so she receives the same grant. \"replayed\" marks the response as a" \
-  "repetition. The TTL has been running since the first attempt, so she renews the lease before she" \
-  "relies on it:"
+  "repetition. The TTL has been running since the first attempt, so she" \
+  "renews the lease before she relies on it:"
 must curl -sL "$(url_of "$leader")/v1/renew" -d "$(json_body jobs/invoices alice "\"token\":$token")"
 expect "the token after the renewal" "$token" "$(got token)"
 
@@ -100,8 +100,8 @@ chapter "Did my request happen?"
 requests_in_log
 expect "the requests of alice in the log" 2 "$intents"
 say "Every attempt that reached the leader is in the log. There are two distinct requests." \
-  "alice-invoices-1 was sent twice and granted once. The other request got an ID from the server and" \
-  "was refused."
+  "alice-invoices-1 was sent twice and granted once. The other request got" \
+  "an ID from the server and was refused."
 evidence "requests in the log" "$intents" 2
 
 end_lab "An error does not tell you whether a request was applied. A retry with the same request_id does, and it never creates a second grant."

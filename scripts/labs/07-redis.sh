@@ -82,8 +82,8 @@ if protected; then
   must "$binary" acquire --holder bob --ttl 1m --wait 30s jobs/push
   bob=$(token_of)
   expect_above "bob's token" "$alice" "$bob"
-  say "So far nothing is different: alice is still working, and bob has started. He records that batch 7" \
-    "has been pushed:"
+  say "So far nothing is different: alice is still working, and bob has started. He" \
+    "records that batch 7 has been pushed:"
   must "$binary" register put --token "$bob" batch/7 "pushed by bob"
   predict "Alice has token $alice, bob has $bob. She will write the same batch, and then release the lease. Which of the three bugs does a token fix?" \
     "all three" "*the third, and it makes the other two harmless" "none"

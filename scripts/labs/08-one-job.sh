@@ -110,8 +110,8 @@ if ! protected; then
   all_end
   count_reports 12:02
   evidence "reports that are missing" $((reports == 0)) # 0 if the kill came too late, or a replica started after the TTL
-  reveal "The other nine replicas found the lease held and skipped the job. Nothing records that this report" \
-    "is missing."
+  reveal "The other nine replicas found the lease held and skipped the job." \
+    "Nothing records that this report is missing."
   end_lab "With a lease and nothing else: $doubled reports of 12:01, and none of 12:02."
 fi
 

@@ -62,8 +62,8 @@ else
 fi
 
 chapter "A herd of a hundred"
-say "A hundred clients each want to hold the same lease for 10 ms. A refused client retries after about" \
-  "200 ms."
+say "A hundred clients each want to hold the same lease for 10 ms. A" \
+  "refused client retries after about 200 ms."
 predict_number "How many requests does the cluster receive for each turn, that is, for each grant?"
 bench poll --poll-every 200ms
 polled=$requests unlucky=$fewest lucky=$most
@@ -84,8 +84,8 @@ compared=${BASH_REMATCH[2]}
 expect "the grants out of turn" 0 "${BASH_REMATCH[1]}"
 ((most - fewest <= 2)) || not_as_expected "the turns of a client" "about the same for all" "$fewest to $most"
 reveal "One request joins the queue, and one releases the lease. Each client had $fewest to $most turns in" \
-  "these 8 s. The benchmark also checked the log: the last $compared grants were all made in queue" \
-  "order."
+  "these 8 s. The benchmark also checked the log: the last" \
+  "$compared grants were all made in queue order."
 evidence "grants compared with the queue" "$compared" 20
 
 end_lab "A turn took $polled requests with polling and 2 with the queue, in which no client starves."

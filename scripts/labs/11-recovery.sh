@@ -27,20 +27,20 @@ same_state() {
 
 chapter "Start three nodes that keep a short log"
 if ! protected; then
-  say "First we build a version of leasehold that counts tokens in the leader's memory. This may take a" \
-    "minute."
+  say "First we build a version of leasehold that counts tokens in the" \
+    "leader's memory. This may take a minute."
   use_mutant M2
 fi
-say "Every 50 entries, a node saves its state in a snapshot file and discards all but the last 16 entries" \
-  "of its log."
+say "Every 50 entries, a node saves its state in a snapshot file and discards" \
+  "all but the last 16 entries of its log."
 lab_cluster 3 --snapshot-threshold 50 --snapshot-interval 500ms --trailing-logs 16
 
 chapter "One node misses 500 entries"
 late=$(a_follower)
 must scripts/cluster.sh kill "$late"
 last=$(status_of "$leader" last_index)
-say "$late is down, and its log ends at entry $last at most. Now we make 500 writes, each of which is a" \
-  "log entry:"
+say "$late is down, and its log ends at entry $last at most. Now we make 500" \
+  "writes, each of which is a log entry:"
 must curl -sL -o /dev/null -X PUT "$(url_of "$leader")/v1/registers/parts/[1-500]" -d '{"value":"done"}'
 now=$(status_of "$leader" last_index)
 evidence "entries that $late has missed" $((now - last)) 500
@@ -60,8 +60,8 @@ must "$binary" status
 run grep -h 'Installed remote snapshot' "$LEASEHOLD_CLUSTER_DIR/$late.log"
 installed=$(grep -c 'Installed' <<<"$output" || true)
 reveal "$leader sent its snapshot (the InstallSnapshot RPC), followed by the remaining log entries. $late" \
-  "never received most of the 500 entries, but it has the same HASH at the same APPLIED index as the" \
-  "other nodes."
+  "never received most of the 500 entries, but it has the same HASH at the" \
+  "same APPLIED index as the other nodes."
 evidence "snapshots sent to $late" "$installed"
 
 chapter "Alice works"
@@ -109,18 +109,18 @@ expect "the holder" bob "$(got holder)"
 if protected; then
   expect_above "bob's token" "$before" "$after"
   reveal "Bob has token $after. A token is the index of a log entry, and the log continued where it had" \
-    "stopped. A counter in memory would have restarted at a number lower than the register's highest" \
-    "token."
+    "stopped. A counter in memory would have restarted at a number" \
+    "lower than the register's highest token."
 else
   expect_above "alice's token" "$after" "$before"
-  reveal "Bob has token $after, which is lower than $before. The counter was lost in the crash and started" \
-    "again."
+  reveal "Bob has token $after, which is lower than $before. The counter" \
+    "was lost in the crash and started again."
 fi
 
 chapter "Alice resumes"
 find_leader
-say "Bob holds the lease and writes. Alice resumes without knowing that she was replaced, and also" \
-  "writes."
+say "Bob holds the lease and writes. Alice resumes without knowing" \
+  "that she was replaced, and also writes."
 run curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by bob\",\"token\":$after}"
 bob=$(got verdict)$(got code)
 run curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by alice, late\",\"token\":$before}"

@@ -35,8 +35,8 @@ chapter "Start three nodes, one of them with an injected fault"
 lab_cluster 3 --lab
 old=$leader
 say "Alice holds a lease with a TTL of $ttl s. $old is the leader, so it runs the lease's expiry timer. A" \
-  "correct node discards its timers when it loses the leadership. We inject a fault that makes $old" \
-  "keep them."
+  "correct node discards its timers when it loses the leadership. We" \
+  "inject a fault that makes $old keep them."
 must "$binary" fault late_expiry --for 10m --server "$(address_of "$old")"
 start_worker watch "$binary" watch --since 0 --prefix jobs/
 start_worker alice "$binary" hold --holder alice --ttl "${ttl}s" --json jobs/report

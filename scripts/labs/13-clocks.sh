@@ -140,8 +140,8 @@ stop_watch
 evidence "ms that alice had left when $leader died" $left
 within "the time until bob got the lease" $((ttl + 1000)) $((ttl + 1000 + 2 * 2500))
 reveal "The clocks of two machines cannot be compared, so a new leader does not try to find out how much of" \
-  "a TTL has passed. It restarts the full TTL of every lease. A lease may therefore expire late, but" \
-  "never early."
+  "a TTL has passed. It restarts the full TTL of every lease. A lease may" \
+  "therefore expire late, but never early."
 
 say "" "How long a lease of $ttl ms has lasted:" \
   "  $forward ms   while the wall clock jumped an hour ahead" \

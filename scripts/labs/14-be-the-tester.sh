@@ -77,8 +77,8 @@ printf '  %s\n' "${faults[@]}"
 
 chapter "Torture"
 say "15 clients use three nodes for 40 s, while the nodes are killed, paused, partitioned and disturbed" \
-  "in other ways. The responses that the clients received are then checked against leasehold's" \
-  "guarantees."
+  "in other ways. The responses that the clients received are then" \
+  "checked against leasehold's guarantees."
 for set in mixed kill pause replies; do
   if [[ ! $yes ]]; then
     "$binary" torture --help | sed -n '/Fault sets:/,/^ *none/p'

@@ -80,8 +80,8 @@ predict "$lost must be removed, but the operator makes a typo and removes $other
 run "$binary" members remove "$other"
 expect "the exit code" 1 "$code"
 [[ $output == *unsafe_change* ]] || not_as_expected "the error code" unsafe_change "$output"
-reveal "Only $leader and $lost would remain. Every change would then need both of them, even the removal of" \
-  "$lost."
+reveal "Only $leader and $lost would remain. Every change would then need" \
+  "both of them, even the removal of $lost."
 
 chapter "Remove the right node"
 predict "Now we remove $lost. What else must be done before the new $lost joins the cluster?" \
