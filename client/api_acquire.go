@@ -114,7 +114,7 @@ func roundUp(d time.Duration) time.Duration {
 // that grant, so that a copy of the request that arrives late cannot end a newer grant. All steps
 // can use the same request ID, because the cluster does not record the ID of a refused request:
 //
-//  1. An ordinary acquire without a wait gets a free lease, or learns the token from the 409.
+//  1. An ordinary acquire without a wait gets a free lease, or learns the token from the refusal.
 //  2. If the grant has the same holder, the acquire is sent again with that token. If the lease
 //     has another holder or is cooling (in its lock delay), the acquire waits as usual.
 //  3. A node of an older version rejects the token. The client then sends a reclaim without a
@@ -124,15 +124,15 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	step := a
 	// The subtraction turns a valid wait into 0. An invalid wait remains, and the server rejects it.
 	step.Reclaim, step.WaitMillis = false, a.WaitMillis-waitMillis(wait)
-	var tried uint64 // the ReclaimToken that was sent last
-	open := false    // an attempt of some step may still take effect
+	var tried uint64     // the ReclaimToken that was sent last
+	attemptOpen := false // an attempt of some step may still take effect
 	for {
 		g, err := api.acquire(ctx, step, wait, state)
 		refusal, ok := errors.AsType[*Error](err)
 		if !ok {
 			return g, err
 		}
-		open = open || refusal.otherAttemptOpen
+		attemptOpen = attemptOpen || refusal.otherAttemptOpen
 		busy := errors.Is(err, ErrHeld) || errors.Is(err, ErrCooling) || errors.Is(err, ErrWaitTimeout)
 		switch {
 		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
@@ -142,10 +142,10 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 			step.Reclaim, step.ReclaimToken = true, tried
 		case busy && step.WaitMillis == 0 && wait > 0: // join the queue
 		default:
-			if open && !busy && !errors.Is(err, ErrRequestEnded) {
+			if attemptOpen && !busy && !errors.Is(err, ErrRequestEnded) {
 				refusal.becomeUnknown()
 			}
-			refusal.otherAttemptOpen = open
+			refusal.otherAttemptOpen = attemptOpen
 			return g, refusal
 		}
 		if wait > 0 {
@@ -166,9 +166,9 @@ func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.
 }
 
 // An acquire that fails may leave an orphaned grant behind: its response was lost, or its caller
-// gave up just as the lease was granted. A current server never takes such a grant back, because it
-// cannot know who has learned of it. The client therefore looks the request up, and acts on its
-// state:
+// gave up just as the lease was granted. A server of the current version never takes such a grant
+// back, because it cannot know who has learned of it. The client therefore looks the request up,
+// and acts on its state:
 //
 //	granted       release the grant by its token; the request is settled
 //	ended         the request is settled, since one request ID makes at most one grant

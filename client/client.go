@@ -22,7 +22,7 @@ type Client struct {
 	// reporter passes background errors to Config.OnError.
 	reporter reporter
 	// abandoned is the set of the request IDs of failed acquires whose cleanup is in progress; see
-	// [Client.abandon].
+	// [Client.withdrawInBackground].
 	abandoned sync.Map
 
 	// tasks are the acquires, the releases, the calls of Lease methods such as Write, and the

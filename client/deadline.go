@@ -72,8 +72,8 @@ func (v *validity) requestTTL(ttl time.Duration, now time.Time) {
 	v.pending = ttlChange{now, ttl}
 }
 
-// basis returns the start time and the TTL from which the deadline is computed. It uses a pending
-// change only if it makes the deadline earlier.
+// basis returns the start time and the TTL from which the deadline is computed. A pending change
+// counts only if it makes the deadline earlier.
 func (v *validity) basis() (from time.Time, ttl time.Duration) {
 	if v.pending.ttl > 0 {
 		from = later(v.confirmed, v.pending.at)
@@ -104,7 +104,7 @@ func later(a, b time.Time) time.Time {
 // else is in flight.
 //
 // The final renewals come before two points in time. One point is the deadline. The other is a
-// quarter of the TTL earlier, when package supervise stops the command that "leasehold exec" runs:
+// quarter of the TTL earlier, because "leasehold exec" stops its command then (package supervise):
 //
 //	TTL/2              deadline - TTL/4                  deadline
 //	──┼──────•──────────•──•┼─────────────•──────────•──•┼──
@@ -139,7 +139,7 @@ func nextFinalRenewal(t, from time.Time, ttl time.Duration) time.Time {
 	return deadline(from, ttl)
 }
 
-// isUrgent reports whether the final renewals of a lease have begun.
-func isUrgent(now, from time.Time, ttl time.Duration) bool {
+// inFinalRenewals reports whether the final renewals of a lease have begun.
+func inFinalRenewals(now, from time.Time, ttl time.Duration) bool {
 	return !now.Add(finalRenewalWindow(ttl)).Before(finalRenewals(from, ttl)[0])
 }

@@ -27,8 +27,9 @@
 //	}
 //
 // A lease is a named lock with a time limit. A grant gives the lease to one holder, and is live
-// until it ends. The grant expires unless the holder renews it within its TTL (time to live). Each
-// grant has a fencing token, a number that is higher than the tokens of all earlier grants.
+// until it ends. Other clients can wait in the lease's queue. The grant expires unless the holder
+// renews it within its TTL (time to live). Each grant has a fencing token, a number that is higher
+// than the tokens of all earlier grants.
 //
 // Most programs need only the first two of these types:
 //
@@ -51,10 +52,11 @@
 //	          ▼
 //	       released
 //
-// Each Lease has a deadline, at which the client considers it lost. The deadline is the time just
-// before the latest confirmed renewal was sent, plus the TTL, minus a safety margin. It therefore
-// passes before the server can expire the lease. The client renews a lease after a third of its
-// TTL, and more often as the deadline nears.
+// A renewal is confirmed when its successful response arrives. Each Lease has a deadline, at which
+// the client considers it lost. The deadline is the time just before the latest confirmed renewal
+// was sent, plus the TTL, minus a safety margin. It therefore passes before the server can expire
+// the lease. The client renews a lease after a third of its TTL, and more often as the deadline
+// nears.
 //
 // The margin is TTL/20 + 10 ms. It covers late timers, and clocks whose rates differ by up to about
 // 5 %. If time synchronization may change the rate of a clock by more than that (slewing), set

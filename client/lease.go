@@ -222,8 +222,8 @@ func (l *Lease) renewed(r renewalResult) {
 	}
 	l.update(func() {
 		l.renewError = r.err
-		// A confirmation proves that the grant had not ended when the renewal was applied, however
-		// late it arrives. But a loss that was already reported is final.
+		// Even a late confirmation proves that the grant had not ended when the renewal was
+		// applied. But a loss that was already reported is final.
 		if r.err == nil && l.endCause == nil {
 			l.validity.confirm(r.sent, time.Duration(r.ttlMillis)*time.Millisecond, r.index)
 		}
@@ -292,13 +292,13 @@ func (l *Lease) beginRelease() (finish func(context.Context)) {
 	if !l.releasing.CompareAndSwap(false, true) {
 		return nil
 	}
-	// Register the task before ending the lease. The renewer forgets a lease that has ended, so from
-	// then on only the task makes Close wait for the release.
+	// Register the task before ending the lease. The renewer forgets a lease that has ended, so
+	// without the task, Close would not wait for the release.
 	entered := l.client.tasks.enter()
-	before := l.Err()
+	priorErr := l.Err()
 	l.end(ErrReleased)
 	return func(ctx context.Context) {
-		l.releaseErr = l.sendRelease(ctx, before)
+		l.releaseErr = l.sendRelease(ctx, priorErr)
 		close(l.released)
 		if entered {
 			l.client.tasks.leave()
@@ -306,24 +306,24 @@ func (l *Lease) beginRelease() (finish func(context.Context)) {
 	}
 }
 
-// awaitRelease waits for the release of the lease and returns its result. It waits on a channel
-// instead of a sync.Once, because time stands still in a testing/synctest bubble while a goroutine
-// waits for a mutex.
+// awaitRelease waits for the release of the lease and returns its result. It waits on a channel,
+// because a sync.Once waits on a mutex, which stops the clock of a testing/synctest bubble.
 func (l *Lease) awaitRelease() error {
 	<-l.released
 	return l.releaseErr
 }
 
-// sendRelease releases the grant at the server. before is the error of the lease before the release.
-func (l *Lease) sendRelease(ctx context.Context, before error) error {
-	if lost, ok := errors.AsType[*LostError](before); ok && lost.How != "" {
-		return before
+// sendRelease releases the grant at the server. priorErr is the result of [Lease.Err] before the
+// release began.
+func (l *Lease) sendRelease(ctx context.Context, priorErr error) error {
+	if lost, ok := errors.AsType[*LostError](priorErr); ok && lost.How != "" {
+		return priorErr
 	}
 	from, ttl := l.basis()
 	timeout := min(max(time.Until(from.Add(ttl)), minReleaseTimeout), releaseTimeout)
 	err := l.client.releaseGrant(ctx, l.clusterID, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
-	if before != nil {
-		return before
+	if priorErr != nil {
+		return priorErr
 	}
 	if refusal, ok := isLoss(err); ok {
 		err = lostByServer(l.name, l.token, refusal)

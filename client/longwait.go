@@ -18,7 +18,8 @@ import (
 //	first   ├────────────── MaxWait ──────────────┤ closed by the client
 //	second                              ├─overlap─┼───────── MaxWait ── …
 //
-// A wait at one server (one call of exchangeOverlapping, "the exchange") is in one of two states:
+// One call of exchangeOverlapping waits at one server, and is called an exchange. It has two
+// states:
 //
 //	          the wait of the connection is about to end
 //	single ─────────────────────────────────────────────▶ overlapping
@@ -29,8 +30,8 @@ import (
 //
 //   - The lease is granted. The server reports the grant on every connection, and replays it to a
 //     connection that arrives later. The first success ends the exchange. Closing the other
-//     connection is safe, because the request has left the queue. A server of an older version
-//     takes back a grant that it could not deliver, but this grant was delivered.
+//     connection is safe, because the request has left the queue. Even a server of an older version
+//     keeps the grant, because it takes back only a grant that it could not deliver.
 //   - The second connection fails, for example at a limit on connections. The first connection
 //     still holds the position, so the second is retried. If no retry succeeds in time, the first
 //     ends with wait_timeout, and [Client.Acquire] joins the end of the queue under a new request
@@ -53,11 +54,11 @@ const overlap = 5 * time.Second
 type waitState struct {
 	// wait is the total time to wait.
 	wait time.Duration
-	// overlapped is set once a second connection was opened. From then on, the refusal on one
-	// connection does not prove that the other was not granted.
+	// overlapped is set once a second connection was opened. From then on, the request may have
+	// been granted on one connection even if it was refused on the other.
 	overlapped atomic.Bool
-	// served is set if the call was interrupted while it waited at a healthy server.
-	served atomic.Bool
+	// wasQueued is set if the call was interrupted while it waited at a healthy server.
+	wasQueued atomic.Bool
 }
 
 // waitMillis returns a wait in milliseconds, limited to the maximum for one HTTP request.
@@ -75,7 +76,7 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	// A server that cannot queue a request responds with an error, and a silent server fails its
 	// health check. A request that stayed open for this long was therefore in the queue.
 	if ctx.Err() != nil && o.verdict == unknownEffect && time.Since(begun) > healthInterval+healthTimeout {
-		r.waitState.served.Store(true)
+		r.waitState.wasQueued.Store(true)
 	}
 	return o
 }

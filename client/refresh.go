@@ -10,18 +10,18 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// codeRenewed is the error code of a renewal that a later renewal has overtaken; see
-// [unrenewedHeader].
+// codeRenewed is the error code of a change that arrived after a renewal that its sender did not
+// know about; see [unrenewedHeader].
 const codeRenewed = "renewed"
 
 // Refresh changes the TTL of the lease, rounded up to whole milliseconds, and renews the lease. The
 // errors include a *[LostError], [ErrUnknown], [ErrUnavailable] and a [FieldError]. The call ends
 // when the lease ends.
 //
-// The client uses a shorter TTL for the deadline from the moment it sends the request. Even after
-// an error, it uses that TTL until a later Refresh or [Lease.SetValue] succeeds. The reason is that
-// a proxy may have duplicated the request, and the server may have applied one copy and refused the
-// other.
+// If the new TTL is shorter than the old TTL, the client uses it for the deadline from the moment
+// it sends the request. Even after an error, the client uses the new TTL until a later Refresh or
+// [Lease.SetValue] succeeds. The reason is that a proxy may have duplicated the request, and the
+// server may have applied one copy and refused the other.
 func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 	if err := checkNewTTL(ttl); err != nil {
 		return err
@@ -44,9 +44,9 @@ func (l *Lease) SetValue(ctx context.Context, value string) error {
 	return l.changeError(err)
 }
 
-// minNewTTL is the shortest TTL to which a lease can be changed. With a shorter TTL, the [margin]
-// would take about half of the TTL or more. The client uses a shorter TTL as soon as it sends the
-// request, so it would lose the lease even if the server refused the change.
+// minNewTTL is the shortest TTL to which a lease can be changed. Below it, the [margin] would take
+// about half of the TTL or more. The client uses a reduced TTL as soon as it sends the request, so
+// it would lose the lease even if the server refused the change.
 const minNewTTL = 25 * time.Millisecond
 
 func checkNewTTL(ttl time.Duration) error {
@@ -83,7 +83,7 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 	case <-ctx.Done():
 		return wire.Grant{}, cancelled(ctx)
 	}
-	if l.changeUnknown { // a plain renewal makes servers refuse earlier changes still in flight
+	if l.changeUnknown { // renew without a change first, so that servers refuse earlier changes still in flight
 		if g, err := l.sendChange(ctx, wire.RenewRequest{Name: l.name, Holder: r.Holder, Token: l.token}); err != nil {
 			return g, err
 		}
@@ -102,9 +102,10 @@ func (l *Lease) renew(ctx context.Context, r wire.RenewRequest) (wire.Grant, err
 	return g, nil
 }
 
-// sendChange sends a renewal, and retries while the server refuses it because another renewal has
-// overtaken it. The overtaking renewal may be an earlier attempt of this same change whose response
-// was lost. In that case the outcome is unknown unless a later attempt succeeds.
+// sendChange sends a renewal, and retries while the server refuses it with codeRenewed because
+// another renewal was applied first. That other renewal may be an earlier attempt of this same
+// change whose response was lost. In that case the outcome is unknown unless a later attempt
+// succeeds.
 func (l *Lease) sendChange(ctx context.Context, renew wire.RenewRequest) (wire.Grant, error) {
 	r, err := renewRequest(renew)
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 )
 
 // renewer keeps the leases of a client alive. One goroutine handles all of them, and runs as long
-// as there is a lease. Each lease has a time at which it next needs attention, and a heap keeps the
-// earliest time on top.
+// as there is a lease. Each lease is due at its next renewal or at its deadline, and a heap keeps
+// the lease that is due first on top.
 //
-//	       ┌──────────────────────────── its time comes ◀─┐
+//	       ┌────────────────────────── the timer fires ◀──┐
 //	       ▼                                              │
 //	due for renewal ──▶ in a batch, in flight ───▶ renewed: renew again at TTL/3
 //	       │                    │        ├───────▶ no response in TTL/4: renew again now
@@ -29,9 +29,8 @@ import (
 //
 // Leases that are due at about the same time are renewed by one request. Each request has its own
 // goroutine, so a stuck request does not delay the others. A request without a response after TTL/4
-// stays in flight alongside the next request, because a slow cluster may still renew the lease, and
-// a late response proves that it did. Close to the deadline there are additional renewals; see
-// [finalRenewals].
+// stays in flight alongside the next request, because a late response from a slow cluster still
+// confirms the renewal. Close to the deadline there are additional renewals; see [finalRenewals].
 type renewer struct {
 	client *Client
 	wake   chan struct{} // signals that the top of the heap has changed
@@ -45,8 +44,8 @@ type renewer struct {
 
 // schedule holds the renewer's state for one lease.
 type schedule struct {
-	at        time.Time       // when the lease next needs attention
-	covered   time.Time       // final renewals up to this time are skipped: a renewal was just sent
+	at        time.Time       // when the lease is due
+	skipUntil time.Time       // final renewals up to this time are skipped: a renewal was just sent
 	inFlight  bool            // a renewal has been sent, and has not timed out
 	batches   []*renewalBatch // batches in flight that contain the lease, oldest first
 	failures  int             // number of failures since the last confirmed renewal
@@ -177,7 +176,7 @@ func (r *renewer) run() {
 	}
 }
 
-// takeDue handles the leases whose time has come. It returns the leases that have passed their
+// takeDue handles the leases that are due. It returns the leases that have passed their
 // deadline, the batches to send, and the time at which the next lease is due. more is false if no
 // lease is left.
 func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch, next time.Time, more bool) {
@@ -207,8 +206,8 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 			continue
 		}
 		due = append(due, l)
-		l.schedule.inFlight, l.schedule.covered = true, now.Add(finalRenewalWindow(ttl))
-		l.schedule.at = earlier(now.Add(renewalTimeout(ttl)), nextFinalRenewal(l.schedule.covered, from, ttl))
+		l.schedule.inFlight, l.schedule.skipUntil = true, now.Add(finalRenewalWindow(ttl))
+		l.schedule.at = earlier(now.Add(renewalTimeout(ttl)), nextFinalRenewal(l.schedule.skipUntil, from, ttl))
 		heap.Fix(&r.leases, 0)
 	}
 	for _, l := range expiring {
@@ -262,14 +261,14 @@ func (r *renewer) renewEarlier(l *Lease) {
 // deadline if that is earlier.
 func (r *renewer) rescheduleLocked(l *Lease, at time.Time) {
 	from, ttl := l.basis()
-	l.schedule.at = earlier(at, nextFinalRenewal(l.schedule.covered, from, ttl))
+	l.schedule.at = earlier(at, nextFinalRenewal(l.schedule.skipUntil, from, ttl))
 	heap.Fix(&r.leases, l.schedule.heapIndex)
 	if l.schedule.heapIndex == 0 {
 		r.wakeUp()
 	}
 }
 
-// leaseHeap orders leases by the time at which they next need attention.
+// leaseHeap orders leases by the time at which they are due.
 type leaseHeap []*Lease
 
 func (h leaseHeap) Len() int           { return len(h) }
@@ -337,7 +336,7 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 		ttl := time.Duration(0)
 		for _, l := range b.leases {
 			from, own := l.basis()
-			if isUrgent(now, from, own) {
+			if inFinalRenewals(now, from, own) {
 				b.retryMode = broadcastOnce
 			}
 			ttl = max(ttl, own)
@@ -381,8 +380,8 @@ func (b *renewalBatch) run() {
 	}
 }
 
-// report passes the failure of a renewal to Config.OnError. A loss is reported when the lease
-// ends, and a renewal that was cancelled because its leases have ended has not failed.
+// report passes the failure of a renewal to Config.OnError. It skips a loss, which [Lease.end]
+// reports, and a renewal that was cancelled because its leases have ended.
 func (b *renewalBatch) report(l *Lease, err error) {
 	if _, lost := isLoss(err); err == nil || lost || errors.Is(b.ctx.Err(), context.Canceled) {
 		return

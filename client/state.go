@@ -11,7 +11,7 @@ type State int
 
 // The states of a lease. The package documentation has a diagram of the transitions.
 const (
-	// Held means that the server cannot have expired the lease and granted it to another holder.
+	// Held means that the grant cannot have expired at the server yet.
 	Held State = iota
 	// Uncertain gives the same guarantee as Held, but a renewal is overdue. The lease will be lost
 	// soon unless a renewal is confirmed, so do not start new work.

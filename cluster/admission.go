@@ -16,7 +16,8 @@ import (
 	"leasehold/transport"
 )
 
-// admit decides whether a node may connect to this one.
+// admit decides whether a node may open a connection to this node. It does not make that node a
+// member; see handleJoin.
 func (m *membership) admit(channel string, from transport.Hello) error {
 	if channel == transport.ChannelJoin {
 		if err := checkApplicant(from); err != nil {
@@ -31,10 +32,11 @@ func (m *membership) admit(channel string, from transport.Hello) error {
 	case me.ClusterID != "" && from.ClusterID != "" && me.ClusterID != from.ClusterID:
 		return fmt.Errorf("%s belongs to cluster %s, but this node belongs to cluster %s", from.ID, from.ClusterID, me.ClusterID)
 	case me.Founders != nil && from.Founders != nil && !shareFounder(me.Founders, from.Founders):
-		// The leader of the old life would mistake the members of the new life for its own.
+		// A restore begins a new life (life.go). The leader of the old life would mistake the
+		// members of the new life for its own.
 		return fmt.Errorf("%s and %s belong to different lives of a cluster that was restored from a backup; stop the obsolete life, and let its nodes join on empty data directories", from.ID, me.ID)
 	}
-	if err := m.checkCurrent(from); err != nil {
+	if err := m.checkNotObsolete(from); err != nil {
 		return err
 	}
 	if channel == transport.ChannelRaft && !n.started() {
@@ -52,10 +54,10 @@ func checkApplicant(from transport.Hello) error {
 	return errors.Join(checkID(from.ID), checkAddress("the address of the node", from.Address))
 }
 
-// checkCurrent refuses a node that the committed configuration shows to be removed or stale. For a
-// node that moves, it compares the node's old address with the address in the configuration. So
-// once one copy of a data directory has moved, another copy cannot move to a different address.
-func (m *membership) checkCurrent(h transport.Hello) error {
+// checkNotObsolete refuses a node that the committed configuration shows to be removed or stale.
+// For a node that moves, it compares the node's old address with the address in the configuration.
+// So once one copy of a data directory has moved, another copy cannot move to a different address.
+func (m *membership) checkNotObsolete(h transport.Hello) error {
 	if index := m.removedAt(h); index != 0 {
 		return &transport.Removed{Index: index}
 	}
@@ -95,8 +97,8 @@ func (m *membership) handleJoin(ctx context.Context, from transport.Hello) trans
 	if !m.node.started() {
 		return transport.Admission{}
 	}
-	// Any node can confirm a committed move. That matters because the next leader may need the
-	// member's vote.
+	// Any node can confirm a committed move, not only the leader. The cluster may be unable to
+	// elect a leader until the moving member votes again.
 	servers, index := m.node.committed.get()
 	if s, ok := m.find(servers, from); ok && from.MovingFrom != "" && string(s.Address) == from.Address && from.AddressSince != 0 && index > from.AddressSince {
 		return m.admissionAt(index)
@@ -110,7 +112,7 @@ func (m *membership) handleJoin(ctx context.Context, from transport.Hello) trans
 	response := transport.Admission{Pending: m.pendingMove(from)}
 	if other, ok := errors.AsType[*NotLeader](err); ok {
 		response.Leader = other.Leader.Address
-	} else if taken := m.checkFree(m.node.servers(), from); taken != nil {
+	} else if taken := m.checkNotTaken(m.node.servers(), from); taken != nil {
 		response.Waiting = taken.Error() // The operator must act, whether or not there is a leader.
 	} else {
 		response.Waiting = err.Error()
@@ -134,10 +136,10 @@ func (m *membership) admissionAt(index uint64) transport.Admission {
 // planAdmission returns the next change that is needed to make a node a member at its address, or
 // nil if no change is needed. A member that moves remains a voter or a nonvoter.
 func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, from transport.Hello) (*memberChange, error) {
-	if err := m.checkCurrent(from); err != nil { // A new leader may have been behind when it accepted the connection.
+	if err := m.checkNotObsolete(from); err != nil { // A new leader may have been behind when it accepted the connection.
 		return nil, err
 	}
-	if err := m.checkFree(servers, from); err != nil {
+	if err := m.checkNotTaken(servers, from); err != nil {
 		return nil, err
 	}
 	member, ok := m.find(servers, from)
@@ -150,11 +152,11 @@ func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, f
 		if err := m.checkMove(ctx, member, from); err != nil {
 			return nil, err
 		}
-		return relocation(servers, member, from.Address), nil
+		return planMove(servers, member, from.Address), nil
 	}
 	for _, s := range servers {
 		if known := peerOf(s.ID, s.Address); known.ID == from.ID || known.Address == from.Address {
-			return &memberChange{member: s, remove: true}, nil // checkFree has shown that s is a nonvoter.
+			return &memberChange{member: s, remove: true}, nil // checkNotTaken has shown that s is a nonvoter.
 		}
 	}
 	if err := m.checkVersions(servers); err != nil {
@@ -163,9 +165,9 @@ func (m *membership) planAdmission(ctx context.Context, servers []raft.Server, f
 	return &memberChange{member: raft.Server{Suffrage: raft.Nonvoter, ID: joinedID(from.ID, from.Incarnation), Address: raft.ServerAddress(from.Address)}}, nil
 }
 
-// checkFree returns an error if the node has the ID or the address of a voter, but not that voter's
-// data directory.
-func (m *membership) checkFree(servers []raft.Server, from transport.Hello) error {
+// checkNotTaken returns an error if the node has the ID or the address of a voter, but not that
+// voter's data directory.
+func (m *membership) checkNotTaken(servers []raft.Server, from transport.Hello) error {
 	for _, s := range votersOf(servers) {
 		known := peerOf(s.ID, s.Address)
 		if m.matches(s.ID, from) || known.ID != from.ID && known.Address != from.Address {
@@ -229,7 +231,7 @@ func (m *membership) pendingMove(from transport.Hello) *transport.PendingMove {
 	if n.stores.Log.GetLog(n.raft.LastIndex(), &last) != nil {
 		return nil
 	}
-	c := m.storedConfig() // Read after last and before the term, so that a truncation in between is detected.
+	c := m.storedConfig() // Read between the last entry and the current term, so that a truncation in between is detected.
 	if c.addressOf(member.ID) != from.Address || c.index <= from.AddressSince || last.Term != n.raft.CurrentTerm() {
 		return nil
 	}

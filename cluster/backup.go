@@ -104,8 +104,7 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 //	   └─────▶ 1766106000000001 …  second restore from the same backup
 //
 // To reach that index, a cluster would have to write a million entries per second, either since
-// 1970 or since its last restore. The entries that a restore itself creates cannot overtake the
-// clock either, because each takes more than a microsecond.
+// 1970 or since its last restore. Even the entries of the restore itself are not created that fast.
 //
 // This method needs only a correct clock. A backup with a time in the future shows that a clock was
 // wrong, and then the operator must supply the index.
@@ -177,9 +176,9 @@ func continueAfter(last lease.Entry, now time.Time, above uint64) (uint64, error
 	return after, nil
 }
 
-// endAllGrants prepares a restored state by applying new entries after the entry e. They remove all
-// waiters, revoke all grants, make the registers refuse all earlier tokens, and record node as the
-// leader. It returns the last of these entries.
+// endAllGrants prepares a restored state by applying new entries after the entry e, and returns the
+// last new entry. The entries remove all waiters, revoke all grants, make the registers refuse all
+// earlier tokens, and record node as the leader.
 func endAllGrants(state *lease.Table, node Peer, e lease.Entry) lease.Entry {
 	before := state.Snapshot()
 	why := "restored from the backup of " + time.UnixMilli(before.Applied.At).UTC().Format("2006-01-02 15:04")

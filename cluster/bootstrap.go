@@ -26,10 +26,10 @@ import (
 // directory takes these steps:
 //
 //  1. The node chooses an incarnation (a random number that identifies the directory) and saves it.
-//  2. The node probes every address in --cluster and --join, until one of those nodes has a cluster,
-//     or all of them have responded twice without a cluster. A sole initial member also listens for
-//     probes: if it had formed a cluster before and other nodes had joined, those nodes keep
-//     probing its address.
+//  2. The node probes every address in --cluster and --join, until one of those nodes has a
+//     cluster, or all of them have responded twice without a cluster. A sole initial member also
+//     listens for probes. It may have formed a cluster before it lost its disk, and the nodes that
+//     joined that cluster still probe its address.
 //  3. If no node has a cluster, the node saves the incarnations of all initial members, and then
 //     writes the first Raft configuration. From then on its hello lists these incarnations.
 //
@@ -66,8 +66,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 			if err := m.node.identity.update(addClaimant(from)); err != nil {
 				return err
 			}
-			// The next attempt also probes the claimant. Wait first, so that repeated claims cannot
-			// cause a busy loop.
+			// The next attempt also probes the sender of the claim (life.go). Wait first, so that
+			// repeated claims cannot cause a busy loop.
 			if err := sleep(ctx, formationRetry); err != nil {
 				return err
 			}
@@ -293,8 +293,8 @@ func (m *membership) probeEndpoints(ctx context.Context, address string) []probe
 	probes.Wait()
 
 	// A name such as localhost lists each machine under both IPv4 and IPv6, and the nodes may
-	// listen on only one of the two. A failed probe in the unused IP version does not indicate a
-	// missing node.
+	// listen on only one of the two. So if only one IP version gets responses, the failed probes of
+	// the other version are ignored.
 	isIPv6 := func(r probeResponse) bool { return strings.HasPrefix(r.endpoint, "[") }
 	inUse := make(map[bool]bool)
 	for _, r := range responses {

@@ -33,8 +33,9 @@ func (c *memberChange) applyTo(servers []raft.Server) []raft.Server {
 	return append(next, c.member)
 }
 
-// relocation gives a member another address. A nonvoter at that address is removed first.
-func relocation(servers []raft.Server, member raft.Server, address string) *memberChange {
+// planMove returns the change that gives a member another address. If a nonvoter has that address,
+// the change removes the nonvoter instead, and the move comes next.
+func planMove(servers []raft.Server, member raft.Server, address string) *memberChange {
 	for _, other := range servers {
 		if string(other.Address) == address && other.Suffrage != raft.Voter {
 			return &memberChange{member: other, remove: true}
@@ -121,8 +122,8 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 		return len(without(voters, silent)) >= majority && len(without(c.needs, silent)) == len(c.needs)
 	}
 	// Changing the number of voters can leave the cluster unable to tolerate another failure, so
-	// first wait for all voters. Only the second round decides, because a voter may have crashed
-	// during that wait.
+	// first wait for all voters. A voter may crash during that wait, so the decision is based on a
+	// second wait, which needs only a majority and c.needs.
 	var silent []raft.Server
 	if len(voters) != len(votersOf(servers)) {
 		silent = m.awaitConfirmations(ctx, asked, func(silent []raft.Server) bool { return len(silent) == 0 })
@@ -147,8 +148,8 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 }
 
 // awaitConfirmations waits for members to confirm every entry that is committed now, in response to
-// a request that is sent after this call. It returns the members that have not confirmed, as soon
-// as done returns true for them or the time is up. A member that is about to move cannot confirm,
+// a request that is sent after this call. It returns the silent members, which have not confirmed,
+// as soon as done(silent) is true or the time is up. A member that is about to move cannot confirm,
 // because a response from its old address comes from another process.
 func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
 	n := m.node
@@ -167,7 +168,7 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 	}
 }
 
-// commit proposes a change to the configuration that has the given index. It returns nil if the
+// commit proposes a change that was planned for the configuration at index. It returns nil if the
 // change was committed, and also if the change was skipped because the configuration had changed in
 // the meantime.
 func (m *membership) commit(ctx context.Context, c *memberChange, index uint64) error {
@@ -285,7 +286,7 @@ func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, 
 	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
 	// commits the move itself.
 	if len(voters) == 1 && voters[0].ID == raftID(n.identity.get()) && string(voters[0].Address) != n.cfg.Address {
-		return relocation(servers, voters[0], n.cfg.Address), nil
+		return planMove(servers, voters[0], n.cfg.Address), nil
 	}
 	ready := slices.DeleteFunc(without(servers, voters), func(s raft.Server) bool { return !m.isReady(s) })
 	wanted := 1 + len(voters)%2

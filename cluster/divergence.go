@@ -24,10 +24,10 @@ import (
 //   - If this node no longer knows that hash, it drops the mark. Every response therefore also
 //     has the mark of a checkpoint, an entry whose hash all nodes keep much longer.
 //
-// A node stops if its state differs from the state of a majority of the voters. Only an actual
-// comparison counts: a peer that sends no marks, such as an older version, or that no longer
-// responds, is ignored. Without such a majority it is impossible to tell which node is wrong, so
-// the difference is only logged and counted.
+// A node stops if its state differs from the state of a majority of the voters. Without such a
+// majority it is impossible to tell which node is wrong, so the difference is only logged and
+// counted. A peer does not count toward the majority if it no longer responds, or if it sends no
+// marks, as in older versions.
 
 const (
 	// maxWaitingMarks bounds the marks of one peer that are ahead of this node.

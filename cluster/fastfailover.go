@@ -22,13 +22,13 @@ import (
 //	following
 //	    │ the last connection from the leader has closed
 //	    ▼
-//	suspecting     It holds client requests, and probes all nodes at short intervals.
+//	suspecting     It delays client requests, and probes all nodes at short intervals.
 //	    │ the leader's address refuses a connection
 //	    ▼
 //	reporting      Its responses to probes carry a crash report.
 //	    │ a majority of the voters reports, and this node's log is the most up-to-date of them
 //	    ▼
-//	campaigning    This ends the term, so there is at most one attempt per term.
+//	campaigning    The election starts a new term, so there is at most one attempt per term.
 //
 // The time that a follower spends outside the following state is called a suspicion. It ends when
 // the leader reconnects, when a new leader is known, or after a heartbeat timeout. Raft's timers
@@ -41,8 +41,9 @@ import (
 //     has processed its last request, so a report describes the follower's final log of the term.
 //   - The kernel may close the connections before the listener. A probe may then still connect,
 //     but the next probe is refused.
-//   - Two followers may see different majorities, and both campaign. So each waits briefly for the
-//     reports of all other voters, from which all of them choose the same candidate.
+//   - Two followers may see different majorities, and both campaign. So each follower waits briefly
+//     for the reports of all other voters. Followers with the same reports choose the same
+//     candidate.
 //   - A new term may begin just before this node campaigns. See raftfix.Shim.Campaign.
 
 const (
@@ -60,14 +61,14 @@ type fastFailover struct {
 	current atomic.Pointer[suspicion] // nil while following
 }
 
-// suspicion is one investigation of whether the leader of a term has crashed.
+// suspicion is the state of a follower that suspects that the leader of a term has crashed.
 type suspicion struct {
-	node    *Node
-	leader  string
-	term    uint64
-	began   time.Time
-	holding context.Context                       // ends when client requests no longer wait
-	report  atomic.Pointer[transport.CrashReport] // nil until the leader has refused a connection
+	node     *Node
+	leader   string
+	term     uint64
+	began    time.Time
+	delaying context.Context                       // ends when client requests no longer wait
+	report   atomic.Pointer[transport.CrashReport] // nil until the leader has refused a connection
 
 	majoritySince time.Time // zero until a majority reports; only the goroutine of run uses it
 }
@@ -91,9 +92,9 @@ func (f *fastFailover) run(ctx context.Context) {
 func (f *fastFailover) investigate(ctx context.Context, leader string, term uint64) {
 	ctx, cancel := context.WithTimeout(ctx, f.node.cfg.HeartbeatTimeout)
 	defer cancel()
-	holding, release := context.WithTimeout(ctx, nextLeaderTimeout)
-	defer release()
-	s := &suspicion{node: f.node, leader: leader, term: term, began: time.Now(), holding: holding}
+	delaying, stopDelaying := context.WithTimeout(ctx, nextLeaderTimeout)
+	defer stopDelaying()
+	s := &suspicion{node: f.node, leader: leader, term: term, began: time.Now(), delaying: delaying}
 	f.current.Store(s)
 	defer f.current.Store(nil)
 
@@ -117,15 +118,15 @@ func (f *fastFailover) report() *transport.CrashReport {
 	return nil
 }
 
-// hold delays a client's request during a suspicion, so that the client is not redirected to a
-// crashed leader. It returns an error only if ctx ends first.
-func (f *fastFailover) hold(ctx context.Context) error {
+// delayRequest delays a client's request during a suspicion, so that the client is not redirected
+// to a crashed leader. It returns an error only if ctx ends first.
+func (f *fastFailover) delayRequest(ctx context.Context) error {
 	s := f.current.Load()
 	if s == nil {
 		return nil
 	}
 	select {
-	case <-s.holding.Done():
+	case <-s.delaying.Done():
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -179,7 +180,7 @@ func (s *suspicion) advance() {
 
 // hasRefused reports whether a node's address has refused a connection during this suspicion.
 func (s *suspicion) hasRefused(id string) bool {
-	return !s.node.peers.contact(id).refused.Before(s.began)
+	return !s.node.peers.contact(id).connRefusedAt.Before(s.began)
 }
 
 // witness is a voter that has reported the crash.

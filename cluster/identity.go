@@ -14,8 +14,8 @@ import (
 // identity that is not on disk yet.
 type identityStore struct {
 	node *Node
-	// saving has capacity 1, and is held during an update. It is separate from mu, so that readers
-	// do not wait for the disk.
+	// saving is a semaphore (capacity 1) that is held during an update. It is separate from mu, so
+	// that readers do not wait for the disk.
 	saving chan struct{}
 	wake   chan struct{} // capacity 1; wakes saveClusterID
 

@@ -16,7 +16,7 @@ import (
 //
 //	new node                                   leader
 //	   ├── join: ID, address, incarnation ──────▶│ checks that the ID and the address are free
-//	   │                                         ├─ adds the node as a nonvoter (a learner)
+//	   │                                         ├─ adds the node as a nonvoter
 //	   │◀──── member since index 812 ────────────┤
 //	   ├─ saves that, starts Raft                │
 //	   │◀──── log or snapshot ───────────────────┤
@@ -32,24 +32,25 @@ import (
 // member saves the new address, and only then starts Raft. A copy of its directory that was left
 // behind still has the old address, so the other nodes refuse that copy as stale.
 //
-// Until the move is committed, that copy can still vote and acknowledge entries without the
-// member's knowledge. So a member that moves is treated like a server that has forgotten its recent
-// past:
+// Until the move is committed, a node that runs on that copy can still vote and acknowledge entries
+// without the member's knowledge. So a member that moves is treated like a server that has
+// forgotten its recent past:
 //
 //  1. The move is a configuration entry. A majority of the other voters commits it, and it is never
 //     sent to the old address (raftfix/routes.go). Every later leader has this entry in its log, and
 //     so never talks to the copy.
-//  2. The member starts in the term of that commit or a later term, as if it had already voted in
-//     that term (raftfix.Abstain). The copy may have voted in the terms up to then. So the member
-//     must not vote in them again, and must not follow a leader that those votes have deposed.
-//  3. The member neither votes nor campaigns for a log that ends before the move
-//     (raftfix/floor.go), because the copy may have acknowledged entries that the member lacks.
+//  2. The member starts in a term T that is at least the term in which the move was committed, and
+//     acts as if it had already voted in T (raftfix.Abstain). The copy may have voted in any term
+//     up to T. So the member must not vote in those terms again, and must not follow a leader that
+//     those votes have deposed.
+//  3. The member does not vote for a candidate, including itself, whose log ends before the move
+//     (raftfix/floor.go). The copy may have acknowledged entries that the member lacks.
 
 const (
 	joinRetry = time.Second
-	// joinTimeout limits the wait for one node, which may be a leader that has been partitioned
-	// away. A leader that needs longer still completes the change, and the next request learns the
-	// result.
+	// joinTimeout limits one join request, which may have gone to a leader that is partitioned
+	// away. If a working leader needs longer, it still completes the change, and the next request
+	// learns the result.
 	joinTimeout = 2 * time.Second
 )
 
@@ -136,7 +137,7 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		}
 	}
 	asked := map[string]bool{m.node.cfg.Address: true}
-	holders := make(map[[2]uint64][]string) // voters that have stored a move, by PendingMove.Index and Term
+	storedBy := make(map[[2]uint64][]string) // voters that have stored a move, by PendingMove.Index and Term
 	for len(todo) > 0 {
 		address := todo[0]
 		todo = todo[1:]
@@ -156,12 +157,12 @@ func (m *membership) requestAdmission(ctx context.Context, addresses []string) (
 		if p := response.Pending; p != nil {
 			// The leader may have crashed during the move. The other nodes then need this node's
 			// vote, and expect this node at the new address. So this node checks by itself whether
-			// the move is committed (see pendingMove). A majority, not counting this node, must
-			// have stored the move and an entry of the same term, each while that was its current
-			// term. No candidate that still has the old address can then win an election.
+			// the move is committed, by the rule in pendingMove. This node does not count toward
+			// the majority. Once the move is committed, no candidate that has the old address can
+			// win.
 			entry := [2]uint64{p.Index, p.Term}
-			holders[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(holders[entry], p.StoredBy))))
-			if len(holders[entry]) >= p.Majority {
+			storedBy[entry] = slices.Compact(slices.Sorted(slices.Values(slices.Concat(storedBy[entry], p.StoredBy))))
+			if len(storedBy[entry]) >= p.Majority {
 				return &admission{p.Index, p.Term, p.Term, from}, "", nil
 			}
 		}

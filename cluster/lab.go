@@ -163,9 +163,9 @@ func labKeepers(injector *lab.Injector) func(*leadership) *expiry.Keeper {
 	}
 }
 
-// proposeLateExpiries proposes the expiries of this node's previous leadership once l serves, as if
-// the old timers had survived the leader change. Only the checks in the state machine then protect
-// the leases.
+// proposeLateExpiries waits until the leadership l serves, and then proposes the expiries of this
+// node's previous leadership, as if the old timers had survived the leader change. Only the checks
+// in the state machine then protect the leases.
 func proposeLateExpiries(injector *lab.Injector, l *leadership, expiries []lease.Command) {
 	select {
 	case <-l.serving:

@@ -162,7 +162,7 @@ func (l *leadership) proposeForKeeper(c lease.Command, done func(applied bool)) 
 // cases: while this node suspects that the leader has crashed (fastfailover.go), and while this
 // node has been elected but has not applied its Lead entry.
 func (n *Node) requireLeader(ctx context.Context) (*leadership, error) {
-	if err := n.failover.hold(ctx); err != nil {
+	if err := n.failover.delayRequest(ctx); err != nil {
 		return nil, err
 	}
 	l := n.leading.Load()

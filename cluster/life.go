@@ -49,9 +49,9 @@ func isOtherLife(me Identity, h transport.Hello) bool {
 	return me.ClusterID != "" && h.ClusterID == me.ClusterID && h.Founders != nil && !shareFounder(me.Founders, h.Founders)
 }
 
-// checkNeighbors refuses to start a member if another life of its cluster is running, or if a
+// checkNoConflict refuses to start a member if another life of its cluster is running, or if a
 // different cluster has replaced its cluster.
-func (m *membership) checkNeighbors(ctx context.Context) error {
+func (m *membership) checkNoConflict(ctx context.Context) error {
 	n, me := m.node, m.node.identity.get()
 	addresses := m.configuredAddresses()
 	for _, p := range peersOf(me.FoundersAt) {
@@ -62,7 +62,7 @@ func (m *membership) checkNeighbors(ctx context.Context) error {
 		case r.err != nil:
 		case isOtherLife(me, h):
 			return errOtherLife(h)
-		case slices.Contains(me.Claimants, r.address) && h.Formed && isRival(me, h):
+		case slices.Contains(me.Claimants, r.address) && h.Formed && formedWithout(me, h):
 			return errSecondCluster(me, h)
 		case slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID:
 			return fmt.Errorf("%s belongs to cluster %s and this node's data to cluster %s", h.ID, h.ClusterID, me.ClusterID)
@@ -93,9 +93,9 @@ func (m *membership) isSoleFounder() bool {
 	return len(me.Founders) == 1 && me.Founders[me.ID] == me.Incarnation
 }
 
-// isRival reports whether the node that sent h belongs to a cluster whose initial members do not
-// include this node with its present data directory.
-func isRival(me Identity, h transport.Hello) bool {
+// formedWithout reports whether the node that sent h belongs to a cluster whose initial members do
+// not include this node with its present data directory.
+func formedWithout(me Identity, h transport.Hello) bool {
 	return h.Founders != nil && h.Founders[me.ID] != me.Incarnation
 }
 
@@ -107,7 +107,7 @@ func (m *membership) noteClaim(from transport.Hello) {
 	if from.To.ID == "" { // Earlier versions do not name the member that they dial.
 		named = from.Formed && from.Listed[me.ID] == me.Address
 	}
-	if !named || !from.Running || !isRival(me, from) || !m.isSoleFounder() || checkApplicant(from) != nil {
+	if !named || !from.Running || !formedWithout(me, from) || !m.isSoleFounder() || checkApplicant(from) != nil {
 		return
 	}
 	select {
@@ -120,7 +120,8 @@ func (m *membership) noteClaim(from transport.Hello) {
 // sole initial member. It ignores a claim from an earlier life, because a machine of that life may
 // boot at any time, and must not stop the restored cluster.
 func (m *membership) handleClaim(from transport.Hello) {
-	// The claim may have arrived before this node joined the claimant's cluster.
+	// Check isSoleFounder again, because this node may have joined the claimant's cluster since the
+	// claim arrived.
 	if me := m.node.identity.get(); m.isSoleFounder() && !isOtherLife(me, from) {
 		m.stop(addClaimant(from), errSecondCluster(me, from))
 	}

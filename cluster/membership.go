@@ -40,9 +40,9 @@ import (
 //     the node was given has responded, and the membership changes only when a majority has just
 //     responded (change.go).
 //   - A member's address changes only by compare-and-swap: the old address in the request must be
-//     the address in the configuration. It changes only while the member does not run Raft. The
-//     other voters therefore commit the move without the member, and every later majority includes
-//     a voter that no longer talks to the old address.
+//     the address in the configuration. The member does not run Raft while it moves, so the other
+//     voters commit the move alone. Every later majority therefore includes a voter that no longer
+//     talks to the old address.
 //   - Only a committed configuration can declare a data directory removed or stale, and only if
 //     that configuration is newer than the configuration that the directory knows (admission.go).
 //
@@ -50,10 +50,10 @@ import (
 // and then membership.run.
 type membership struct {
 	node *Node
-	// changing has capacity 1, and is held by the goroutine that changes the members.
+	// changing is a semaphore (capacity 1), held by the goroutine that changes the members.
 	changing chan struct{}
-	// claims has capacity 1. It receives the hellos of nodes that belong to another cluster or
-	// life, and expect one of their members at this node's address (life.go).
+	// claims has capacity 1. It receives the hellos of nodes that expect a member of their own
+	// cluster at this node's address. life.go explains such claims.
 	claims chan transport.Hello
 }
 
@@ -105,7 +105,7 @@ func (m *membership) checkStart(ctx context.Context) (isMember bool, err error) 
 	if !id.Formed && id.JoinedAt == 0 {
 		return false, nil
 	}
-	if err := m.checkNeighbors(ctx); err != nil {
+	if err := m.checkNoConflict(ctx); err != nil {
 		return false, err
 	}
 	if id.Address != m.node.cfg.Address && m.isOnlyVoter() {
@@ -225,7 +225,8 @@ func (m *membership) isOnlyVoter() bool {
 // handleRefusal stops this node if a member refuses it as removed or stale.
 func (m *membership) handleRefusal(refused *transport.RefusedError) {
 	me := m.node.identity.get()
-	// Earlier versions refuse a node without checking that it belongs to their own life (life.go).
+	// A restore begins a new life of the cluster (life.go). Earlier versions refuse a node without
+	// checking that it belongs to their own life.
 	if me.ClusterID != "" && refused.From.ClusterID != me.ClusterID || !shareFounder(me.Founders, refused.From.Founders) {
 		return
 	}
@@ -288,16 +289,16 @@ func (e *StaleError) Error() string {
 	return fmt.Sprintf("this data directory is a stale copy: %s has continued at %s on another copy; delete this directory", e.ID, e.Address)
 }
 
-// A member is a node ID together with one data directory. A node that has lost its directory has
-// forgotten votes and entries that the other nodes rely on, so it is a different member, even with
-// the same ID and address. Each directory therefore has an incarnation, a random number that is
-// chosen when the directory is first used. Raft tells members apart only by ID, so the incarnation
-// is part of the Raft ID:
+// A node that has lost its data directory has forgotten votes and entries that the other nodes rely
+// on, so it is a different member, even with the same ID and address. Each directory therefore has
+// an incarnation, a random number that is chosen when the directory is first used. Raft tells
+// members apart only by ID, so the incarnation is part of the Raft ID:
 //
 //	n2                     an initial member; its incarnation is in Identity.Founders
 //	n4~8fdbcd97e1968b4e    a member that has joined, with its incarnation
 //
-// Users see only n2 and n4. A configuration never has two members with the same visible name.
+// Users see only the node IDs n2 and n4. A configuration never has two members with the same node
+// ID.
 const incarnationMark = "~"
 
 // raftID returns the ID of a node in Raft's configuration.
@@ -314,15 +315,15 @@ func joinedID(id, incarnation string) raft.ServerID {
 
 func hasJoined(id raft.ServerID) bool { return strings.Contains(string(id), incarnationMark) }
 
-// peerOf returns a member under the name that users see.
+// peerOf returns the node ID and the address of a member, without the incarnation.
 func peerOf(id raft.ServerID, address raft.ServerAddress) Peer {
 	name, _, _ := strings.Cut(string(id), incarnationMark)
 	return Peer{name, string(address)}
 }
 
 // addressee returns the description of a member that is sent when dialing it. A node that does not
-// match the description refuses the connection, and so does a copy of the member's directory that
-// runs at another address.
+// match the description refuses the connection. This includes a node that runs on a copy of the
+// member's directory at another address.
 func (m *membership) addressee(id raft.ServerID, address string) transport.Member {
 	name, incarnation, joined := strings.Cut(string(id), incarnationMark)
 	if !joined {
@@ -336,7 +337,7 @@ func (m *membership) dialRaft(ctx context.Context, member raft.ServerID, address
 	return m.node.transport.DialRaft(ctx, m.addressee(member, string(address)), string(address))
 }
 
-// matches reports whether the node that sent h has the name and the incarnation of a member.
+// matches reports whether the node that sent h has the node ID and the incarnation of a member.
 func (m *membership) matches(id raft.ServerID, h transport.Hello) bool {
 	member := m.addressee(id, "")
 	return h.ID == member.ID && (h.Incarnation == member.Incarnation || member.Incarnation == "")
@@ -355,7 +356,7 @@ func votersOf(servers []raft.Server) []raft.Server {
 	return slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
-// without returns the servers that are not among the others.
+// without returns a copy of servers without the members that are also in others.
 func without(servers, others []raft.Server) []raft.Server {
 	return slices.DeleteFunc(slices.Clone(servers), func(s raft.Server) bool {
 		return slices.ContainsFunc(others, func(other raft.Server) bool { return other.ID == s.ID })

@@ -152,13 +152,13 @@ func (p *peers) behind(id string) uint64 { return p.contact(id).behind }
 
 // responds reports whether a member has responded recently. It is always true for this node.
 func (p *peers) responds(id string) bool {
-	reachable, _ := p.seen(id)
+	reachable, _ := p.lastHeard(id)
 	return reachable
 }
 
-// seen is like responds, and also returns the time since the last response, or -1 if there was
+// lastHeard is like responds, and also returns the time since the last response, or -1 if there was
 // none.
-func (p *peers) seen(id string) (reachable bool, ago time.Duration) {
+func (p *peers) lastHeard(id string) (reachable bool, ago time.Duration) {
 	if id == p.node.cfg.ID {
 		return true, 0
 	}
@@ -181,33 +181,30 @@ type link struct {
 type contact struct {
 	heard time.Time       // time of the last response; zero if there was none
 	hello transport.Hello // the last response
-	// refused is when the peer's address last refused a connection, or zero if the peer has
-	// responded since.
-	refused time.Time
+	// connRefusedAt is when the peer's address last refused a TCP connection, or zero if the peer
+	// has responded since.
+	connRefusedAt time.Time
 	// earlierIndex is the peer's last log index according to the response before hello, or 0.
 	earlierIndex uint64
 	// committed is this node's commit index when the last probe was sent.
-	//
-	// behind is the number of entries that the peer lacked, among the entries that were committed
-	// one probe earlier. The newest entries are excluded because a peer under load always lacks
-	// them.
-	//
-	// caughtUp is the time since which behind has been 0. It is zero if the peer is behind.
 	committed uint64
-	behind    uint64
-	caughtUp  time.Time
+	// behind is the number of committed entries that the peer lacked. Entries that were committed
+	// since the previous probe do not count, because a peer under load always lacks them.
+	behind uint64
+	// caughtUp is the time since which behind has been 0. It is zero if the peer is behind.
+	caughtUp time.Time
 }
 
 // next returns the contact after another response. committed is this node's commit index when the
 // probe was sent.
 func (c contact) next(hello transport.Hello, committed uint64) contact {
-	had, wasUnreachable := c.committed, !c.isReachable()
+	expected, wasUnreachable := c.committed, !c.isReachable()
 	if wasUnreachable { // The peer may lack everything that was committed in the meantime.
-		had = committed
+		expected = committed
 	}
 	next := contact{
 		heard: time.Now(), hello: hello, earlierIndex: c.hello.LastIndex, committed: committed,
-		behind: had - min(hello.LastIndex, had),
+		behind: expected - min(hello.LastIndex, expected),
 	}
 	if next.behind == 0 {
 		next.caughtUp = next.heard
@@ -259,7 +256,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		} else if ctx.Err() == nil {
 			if errors.Is(err, syscall.ECONNREFUSED) {
 				p.mu.Lock()
-				l.contact.refused = time.Now()
+				l.contact.connRefusedAt = time.Now()
 				p.mu.Unlock()
 			}
 			l.failed(p.node, err)

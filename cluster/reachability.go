@@ -13,10 +13,10 @@ import (
 // its probes: every response lists the members that the responding node cannot reach. The leader
 // then withdraws, which means that it stops leading and starts no elections (watchdog.go).
 //
-// Only such a report counts against a node. The absence of incoming probes does not count, so older
-// versions, which report nothing, never cause a withdrawal. A node also withdraws only if another
-// voter can take over. If the other voters cannot form a majority without it, the node may still be
-// able to serve some clients.
+// A node counts as unreachable only if other nodes report that, not because it receives no probes.
+// So older versions, which report nothing, never cause a withdrawal. A node also withdraws only if
+// another voter can take over. If the other voters cannot form a majority without it, the node may
+// still be able to serve some clients.
 
 // unreachableLimit is how long a node may be unreachable before it withdraws. It leaves time for
 // peers to connect to a node that has just started or moved, even if a name lookup takes 5 s.
@@ -86,10 +86,9 @@ func (r reachReports) isMajority(counts func(voter string) bool) bool {
 // group can be elected. The vote of self does not count, because self may have a more up-to-date
 // log than the group, and a withdrawn node sends no entries.
 //
-// If self is the leader, the group may also include a voter that self cannot reach, as long as the
-// other voters reach that voter. Whom that voter can reach is unknown, but does not matter. It
-// receives no entries, so it does not have the most up-to-date log, and only needs to respond to
-// another voter's request for votes.
+// If self is the leader, the group may also include a voter V that self cannot reach, as long as
+// the other voters reach V. V's own report is unknown, but does not matter. V receives no entries,
+// so it does not have the most up-to-date log, and only needs to respond to a request for its vote.
 func (r reachReports) shouldWithdraw(self string, leads bool) bool {
 	connected := func(a, b string) bool {
 		if leads {

@@ -131,11 +131,11 @@ func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leader
 // confirm returns nil once this node's state includes every entry that any leader committed before
 // the call. It follows the steps of ReadIndex (readindex.go): note the commit index, confirm that
 // this node is still the leader, and wait until that index is applied. Without the last step, a
-// read could miss an event that a follower has already sent to a watcher.
+// read could miss an event that a client has already received from a follower.
 //
 // The state machine never sees Raft's no-op entry, so a wait for the index of that entry might
-// never end. But the commit index is always higher: the Lead entry follows the no-op, and was
-// applied before this leadership began to serve.
+// never end. But the commit index is already past the no-op: a new leader appends a [lease.Lead]
+// after the no-op, and serves only once that entry is applied.
 func (l *leadership) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -124,8 +124,9 @@ func (n *Node) Ready() error {
 	case !n.peers.contact(leader.ID).isReachable():
 		return fmt.Errorf("the leader, %s, does not respond at %s", leader.ID, leader.Address)
 	}
-	// A follower cannot tell by itself how far behind it is. So it compares its state with the
-	// leader's last index from one probe ago, which it should have applied by now even under load.
+	// A follower cannot tell by itself how far behind it is. So it uses the last index that the
+	// leader reported one probe ago. Even under load, a follower should have applied that index by
+	// now.
 	leaderIndex := n.peers.earlierIndex(leader.ID)
 	if leaderIndex == 0 {
 		return fmt.Errorf("this node has not yet learned the last log index of the leader, %s", leader.ID)
@@ -204,7 +205,7 @@ func (n *Node) Members() Members {
 	servers := n.servers()
 	for i, member := range membersOf(servers) {
 		s := MemberStatus{Member: member, Behind: -1}
-		s.Reachable, s.LastHeard = n.peers.seen(member.ID)
+		s.Reachable, s.LastHeard = n.peers.lastHeard(member.ID)
 		voter := member.Suffrage == "voter"
 		if voter {
 			m.Voters++

@@ -58,10 +58,10 @@ func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	return n.leaderAfterTransfer(ctx, id, nil)
 }
 
-// leaderAfterTransfer waits until another leader is known. err is the result of step 3. It waits
-// even if step 3 failed: Raft gives up after an election timeout, but the successor may be a
-// candidate with a slow disk at that point. If the client were told that the transfer had no
-// effect, it would retry, and leadership would move a second time.
+// leaderAfterTransfer waits until another leader is known, even if step 3 has failed with err. Raft
+// gives up after an election timeout, but the successor may be a candidate with a slow disk at that
+// point. If the client were told that the transfer had no effect, it would retry, and leadership
+// would move a second time.
 func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (Peer, error) {
 	for {
 		now := n.nextLeader(ctx)

@@ -16,7 +16,7 @@ import (
 // then withdraws the node: the node stops leading and starts no elections (see withdrawal).
 //
 //	cause                               withdrawn until
-//	diverged (divergence.go)            the node has stopped, permanently
+//	diverged (divergence.go)            the node exits; it never leads again
 //	unreachable (reachability.go)       a majority reaches it, or no other voter can lead
 //	unable to commit (stallDetector)    the other voters have had time for an election
 //
@@ -57,8 +57,8 @@ func (w *watchdog) run(ctx context.Context) {
 
 func (w *watchdog) checkReachable(members []raft.Server) error {
 	cfg := &w.node.cfg
-	// A node that has withdrawn is checked as if it were still the leader, so that it does not lead
-	// again too early.
+	// A node that has withdrawn is still checked by the rule for a leader. Otherwise the withdrawal
+	// could end merely because the node has stepped down.
 	leads := w.node.raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
 	if !w.reachability.update(members).shouldWithdraw(cfg.ID, leads) {
 		w.unreachableFor = 0
