@@ -30,10 +30,9 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	l.keeper.ProposeIfDue(c.Name)
 	out, err := l.write(bounded, c, nil)
 	if err == nil && out.Result.Waiter != nil {
-		// An earlier attempt with this request ID is still in the queue, but this attempt does not
-		// want to wait. acquireWaiting treats it as a wait that ends immediately, so the keeper
-		// removes the waiter. The waiter stays only if the earlier attempt is still waiting on
-		// another connection.
+		// An earlier attempt with this request ID is still in the queue, but the client no longer
+		// wants to wait. acquireWaiting with a wait time of 0 makes the keeper remove the waiter,
+		// unless the earlier attempt is still waiting on another connection.
 		return l.acquireWaiting(ctx, c)
 	}
 	return out, err
@@ -47,6 +46,7 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	bounded, cancel := withResponseTimeout(ctx)
 	defer cancel()
+	// Register with the keeper first, so that conn cannot miss the entry that grants the lease.
 	conn, err := l.keeper.Connect(bounded, c)
 	if err != nil {
 		return Outcome{}, cmp.Or(ctx.Err(), l.node.notServingError())
@@ -61,7 +61,7 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 		out, err = l.awaitTurn(ctx, conn)
 	}
 	if err == nil {
-		out.Answered = func(bool) {} // Code written for earlier releases calls Answered after a wait.
+		out.Answered = func(bool) {} // Callers written for earlier versions call this after a wait.
 	}
 	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)
@@ -92,15 +92,15 @@ func (l *leadership) awaitTurn(ctx context.Context, conn *expiry.Conn) (Outcome,
 	}
 	out := l.outcome(conn.Result())
 	out.Waited = time.Since(queued)
-	if out.Result.Waiter != nil { // The waiter was removed from the queue without a grant.
+	if out.Result.Waiter != nil { // The entry was an Abandon, not a grant.
 		out.Result.Err = ErrWaitTimeout
 		return Outcome{}, l.refusal(out)
 	}
 	return out, nil
 }
 
-// queuedElsewhere refuses an acquire that has no wait, because another connection is waiting in the
-// queue with the same request ID.
+// queuedElsewhere refuses an acquire with a wait time of 0, because the same request is waiting in
+// the queue on another connection.
 func (l *leadership) queuedElsewhere(out Outcome) *Refusal {
 	out.Result.Err = lease.ErrHeld
 	if out.Result.Lease.State() == lease.Cooling {

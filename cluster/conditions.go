@@ -7,20 +7,20 @@ import (
 	"leasehold/lease"
 )
 
-// Two requests have a condition that the log format cannot express: a reclaim that names a token,
-// and a conditional renewal. The format cannot get a new field, because during an upgrade the nodes
-// that still run an earlier version would stop at such an entry. So the proposer checks these
-// conditions and then writes an ordinary entry.
+// Two kinds of request have a condition that the log format cannot express: a reclaim that names a
+// token, and a conditional renewal. The format cannot get a new field: during an upgrade, a node
+// that still runs an earlier version would stop, because it could not decode the entry. So the
+// proposer checks these conditions and then writes an ordinary entry.
 //
 // # Reclaiming by token
 //
 // A reclaim is an acquire with which a holder replaces its own grant with a new grant. If the
 // reclaim names a token, it may end only the grant with that token. So the leader sets the reclaim
-// flag in the entry only if the lease's current grant has that token. Every version applies that
-// entry in the same way.
+// flag in the entry only if the lease's current grant has that token. Old and new versions of
+// leasehold apply that entry in the same way.
 //
-// Comparing on the leader is as safe as comparing in the state machine, because the lease cannot
-// change between the comparison and the entry:
+// Comparing the tokens on the leader is as safe as comparing them in the state machine, because the
+// lease cannot change between the comparison and the entry:
 //
 //   - Entries of earlier terms were applied before this leader began to serve.
 //   - All entries of this term come from the proposer, which compares only after the previous
@@ -93,8 +93,8 @@ func (pr *proposer) commandForLog(p *proposal) lease.Command {
 //     withheld from the log, and gets its error once the earlier renewal has ended. Splitting the
 //     batch instead would cost all other clients one more commit for each such pair.
 //   - A deposed leader may have an outdated table. If it accepts a renewal, the entry is never
-//     committed. If it refuses a renewal, it has seen a later committed renewal, so the refusal is
-//     correct.
+//     committed. If it refuses a renewal, it has seen a committed renewal after UnrenewedSince, so
+//     the refusal is correct.
 
 // RenewedError reports that a conditional renewal was refused and had no effect. The grant was
 // renewed at index At, which is after the index Since that the request named.
@@ -128,9 +128,9 @@ func (renewed renewedGrants) add(c lease.Command) {
 	}
 }
 
-// overtaken reports whether another renewal precedes the conditional renewal c, so that c must stay
-// out of the log.
-func (renewed renewedGrants) overtaken(t *lease.Table, c lease.Renew) bool {
+// conflicts reports whether another renewal breaks the condition of c, so that c must stay out of
+// the log.
+func (renewed renewedGrants) conflicts(t *lease.Table, c lease.Renew) bool {
 	if hasEnded(t, c) {
 		return false // The state machine refuses the renewal, with the right error.
 	}
@@ -138,8 +138,7 @@ func (renewed renewedGrants) overtaken(t *lease.Table, c lease.Renew) bool {
 }
 
 // hasEnded reports whether the token of c is not live now and never will be. A token is a log
-// index, so an entry that has not been applied yet may still grant a token that is higher than the
-// applied index.
+// index, so a token above the applied index may still become live.
 func hasEnded(t *lease.Table, c lease.Renew) bool {
 	return c.Token <= t.Applied().Index && t.Get(c.Name).Live(c.Token) == nil
 }
@@ -159,7 +158,7 @@ func (pr *proposer) withheldError(p *proposal) (err error) {
 	if err == nil {
 		err = pr.checkTerm(p.term)
 	}
-	if err == nil { // For example, the grant has ended since. A retry will report that.
+	if err == nil { // The grant may have ended in the meantime. A retry will report that.
 		err = &Unavailable{NoQuorum, fmt.Sprintf("another renewal of %s was in flight", c.Name)}
 	}
 	return err

@@ -86,8 +86,8 @@ func (e *LimitError) Error() string { return e.Detail }
 var ErrWaitTimeout = errors.New("the wait timed out")
 
 // Queued reports that a request is in its lease's queue, but that this node can no longer serve it.
-// The waiter keeps its queue position if the client soon retries at the next leader with the same
-// request ID. Queued wraps an error that names the next leader, if one is known.
+// The next leader keeps the queue position for [expiry.WaitGrace], so that the client can retry
+// with the same request ID. Queued wraps an error that names the next leader, if one is known.
 type Queued struct{ Err error }
 
 func (e *Queued) Error() string {

@@ -106,8 +106,8 @@ func (l *leadership) run() {
 	l.keeper.Run(l.ctx)
 }
 
-// observe passes the results of this term's entries to the keeper. It runs on Raft's FSM goroutine.
-// The keeper starts from the state after the Lead entry.
+// observe passes the results of this term's entries to the keeper, and starts the keeper at the
+// Lead entry. It runs on Raft's FSM goroutine.
 //
 // Entries of a later term may be applied before this node notices that it was deposed. They are
 // ignored, because the leader of that term tracks their deadlines.
@@ -153,8 +153,8 @@ func (l *leadership) proposeLead() (lease.Result, error) {
 }
 
 // proposeForKeeper proposes a command that the keeper has decided on, such as an Expire.
-func (l *leadership) proposeForKeeper(c lease.Command, done func(applied bool)) {
-	l.node.proposer.propose(&proposal{term: l.term, command: c, after: done})
+func (l *leadership) proposeForKeeper(c lease.Command, onEnd func(applied bool)) {
+	l.node.proposer.propose(&proposal{term: l.term, command: c, onEnd: onEnd})
 }
 
 // requireLeader returns the current leadership if this node may serve requests. Otherwise the error

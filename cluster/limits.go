@@ -15,16 +15,16 @@ import (
 // never enters the log.
 //
 // Concurrent requests cannot exceed a limit together, because all entries come from the proposer,
-// and the previous batch has been applied (conditions.go has the full argument). Within a batch, a
-// [lease.Forecast] accounts for the earlier commands.
+// and the previous batch has been applied (conditions.go explains this in detail). Within a batch,
+// a [lease.Forecast] accounts for the earlier commands.
 //
 // A limit refuses only commands that would increase the limited quantity. All other commands work
 // even if the state is above the limit, which happens when an operator lowers a flag.
 //
 // A deposed leader checks the limits against an outdated state. For example, it could refuse the
-// retry of an acquire that its successor has granted. So a client gets a *LimitError only if the
-// node confirms its leadership after the check. The request's goroutine waits for that
-// confirmation; the proposer does not.
+// retry of an acquire that its successor has granted. So a client gets a *LimitError only if, after
+// the check, a majority confirms that this node is still the leader. The request's goroutine waits
+// for that confirmation; the proposer does not.
 
 func isOverLimit(err error) bool {
 	_, ok := errors.AsType[*LimitError](err)

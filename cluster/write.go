@@ -13,8 +13,8 @@ import (
 // Outcome is the result of a write.
 type Outcome struct {
 	Result lease.Result
-	// Remaining is the time left of the grant or lock delay in Result.Lease, on the leader's lease
-	// clock. It is 0 if a later entry has ended that grant or lock delay.
+	// Remaining is the time until the grant or lock delay in Result.Lease ends, on the leader's
+	// lease clock. It is 0 if a later entry has ended that grant or lock delay.
 	Remaining time.Duration
 	ClusterID string
 	// Waited is the time that the request spent in the lease's queue, or 0 if it did not wait.
@@ -36,13 +36,13 @@ func (n *Node) Release(ctx context.Context, c lease.Release) (Outcome, error) {
 	return l.write(ctx, c, nil)
 }
 
-// write proposes a client's command and waits for its outcome. If done is not nil, it is called
+// write proposes a client's command and waits for its outcome. If onEnd is not nil, it is called
 // when the proposal ends, which may be after write has returned.
-func (l *leadership) write(ctx context.Context, c lease.Command, done func(applied bool)) (Outcome, error) {
-	p := l.node.proposer.propose(&proposal{term: l.term, command: c, after: done})
+func (l *leadership) write(ctx context.Context, c lease.Command, onEnd func(applied bool)) (Outcome, error) {
+	p := l.node.proposer.propose(&proposal{term: l.term, command: c, onEnd: onEnd})
 	out, err := l.awaitOutcome(ctx, p)
 	if isOverLimit(err) {
-		err = cmp.Or(l.confirm(ctx), err) // limits.go explains why this is needed.
+		err = cmp.Or(l.confirm(ctx), err) // Only a confirmed leader may report a limit; see limits.go.
 	}
 	return out, err
 }
@@ -73,8 +73,8 @@ func (l *leadership) refusal(out Outcome) *Refusal {
 	refused := &Refusal{Outcome: out}
 	if err := out.Result.Err; errors.Is(err, lease.ErrHeld) || errors.Is(err, lease.ErrCooling) || errors.Is(err, ErrWaitTimeout) {
 		// A retry can succeed as soon as the remaining time has passed, because Acquire first
-		// proposes an expiry that is overdue. Remaining may be 0 while the lease is still held, if
-		// the expiry is held back for a renewal in flight. So RetryAfter has a lower bound.
+		// proposes an expiry that is overdue. RetryAfter has a lower bound, because Remaining is 0
+		// while an overdue expiry waits for a renewal in flight.
 		refused.RetryAfter = max(out.Remaining, expiry.ProposalRetry)
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })
@@ -98,8 +98,8 @@ func (n *Node) Renew(ctx context.Context, c lease.Renew) (Outcome, error) {
 }
 
 // RenewMany renews many grants of one holder with a single log entry. Each renewal has its own
-// Answer, whose Err is a *Refusal if that renewal was refused. If RenewMany itself returns an
-// error, nothing was renewed, or the outcome is unknown.
+// Answer, whose Err is a *Refusal if that renewal was refused. If RenewMany itself returns an error
+// other than *Unknown, nothing was renewed.
 func (n *Node) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, []Answer, error) {
 	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()

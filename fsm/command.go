@@ -73,8 +73,8 @@ func EncodeCommand(c lease.Command) []byte {
 		w.num(millis(c.TTL), millis(c.Wait), millis(c.LockDelay))
 		w.str(c.Value)
 		// ReclaimToken is not stored, so the caller must first remove it with Table.ResolveReclaim.
-		// If the token is still set, encode an ordinary acquire. A reclaim without the token would
-		// replace any grant of the holder.
+		// If the token is still set, the command is encoded as an ordinary acquire, because a
+		// reclaim without the token would replace any grant of the holder.
 		w.flag(c.Reclaim && c.ReclaimToken == 0)
 	case lease.Renew:
 		head(kindRenew)

@@ -8,8 +8,8 @@ import (
 )
 
 // EventsKept is the minimum number of recent events that a machine keeps in its event log, a buffer
-// in memory that is separate from the Raft log. A machine has fewer only if it has produced fewer
-// since it started or last restored a snapshot.
+// in memory that is separate from the Raft log. The event log is empty when the machine starts or
+// restores a snapshot.
 //
 // Names, holders, request IDs and reasons have limited lengths, so an event and its cached encoding
 // take about 1 KB, or 6 KB in the worst case. An entry usually has one or two events, and a
@@ -34,8 +34,8 @@ func (e *EventEntry) Encoded(encode func([]lease.Event) []byte) []byte {
 	return e.encoded
 }
 
-// EventPage is a range of recent events, as returned by [Machine.Events]. The requested index is
-// the argument of that method after which the range starts.
+// EventPage is a range of recent events, as returned by [Machine.Events]. The range starts after
+// the index that the caller has requested.
 type EventPage struct {
 	// Entries lists the log entries in the range that have events, in index order.
 	Entries []*EventEntry

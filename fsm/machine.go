@@ -116,8 +116,8 @@ func (m *Machine) Restore(in io.ReadCloser) error {
 	return nil
 }
 
-// View calls f with the table. The function must not modify the table or keep a reference to it. No
-// entry is applied until f returns.
+// View calls f with the table, which f must neither modify nor keep. No entry is applied until f
+// returns.
 func (m *Machine) View(f func(*lease.Table)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

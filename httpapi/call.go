@@ -51,9 +51,9 @@ func (c *call) readBody(w http.ResponseWriter) error {
 	c.buf.Reset()
 	_, err := c.buf.ReadFrom(http.MaxBytesReader(w, c.r.Body, maxBody))
 	if err == nil {
-		// The deadline applies only to the body and must not interrupt the response. net/http also
-		// clears it, but does not guarantee that. After an error the deadline stays in place,
-		// because net/http may continue to read until the end of the body.
+		// Clear the deadline, so that it cannot interrupt the response. net/http does the same, but
+		// does not guarantee it. After an error the deadline stays in place, because net/http may
+		// continue to read until the end of the body.
 		_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 		if c.body, err = utf8text.Plain(c.buf.Bytes()); err != nil {
 			return &lease.FieldError{Field: "body", Detail: err.Error()}

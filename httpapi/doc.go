@@ -33,13 +33,13 @@
 //
 // # Design
 //
-// Handlers never write to the connection. They return a response or an error, and a single function
-// sends it. As a result, the headers always precede the body, a panic can still become a
-// well-formed 500 response, and each error is worded in one place.
+// Handlers never write to the connection. They return a response or an error, and
+// Server.writeResult sends it. As a result, the headers always precede the body, a panic can still
+// become a well-formed 500 response, and each error is worded in one place.
 //
 // Input is validated strictly, because granting a lease on a misread request is worse than refusing
 // the request. A field or parameter that is unknown, repeated, of the wrong type or out of bounds
 // causes an error that names it. The server never changes a value that a client has sent. Package
-// strictjson reads the bodies. A path that is not clean is refused before routing, because
+// strictjson reads the bodies. A path such as /v1/leases/a/../b is refused before routing, because
 // http.ServeMux would redirect it and thereby turn the name of one lease into the name of another.
 package httpapi

@@ -23,9 +23,8 @@ var (
 	errKeyRemoved = fmt.Errorf("%w, and this request's key was removed while the request was in flight", errUnauthenticated)
 )
 
-// authorize looks up the request's API key and checks that the key has the needed role. The names
-// that the key may write to are checked later, by [call.checkWrite], when the handler has decoded
-// them.
+// authorize looks up the request's API key and checks that the key has the needed role. The handler
+// checks the name of the lease or register later, with [call.checkWrite].
 func (s *Server) authorize(c *call, needed keys.Role) error {
 	if s.keys == nil || needed == keys.Public {
 		return nil

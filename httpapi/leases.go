@@ -32,8 +32,8 @@ func (s *Server) acquire(c *call) (response, error) {
 	}
 	ctx, stop := c.r.Context(), func() {}
 	if cmd.Wait > 0 {
-		// Return the body's buffer to its pool now, so that a long wait does not retain it. The
-		// buffer may be large, because earlier requests have used it too.
+		// Return the body's buffer to its pool now, so that a long wait does not retain it. An
+		// earlier request may have made the buffer large.
 		c.freeBody()
 		c.cancelOnKeyRemoval()
 		ctx, stop = untilDisconnect(c.r)
@@ -47,9 +47,9 @@ func (s *Server) acquire(c *call) (response, error) {
 	return response{body: grantOf(out), at: positionOf(out.Result.Entry)}, nil
 }
 
-// requestID returns the request ID of an acquire. The ID comes from the body or from the query,
-// where a redirect puts it. If the client sent no ID, requestID generates one. This happens before
-// anything is proposed, so that even an outcome_unknown response can name the ID.
+// requestID returns the request ID of an acquire. The ID is in the body or, after a redirect, in
+// the query. If the client sent no ID, requestID generates one, so that the client can retry safely
+// even if the response says that the outcome is unknown.
 func requestID(c *call, inBody string) (string, error) {
 	inQuery, ok := c.query["request_id"]
 	switch {

@@ -72,8 +72,8 @@ func addCooldown(l *wire.Lease, c *lease.Cooldown, left time.Duration) {
 	}
 }
 
-// remaining returns the time left of a grant in milliseconds. It rounds down, because a client must
-// never overestimate how long it holds a lease.
+// remaining returns the remaining time of a grant in milliseconds. It rounds down, because a client
+// must never overestimate how long it holds a lease.
 func remaining(d, ttl time.Duration) int64 {
 	return min(max(d, 0), ttl).Milliseconds()
 }

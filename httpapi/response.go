@@ -29,8 +29,7 @@ type response struct {
 }
 
 // position identifies the log entry that a response is based on: the entry of a write, or the last
-// applied entry for a read. The zero position stands for the last entry that this node has applied
-// when it sends the response.
+// applied entry for a read. setHeader replaces a zero position with this node's last applied entry.
 type position struct{ term, index uint64 }
 
 func positionOf(e lease.Entry) position { return position{e.Term, e.Index} }

@@ -19,8 +19,8 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	if l.HeldBy(c.Holder, c.RequestID) {
 		r.Replayed = true
 		if c.Wait == 0 && !l.Grant.Taken {
-			// Grant.Taken matters only for entries written by earlier versions. But it is part of
-			// the state hash, so all versions must set it in the same way.
+			// Only old logs need [Grant.Taken], but it is part of the state hash, so all versions
+			// must set it in the same way.
 			g := *l.Grant
 			g.Taken = true
 			r.Lease = &Lease{Name: c.Name, Grant: &g, Waiters: l.Waiters}
@@ -37,6 +37,7 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 		return r.refuse(e, ErrRequestEnded, c.Holder, ended.Token, ended.Index)
 	}
 
+	// grant takes a Waiter, so even a request that does not wait is described by w.
 	w := Waiter{
 		Name: c.Name, Holder: c.Holder, RequestID: c.RequestID, Place: e.Index,
 		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At,
@@ -92,7 +93,7 @@ func (c Renew) apply(t *Table, e Entry) Result { return t.renew(e, c, nil) }
 func (t *Table) renew(e Entry, c Renew, events []Event) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l, Events: events}
-	if err := l.authorize(c.Holder, c.Token); err != nil {
+	if err := l.checkToken(c.Holder, c.Token); err != nil {
 		return t.refuseToken(e, r, err, c.Holder, c.Token)
 	}
 	g := *l.Grant
@@ -125,7 +126,7 @@ func (c RenewMany) apply(t *Table, e Entry) Result {
 func (c Release) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
-	if err := l.authorize(c.Holder, c.Token); err != nil {
+	if err := l.checkToken(c.Holder, c.Token); err != nil {
 		ended := t.ended.byToken(c.Token)
 		if ended != nil && ended.Name == c.Name && ended.Holder == c.Holder && ended.How == Released {
 			r.Ended, r.Already = ended, true // a retry of a command that succeeded
@@ -171,8 +172,8 @@ func (c Revoke) apply(t *Table, e Entry) Result {
 	return t.coolOrGrantNext(e, t.end(e, r, Revoked, SignedReason(c.Reason, c.By)), l)
 }
 
-// apply ends the lock delay. Unlike an Expire, a Reopen may come from an earlier term: a lock delay
-// must elapse in full, but it does not have to restart under a new leader.
+// apply ends the lock delay. Unlike an Expire, a Reopen from an earlier term is valid: the leader
+// that proposed it saw the whole delay pass, and a lock delay cannot be renewed.
 func (c Reopen) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
@@ -267,17 +268,16 @@ func (t *Table) end(e Entry, r Result, how How, reason string) Result {
 }
 
 // coolOrGrantNext follows an expiry or a revocation. It starts the lock delay if the ended grant
-// requested one, and otherwise calls grantNext. The argument ended is the lease as it was before
-// its grant ended.
-func (t *Table) coolOrGrantNext(e Entry, r Result, ended *Lease) Result {
-	g := ended.Grant
+// requested one, and otherwise calls grantNext. old is the lease before its grant ended.
+func (t *Table) coolOrGrantNext(e Entry, r Result, old *Lease) Result {
+	g := old.Grant
 	if g.LockDelay == 0 {
-		return t.grantNext(e, r, ended.Waiters)
+		return t.grantNext(e, r, old.Waiters)
 	}
 	r.Lease = &Lease{
 		Name:     r.Name,
 		Cooldown: &Cooldown{Token: g.Token, Since: e.Index, Delay: g.LockDelay, At: e.At},
-		Waiters:  ended.Waiters,
+		Waiters:  old.Waiters,
 	}
 	t.put(r.Lease)
 	ev := newEvent(e, KindCooling, r.Name)
@@ -325,8 +325,8 @@ func (t *Table) grant(e Entry, r Result, w Waiter, waiters int, taken bool) Resu
 	return r
 }
 
-// authorize returns a refusal unless token is the live token of the lease and belongs to holder.
-func (l *Lease) authorize(holder string, token uint64) error {
+// checkToken returns a refusal unless token is the live token of the lease and belongs to holder.
+func (l *Lease) checkToken(holder string, token uint64) error {
 	switch {
 	case l.Live(token) == nil:
 		return ErrLost

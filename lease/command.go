@@ -135,12 +135,11 @@ type Reopen struct {
 
 // Abandon removes a waiter from its queue because the client is no longer waiting.
 //
-// Leaders propose an Abandon only with the reason [WaitOver], and such an Abandon never ends a
-// grant.
+// Leaders now always set the reason [WaitOver]. Such an Abandon never ends a grant.
 //
-// Logs written by earlier versions also contain the other reasons. An Abandon with another reason
-// also releases a grant that the waiter has received in the meantime, unless [Grant.Taken] is set.
-// This rule must stay, so that such logs replay to the same state.
+// Earlier versions also used the reasons [ClientGone] and [NotBack]. If the waiter has received a
+// grant in the meantime, an Abandon with one of these reasons releases the grant, unless
+// [Grant.Taken] is set. This rule must stay, so that old logs replay to the same state.
 type Abandon struct {
 	Name, Holder, RequestID string
 	// Place is the index of the entry that queued the waiter. An abandoned request may be queued
@@ -180,8 +179,8 @@ type Write struct {
 	Register, Value string
 	// Token, if not 0, must be at least the highest token that the register has accepted.
 	Token uint64
-	// Lease, if not empty, names a lease whose live grant must have Token when the entry is
-	// applied.
+	// Lease, if not empty, names a lease. The write is then refused unless Token is the live token
+	// of that lease.
 	Lease string
 }
 

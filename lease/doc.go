@@ -9,6 +9,7 @@
 //
 //   - A [Lease] is a named lock with a time limit. At most one client, the holder, has it at a
 //     time.
+//   - The [Table] is the state of the state machine. It contains all leases.
 //   - A [Grant] is one period during which a client holds a lease. The holder must renew the grant
 //     within its TTL (time to live), or the grant expires. A grant is live until it ends.
 //   - The fencing token of a grant is the index of the log entry that made the grant. Tokens
@@ -17,8 +18,10 @@
 //   - Fencing protects a resource from a former holder that has not noticed the end of its grant.
 //     The holder sends its token with each write. The resource refuses a stale token, which is a
 //     token lower than the highest that it has accepted.
-//   - A request ID identifies an acquire request, so that a retry does not get a second grant.
+//   - An acquire is a request for a lease. Its request ID lets the table recognize a retry, so that
+//     the retry does not get a second grant.
 //   - A reclaim is an acquire with which a holder replaces its own grant, usually after a restart.
+//   - A revocation is the end of a grant at the request of an operator.
 //   - A lock delay is an optional period after an expiry or a revocation during which the lease is
 //     not granted to anyone. During its lock delay, a lease is cooling and has a [Cooldown].
 //   - A [Waiter] is an acquire request in the queue of a lease. Its queue position, called Place in
@@ -26,9 +29,10 @@
 //   - A [Register] is a stored value that refuses writes with a stale token.
 //   - An [Ended] records how and at which index a grant ended. The table keeps the last [EndedKept]
 //     such records, so that a client can learn what happened to its request.
-//   - An [Event] describes one effect of a log entry and explains its cause.
-//   - The [Table] contains all of this state except the events. [Table.Apply] applies the [Command]
-//     of one log [Entry] and returns a [Result]. A [Snapshot] is an immutable view of the table.
+//   - An [Event] describes one effect of a log entry and explains its cause. The table stores no
+//     events.
+//   - [Table.Apply] applies the [Command] of one log [Entry] and returns a [Result]. A [Snapshot]
+//     is an immutable view of the table.
 //
 // # States of a lease
 //
@@ -48,7 +52,8 @@
 //
 // The table is a pure function of the log. This package reads no clock, uses no random numbers,
 // depends on no command-line flag and never iterates over a map. Nodes that have applied the same
-// entries therefore have identical tables.
+// entries therefore have identical tables. To check this, they compare a checksum of the table, the
+// state hash.
 //
 // Time enters only through commands. When the leader sees a deadline pass, it proposes an [Expire],
 // and the grant ends when that entry is applied. Likewise, the leader checks configurable limits

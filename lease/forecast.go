@@ -12,8 +12,8 @@ type Forecast struct {
 	usage   Usage // predicted usage of the table after the commands added so far
 	last    Entry // predicted log entry of the last added command
 
-	// leases and waiters record what has been copied to the scratch table. A record must be copied
-	// only once, because a command may have removed it from the scratch table since then.
+	// leases and waiters record what has been copied to the scratch table. A second copy could
+	// bring back a record that a command has removed from the scratch table.
 	leases  map[string]uint64 // for each copied lease, the last queue position that was copied
 	waiters map[*Waiter]bool
 }

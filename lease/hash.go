@@ -8,9 +8,9 @@ import (
 // stateHash is the sum of the hashes of all records in the table. Nodes compare it to detect
 // replicas that have diverged because of a bug. It does not protect against deliberate forgery.
 //
-// A sum does not depend on the order of its terms, so a replica restored from a snapshot agrees
-// with a replica that replayed the log. A sum also lets the table add or remove a record in
-// constant time.
+// A sum does not depend on the order in which the records are added, so a replica restored from a
+// snapshot agrees with a replica that replayed the log. A sum also lets the table add or remove a
+// record in constant time.
 //
 // Do not change what the functions in this file hash: the fields, their order, or the tags "table",
 // "lease", "waiter", "register" and "ended". Snapshots store the hash, and nodes of different

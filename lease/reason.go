@@ -2,7 +2,7 @@ package lease
 
 import "strings"
 
-// SignedReason combines the reason for a [Revoke] and the name of the API key that sent it into one
+// SignedReason combines the reason for a [Revoke] and the name of the operator's API key into one
 // string, such as "the disk is full (by ops)". No cryptographic signature is involved. Log entries,
 // snapshots and the state hash use this form.
 //

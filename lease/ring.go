@@ -18,21 +18,21 @@ type endedRing struct {
 	hashes [EndedKept]stateHash // hash of the record in each slot
 	tokens [EndedKept]uint64    // token in each slot; searched linearly, as only refusals and retries need it
 
-	// The map lookups use two indexes. The field recent covers the records added in the current
-	// pass around the ring, and the field earlier covers the previous pass. Each new pass clears
-	// the older index as a whole, which is faster than deleting one key for every overwritten slot.
-	recent, earlier endedIndex
+	// recent covers the records added in the current pass around the ring, and earlier covers the
+	// previous pass. Each new pass clears the older maps as a whole, which is faster than deleting
+	// one key for every overwritten slot.
+	recent, earlier endedMaps
 }
 
-type endedIndex struct {
+type endedMaps struct {
 	requests map[request]*Ended
 	names    map[string]*Ended // the most recently ended grant of each lease
 }
 
-// cleared returns an empty index that reuses the maps of x.
-func (x endedIndex) cleared() endedIndex {
+// cleared returns empty maps that reuse the memory of x.
+func (x endedMaps) cleared() endedMaps {
 	if x.names == nil {
-		return endedIndex{make(map[request]*Ended), make(map[string]*Ended)}
+		return endedMaps{make(map[request]*Ended), make(map[string]*Ended)}
 	}
 	clear(x.requests)
 	clear(x.names)
@@ -76,8 +76,8 @@ func (r *endedRing) byRequest(name, holder, id string) *Ended {
 	return r.kept(cmp.Or(r.recent.requests[q], r.earlier.requests[q]))
 }
 
-// kept returns e if it is still in the ring, and nil otherwise. The check is needed because the
-// earlier index also contains records that have been overwritten.
+// kept returns e if it is still in the ring, and nil otherwise. The check is needed because
+// r.earlier also contains records that have been overwritten.
 func (r *endedRing) kept(e *Ended) *Ended {
 	oldest := r.slots[r.count%EndedKept] // nil until the ring is full
 	if e != nil && oldest != nil && e.Index < oldest.Index {

@@ -72,7 +72,7 @@ func (t *Table) growth(c Command) (added Usage) {
 			added.Bytes = leaseOverhead + fields - l.size()
 		}
 	case Renew:
-		if l := t.Get(c.Name); c.Value != nil && l.authorize(c.Holder, c.Token) == nil {
+		if l := t.Get(c.Name); c.Value != nil && l.checkToken(c.Holder, c.Token) == nil {
 			added.Bytes = lengths(*c.Value) - lengths(l.Grant.Value)
 		}
 	case Write:

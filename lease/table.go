@@ -22,10 +22,10 @@ type Result struct {
 	// Replayed reports whether an [Acquire] was a retry of an earlier request. Lease then contains
 	// the grant of that request, or Waiter contains its queue position.
 	Replayed bool
-	// Already reports whether a [Release] or [Revoke] was a retry of one that had succeeded.
+	// Already reports whether a [Release] or [Revoke] was a retry of a successful command.
 	Already bool
-	// Ended is the grant that this entry ended. For a refusal or a retry, it is the ended grant
-	// that explains the result. It is nil if there is no such grant.
+	// Ended describes the grant that this entry ended. For a refusal or a retry, it describes the
+	// earlier grant that explains the result. It is nil if there is no such grant.
 	Ended *Ended
 	// Register is the state of the register after a [Write].
 	Register *Register
@@ -116,8 +116,8 @@ func (t *Table) Ascend(from string) iter.Seq[*Lease] {
 	return ascend(&t.leases, from)
 }
 
-// leaseTree maps names to leases. It caches the hash of each lease, because that hash must be
-// subtracted from the state hash when the lease changes.
+// leaseTree maps names to leases. It caches the hash of each lease: the state hash is a sum, from
+// which the old hash is subtracted when the lease changes.
 type leaseTree = btree.Map[string, hashedLease]
 
 type hashedLease struct {

@@ -19,9 +19,9 @@ type Conn struct {
 	until  time.Duration // lease time at which this connection's wait time ends
 }
 
-// Connect registers a connection before the caller proposes c and waits for the grant. The caller
-// must call [Conn.AcquireDone] when the proposal has finished, and [Conn.Close] when the connection
-// has ended.
+// Connect registers a client's connection with the keeper. Call it before proposing c. The caller
+// must then call [Conn.AcquireDone] when the proposal has finished, and [Conn.Close] when the
+// connection has ended.
 //
 // If an Abandon of the same request is in flight, Connect first waits for its outcome. Connect
 // fails only if ctx ends during that wait, and then returns the cause of ctx.
@@ -46,7 +46,7 @@ func (k *Keeper) Connect(ctx context.Context, c lease.Acquire) (*Conn, error) {
 		}
 		conn := &Conn{keeper: k, wait: w, until: addTime(now, c.Wait)}
 		w.conns = append(w.conns, conn)
-		w.acquires++
+		w.acquiresInFlight++
 		w.updateDeadline()
 		k.scheduleLocked(w)
 		k.mu.Unlock()
@@ -64,7 +64,7 @@ func (w *wait) updateDeadline() {
 func (c *Conn) AcquireDone() {
 	c.keeper.mu.Lock()
 	defer c.keeper.mu.Unlock()
-	c.wait.acquires--
+	c.wait.acquiresInFlight--
 	c.keeper.scheduleLocked(c.wait)
 }
 

@@ -28,8 +28,9 @@ type deadline struct {
 	cooling    bool   // true for the end of a lock delay, false for the end of a TTL
 	token      uint64 // fencing token of the grant; see tokenOf
 	startIndex uint64 // index of the log entry that started the timer
-	renewals   int    // number of renewals in flight
-	heldBack   bool   // the deadline is due, but waits for a renewal in flight
+
+	renewalsInFlight int
+	heldBack         bool // the deadline is due, but waits for a renewal in flight
 }
 
 // notWatched is the heapIndex of a deadline that is not in the heap.
@@ -51,8 +52,8 @@ func (d *deadline) command(term uint64) lease.Command {
 // addTime returns now + d, or the maximum duration if the sum would overflow.
 func addTime(now, d time.Duration) time.Duration { return now + min(d, math.MaxInt64-now) }
 
-// watchLocked adds d to the heap, or moves d forward in the heap if it is now due earlier. It wakes
-// Run if d is the earliest deadline.
+// watchLocked adds d to the heap, or updates its key if d is now due earlier. It wakes Run if d is
+// the earliest deadline.
 func (k *Keeper) watchLocked(d *deadline) {
 	at := max(d.at, d.notBefore)
 	switch {

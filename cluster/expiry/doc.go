@@ -1,6 +1,6 @@
 // Package expiry runs the timers of the leader. It decides when a grant that was not renewed
-// expires, when a lock delay ends, and when a waiter whose client has left is removed from its
-// queue. (etcd calls this component the lessor.)
+// expires, when a lock delay ends, and when a waiter is removed from its queue because its client
+// no longer waits. (etcd calls this component the lessor.)
 //
 // The state machine has no clock, because every node must compute the same state from the log. So a
 // timer never changes a lease directly. When a deadline passes, the leader proposes a command, and
@@ -22,14 +22,14 @@
 //   - Lease time is the time on the keeper's lease clock, which does not count pauses of the
 //     process.
 //   - A deadline is the lease time at which the keeper proposes a command. It is due once that time
-//     has been reached.
+//     has been reached. It is watched while it is in the heap that [Keeper.Run] checks.
 //   - To arm a lease is to start its timer, that is, to set its deadline.
 //   - A lock delay is an optional period after an expiry or revocation during which the lease is
 //     not granted again. The lease is "cooling" during that period.
 //   - A waiter is an acquire request in the queue of a lease. It is part of the replicated state.
 //     Its wait time is how long its client is willing to wait (wait_ms).
-//   - A wait is the keeper's own record of a request that is a waiter or may become a waiter. A
-//     [Conn] is one connection on which the client of that request waits for the response.
+//   - A wait is the leader's local record of an acquire request that may have to queue. It is not
+//     replicated. A [Conn] is one connection on which the client waits for the response.
 //
 // # Where to start
 //

@@ -13,7 +13,7 @@ import (
 //
 //	subject                   command   deadline
 //	a grant                   Expire    one TTL after the grant or its latest renewal
-//	a lock delay              Reopen    the length of the delay after the grant ended
+//	a lock delay              Reopen    one lock delay after the grant ended
 //	a waiter in a queue       Abandon   when its client no longer waits (wait.go)
 //
 // A TTL or lock delay counts from the moment at which this node applies the log entry that starts
@@ -27,8 +27,8 @@ import (
 //     if the Expire has not been proposed yet. A renewal that follows the Expire in the log is
 //     refused.
 //   - An Expire follows a renewal in the log, or was created in an earlier term. Every Expire names
-//     the renewal and the term for which its deadline was set. The table sees that one of them is
-//     outdated, and refuses the Expire.
+//     the renewal and the term for which its deadline was set. The table refuses the Expire if that
+//     renewal or that term is not the latest.
 //   - An acquire arrives after the deadline, but before Run has noticed the deadline. ProposeIfDue
 //     proposes the Expire (or Reopen) first, so the old grant does not block the acquire.
 //   - The node loses its leadership. The keeper stops, and the next leader restarts every TTL and
@@ -63,7 +63,8 @@ type Keeper struct {
 // table refused the command, and false if the proposal failed or its outcome is unknown.
 //
 // The injector supplies clock faults in lab mode (--lab), and is nil otherwise. If stalled is not
-// nil, the lease clock calls it after each pause of the process with the time that was not counted.
+// nil, the lease clock calls it after each pause of the process. Its argument is the time that was
+// not counted.
 func New(injector *lab.Injector, propose func(c lease.Command, done func(applied bool)), stalled func(time.Duration)) *Keeper {
 	return &Keeper{
 		clock: newLeaseClock(rateFor(injector), stalled), propose: propose,
@@ -104,8 +105,8 @@ func (k *Keeper) observeLocked(r lease.Result, now time.Duration) {
 		if d := k.leases[r.Name]; d != nil {
 			k.removeLocked(d)
 		}
-		if k.inherited != nil {
-			k.ended[r.Name] = struct{}{}
+		if k.inherited != nil { // Arm has not finished; see takeover.go
+			k.freed[r.Name] = struct{}{}
 		}
 	}
 	k.observeWaitsLocked(r, now)
@@ -161,7 +162,7 @@ func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	renewed := make([]*deadline, 0, len(renewals))
 	for _, r := range renewals {
 		if d := k.deadlineLocked(r.Name); d != nil && !d.cooling && d.token == r.Token {
-			d.renewals++
+			d.renewalsInFlight++
 			renewed = append(renewed, d)
 		}
 	}
@@ -169,8 +170,8 @@ func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		for _, d := range renewed {
-			d.renewals--
-			if d.heldBack && d.renewals == 0 && k.leases[d.name] == d {
+			d.renewalsInFlight--
+			if d.heldBack && d.renewalsInFlight == 0 && k.leases[d.name] == d {
 				d.heldBack = false
 				k.watchLocked(d)
 				k.wake()
@@ -179,9 +180,9 @@ func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	}
 }
 
-// Remaining returns the time that is left of a grant or lock delay, between 0 and its full
-// duration. Later entries may have been applied since l was read from the table, and Remaining
-// takes them into account: it returns 0 for a grant that has ended.
+// Remaining returns the time until a grant or lock delay ends, between 0 and its full duration.
+// Later entries may have been applied since l was read from the table, and Remaining takes them
+// into account: it returns 0 for a grant that has ended.
 func (k *Keeper) Remaining(l *lease.Lease) time.Duration {
 	now := k.clock.Now()
 	k.mu.Lock()

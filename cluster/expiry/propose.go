@@ -50,9 +50,8 @@ func (k *Keeper) Run(ctx context.Context) {
 // proposeDue proposes the commands of all due deadlines, up to maxInFlight, and returns how long
 // Run should sleep.
 //
-// The loop must check ctx, or it might never end. If Raft rejects every proposal, each deadline
-// becomes due again after ProposalRetry. With many deadlines, that happens before the loop has
-// attempted them all.
+// The loop must check ctx, or it might never end. If Raft rejects every proposal and there are many
+// deadlines, the first deadline is due again before the loop has reached the last.
 func (k *Keeper) proposeDue(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
 		now := k.clock.Now()
@@ -87,7 +86,7 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 			continue
 		}
 		heap.Pop(&k.deadlines)
-		if d.renewals > 0 {
+		if d.renewalsInFlight > 0 {
 			d.heldBack = true // Renewing watches it again when the last renewal has finished
 			continue
 		}
@@ -99,7 +98,7 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 // ProposeIfDue proposes the end of the named lease's grant or lock delay if its deadline has
 // passed, so that this command precedes the caller's next proposal in the log. If another goroutine
 // is already proposing the command, ProposeIfDue waits until the command has been submitted. Like
-// [Keeper.Run], it proposes no expiry that is being held back.
+// [Keeper.Run], it proposes no expiry while a renewal is in flight or during a hold (hold.go).
 func (k *Keeper) ProposeIfDue(name string) {
 	now := k.clock.Now()
 	k.mu.Lock()
@@ -110,7 +109,7 @@ func (k *Keeper) ProposeIfDue(name string) {
 		<-a.sent
 		return
 	}
-	if d == nil || d.at > now || d.renewals > 0 || k.hold.covers(d, now) {
+	if d == nil || d.at > now || d.renewalsInFlight > 0 || k.hold.covers(d, now) {
 		k.mu.Unlock()
 		return
 	}

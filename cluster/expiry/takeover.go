@@ -29,9 +29,9 @@ type takeover struct {
 	beganAt time.Duration // lease time at which Begin was called
 	// inherited is the state that was passed to Begin. It is nil once Arm has finished.
 	inherited *lease.Snapshot
-	// ended holds the names of the leases that have become free since Begin, so that Arm does not
+	// freed holds the names of the leases that have become free since Begin, so that Arm does not
 	// set deadlines for them. It is nil once Arm has finished.
-	ended map[string]struct{}
+	freed map[string]struct{}
 }
 
 // Begin starts the keeper with the state as of the first entry of the leader's term. From then on,
@@ -44,7 +44,7 @@ func (k *Keeper) Begin(term uint64, state *lease.Snapshot) {
 	if k.term != 0 {
 		return // the leader retried its first entry, and both copies were applied
 	}
-	k.term, k.beganAt, k.inherited, k.ended = term, now, state, make(map[string]struct{})
+	k.term, k.beganAt, k.inherited, k.freed = term, now, state, make(map[string]struct{})
 	k.observed = state.Applied.Index
 	for w := range state.AllWaiters() {
 		k.awaitReconnectLocked(w, now)
@@ -74,13 +74,13 @@ func (k *Keeper) Arm(ctx context.Context) {
 		}
 		k.inheritLocked(l)
 	}
-	k.inherited, k.ended = nil, nil
+	k.inherited, k.freed = nil, nil
 }
 
 // inheritLocked gives an inherited lease its full TTL or lock delay, counted from the call of
 // Begin. It does nothing if Observe has already seen the lease end or has restarted its timer.
 func (k *Keeper) inheritLocked(l *lease.Lease) {
-	if _, ended := k.ended[l.Name]; !ended {
+	if _, freed := k.freed[l.Name]; !freed {
 		k.armLocked(l, k.beganAt)
 	}
 }

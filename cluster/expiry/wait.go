@@ -10,7 +10,7 @@ import (
 // one or more connections from the client, which only the leader knows. A wait links the two parts
 // during one leadership. Its state changes as log entries are applied:
 //
-//	─▶ proposed ──▶ queued ──── the client has left: Abandon ────▶ finished
+//	─▶ proposed ──▶ queued ─── client stops waiting: Abandon ────▶ finished
 //	      │           │                                               ▲
 //	      └───────────┴───────────────── granted ─────────────────────┘
 //
@@ -22,19 +22,19 @@ import (
 //     an earlier leader, or if the client received an error, such as outcome_unknown, and did not
 //     retry.
 //
-// An Abandon gives up a queue position, never a grant. A client that has disconnected may still
-// know of its grant, for example through a proxy, a read or an event, and the leader cannot tell. A
-// grant whose client is gone therefore lasts until its TTL has passed, like the grant of a crashed
-// holder.
+// An Abandon gives up a queue position, never a grant. The leader cannot tell whether a
+// disconnected client is using its grant: the client may have learned of the grant through a proxy,
+// a read or an event. Such a grant therefore lasts until its TTL has passed, like the grant of a
+// crashed holder.
 //
 // Races and their outcomes:
 //
 //   - The request is granted while the Abandon is in flight. The table refuses the Abandon, and any
 //     remaining connection receives the grant.
 //   - The client reconnects while an Abandon is in flight. Connect waits for the outcome of the
-//     Abandon, and the request then queues again. If Connect did not wait, the Abandon could remove
-//     the queue position that the client has just asked for. For the same reason, a request is not
-//     abandoned while one of its Acquire entries is in flight.
+//     Abandon, and the request then queues again. Otherwise the new Acquire could enter the log
+//     first and return the old queue position, which the Abandon would then remove. For the same
+//     reason, a request is not abandoned while one of its Acquire entries is in flight.
 //   - The client reconnects after the grant. The keeper has forgotten the request, but the table
 //     recognizes the request ID and returns the same grant again.
 //   - A request has two connections, one of which may be half-open. Both connections receive the
@@ -52,11 +52,12 @@ type requestKey struct{ name, holder, id string }
 // wait is the keeper's record of an acquire request that is queued or may have to queue. The
 // keeper's mutex guards it.
 type wait struct {
-	request  requestKey
-	state    state
-	place    uint64  // lease.Waiter.Place, set once the request is queued; an Abandon names it
-	conns    []*Conn // open connections of the client
-	acquires int     // number of Acquire entries in flight
+	request requestKey
+	state   state
+	place   uint64  // lease.Waiter.Place, set once the request is queued; an Abandon names it
+	conns   []*Conn // open connections of the client
+
+	acquiresInFlight int
 
 	// deadline is the time at which to propose an Abandon, unless the request has finished by then.
 	deadline deadline
@@ -84,9 +85,8 @@ func (k *Keeper) newWaitLocked(r requestKey) *wait {
 }
 
 // abandonCommand returns the Abandon for this request. The reason is always WaitOver, even if the
-// client has disconnected. With any other reason, the Abandon would also end a grant that was made
-// while the Abandon was in flight. Every version of leasehold applies this rule; see
-// [lease.Abandon].
+// client has disconnected. With any other reason, every version of leasehold would also end a grant
+// that was made while the Abandon was in flight; see [lease.Abandon].
 func (w *wait) abandonCommand() lease.Command {
 	r := w.request
 	return lease.Abandon{Name: r.name, Holder: r.holder, RequestID: r.id, Place: w.place, Reason: lease.WaitOver}
@@ -131,7 +131,7 @@ func (k *Keeper) observeWaitsLocked(r lease.Result, now time.Duration) {
 // state. It forgets a request that has finished, or that was never queued and has no connection or
 // proposal left.
 func (k *Keeper) scheduleLocked(w *wait) {
-	inFlight := w.acquires > 0 || w.deadline.attempt != nil
+	inFlight := w.acquiresInFlight > 0 || w.deadline.attempt != nil
 	switch {
 	case w.state == finished, w.state == proposed && len(w.conns) == 0 && !inFlight:
 		k.unwatchLocked(&w.deadline)
