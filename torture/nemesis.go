@@ -20,6 +20,8 @@ import (
 // when its disk is full, is started again.
 const restartAfter = 500 * time.Millisecond
 
+var errNoRestart = errors.New("a node cannot be restarted")
+
 // nemesis injects the faults of a schedule into the cluster.
 type nemesis struct {
 	cluster *cluster
@@ -205,7 +207,7 @@ func (nm *nemesis) start(ctx context.Context, n *node) {
 		nm.log.Add(history.Fault{From: nm.log.Now(), To: nm.log.Now(), Kind: nm.kindOfEnd(n, "no start"), Nodes: []string{n.id}, Detail: err.Error()})
 		work.Sleep(ctx, restartAfter)
 	}
-	nm.fail(fmt.Errorf("restart node %s: %w", n.id, err))
+	nm.fail(fmt.Errorf("%w: %w", errNoRestart, err))
 }
 
 // supervise starts a node again that stops by itself.

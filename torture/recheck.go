@@ -40,14 +40,19 @@ func Recheck(path string, blackBox bool) (*Outcome, error) {
 	if !known {
 		p.Need, p.Missing = check.Need{}, []string{"the injected faults are unknown: there is no " + scheduleFile + " next to the history"}
 	}
-	if out.History.Torn || out.History.End == nil {
-		// Calls that were under way have left entries in the log and no operation, and
-		// faults that were on are not known either.
+	out.check(p)
+	return out, nil
+}
+
+// check checks the history of the outcome, which may be the history of an incomplete run.
+func (o *Outcome) check(p check.Params) {
+	if o.History.Torn || o.History.End == nil {
+		// Calls that were in flight have left log entries but no operation, and the faults that were
+		// active are not recorded either.
 		p.Others, p.LeaveOut = true, append(p.LeaveOut, "P9", "P15")
 		p.Missing = append(p.Missing, "the run was cut short")
 	}
-	out.params, out.Report = p, check.Check(out.History, p)
-	return out, nil
+	o.params, o.Report = p, check.Check(o.History, p)
 }
 
 func readHistory(path string) (*history.History, error) {

@@ -3,6 +3,7 @@ package torture
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -32,8 +33,12 @@ type Outcome struct {
 	drawn  []string // files that Porcupine drew
 }
 
-// Run makes a run and judges it. What is known of it is in the folder of cfg then. An
-// error is a failure of the tool, or the end of ctx; violations are none.
+// Run runs the test, checks the history, and saves the results in cfg.Out. It returns an error if
+// the tool fails or ctx ends. Violations are not errors; they are in the Outcome.
+//
+// A node that cannot be restarted ends the run early. That is usually the result of a bug, for
+// example in a node that has detected that its state diverged. So the history up to that point is
+// still checked, and Run returns an error only if the check finds no violation.
 func Run(ctx context.Context, cfg Config) (*Outcome, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -43,10 +48,16 @@ func Run(ctx context.Context, cfg Config) (*Outcome, error) {
 		return nil, err
 	}
 	defer r.file.Close()
-	if err := r.do(ctx); err != nil {
+	err := r.do(ctx)
+	if errors.Is(err, errNoRestart) {
+		r.notes = append(r.notes, "the run ended early: "+err.Error())
+	} else if err != nil {
 		return nil, err
 	}
 	out := r.judge()
+	if err != nil && out.Report.Verdict != check.IsViolated {
+		return nil, err
+	}
 	return out, out.write()
 }
 
@@ -169,7 +180,6 @@ func (r *run) judge() *Outcome {
 	if err := r.recorder.Err(); err != nil {
 		out.Notes = append(out.Notes, "the history file is incomplete: "+err.Error())
 	}
-	out.params = params(out.Applied, r.cfg.Nodes, r.cfg.Duration, out.LateCPU+out.LateDisk, r.cfg.BlackBox)
-	out.Report = check.Check(out.History, out.params)
+	out.check(params(out.Applied, r.cfg.Nodes, r.cfg.Duration, out.LateCPU+out.LateDisk, r.cfg.BlackBox))
 	return out
 }

@@ -1,0 +1,56 @@
+//go:build unix
+
+package torture_test
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"leasehold/faults"
+	"leasehold/torture"
+	"leasehold/torture/check"
+)
+
+// A node that refuses to start again, as a diverged node does, must not cost the run its verdict.
+func TestTorture_NodeCannotRestart_IsAViolation(t *testing.T) {
+	t.Parallel()
+	binary, err := program()
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The wrapper starts each node only once. Its third argument is the node ID.
+	wrapper := filepath.Join(t.TempDir(), "leasehold")
+	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.$3\" 2>/dev/null || { echo 'refusing to start'; exit 78; }\nexec '%s' \"$@\"\n", binary)
+	if err := os.WriteFile(wrapper, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	cfg := torture.DefaultConfig()
+	cfg.Program, cfg.Out, cfg.Progress = wrapper, t.TempDir(), io.Discard
+	cfg.Schedule = faults.Schedule{{AtMillis: 500, Node: "n2", Fault: faults.Fault{Kind: faults.Kill, DurationMillis: 100}}}
+
+	out, err := torture.Run(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var report strings.Builder
+	if err := out.Report.Write(&report); err != nil {
+		t.Fatal(err)
+	}
+	var violated []string
+	for _, r := range out.Report.Results {
+		if r.Status == check.Violated {
+			violated = append(violated, r.ID)
+		}
+	}
+	if !slices.Equal(violated, []string{"P19"}) || !strings.Contains(report.String(), "refusing to start") {
+		t.Errorf("violated: %v, want only P19 with the node's message:\n%s", violated, &report)
+	}
+	if notes := strings.Join(out.Notes, "\n"); !strings.Contains(notes, "the run ended early") {
+		t.Errorf("the notes do not say that the run ended early: %q", notes)
+	}
+}
