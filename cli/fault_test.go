@@ -152,7 +152,7 @@ func TestFault_SlowFsync(t *testing.T) {
 		t.Errorf("an acquire took %v", took)
 	}
 	x.fault(leader, "heal", "f1").expect(t, exitDone, "healed f1, slow_fsync by 300ms", "")
-	run(t, x.nodes[leader].address, "fault", "heal", "f1").expect(t, exitError, "", "not_found: not found: fault f1 is not active on node "+leader)
+	run(t, x.nodes[leader].address, "fault", "heal", "f1").expect(t, exitError, "", "not_found: fault f1 is not active on node "+leader)
 	run(t, x.nodes[leader].address, "fault", "heal").expect(t, exitDone, leader+": nothing to heal", "")
 }
 
@@ -291,7 +291,7 @@ func TestFault_NoLab(t *testing.T) {
 	t.Parallel()
 	address := dead(t)
 	s := start(t, filepath.Join(t.TempDir(), "data"), address)
-	run(t, address, "fault", "cut", "--for", "1s").expect(t, exitError, "", "forbidden: forbidden: fault injection is off because node n1 was not started with --lab")
+	run(t, address, "fault", "cut", "--for", "1s").expect(t, exitError, "", "forbidden: fault injection is off because node n1 was not started with --lab")
 	run(t, address, "fault", "heal").expect(t, exitError, "", "was not started with --lab")
 	run(t, address, "fault", "list").expect(t, exitDone, "none (not started with --lab)", "")
 	if strings.Contains(s.stderr.String(), "LAB") {

@@ -167,6 +167,15 @@ func TestServer_Errors(t *testing.T) {
 	}
 }
 
+// Clients print "code: detail", so a detail that began with its code would say it twice.
+func TestProblem_DetailDoesNotRepeatTheCode(t *testing.T) {
+	for _, sentinel := range []error{errForbidden, errNotFound, errNotReady, kubeapi.ErrNotFound} {
+		if p, _ := problem(fmt.Errorf("%w: the cause", sentinel)); p.Detail != "the cause" {
+			t.Errorf("the detail of %s is %q, want only the cause", p.Code, p.Detail)
+		}
+	}
+}
+
 // Each row of the table is reached by some error, and only the last one by an
 // error that nobody knows.
 func TestTable_EachRowIsUsed(t *testing.T) {
