@@ -46,7 +46,7 @@ demo: build ## show the main ideas on three real nodes (a few seconds)
 lab: build ## list the labs, or run one of them (N=3)
 	@scripts/lab.sh $(N) $(ARGS)
 
-labs: build ## run all short labs unattended, with and without protection
+labs: build ## run all short labs, with and without their safety mechanisms
 	@scripts/lab.sh all
 
 bench: build ## benchmark a local cluster of three nodes (90 seconds)
@@ -102,7 +102,7 @@ sim: ## simulate clusters of 3 and 5 nodes under faults (SEEDS=2000)
 swarm: ## search for safety and liveness bugs in Raft (SEEDS=2000)
 	go test ./torture/internal/swarm -run 'TestSearch$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
 
-mutants: ## check that the tests catch every mutant (about 30 minutes)
+mutants: ## check that the tests catch deliberate bugs (30 minutes)
 	@echo 'Building and simulating each mutant in turn. This takes about 30 minutes.'
 	go test ./torture/mutants -run AreCaught -hunt all -timeout 2h -v | grep --line-buffered -v '^=== RUN'
 
@@ -112,7 +112,7 @@ torture: build ## run every fault set on 3 and 5 real nodes (27 minutes)
 fuzz: ## fuzz the code that parses input (FUZZTIME=30m per target)
 	scripts/fuzz.sh $(FUZZTIME)
 
-lint: ## check formatting, common mistakes, imports and calls
+lint: ## check formatting, common mistakes and project rules
 	@scripts/lint.sh
 
 fmt: ## format the Go code

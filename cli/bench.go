@@ -32,9 +32,11 @@ func (p *program) benchCommand() *urfave.Command {
 		Name:      "bench",
 		Usage:     "measure the throughput and latency of a cluster",
 		UsageText: "leasehold bench [--clients 16] [--programs N] [--duration 5s] [--work cycle|renew|queue|poll] [--hold 0s] [--poll-every 50ms] [--ttl 60s] [--warmup 1s] [--json]",
-		Description: `Each client has its own connection to the leader. With --programs, the clients are instead
-goroutines in that many instances of the Go client, and the goroutines of one instance share
-batched requests. --work selects what one operation is:
+		Description: `By default, each client has its own connection to the leader. With --programs N, the clients
+are goroutines that share N instances of the Go client. Each instance combines the requests
+of its goroutines into batches.
+
+--work selects what one operation is:
   cycle  acquire and release the client's own lease
   renew  renew the client's own lease, which it acquired in advance
   queue  wait in the queue of one shared lease, hold the lease, and release it

@@ -170,7 +170,7 @@ func (p *program) report(err error) {
 // hintServers explains how to name other servers if the default servers are unavailable.
 func (p *program) hintServers(err error) {
 	if p.usesDefaults && errors.Is(err, client.ErrUnavailable) {
-		fmt.Fprintf(p.stderr, "these are the default servers; use --server or %s to name others\n", serversVariable)
+		fmt.Fprintf(p.stderr, "the default servers were tried; use --server or %s to name others\n", serversVariable)
 	}
 }
 

@@ -57,7 +57,7 @@ var faultUsage = map[faults.Kind]string{
 	faults.ClockStall:   "stop the lease clock, as if the process were paused",
 	faults.WallShift:    "set the wall clock forward or back",
 	faults.LateExpiry:   "keep a leader's expiry timers running after it has lost leadership",
-	faults.LateProposal: "repeatedly pause the leader's goroutine that expires leases",
+	faults.LateProposal: "delay expiries by repeatedly pausing the leader's goroutine that proposes them",
 }
 
 // faultFlags holds the fields of a fault and the node to inject it into.
@@ -87,9 +87,9 @@ func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 		if kind == faults.ClockRate {
 			usage = "run the clock at `PERCENT` of real time (50 to 200)"
 		}
-		return &urfave.Int64Flag{Name: "percent", Destination: &f.percent, Usage: usage}
+		return &urfave.Int64Flag{Name: "percent", Destination: &f.percent, DefaultText: "none; the flag is required", Usage: usage}
 	case "count":
-		return &urfave.Int64Flag{Name: "count", Destination: &f.count, Usage: "drop `N` responses"}
+		return &urfave.Int64Flag{Name: "count", Destination: &f.count, DefaultText: "none; the flag is required", Usage: "drop `N` responses"}
 	case "path":
 		return &urfave.StringFlag{Name: "path", Destination: &f.path, DefaultText: "all write requests", Usage: "affect only requests to `PATH`, such as /v1/acquire"}
 	default:

@@ -26,8 +26,10 @@ func (p *program) listCommand() *urfave.Command {
 		Name:      "list",
 		Usage:     "list the leases that are held or in a lock delay",
 		UsageText: "leasehold list [--prefix PREFIX] [--stale]",
-		Description: `Lists leases by name. A lease in a lock delay (see "leasehold acquire --help") has the state
-"cooling". With --json, each line is one lease.
+		Description: `Lists leases by name. With --json, each line is one lease.
+
+A lock delay is a period after an expiry or a revoke in which nobody can acquire the lease
+("leasehold acquire --lock-delay"). During a lock delay, the lease has the state "cooling".
 
 The list is read in pages of ` + number(pageSize) + ` leases. Each page is consistent, but leases may change
 between two pages.`,

@@ -20,9 +20,9 @@ func (p *program) statusCommand() *urfave.Command {
 		Description: `Queries the given nodes and all members that they know. A node that does not respond also
 gets a row. Nodes that have applied the same log index have the same state hash.
 
-Exits with 0 if any node responds. Exits with 1 if the nodes belong to different lives of
-one cluster. Each restore from a backup starts a new life, so this happens if, for example,
-a backup was restored on more than one node.`,
+Each restore from a backup starts a new "life" of the cluster. The command exits with 1 if
+the nodes belong to different lives, for example because a backup was restored on more than
+one node. Otherwise it exits with 0 if any node responds.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.status(c, a) },
 	}

@@ -125,9 +125,9 @@ func (p *program) printSummary(s stopwatch.Summary) error {
 		t.row("timers", fmt.Sprintf("%d ended by Raft's timers, median %.0f ms", s.Outages-s.Fast, s.TimersMedian))
 	}
 	if allFast := s.Fast > 0 && s.Fast == s.Outages; s.ExpectedMedian > 0 && !allFast {
-		t.row("expected", fmt.Sprintf("median %.0f ms, 90 of 100 from %.0f to %.0f ms", s.ExpectedMedian, s.ExpectedLow, s.ExpectedHigh))
+		t.row("expected", fmt.Sprintf("median %.0f ms, 90%% of outages from %.0f to %.0f ms", s.ExpectedMedian, s.ExpectedLow, s.ExpectedHigh))
 	}
-	within := "all within"
+	within := "no outage took longer"
 	if s.Beyond > 0 {
 		within = fmt.Sprintf("%d took longer", s.Beyond)
 	}

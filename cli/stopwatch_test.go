@@ -19,7 +19,7 @@ func TestStopwatch_Text(t *testing.T) {
 	const want = `outages   3
 median    800 ms
 range     700 to 2600 ms
-expected  median 1040 ms, 90 of 100 from 680 to 1370 ms
+expected  median 1040 ms, 90% of outages from 680 to 1370 ms
 bound     2500 ms, 1 took longer
 
 ms               measured                             expected
@@ -45,7 +45,7 @@ func TestStopwatch_Text_FastFailovers(t *testing.T) {
 median   14 ms
 range    10 to 30 ms
 fast     3 ended by fast failover, median 14 ms
-bound    2500 ms, all within
+bound    2500 ms, no outage took longer
 `
 	if got := text(); got != want {
 		t.Errorf("printed\n%s\nwant\n%s", got, want)

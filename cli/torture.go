@@ -61,7 +61,7 @@ Exit codes:
 			&urfave.StringFlag{Name: "schedule", Destination: &f.schedule, Usage: "inject the faults listed in `FILE` instead of a set, such as the schedule.jsonl of another run"},
 			&urfave.StringFlag{Name: "out", Destination: &f.out, DefaultText: "a new temporary directory", Usage: "save the history and the report in `DIR`, which must be empty or not exist"},
 			&urfave.IntFlag{Name: "port", Destination: &f.port, DefaultText: "any free ports", Usage: "the `PORT` of the first node; the other nodes use the following ports"},
-			&urfave.BoolFlag{Name: "black-box", Destination: &f.blackBox, Usage: "also check the responses without using the Raft log; one seed in ten does this anyway"},
+			&urfave.BoolFlag{Name: "black-box", Destination: &f.blackBox, Usage: "also check the responses without using the Raft log; always on if the seed is a multiple of 10"},
 		},
 		Action:      func(c *urfave.Context) error { return p.torture(c, f) },
 		Subcommands: []*urfave.Command{p.tortureCheckCommand()},

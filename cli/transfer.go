@@ -12,7 +12,7 @@ func (p *program) transferCommand() *urfave.Command {
 		Name:      "transfer",
 		Usage:     "transfer leadership to another node",
 		UsageText: "leasehold transfer [ID]",
-		Description: `Without an ID, the first voter that confirms the latest log entries becomes the leader.
+		Description: `Without an ID, the new leader is the first voter that acknowledges the latest log entries.
 Holders keep their leases.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.transfer(c, a) },

@@ -98,7 +98,7 @@ func (l *leadership) run() {
 	close(l.serving)
 	leases := 0
 	l.node.machine.View(func(t *lease.Table) { leases = t.Len() })
-	l.node.log.Info("leader", "term", l.term, "leases", leases, "took", time.Since(started).Round(time.Millisecond))
+	l.node.log.Info("became the leader", "term", l.term, "leases", leases, "took", time.Since(started).Round(time.Millisecond))
 	var tasks sync.WaitGroup
 	tasks.Go(func() { l.keeper.Arm(l.ctx) })
 	tasks.Go(func() { l.node.members.lead(l.ctx) })

@@ -8,7 +8,10 @@ info:
   summary: Leases with fencing tokens, replicated with Raft.
   description: |
     A named lease has at most one holder at a time. The holder keeps the lease by renewing it; otherwise it expires.
-    Every grant has a fencing token, which lets the protected resource refuse a holder that has been replaced.
+    Each successful acquire creates a grant, which is *live* until it is released, expires, is reclaimed or is revoked.
+    Every grant has a fencing token, which lets the protected resource refuse a holder that has been replaced. A
+    *waiter* is an acquire that waits in the queue of a lease. A *lock delay* is an optional period after an expiry or
+    a revoke in which nobody can acquire the lease.
 
     * Requests and responses are JSON. Durations are whole milliseconds, in fields whose names end in `_ms`. Wall-clock
       times are only for people to read.
@@ -48,9 +51,10 @@ paths:
       summary: Acquire a lease.
       description: >-
         The lease is granted if it is free and has no waiters. Otherwise a request with `wait_ms` joins the lease's
-        queue, and stays open until the lease is granted or the wait time has passed. Closing the connection gives up
-        the queue position, but never a grant. A retry with the same `request_id` is safe: it receives the same grant
-        again (`replayed`), keeps its queue position, or learns that its grant has ended.
+        queue, and stays open until the lease is granted or the wait time has passed. A client that disconnects
+        loses its queue position. If the lease has already been granted, the grant stays live. A retry with the same
+        `request_id` is safe: it receives the same grant again (`replayed`), keeps its queue position, or learns that
+        its grant has ended.
       parameters:
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/RequestIDInQuery'
@@ -78,7 +82,8 @@ paths:
       summary: Renew a lease.
       description: >-
         A renewal restarts the TTL, and is safe to retry. A renewal that changes the value or the TTL can be made
-        conditional: send the index of an earlier response about the grant in the header `X-Leasehold-Unrenewed-Since`.
+        conditional: take the `index` field of an earlier response about the grant, and send it in the header
+        `X-Leasehold-Unrenewed-Since`.
         The renewal is then refused if the grant has been renewed in any way since that index, so a delayed attempt
         cannot restore an old value or TTL. Every other endpoint refuses this header with 400.
       parameters:
@@ -182,8 +187,9 @@ paths:
       tags: [leases]
       summary: Send several calls in one request.
       description: >-
-        A batch contains renewals, releases and acquires that do not wait, for any holders. The calls are applied in
-        order. Each call has its own log entry and its own result, and a refused call does not affect the other calls. A
+        A batch contains acquires, renewals and releases, which may have different holders. An acquire in a batch
+        cannot wait. The calls are applied in order.
+        Each call has its own log entry and its own result, and a refused call does not affect the other calls. A
         batch is safe to retry if every acquire has a `request_id`.
       parameters:
         - $ref: '#/components/parameters/Via'
@@ -441,9 +447,11 @@ paths:
             A stream of server-sent events. Each event has its kind in `event:` and one JSON object in `data:`. Every
             event except `compacted` also has an `id:` to resume from, which is the index of the log entry, or the
             `since` of a heartbeat. All events of one entry have the same ID. A heartbeat is sent at the start of the
-            stream and then every second. Its ID follows a comment that ends with a carriage return, so only clients
-            that end lines at a carriage return, as browsers do, see that ID. The stream ends after a `compacted` event.
-            The client should then list the leases, and resume with the index of the first page.
+            stream and then every second. Some clients mistake every event with an ID for a log event, so the ID of a
+            heartbeat follows a colon and a carriage return. A browser ends the line at the carriage return and reads
+            the ID. A client that ends lines only at line feeds reads just a comment. The stream ends after a
+            `compacted` event. The client should then list the leases, and pass the `index` of the list's first page as
+            `since`.
           headers: *commonHeaders
           content:
             text/event-stream:
@@ -825,7 +833,7 @@ paths:
 
 components:
   securitySchemes:
-    key: {type: apiKey, in: header, name: X-Leasehold-Key, description: Clients keep this header when they follow a redirect to the leader.}
+    key: {type: apiKey, in: header, name: X-Leasehold-Key, description: 'Prefer this header, because HTTP clients keep it when they follow a redirect to the leader.'}
     bearer: {type: http, scheme: bearer, description: Most clients drop this header when they follow a redirect.}
   parameters:
     Via:
@@ -906,8 +914,8 @@ components:
     Granted:
       description: >-
         The client holds the lease. Count the TTL from the moment before the request was sent. If the request waited or
-        the grant was replayed, renew once before you use the lease. Send the token with every write to the resource
-        that the lease protects.
+        the grant was replayed, that moment does not show when the TTL began, so renew once before you use the lease.
+        Send the token with every write to the resource that the lease protects.
       headers: *commonHeaders
       content:
         application/json:
@@ -981,8 +989,8 @@ components:
             properties: {status: {const: 400}, code: {enum: [invalid_argument, tls_required]}}
     Forbidden:
       description: >-
-        Nothing happened. The API key does not allow the request, or the request came from a web page of another origin,
-        or a web page sent it to a host name that does not belong to a member.
+        Nothing happened. Either the API key does not allow the request, or the request came from an untrusted web page.
+        A page is untrusted if it has another origin, or if it uses a host name that does not belong to a member.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1097,7 +1105,7 @@ components:
             held:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"held",
-                 "detail":"lease is held: token 4 is live; retry later, or set wait_ms to wait for the lease","lease":{"name":"jobs/nightly","state":"held",
+                 "detail":"lease is held: token 4 is live; retry later, or wait in the queue with wait_ms (--wait on the command line)","lease":{"name":"jobs/nightly","state":"held",
                  "holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599803,"request_id":"alice-1",
                  "granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,"waiters":0,
                  "cluster_id":"3ca863fe2b42d099","term":2,"index":6},"retry_after_ms":3599804,"request_id":"r-MA2B6JLCJ2T3IJHXNGPM5AH5KQ"}
@@ -1191,7 +1199,7 @@ components:
                  "why":"alice released it at index 13"},"cluster_id":"1274c674029de746","term":2,"index":16},"request_id":"alice-1",
                  "how":"released","index":13,"token":4}
     Compacted:
-      description: The events after `since` are no longer kept. List the leases, and resume with the index of the first page.
+      description: The events after `since` are no longer kept. List the leases, and pass the `index` of the list's first page as `since`.
       headers: *commonHeaders
       content: {application/problem+json: {schema: {$ref: '#/components/schemas/Compacted'}}}
     StaleToken:
@@ -1456,7 +1464,7 @@ components:
           description: >-
             If the same holder already holds the lease through another request, that grant ends and a new grant begins,
             ahead of all waiters. This is meant for a process that has restarted with the same holder name. Without
-            `reclaim_token`, it acts like a revoke of whichever grant the holder has when the request arrives.
+            `reclaim_token`, the request ends whichever grant the holder has when it arrives, as a revoke would.
         reclaim_token:
           $ref: '#/components/schemas/Token'
           description: >-
@@ -1529,7 +1537,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        to: {$ref: '#/components/schemas/NodeID', description: 'The node that should become the leader. By default, it is the first voter that confirms the log.'}
+        to: {$ref: '#/components/schemas/NodeID', description: 'The node that should become the leader. By default, it is the first voter that acknowledges the latest log entries.'}
     WriteRequest:
       type: object
       additionalProperties: false
@@ -1756,7 +1764,9 @@ components:
         at: {$ref: '#/components/schemas/Time'}
         kind:
           enum: [leader, granted, renewed, released, expired, reclaimed, revoked, queued, abandoned, cooling, reopened, written, refused]
-          description: The kind of event, which is also the `event` field of the server-sent event.
+          description: >-
+            The kind of event, which is also the `event` field of the server-sent event. `abandoned` means that a waiter
+            left the queue. `cooling` and `reopened` mark the start and the end of a lock delay.
         name: {$ref: '#/components/schemas/Name', description: The name of the lease.}
         register: {$ref: '#/components/schemas/Name', description: The name of the register.}
         node: {type: string, description: The ID of the new leader.}
@@ -1770,14 +1780,15 @@ components:
         cause:
           enum: [held, cooling, not_holder, lease_lost, request_ended, stale_token, renewed, old_term, not_cooling, not_queued]
           description: >-
-            For a refusal, the error code that the client received. The last four codes apply to commands that the
-            leader proposed on its own and that were out of date when they were applied.
+            For a refusal, the error code that the client received. `renewed`, `old_term`, `not_cooling` and
+            `not_queued` have no client: the leader proposed the command, such as an expiry, and the command was out of
+            date when it was applied.
         why: {type: string, description: A one-sentence explanation for people.}
         more:
           type: boolean
           description: >-
             True if the same entry has further events, which have the same index. A client that is disconnected after
-            such an event must resume from the preceding index.
+            such an event must resume with `since` set to `index` minus 1, so that it receives the whole entry again.
     Heartbeat:
       type: object
       required: [index, since, term, leader, node]
@@ -1811,7 +1822,7 @@ components:
       properties:
         fault:
           enum: [cut, jam, delay, loss, drop_reply, slow_fsync, disk_full, clock_rate, clock_stall, wall_shift, late_expiry, late_proposal]
-          description: The kind of fault.
+          description: The kind of fault. `docs/FAULTS.md` describes each kind.
         duration_ms: {type: integer, minimum: 1, maximum: 600000, description: How long the fault lasts before it ends automatically.}
         peers:
           type: array
@@ -1958,12 +1969,14 @@ components:
         at: {$ref: '#/components/schemas/Time', description: When the leader appended the entry. Empty for the first configuration.}
         kind:
           enum: [lead, acquire, renew, renew-many, release, expire, reopen, abandon, revoke, write, noop, barrier, configuration]
-          description: The kind of command, or the type of one of Raft's own entries.
+          description: >-
+            The kind of command. `lead` records a new leader, `reopen` ends a lock delay, and `abandon` removes a waiter
+            from its queue. `noop`, `barrier` and `configuration` are Raft's own entries.
         name: {$ref: '#/components/schemas/Name'}
         holder: {$ref: '#/components/schemas/Holder'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         token: {$ref: '#/components/schemas/Token'}
-        renewal: {$ref: '#/components/schemas/Index', description: 'For `expire`, the renewal whose deadline has passed.'}
+        renewal: {$ref: '#/components/schemas/Index', description: 'For `expire`, the index of the grant or renewal that started the expired TTL.'}
         of_term: {$ref: '#/components/schemas/Index', description: 'For `expire`, the term of the leader that proposed the expiry.'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
         wait_ms: {$ref: '#/components/schemas/Wait'}
@@ -2005,7 +2018,7 @@ components:
         title: {type: string}
         status: {type: integer, description: The HTTP status of the response.}
         code: {$ref: '#/components/schemas/Code'}
-        detail: {type: string, description: 'A message for people that says what happened, in terms of the log, and what to do next.'}
+        detail: {type: string, description: 'A message for people that says what happened and what to do next.'}
         field: {type: string, description: 'The invalid field or parameter. If the error is not about a single field or parameter, this is `body`, `query`, `path` or `scheme`.'}
         lease: {$ref: '#/components/schemas/Lease', description: The current state of the lease.}
         leader: {$ref: '#/components/schemas/Node'}
@@ -2028,8 +2041,8 @@ components:
         - {const: invalid_argument, description: A field is invalid. Correct it.}
         - {const: tls_required, description: The node requires TLS. Use https.}
         - {const: unauthenticated, description: Send an API key that the node knows.}
-        - {const: forbidden, description: 'The API key does not allow the request, or the request came from a web page of another origin.'}
-        - {const: not_found, description: 'The path does not exist, or no member has this node ID.'}
+        - {const: forbidden, description: 'The API key does not allow the request, the request came from an untrusted web page, or fault injection is off.'}
+        - {const: not_found, description: 'The path, the member or the fault does not exist.'}
         - {const: method_not_allowed, description: The path does not support this method.}
         - {const: request_timeout, description: The body took too long to arrive. Retry the request.}
         - {const: held, description: The lease is held. Retry later or wait in the queue.}

@@ -11,7 +11,7 @@ usage: scripts/lab.sh [COMMAND]
   list                list the labs and your results (default)
   N [OPTION…]         run lab N, for example: scripts/lab.sh 3
   next [OPTION…]      run the first lab that you have not passed
-  all                 run all short labs without questions, with and without protection
+  all                 run all short labs unattended, with and without --no-protection
   reset               delete your results, and stop processes left by a killed lab
   help                show this help
 

@@ -85,7 +85,8 @@ grep -hoE "$signs" "$LEASEHOLD_CLUSTER_DIR"/n?.log | sort | sed -n '1,/won/p'
 reveal "In the Raft paper, a follower cannot distinguish a crashed leader from a slow leader or a network" \
   "failure. So each follower waits until it has heard nothing for one heartbeat timeout, 500 ms. It" \
   "checks this whenever its timer fires, at random intervals of 500 to 1000 ms. The first follower that" \
-  "notices cannot win the vote of a follower that has not noticed yet."
+  "notices cannot win yet. Before an election, it asks whether the others would vote for it (a" \
+  "pre-vote), and a follower refuses as long as it believes that the leader is alive."
 
 chapter "Nine more crashes"
 predict "Alice has token $token. How often will she lose her lease in ten leader changes?" "ten times" "*never" "whenever it takes longer than usual"
@@ -111,13 +112,14 @@ worker_said stopwatch . | sed -n '/^outages/,$p'
 terms=$(worker_said stopwatch '^outage ' | grep -o 'to n. in term [0-9]*' | sort -u | wc -l)
 evidence "outages" "$(count_of stopwatch '^outage ')" 10
 evidence "new terms" $((terms)) 10 # wc of macOS prints spaces
-expect "the outages beyond the bound of docs/GUARANTEES.md" "all within" "$(sed -n 's/^bound.*ms, //p' "$private_dir/stopwatch.jsonl")"
+expect "the outages beyond the bound of docs/GUARANTEES.md" "no outage took longer" "$(sed -n 's/^bound.*ms, //p' "$private_dir/stopwatch.jsonl")"
 result="The leader crashed ten times, and each time the other nodes waited for their timers. Alice kept her lease and token $token."
 [[ $("$binary" serve --help) == *--fast-failover* ]] || end_lab "$result" # an older version
 
 chapter "Turn fast failover on"
-say "When a process crashes, its kernel closes its connections and refuses new ones. With fast failover, the followers" \
-  "start the election as soon as a majority of the nodes has seen that. It is the default outside scripts/cluster.sh."
+say "When a process crashes, its kernel closes its connections and refuses new ones. With fast" \
+  "failover, the election starts as soon as a majority of the nodes has had a connection to the leader" \
+  "refused. Fast failover is on by default, but scripts/cluster.sh turns it off."
 must env LEASEHOLD_SERVE_FLAGS=--fast-failover scripts/cluster.sh restart
 watch=fast
 start_worker fast "$binary" stopwatch

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lab 13: Whose clock? Alice never renews, and different clocks go wrong: how long does her lease last?
+# Lab 13: Whose clock? Make one clock after another wrong, and measure how long a lease lasts without renewals.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
