@@ -176,7 +176,7 @@ func TestOtherLanguages_BashArguments(t *testing.T) {
 		code      int
 		says      string
 	}{
-		{"jobs/a", "0.5", exitDone, "done"},
+		{"jobs/a", "9.5", exitDone, "done"},
 		{"jobs/a", "08", exitDone, "done"},
 		{"jobs/a", "soon", exitUsage, "lease.sh: usage: "},
 		{"jobs/a", "100000", exitUsage, "lease.sh: ttl_ms must be a whole number of milliseconds from 100 to 86400000, not 100000000"},
