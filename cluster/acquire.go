@@ -30,9 +30,10 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	l.keeper.ProposeIfDue(c.Name)
 	out, err := l.write(bounded, c, nil)
 	if err == nil && out.Result.Waiter != nil {
-		// An earlier attempt with this request ID is still in the queue, but the client no longer
-		// wants to wait. acquireWaiting with a wait time of 0 makes the keeper remove the waiter,
-		// unless the earlier attempt is still waiting on another connection.
+		// An earlier attempt with this request ID is still in the queue, but this attempt has no
+		// wait. Treat it as a wait that times out immediately, so that the keeper removes the
+		// waiter. If the earlier attempt still has an open connection, the waiter stays and this
+		// attempt is refused.
 		return l.acquireWaiting(ctx, c)
 	}
 	return out, err

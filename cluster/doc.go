@@ -1,6 +1,6 @@
 // Package cluster runs one node of a leasehold cluster. It connects the state machine to Raft,
 // accepts writes while the node is the leader, and serves reads. The documentation of package lease
-// defines the terms lease, grant, holder, fencing token, waiter and register.
+// defines the terms lease, grant, holder, fencing token, request ID, waiter and register.
 //
 //	request ──▶ Node ──▶ leadership ──▶ proposer ──▶ Raft ──committed──▶ fsm.Machine
 //	                       │    │          ▲                                 │
@@ -11,7 +11,8 @@
 // These are the main types:
 //
 //   - A [Node] is one process of the cluster, and the only type that callers need.
-//   - A leadership holds the state that only a leader has. It lasts for at most one term.
+//   - The type named leadership holds the state that only a leader has. It lasts for at most one
+//     term.
 //   - The proposer queues commands and passes them to Raft in batches.
 //   - The keeper (package expiry) belongs to a leadership. It tracks the deadlines of leases and
 //     waiters, and proposes a command when a deadline passes.
@@ -22,7 +23,9 @@
 // # Where to start reading
 //
 // Start with [Node.Acquire] in acquire.go. It calls leadership.write in write.go, which hands the
-// command to the proposer in propose.go. The other subjects are in these files:
+// command to the proposer in propose.go. When Raft has committed the entry, statemachine.go passes
+// it to package fsm, and the result returns through proposer.commit. The other subjects are in
+// these files:
 //
 //	a waiting acquire   acquire.go, expiry/conn.go, expiry/wait.go
 //	an expiry           leadership.go, expiry/keeper.go, expiry/propose.go

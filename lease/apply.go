@@ -14,8 +14,9 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
 	r := Result{Name: c.Name, Lease: l}
 
-	// The command may be a retry, for example after a lost response. The original request is then
-	// granted, queued or ended, and the retry reports that state.
+	// The command may be a retry, for example after a lost response. In that case the original
+	// request already holds the lease, is in the queue, or had a grant that has ended. The retry
+	// reports which of these is true.
 	if l.HeldBy(c.Holder, c.RequestID) {
 		r.Replayed = true
 		if c.Wait == 0 && !l.Grant.Taken {

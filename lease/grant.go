@@ -30,9 +30,9 @@ type Grant struct {
 	// Place is the index of the entry that queued the request. It equals Token if the request was
 	// granted immediately.
 	Place uint64
-	// Taken records that the client has renewed the grant, or has requested it with an
-	// [Acquire.Wait] of 0, in the first attempt or in a retry. Its only use is to protect the grant
-	// from an [Abandon] written by an earlier version.
+	// Taken records that the client is assumed to know about the grant. A renewal sets it, and so
+	// does an [Acquire] without a wait, whether that is the first attempt or a retry. Its only use
+	// is to protect the grant from an [Abandon] written by an earlier version.
 	Taken bool
 
 	// GrantedAt and RenewedAt are the [Entry.At] times of the entries at Token and Renewal. They

@@ -18,8 +18,8 @@ import (
 // renewals that are waiting in its sockets are processed before the leases expire. Dropping time is
 // safe, because it can only make an expiry later.
 //
-// A single reading of monotonic time both detects a pause and yields the time that is compared with
-// deadlines. With two separate readings, a pause between them would go undetected.
+// The clock checks for a pause and advances the lease time with the same call of time.Now. If it
+// checked first and then read the time again, a pause between those two steps would count in full.
 const (
 	clockTick    = 25 * time.Millisecond
 	clockMaxStep = 100 * time.Millisecond

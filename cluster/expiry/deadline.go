@@ -12,10 +12,9 @@ import (
 // remove a waiter from its queue. The keeper's mutex guards all fields.
 type deadline struct {
 	at time.Duration // lease time at which the deadline is due
-	// key is the time by which the heap is ordered. A renewal postpones the deadline without
-	// updating key, because reordering the heap would be more expensive. So key may be earlier than
-	// the real deadline, but never later. When an outdated key is reached, popDueLocked corrects
-	// it.
+	// key is the heap's sort key, a lease time. A renewal postpones the deadline without updating
+	// key, because reordering the heap would be more expensive. So key may be earlier than the real
+	// deadline, but never later. When an outdated key is reached, popDueLocked corrects it.
 	key       time.Duration
 	heapIndex int           // position in the heap, or notWatched
 	attempt   *attempt      // the proposal in flight, or nil

@@ -85,8 +85,8 @@ func (k *Keeper) newWaitLocked(r requestKey) *wait {
 }
 
 // abandonCommand returns the Abandon for this request. The reason is always WaitOver, even if the
-// client has disconnected. With any other reason, every version of leasehold would also end a grant
-// that was made while the Abandon was in flight; see [lease.Abandon].
+// client has disconnected. The other reasons exist only for old logs, and are unsafe: they release
+// a grant that the waiter received while the Abandon was in flight. See [lease.Abandon].
 func (w *wait) abandonCommand() lease.Command {
 	r := w.request
 	return lease.Abandon{Name: r.name, Holder: r.holder, RequestID: r.id, Place: w.place, Reason: lease.WaitOver}
