@@ -33,7 +33,7 @@ func (p *program) benchCommand() *urfave.Command {
 		Usage:     "measure the throughput and latency of a cluster",
 		UsageText: "leasehold bench [--clients 16] [--programs N] [--duration 5s] [--work cycle|renew|queue|poll] [--hold 0s] [--poll-every 50ms] [--ttl 60s] [--warmup 1s] [--json]",
 		Description: `By default, each client has its own connection to the leader. With --programs N, the clients
-are goroutines that share N instances of the Go client. Each instance combines the requests
+are goroutines that share N instances of the Go library. Each instance combines the requests
 of its goroutines into batches.
 
 --work selects what one operation is:
@@ -51,7 +51,7 @@ attempt, so a failover shows up in "max". Percentiles are accurate to 1%, and "m
 exact.`,
 		Flags: append([]urfave.Flag{
 			&urfave.IntFlag{Name: "clients", Value: 16, Destination: &f.clients, Usage: "run `N` clients concurrently"},
-			&urfave.IntFlag{Name: "programs", Destination: &f.programs, Usage: "divide the clients among `N` instances of the Go client; 0 does not use the Go client"},
+			&urfave.IntFlag{Name: "programs", Destination: &f.programs, Usage: "make the clients share `N` instances of the Go library; with 0, each client has its own plain connection"},
 			&urfave.GenericFlag{Name: "duration", Value: &f.duration, Usage: "measure for `DURATION`"},
 			&urfave.DurationFlag{Name: "warmup", Value: time.Second, Destination: &f.warmup, Usage: "run for `DURATION` before measuring"},
 			&urfave.StringFlag{Name: "work", Value: bench.WorkCycle, Destination: &f.work, Usage: "the `KIND` of operation: " + strings.Join(bench.Works, ", ")},

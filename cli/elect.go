@@ -17,7 +17,7 @@ func (p *program) electCommand() *urfave.Command {
 	f := &runFlags{access: newAccess(), ttl: defaultTTL}
 	return &urfave.Command{
 		Name:  "elect",
-		Usage: "take part in a leader election, and run a command while elected",
+		Usage: "compete with other clients for a lease, and run a command whenever this client holds it",
 		UsageText: "leasehold elect [--ttl 10s] [--wait 20s] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]\n" +
 			"leasehold elect --observe NAME",
 		Description: `Waits for the lease NAME, and runs COMMAND while holding it. This is called a campaign. If

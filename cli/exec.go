@@ -37,10 +37,11 @@ func (f *runFlags) options() client.AcquireOptions {
 
 // supervisionHelp is the part of the help that exec and elect share.
 const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEHOLD_NAME, LEASEHOLD_TOKEN,
-LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. leasehold forwards a
-signal to COMMAND, unless COMMAND has received it too, as with Ctrl-C. A second SIGTERM or
-SIGINT kills all of COMMAND's processes. When COMMAND exits, leasehold kills any processes
-that COMMAND left behind, and then releases the lease.
+LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A signal that is sent only
+to leasehold is forwarded to COMMAND. A signal from the terminal, such as Ctrl-C, reaches
+COMMAND directly and is not sent again. A second SIGTERM or SIGINT kills all of COMMAND's
+processes. When COMMAND exits, leasehold kills any processes that COMMAND left behind, and
+then releases the lease.
 
 If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
 early enough to be gone before the lease expires. If leasehold itself is paused or killed, a

@@ -31,15 +31,17 @@ func (p *program) holdCommand() *urfave.Command {
 		UsageText: "leasehold hold [--ttl 10s] [--wait 1m] [--holder HOLDER] [--for 30s] [--count REGISTER [--work 300ms] [--unfenced]] NAME",
 		Description: `Acquires the lease, renews it, and prints a line whenever the holder learns something. The
 holder believes that it holds the lease from the "held" line until the "lost" or "released"
-line. To see a holder that is wrong, pause it (kill -STOP) for longer than its TTL, and then
-resume it (kill -CONT).
+line. To make a holder believe in a lease that has already expired, pause it (kill -STOP) for
+longer than its TTL, and then resume it (kill -CONT).
 
 With --count, the holder increments a counter in rounds: it reads a number from a register,
 works for a while, and writes the number plus one. Like many real programs, it checks its
 lease only between rounds, so a round that has started its work always ends with a write.
-The write carries the fencing token and the lease name, unless --unfenced is given. The line
-for a write shows its log index and when it was sent, because a write that is in flight
-during a pause is reported late.
+The write carries the fencing token and the lease name, unless --unfenced is given.
+
+If the holder is paused just after it sends a write, it prints that write only when it
+resumes, together with the time at which the write was sent. The log index on each line gives
+the true order of the writes.
 
 With --json, each line is one object. "at" is the wall-clock time, as in the cluster's
 events, and "clock_ms" can be compared between processes on one machine. "leasehold

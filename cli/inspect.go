@@ -62,8 +62,8 @@ func (p *program) inspectCommand() *urfave.Command {
 		Usage:     "show the contents of a node's data directory",
 		UsageText: "leasehold inspect --data DIR [--from INDEX] [--limit N]",
 		Description: `Shows which node the directory belongs to, its Raft log and its snapshots. The command
-changes nothing. A running node keeps its log files open, so in that case the command
-requests the log entries from the node.`,
+changes nothing. If the node is running, the command requests the log entries from the node
+instead of reading the log files.`,
 		Flags: append([]urfave.Flag{
 			&urfave.StringFlag{Name: "data", Destination: &f.data, Usage: "read the data directory `DIR`"},
 			&urfave.Uint64Flag{Name: "from", Destination: &f.from, Usage: "start at the log entry with this `INDEX`", DefaultText: "the first entry"},

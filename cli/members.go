@@ -21,8 +21,8 @@ func (p *program) membersCommand() *urfave.Command {
 		Description: `Shows the leader's view of the members. SUFFRAGE says whether a member votes, ANSWERS
 whether it responds to the leader, and BEHIND how many committed log entries it lacks.
 
-There is no command to add a member. A node joins when it is started with --join. A node
-that has the ID and address of a removed member also joins without that flag.`,
+There is no command to add a member. A node joins when it is started with --join. To replace
+a member, remove it, and start it again with an empty data directory and --join.`,
 		Flags:       a.flags(),
 		Action:      func(c *urfave.Context) error { return p.members(c, a) },
 		Subcommands: []*urfave.Command{p.removeMemberCommand()},

@@ -17,8 +17,8 @@ func (p *program) requestsCommand() *urfave.Command {
 		Usage:     "show the outcome of an acquire request",
 		UsageText: "leasehold requests ID",
 		Description: `Looks up a request ID among the current grants, the waiters, and the grants that ended most
-recently. There may be several results, because the same ID with another lease or holder is
-a different request.`,
+recently. If the ID was used for several leases or by several holders, each use is shown
+separately.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.requests(c, a) },
 	}

@@ -20,9 +20,9 @@ func (p *program) statusCommand() *urfave.Command {
 		Description: `Queries the given nodes and all members that they know. A node that does not respond also
 gets a row. Nodes that have applied the same log index have the same state hash.
 
-Each restore from a backup starts a new "life" of the cluster. The command exits with 1 if
-the nodes belong to different lives, for example because a backup was restored on more than
-one node. Otherwise it exits with 0 if any node responds.`,
+Restoring a backup creates an independent copy of the cluster, called a "life". Two lives can
+grant the same lease, so the command exits with 1 if it finds more than one. Otherwise it
+exits with 0 if any node responds.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.status(c, a) },
 	}

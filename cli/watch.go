@@ -36,7 +36,7 @@ another server and misses no event.
 With --json, each line is one event. Events from the same log entry have the same index, and
 all but the last have "more": true.`,
 		Flags: append([]urfave.Flag{
-			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "show only leader changes and events for names that start with `PREFIX`"},
+			&urfave.StringFlag{Name: "prefix", Destination: &f.prefix, Usage: "show only events for names that start with `PREFIX`; leader changes are always shown"},
 			&urfave.GenericFlag{Name: "since", Value: &f.since, Usage: "start after log index `INDEX` instead of now; 0 starts at the first entry"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.watch(c, f) },

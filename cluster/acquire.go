@@ -30,10 +30,10 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	l.keeper.ProposeIfDue(c.Name)
 	out, err := l.write(bounded, c, nil)
 	if err == nil && out.Result.Waiter != nil {
-		// An earlier attempt with this request ID is still in the queue, but this attempt has no
-		// wait. Treat it as a wait that times out immediately, so that the keeper removes the
-		// waiter. If the earlier attempt still has an open connection, the waiter stays and this
-		// attempt is refused.
+		// An earlier attempt with this request ID is still in the queue, but this attempt has a
+		// wait time of 0. Handle this attempt as a waiting acquire that times out immediately, so
+		// that the keeper removes the waiter. If the earlier attempt still has an open connection,
+		// the waiter stays and this attempt is refused.
 		return l.acquireWaiting(ctx, c)
 	}
 	return out, err
@@ -62,7 +62,8 @@ func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outco
 		out, err = l.awaitTurn(ctx, conn)
 	}
 	if err == nil {
-		out.Answered = func(bool) {} // Callers written for earlier versions call this after a wait.
+		// The field Answered is deprecated, but older callers still call it, so it must not be nil.
+		out.Answered = func(bool) {}
 	}
 	if ctx.Err() != nil {
 		conn.Close(expiry.HungUp)

@@ -72,9 +72,10 @@ func (l *leadership) outcome(r lease.Result) Outcome {
 func (l *leadership) refusal(out Outcome) *Refusal {
 	refused := &Refusal{Outcome: out}
 	if err := out.Result.Err; errors.Is(err, lease.ErrHeld) || errors.Is(err, lease.ErrCooling) || errors.Is(err, ErrWaitTimeout) {
-		// A retry can succeed as soon as the remaining time has passed, because Acquire first
-		// proposes an expiry that is overdue. RetryAfter has a lower bound, because Remaining is 0
-		// while an overdue expiry waits for a renewal in flight.
+		// A retry can succeed as soon as the remaining time has passed. The retry need not wait for
+		// the keeper, because Node.Acquire itself proposes the expiry if the deadline has passed.
+		// RetryAfter has a lower bound, because Remaining is 0 while an overdue expiry waits for a
+		// renewal in flight.
 		refused.RetryAfter = max(out.Remaining, expiry.ProposalRetry)
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })

@@ -48,8 +48,8 @@ func (s *Server) acquire(c *call) (response, error) {
 }
 
 // requestID returns the request ID of an acquire. The ID is in the body or, after a redirect, in
-// the query. If the client sent no ID, requestID generates one, so that the client can retry safely
-// even if the response says that the outcome is unknown.
+// the query. If the client sent no ID, requestID generates one. An error response includes that ID,
+// so the client can retry safely even if the outcome is unknown.
 func requestID(c *call, inBody string) (string, error) {
 	inQuery, ok := c.query["request_id"]
 	switch {

@@ -38,7 +38,8 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 		return r.refuse(e, ErrRequestEnded, c.Holder, ended.Token, ended.Index)
 	}
 
-	// grant takes a Waiter, so even a request that does not wait is described by w.
+	// The method t.grant takes a Waiter as its argument, so build one even if the request will not
+	// wait.
 	w := Waiter{
 		Name: c.Name, Holder: c.Holder, RequestID: c.RequestID, Place: e.Index,
 		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At,

@@ -20,8 +20,8 @@ type Conn struct {
 }
 
 // Connect registers a client's connection with the keeper. Call it before proposing c. The caller
-// must then call [Conn.AcquireDone] when the proposal has finished, and [Conn.Close] when the
-// connection has ended.
+// must then call [Conn.AcquireDone] when the proposal has finished. It must call [Conn.Close] when
+// it has a response for the client, or when the client has disconnected.
 //
 // If an Abandon of the same request is in flight, Connect first waits for its outcome. Connect
 // fails only if ctx ends during that wait, and then returns the cause of ctx.
@@ -87,7 +87,7 @@ type End string
 
 const (
 	HungUp    End = "hung up"    // the client has disconnected
-	MayReturn End = "may return" // the client has received a response, and may retry
+	MayReturn End = "may return" // the client is about to get a response, and may retry
 )
 
 // Close removes the connection from its request. If the request is still queued and has no other

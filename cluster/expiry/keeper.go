@@ -26,10 +26,9 @@ import (
 //     outcome of the renewal is known. So a renewal that arrives after the deadline still succeeds
 //     if the Expire has not been proposed yet. A renewal that follows the Expire in the log is
 //     refused.
-//   - An Expire is outdated when it is applied, because a renewal entered the log ahead of it or
-//     because the term has changed. Every Expire names the renewal and the term for which its
-//     deadline was set. The table refuses the Expire if that renewal or that term is not the
-//     latest.
+//   - A renewal enters the log ahead of an Expire, or the term changes before the Expire is
+//     applied. Every Expire names the renewal and the term for which its deadline was set. The
+//     table refuses the Expire if that renewal or that term is not the latest.
 //   - An acquire arrives after the deadline, but before Run has noticed the deadline. ProposeIfDue
 //     proposes the Expire (or Reopen) first, so the old grant does not block the acquire.
 //   - The node loses its leadership. The keeper stops, and the next leader restarts every TTL and

@@ -50,8 +50,9 @@ func (k *Keeper) Run(ctx context.Context) {
 // proposeDue proposes the commands of all due deadlines, up to maxInFlight, and returns how long
 // Run should sleep.
 //
-// The loop must check ctx, or it might never end. If Raft rejects every proposal and there are many
-// deadlines, the first deadline is due again before the loop has reached the last.
+// The loop must check ctx, or it might never end. A failed proposal becomes due again after
+// ProposalRetry. If Raft rejects every proposal, and one pass over the deadlines takes longer than
+// ProposalRetry, then some deadline is always due.
 func (k *Keeper) proposeDue(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
 		now := k.clock.Now()
@@ -87,7 +88,7 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 		}
 		heap.Pop(&k.deadlines)
 		if d.renewalsInFlight > 0 {
-			d.heldBack = true // Renewing watches it again when the last renewal has finished
+			d.heldBack = true // Keeper.Renewing's callback puts d back in the heap after the last renewal.
 			continue
 		}
 		return d, 0
@@ -162,7 +163,7 @@ func (k *Keeper) attemptDoneLocked(a *attempt, applied bool) {
 	case d.wait != nil:
 		k.abandonDoneLocked(d.wait, applied)
 	case k.leases[d.name] != d: // Observe has already removed the deadline
-	case applied: // the table refused the command, and Observe has set no newer deadline
+	case applied: // The entry was applied but left the deadline unchanged, so the table refused it.
 		k.removeLocked(d)
 	default:
 		k.watchLocked(d)

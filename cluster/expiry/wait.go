@@ -32,9 +32,10 @@ import (
 //   - The request is granted while the Abandon is in flight. The table refuses the Abandon, and any
 //     remaining connection receives the grant.
 //   - The client reconnects while an Abandon is in flight. Connect waits for the outcome of the
-//     Abandon, and the request then queues again. Otherwise the new Acquire could enter the log
-//     first and return the old queue position, which the Abandon would then remove. For the same
-//     reason, a request is not abandoned while one of its Acquire entries is in flight.
+//     Abandon, and the request then queues again. If Connect did not wait, the new Acquire could
+//     enter the log before the Abandon. The table would treat that Acquire as a retry and keep the
+//     old queue position, which the Abandon would then remove. For the same reason, a request is
+//     not abandoned while one of its Acquire entries is in flight.
 //   - The client reconnects after the grant. The keeper has forgotten the request, but the table
 //     recognizes the request ID and returns the same grant again.
 //   - A request has two connections, one of which may be half-open. Both connections receive the

@@ -118,7 +118,7 @@ var all = []Set{
 	{"kill", "the leader, a follower or a minority is killed or stopped, and restarted", kill},
 	{"blackout", "a majority or all nodes are killed at the same time", blackout},
 	{"pause", "nodes are paused with SIGSTOP, for longer or shorter than an election", pause},
-	{"isolate", "one node is partitioned from the others, or also from clients; or former leaders keep their expiry timers", isolate},
+	{"isolate", "one node is cut off from the other nodes, and sometimes from clients too; includes the fault late_expiry", isolate},
 	{"split", "a minority is partitioned from the rest, or single links are cut so that nodes reach different majorities", split},
 	{"one-way", "a node can send but not receive, or receive but not send", oneWay},
 	{"slow-links", "messages are delayed, arrive with jitter, or are lost intermittently", slowLinks},
