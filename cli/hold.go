@@ -39,9 +39,8 @@ works for a while, and writes the number plus one. Like many real programs, it c
 lease only between rounds, so a round that has started its work always ends with a write.
 The write carries the fencing token and the lease name, unless --unfenced is given.
 
-If the holder is paused just after it sends a write, it prints that write only when it
-resumes, together with the time at which the write was sent. The log index on each line gives
-the true order of the writes.
+Writes can be printed out of order: a holder that is paused just after it sends a write prints
+that write only when it resumes. The log index on each line gives the true order.
 
 With --json, each line is one object. "at" is the wall-clock time, as in the cluster's
 events, and "clock_ms" can be compared between processes on one machine. "leasehold

@@ -26,8 +26,8 @@ func (p *program) revokeCommand() *urfave.Command {
 renews or releases the lease. Until then it believes that it holds the lease, so its writes
 must be protected by the fencing token.
 
-Revoking the same grant again succeeds. Exits with 123 if the token belongs to neither the
-current grant nor a revoked grant.`,
+Revoking the same grant again succeeds. Exits with 123 if the grant with this token ended in
+another way, for example by expiry, or is unknown.`,
 		Flags: append([]urfave.Flag{
 			&urfave.GenericFlag{Name: "token", Value: &f.token, Usage: "the fencing `TOKEN` of the grant, as shown by \"leasehold get\""},
 			&urfave.StringFlag{Name: "reason", Destination: &f.reason, Usage: "the reason, as `TEXT` that is shown to the holder and stored in the log"},

@@ -227,8 +227,9 @@ func (p *program) snapshotRestoreCommand() *urfave.Command {
 		Name:      "restore",
 		Usage:     "create the data directory of a one-node cluster from a backup",
 		UsageText: "leasehold snapshot restore --id ID --address HOST:PORT --data DIR [--above TOKEN] FILE",
-		Description: `All leases are revoked, and registers keep their values. New fencing tokens are higher than
-all tokens that the old cluster granted, provided that the clock of this machine is correct.
+		Description: `All leases are revoked, and registers keep their values. New fencing tokens start above the
+current time in microseconds. They are therefore higher than all tokens of the old cluster,
+provided that this machine's clock is correct.
 
 Stop all nodes of the old cluster first. Then start the restored node, and start the other
 nodes with --join and empty data directories.
@@ -238,7 +239,7 @@ If FILE is "-", the backup is read from standard input.`,
 			&urfave.StringFlag{Name: "id", Destination: &to.Node.ID, Usage: "the `ID` of the restored node"},
 			&urfave.StringFlag{Name: "address", Destination: &to.Node.Address, Usage: "the `HOST:PORT` at which clients and other nodes reach the restored node"},
 			&urfave.StringFlag{Name: "data", Destination: &to.Path, Usage: "the new data directory `DIR`, which must be empty or not exist"},
-			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "start new tokens above `TOKEN`; if a clock was wrong, give a value above every token that your resources have seen"},
+			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "start new tokens above `TOKEN`; if the clock here or in the old cluster was wrong, give a value above every token that your fenced resources have seen"},
 		},
 		Action: func(c *urfave.Context) error { return p.snapshotRestore(c, to) },
 	}

@@ -61,7 +61,7 @@ Exit codes:
 			&urfave.StringFlag{Name: "schedule", Destination: &f.schedule, Usage: "inject the faults listed in `FILE` instead of a set, such as the schedule.jsonl of another run"},
 			&urfave.StringFlag{Name: "out", Destination: &f.out, DefaultText: "a new temporary directory", Usage: "save the history and the report in `DIR`, which must be empty or not exist"},
 			&urfave.IntFlag{Name: "port", Destination: &f.port, DefaultText: "any free ports", Usage: "the `PORT` of the first node; the other nodes use the following ports"},
-			&urfave.BoolFlag{Name: "black-box", Destination: &f.blackBox, Usage: "check linearizability a second time, from the clients' responses alone; always on if the seed is a multiple of 10"},
+			&urfave.BoolFlag{Name: "black-box", Destination: &f.blackBox, Usage: "also check linearizability without the nodes' Raft log, using only the responses that clients received; always on if the seed is a multiple of 10"},
 		},
 		Action:      func(c *urfave.Context) error { return p.torture(c, f) },
 		Subcommands: []*urfave.Command{p.tortureCheckCommand()},
@@ -176,7 +176,7 @@ func (p *program) tortureCheckCommand() *urfave.Command {
 		Usage:     "check the saved history of an earlier run again",
 		UsageText: "leasehold torture check [--black-box] DIR|HISTORY…",
 		Flags: []urfave.Flag{
-			&urfave.BoolFlag{Name: "black-box", Destination: &blackBox, Usage: "check linearizability a second time, from the clients' responses alone"},
+			&urfave.BoolFlag{Name: "black-box", Destination: &blackBox, Usage: "also check linearizability without the nodes' Raft log, using only the responses that clients received"},
 			&urfave.StringFlag{Name: "report", Destination: &out, Usage: "write the report to `FILE`; only one run may be given"},
 		},
 		Action: func(c *urfave.Context) error { return p.tortureCheck(c, out, blackBox) },

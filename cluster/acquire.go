@@ -30,10 +30,11 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	l.keeper.ProposeIfDue(c.Name)
 	out, err := l.write(bounded, c, nil)
 	if err == nil && out.Result.Waiter != nil {
-		// An earlier attempt with this request ID is still in the queue, but this attempt has a
-		// wait time of 0. Handle this attempt as a waiting acquire that times out immediately, so
-		// that the keeper removes the waiter. If the earlier attempt still has an open connection,
-		// the waiter stays and this attempt is refused.
+		// An earlier attempt with this request ID is still in the queue, but this attempt does not
+		// want to wait. A plain refusal would leave the waiter in the queue, where it could still
+		// be granted. So handle this attempt as a waiting acquire that times out immediately, which
+		// removes the waiter. If the earlier attempt still has an open connection, the waiter stays
+		// and this attempt is refused.
 		return l.acquireWaiting(ctx, c)
 	}
 	return out, err

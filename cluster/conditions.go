@@ -23,8 +23,9 @@ import (
 // lease cannot change between the comparison and the entry:
 //
 //   - Entries of earlier terms were applied before this leader began to serve.
-//   - All entries of this term come from the proposer, which compares only after the previous
-//     batch has ended. If that batch failed, the leadership has ended.
+//   - All entries of this term come from the proposer, which compares only after the previous batch
+//     has ended. If an entry of that batch has an unknown outcome, this node is no longer the
+//     leader of the term.
 //   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
 //     batch before the reclaim in that case.
 //   - Another leader may have changed the lease without this node's knowledge. Then this node's

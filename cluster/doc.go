@@ -16,8 +16,9 @@
 //   - The proposer queues commands and passes them to Raft in batches.
 //   - The keeper (package expiry) belongs to a leadership. It tracks the deadlines of leases and
 //     waiters, and proposes a command when a deadline passes.
-//   - The type named peers probes the other nodes. A probe is a small request outside of Raft, to
-//     which a node responds with its identity, term and last log index (a [transport.Hello]).
+//   - The type named peers sends probes to the other nodes. A probe is a small request outside of
+//     Raft, to which a node responds with its identity, term and last log index (a
+//     [transport.Hello]).
 //   - The type named membership forms the cluster, and adds and removes members.
 //
 // # Where to start reading

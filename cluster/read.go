@@ -130,12 +130,14 @@ func (n *Node) readWith(ctx context.Context, c Consistency, confirm func(*leader
 
 // confirm returns nil once this node's state includes every entry that any leader committed before
 // the call. It follows the steps of ReadIndex (readindex.go): note the commit index, confirm that
-// this node is still the leader, and wait until that index is applied. Without the last step, a
-// read could miss an event that a client has already received from a follower.
+// this node is still the leader, and wait until that index is applied.
 //
-// The state machine never sees Raft's no-op entry, so a wait for the index of that entry might
-// never end. But the commit index is already past the no-op: a new leader appends a [lease.Lead]
-// after the no-op, and serves only once that entry is applied.
+// The last step is needed because a follower may apply a committed entry before the leader does,
+// and report it to a client (GET /v1/events). A later read must include that entry.
+//
+// The last step cannot get stuck on Raft's no-op entry, which the state machine never sees. A
+// leader serves only after its [lease.Lead] entry is applied. Lead follows the no-op, so the commit
+// index is already past the no-op.
 func (l *leadership) confirm(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

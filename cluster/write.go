@@ -74,8 +74,8 @@ func (l *leadership) refusal(out Outcome) *Refusal {
 	if err := out.Result.Err; errors.Is(err, lease.ErrHeld) || errors.Is(err, lease.ErrCooling) || errors.Is(err, ErrWaitTimeout) {
 		// A retry can succeed as soon as the remaining time has passed. The retry need not wait for
 		// the keeper, because Node.Acquire itself proposes the expiry if the deadline has passed.
-		// RetryAfter has a lower bound, because Remaining is 0 while an overdue expiry waits for a
-		// renewal in flight.
+		// Remaining can be 0, but RetryAfter must not be, because 0 means that no retry will
+		// succeed.
 		refused.RetryAfter = max(out.Remaining, expiry.ProposalRetry)
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })

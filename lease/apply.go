@@ -145,8 +145,9 @@ func (c Expire) apply(t *Table, e Entry) Result {
 	r := Result{Name: c.Name, Lease: l}
 
 	// The state may have changed since the leader proposed the expiry. The command takes effect
-	// only if the grant is still live, the grant has not been renewed since, and the term has not
-	// changed. A refusal produces an event, so that the outcome is visible.
+	// only if the grant is still live, the grant has not been renewed since, and the entry was
+	// appended in the term that set the deadline. A refusal produces an event, so that the outcome
+	// is visible.
 	switch {
 	case l.Live(c.Token) == nil:
 		return t.refuseToken(e, r, ErrLost, "", c.Token)

@@ -36,8 +36,8 @@ type deadline struct {
 const notWatched = -1
 
 // command returns the command to propose when the deadline has passed. An Expire names the grant,
-// its latest renewal and the leader's term, so that the table can refuse the Expire if any of the
-// three has changed by the time it is applied.
+// its latest renewal and the leader's term. The table refuses the Expire if the grant has ended or
+// been renewed again, or if the Expire was appended in a later term.
 func (d *deadline) command(term uint64) lease.Command {
 	switch {
 	case d.wait != nil:

@@ -28,8 +28,9 @@
 //     not granted again. The lease is "cooling" during that period.
 //   - A waiter is an acquire request in the queue of a lease. It is part of the replicated state.
 //     Its wait time is how long its client is willing to wait (wait_ms).
-//   - A wait is the leader's local record of an acquire request that may have to queue. It is not
-//     replicated. A [Conn] is one connection on which the client waits for the response.
+//   - The type named wait is the leader's local record of a waiting acquire. It lasts from just
+//     before the acquire is proposed until it is granted or abandoned, and is not replicated. A
+//     [Conn] is one connection on which the client waits for the response.
 //
 // # Where to start
 //

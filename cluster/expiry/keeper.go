@@ -26,9 +26,10 @@ import (
 //     outcome of the renewal is known. So a renewal that arrives after the deadline still succeeds
 //     if the Expire has not been proposed yet. A renewal that follows the Expire in the log is
 //     refused.
-//   - A renewal enters the log ahead of an Expire, or the term changes before the Expire is
-//     applied. Every Expire names the renewal and the term for which its deadline was set. The
-//     table refuses the Expire if that renewal or that term is not the latest.
+//   - A renewal enters the log ahead of an Expire, or the Expire is appended in a later term. Every
+//     Expire names the renewal and the term for which its deadline was set. The table refuses the
+//     Expire if the grant has been renewed again, or if the Expire's log entry has a different
+//     term.
 //   - An acquire arrives after the deadline, but before Run has noticed the deadline. ProposeIfDue
 //     proposes the Expire (or Reopen) first, so the old grant does not block the acquire.
 //   - The node loses its leadership. The keeper stops, and the next leader restarts every TTL and

@@ -99,7 +99,8 @@ func (k *Keeper) popDueLocked(now time.Duration) (*deadline, time.Duration) {
 // ProposeIfDue proposes the end of the named lease's grant or lock delay if its deadline has
 // passed, so that this command precedes the caller's next proposal in the log. If another goroutine
 // is already proposing the command, ProposeIfDue waits until the command has been submitted. Like
-// [Keeper.Run], it proposes no expiry while a renewal is in flight or during a hold (hold.go).
+// [Keeper.Run], it proposes no expiry while a renewal is in flight, or while expiries are suspended
+// for a leadership transfer (hold.go).
 func (k *Keeper) ProposeIfDue(name string) {
 	now := k.clock.Now()
 	k.mu.Lock()

@@ -22,10 +22,10 @@ import (
 //     an earlier leader, or if the client received an error, such as outcome_unknown, and did not
 //     retry.
 //
-// An Abandon gives up a queue position, never a grant. The leader cannot tell whether a
-// disconnected client is using its grant: the client may have learned of the grant through a proxy,
-// a read or an event. Such a grant therefore lasts until its TTL has passed, like the grant of a
-// crashed holder.
+// An Abandon gives up a queue position, never a grant. A waiter may be granted the lease just as
+// its client disconnects. The client may still learn of that grant through a proxy, a read or an
+// event, so the leader must assume that the grant is in use. Such a grant lasts until its TTL has
+// passed, like the grant of a crashed holder.
 //
 // Races and their outcomes:
 //
@@ -34,8 +34,8 @@ import (
 //   - The client reconnects while an Abandon is in flight. Connect waits for the outcome of the
 //     Abandon, and the request then queues again. If Connect did not wait, the new Acquire could
 //     enter the log before the Abandon. The table would treat that Acquire as a retry and keep the
-//     old queue position, which the Abandon would then remove. For the same reason, a request is
-//     not abandoned while one of its Acquire entries is in flight.
+//     old queue position, which the Abandon would then remove. To prevent the same order of
+//     entries, the keeper proposes no Abandon while an Acquire of the request is in flight.
 //   - The client reconnects after the grant. The keeper has forgotten the request, but the table
 //     recognizes the request ID and returns the same grant again.
 //   - A request has two connections, one of which may be half-open. Both connections receive the

@@ -23,7 +23,8 @@ import (
 var errOtherTerm = errors.New("a command was proposed in an earlier term")
 
 // ApplyInTerm is raft.Raft.Apply for a command that must be appended in the given term or not at
-// all. The caller should check the term first, because a refusal costs an election.
+// all. The caller should check the term first: if the log store rejects the entry, this node steps
+// down, which causes an election.
 func (s *Shim) ApplyInTerm(term uint64, command []byte) raft.ApplyFuture {
 	return s.raft.Load().ApplyLog(raft.Log{Data: command, Extensions: binary.BigEndian.AppendUint64(nil, term)}, 0)
 }
