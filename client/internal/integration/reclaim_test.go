@@ -181,8 +181,12 @@ func TestAPI_Reclaim_RepeatedRequestKeepsItsPosition(t *testing.T) {
 		calls.Go(func() { _, _ = api.Acquire(ctx, second) })
 		time.Sleep(time.Second)
 
-		c.Crash(c.Leader().ID())
+		// The first call must end before it reaches the next leader. A disconnect from that leader
+		// would give up the queue position.
+		leader := c.Leader().ID()
+		c.Net.Crash(clustertest.AddressOf(leader))
 		interrupt()
+		c.Crash(leader)
 		calls.Go(func() { _, _ = api.Acquire(ctx, first) })
 		time.Sleep(10 * time.Second)
 		if _, err := api.Release(ctx, wire.ReleaseRequest{Name: "x", Holder: "h", Token: held.Token}); err != nil {
