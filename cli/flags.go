@@ -41,7 +41,7 @@ func noArguments(c *urfave.Context) error {
 	case "false", "off", "no", "0": // a boolean flag does not consume the next word
 		hint = "; to turn a flag off, write --FLAG=false"
 	}
-	return usagef(c, "unexpected arguments: %q%s", strings.Join(c.Args().Slice(), " "), hint)
+	return usagef(c, "unexpected arguments: %q%s", c.Args().Slice(), hint)
 }
 
 // required returns a usage error if the flag is not set. The library's own check would print the

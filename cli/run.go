@@ -65,8 +65,8 @@ func (p *program) app() *urfave.App {
 		Name:  "leasehold",
 		Usage: "a Raft-based lease server with fencing tokens",
 		Description: `A lease is a named lock that expires unless its holder renews it within the time to live
-(TTL). Each successful acquire creates a grant, which is live until it is released, expires
-or is revoked. Each grant has a fencing token, a number that is higher than all earlier
+(TTL). Each successful acquire creates a grant, which is live until it ends, usually by release
+or expiry. Each grant has a fencing token, a number that is higher than all earlier
 tokens. A database can use the token to reject the writes of an earlier holder.
 
 Run "leasehold COMMAND --help" for the details of a command.
