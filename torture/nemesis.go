@@ -20,7 +20,9 @@ import (
 // when its disk is full, is started again.
 const restartAfter = 500 * time.Millisecond
 
-var errNoRestart = errors.New("a node cannot be restarted")
+// errNoRestart means that a node refuses to use its data directory again, as a diverged node does.
+// Other failures to start may be caused by the machine, so they lead to no verdict.
+var errNoRestart = errors.New("the node has stopped permanently")
 
 // nemesis injects the faults of a schedule into the cluster.
 type nemesis struct {
@@ -207,7 +209,10 @@ func (nm *nemesis) start(ctx context.Context, n *node) {
 		nm.log.Add(history.Fault{From: nm.log.Now(), To: nm.log.Now(), Kind: nm.kindOfEnd(n, "no start"), Nodes: []string{n.id}, Detail: err.Error()})
 		work.Sleep(ctx, restartAfter)
 	}
-	nm.fail(fmt.Errorf("%w: %w", errNoRestart, err))
+	if n.hasStoppedPermanently() {
+		err = fmt.Errorf("%w: %w", errNoRestart, err)
+	}
+	nm.fail(fmt.Errorf("restart node %s: %w", n.id, err))
 }
 
 // supervise starts a node again that stops by itself.

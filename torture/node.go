@@ -47,6 +47,7 @@ type node struct {
 	busy  bool       // somebody stops or starts it
 	cmd   *exec.Cmd  // nil while it is down
 	ended chan struct{}
+	exit  int // exit code of the last process that has ended
 }
 
 // newNode prepares a node in a folder of its own, with its output in a file.
@@ -97,11 +98,20 @@ func (n *node) begin() (ended <-chan struct{}, err error) {
 		_ = cmd.Wait() // how it ended stands in its output
 		n.output.note("ended: " + cmd.ProcessState.String())
 		n.mu.Lock()
-		n.cmd = nil
+		n.cmd, n.exit = nil, cmd.ProcessState.ExitCode()
 		n.mu.Unlock()
 		close(done)
 	}()
 	return done, nil
+}
+
+// hasStoppedPermanently reports whether the last process exited with the code by which "leasehold
+// serve" says that a restart is useless.
+func (n *node) hasStoppedPermanently() bool {
+	const exitPermanent = 78
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.exit == exitPermanent
 }
 
 // process is the one that runs, with the channel that is closed at its end; nil if

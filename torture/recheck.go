@@ -48,7 +48,7 @@ func Recheck(path string, blackBox bool) (*Outcome, error) {
 func (o *Outcome) check(p check.Params) {
 	if o.History.Torn || o.History.End == nil {
 		// Calls that were in flight have left log entries but no operation, and the faults that were
-		// active are not recorded either.
+		// active may be missing.
 		p.Others, p.LeaveOut = true, append(p.LeaveOut, "P9", "P15")
 		p.Missing = append(p.Missing, "the run was cut short")
 	}

@@ -16,24 +16,37 @@ import (
 	"leasehold/torture/check"
 )
 
-// A node that refuses to start again, as a diverged node does, must not cost the run its verdict.
-func TestTorture_NodeCannotRestart_IsAViolation(t *testing.T) {
-	t.Parallel()
+// runWithoutRestart kills a node of a program that exits with the given code when it is restarted.
+func runWithoutRestart(t *testing.T, exitCode int) (*torture.Outcome, error) {
+	t.Helper()
 	binary, err := program()
 	if err != nil {
 		t.Fatal(err)
 	}
 	// The wrapper starts each node only once. Its third argument is the node ID.
 	wrapper := filepath.Join(t.TempDir(), "leasehold")
-	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.$3\" 2>/dev/null || { echo 'refusing to start'; exit 78; }\nexec '%s' \"$@\"\n", binary)
+	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.$3\" 2>/dev/null || { echo 'refusing to start'; exit %d; }\nexec '%s' \"$@\"\n", exitCode, binary)
 	if err := os.WriteFile(wrapper, []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	cfg := torture.DefaultConfig()
 	cfg.Program, cfg.Out, cfg.Progress = wrapper, t.TempDir(), io.Discard
 	cfg.Schedule = faults.Schedule{{AtMillis: 500, Node: "n2", Fault: faults.Fault{Kind: faults.Kill, DurationMillis: 100}}}
+	return torture.Run(t.Context(), cfg)
+}
 
-	out, err := torture.Run(t.Context(), cfg)
+// The machine may be why a node does not start, for example if another process has taken its port.
+func TestTorture_NodeFailsToRestart_NoVerdict(t *testing.T) {
+	t.Parallel()
+	if out, err := runWithoutRestart(t, 125); out != nil || err == nil || !strings.Contains(err.Error(), "refusing to start") {
+		t.Errorf("got the error %v, want the node's message and no outcome", err)
+	}
+}
+
+// A node that has stopped permanently, as a diverged node does, must not cost the run its verdict.
+func TestTorture_NodeStopsPermanently_IsAViolation(t *testing.T) {
+	t.Parallel()
+	out, err := runWithoutRestart(t, 78)
 	if err != nil {
 		t.Fatal(err)
 	}

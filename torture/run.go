@@ -36,9 +36,9 @@ type Outcome struct {
 // Run runs the test, checks the history, and saves the results in cfg.Out. It returns an error if
 // the tool fails or ctx ends. Violations are not errors; they are in the Outcome.
 //
-// A node that cannot be restarted ends the run early. That is usually the result of a bug, for
-// example in a node that has detected that its state diverged. So the history up to that point is
-// still checked, and Run returns an error only if the check finds no violation.
+// A node that cannot be restarted ends the run early, with an error. The exception is a node that
+// has stopped permanently, for example because its state diverged. That indicates a bug, so the
+// history up to that point is checked.
 func Run(ctx context.Context, cfg Config) (*Outcome, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -48,16 +48,12 @@ func Run(ctx context.Context, cfg Config) (*Outcome, error) {
 		return nil, err
 	}
 	defer r.file.Close()
-	err := r.do(ctx)
-	if errors.Is(err, errNoRestart) {
+	if err := r.do(ctx); errors.Is(err, errNoRestart) {
 		r.notes = append(r.notes, "the run ended early: "+err.Error())
 	} else if err != nil {
 		return nil, err
 	}
 	out := r.judge()
-	if err != nil && out.Report.Verdict != check.IsViolated {
-		return nil, err
-	}
 	return out, out.write()
 }
 
