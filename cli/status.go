@@ -108,9 +108,10 @@ func (p *program) printNodes(nodes []node) error {
 	return t.flush()
 }
 
-// labNotes describes the active faults of a node in lab mode.
+// labNotes describes the active faults of a node in lab mode. Lab mode itself is worth a note, except
+// in a local cluster that exists for experiments (--lab-control).
 func labNotes(s wire.Status) (notes []string) {
-	if s.Lab && len(s.Faults) == 0 {
+	if s.Lab && !s.Control && len(s.Faults) == 0 {
 		return []string{s.ID + " is in lab mode (--lab) and has no active faults"}
 	}
 	for _, f := range s.Faults {

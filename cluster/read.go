@@ -41,7 +41,13 @@ type LeaseView struct {
 	// Remaining is the time left of the grant or lock delay. Only the leader knows it; on other
 	// nodes it is negative.
 	Remaining time.Duration
+	// Queue lists the first [MaxQueueView] waiters in order. Only [Node.Lease] sets it, and only if
+	// there are waiters. It is a pointer so that LeaseView values can be compared with ==.
+	Queue *[]*lease.Waiter
 }
+
+// MaxQueueView is the largest number of waiters in a [LeaseView].
+const MaxQueueView = 20
 
 // LeaseQuery selects leases for a list.
 type LeaseQuery struct {
@@ -65,8 +71,21 @@ func (n *Node) Lease(ctx context.Context, name string, c Consistency) (LeaseView
 	var view LeaseView
 	read, err := n.read(ctx, c, func(t *lease.Table, l *leadership) {
 		view = viewOf(t, l, name, t.Get(name))
+		if view.Lease != nil && view.Lease.Waiters > 0 {
+			view.Queue = new(frontOfQueue(t, name))
+		}
 	})
 	return view, read, err
+}
+
+// frontOfQueue returns the first MaxQueueView waiters of a lease, without visiting the others.
+func frontOfQueue(t *lease.Table, name string) (front []*lease.Waiter) {
+	for w := range t.WaitersOf(name) {
+		if front = append(front, w); len(front) == MaxQueueView {
+			break
+		}
+	}
+	return front
 }
 
 // Leases reads a page of the leases that are held or in a lock delay.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"leasehold/cluster"
 	"leasehold/httpapi/wire"
 	"leasehold/utf8text"
 )
@@ -32,20 +33,26 @@ func (s *Server) checkHost(r *http.Request) error {
 	return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
 }
 
-// addresses returns the addresses of this node and of all members. While the cluster is still
-// forming, the initial members count as the members.
+// addresses returns the addresses of this node and of all members.
 func (s *Server) addresses() []string {
 	list := []string{s.backend.Status().Address}
-	members := s.backend.Members().Members
-	for _, m := range members {
-		list = append(list, m.Address)
-	}
-	if len(members) == 0 {
-		for _, p := range s.initialMembers {
-			list = append(list, p.Address)
-		}
+	for _, p := range s.knownMembers() {
+		list = append(list, p.Address)
 	}
 	return list
+}
+
+// knownMembers returns the members. While the cluster is still forming, the initial members count
+// as the members.
+func (s *Server) knownMembers() []cluster.Peer {
+	var peers []cluster.Peer
+	for _, m := range s.backend.Members().Members {
+		peers = append(peers, m.Peer)
+	}
+	if len(peers) == 0 {
+		return s.initialMembers
+	}
+	return peers
 }
 
 // hasMemberOrigin reports whether the request comes from a web UI that a member of the cluster has

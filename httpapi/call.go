@@ -25,7 +25,9 @@ type call struct {
 	r     *http.Request
 	key   *keys.Key // the client's API key; nil if the node or the route requires no key
 	notes []any     // extra fields for the log line of logAdmin, as name-value pairs
-	query map[string]string
+	// routine makes logAdmin log at the debug level, for a request that changes nothing and is polled.
+	routine bool
+	query   map[string]string
 	// body points into buf, which is reused, so a handler must not keep body after it returns.
 	body []byte
 	buf  *bytes.Buffer

@@ -107,5 +107,9 @@ func (s *Server) logAdmin(c *call, resp response, err error) {
 	case resp.at != position{}:
 		line = append(line, "index", resp.at.index)
 	}
+	if c.routine {
+		s.log.Debug("admin", line...)
+		return
+	}
 	s.log.Info("admin", line...)
 }

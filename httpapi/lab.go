@@ -32,9 +32,9 @@ func (s *Server) enableLab(injector *lab.Injector) {
 
 // dropsReply reports whether a drop_reply fault discards the response to r, whose handler returned
 // err. The fault applies only to requests that this node has executed, and never to the endpoints
-// that control faults.
+// that control faults and processes.
 func dropsReply(injector *lab.Injector, r *http.Request, err error) bool {
-	if injector.Empty() || !executed(err) || strings.HasPrefix(r.URL.Path, faultsPath) {
+	if injector.Empty() || !executed(err) || strings.HasPrefix(r.URL.Path, faultsPath) || r.URL.Path == controlPath {
 		return false
 	}
 	isWrite := r.Method != http.MethodGet && r.Method != http.MethodHead

@@ -653,6 +653,37 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '408': {$ref: '#/components/responses/SlowBody'}
         '413': {$ref: '#/components/responses/LargeBody'}
+  /v1/control:
+    post:
+      operationId: control
+      tags: [faults]
+      security: *admin
+      summary: Kill, pause, resume or start the process of a node, or show its state.
+      description: >-
+        The node that receives the request runs the script that `--lab-control` names, one command at a time. The
+        request is never redirected and needs no quorum. Without that flag, the path does not exist. A node that kills
+        itself sends no response, and a node that pauses itself responds after it is resumed. Once the script has
+        started, it continues even if the client disconnects.
+      parameters:
+        - $ref: '#/components/parameters/Via'
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/ControlRequest'}}}
+      responses:
+        '200':
+          description: The script has succeeded.
+          headers: *commonHeaders
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Control'}
+              examples:
+                killed: {value: {"node":"n2","action":"kill","state":"dead","output":"killed n2 (kill -9 4711); start it again with: scripts/cluster.sh start n2"}}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/SlowBody'}
+        '409': {$ref: '#/components/responses/ControlFailed'}
+        '413': {$ref: '#/components/responses/LargeBody'}
   /v1/faults:
     get:
       operationId: faults
@@ -1076,6 +1107,16 @@ components:
           schema:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 409}, code: {enum: [unsafe_change]}}
+    ControlFailed:
+      description: >-
+        The script failed, exceeded its time limit, or could not be run. `detail` has the script's message. The action
+        `status` shows the state of the process.
+      headers: *commonHeaders
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+            properties: {status: {const: 409}, code: {enum: [control_failed]}}
     SlowBody:
       description: Nothing happened. The body took longer than 30 s to arrive. Retry the request.
       headers: *commonHeaders
@@ -1650,6 +1691,12 @@ components:
         renewed_at: {$ref: '#/components/schemas/Time'}
         renewals: {$ref: '#/components/schemas/Count', description: The number of renewals of this grant.}
         waiters: {$ref: '#/components/schemas/Count', description: The number of requests in the queue.}
+        queue:
+          type: array
+          items: {$ref: '#/components/schemas/Waiter'}
+          minItems: 1
+          maxItems: 20
+          description: The first 20 waiters, in order. Present only in the read of one lease, and only if there are waiters.
         last: {$ref: '#/components/schemas/Last'}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
         term: {$ref: '#/components/schemas/Index', description: The term of the state that was read.}
@@ -1659,6 +1706,13 @@ components:
         leader: {$ref: '#/components/schemas/StaleRead/properties/leader'}
         last_contact_ms: {$ref: '#/components/schemas/StaleRead/properties/last_contact_ms'}
       dependentRequired: &staleTogether {stale: [applied_index, leader, last_contact_ms], applied_index: [stale]}
+    Waiter:
+      type: object
+      description: A request in the queue of a lease.
+      required: [holder, index]
+      properties:
+        holder: {$ref: '#/components/schemas/Holder'}
+        index: {$ref: '#/components/schemas/Index', description: The index of the entry that queued the request.}
     Last:
       type: object
       description: How the previous grant ended, if that is known.
@@ -1814,6 +1868,25 @@ components:
         level: {$ref: '#/components/schemas/LogLevelRequest/properties/level'}
         for_ms: {$ref: '#/components/schemas/LogLevelRequest/properties/for_ms'}
         then: {$ref: '#/components/schemas/LogLevelRequest/properties/level', description: 'The normal level, which returns afterwards.'}
+    ControlRequest:
+      type: object
+      additionalProperties: false
+      required: [node, action]
+      properties:
+        node: {type: string, description: The ID of a member.}
+        action:
+          enum: [kill, pause, resume, start, status]
+          description: '`kill` sends SIGKILL. `pause` sends SIGSTOP, and ends after ten minutes at the latest. `status` changes nothing.'
+    Control:
+      type: object
+      required: [node, action, state, output]
+      properties:
+        node: {$ref: '#/components/schemas/ControlRequest/properties/node'}
+        action: {$ref: '#/components/schemas/ControlRequest/properties/action'}
+        state:
+          enum: [running, paused, dead, stopped]
+          description: The state of the process after the action. A dead process has crashed, and a stopped process was shut down by the script.
+        output: {type: string, description: 'The last 4 KiB of what the script printed, for people to read.'}
     FaultRequest:
       type: object
       additionalProperties: false
@@ -1898,6 +1971,7 @@ components:
         - version
         - uptime_ms
         - lab
+        - control
       properties:
         id: {type: string}
         address: {type: string}
@@ -1919,6 +1993,7 @@ components:
         version: {type: string}
         uptime_ms: {$ref: '#/components/schemas/Millis'}
         lab: {type: boolean, description: 'True if the node was started with `--lab`, which enables fault injection.'}
+        control: {type: boolean, description: 'True if the node was started with `--lab-control`, which enables `POST /v1/control`.'}
         faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'The active faults, in lab mode.'}
         waiting: {type: string, description: One sentence that says what a starting node is waiting for.}
         keys: {type: string, description: "The first 8 hexadecimal digits of the SHA-256 hash of the node's key file, which should be the same on every node."}
@@ -2049,6 +2124,7 @@ components:
         - {const: cooling, description: The lease is in a lock delay. Retry later or wait in the queue.}
         - {const: wait_timeout, description: The wait time has passed and the request has left the queue. Retry the request.}
         - {const: unsafe_change, description: The membership change could stop the cluster. Follow the advice in the detail.}
+        - {const: control_failed, description: The script of `--lab-control` failed. The detail has its message.}
         - {const: not_holder, description: The token belongs to another holder.}
         - {const: lease_lost, description: The grant has ended. Stop the work that the lease protected.}
         - {const: request_ended, description: The grant of this request has ended. Acquire with a new request_id.}

@@ -205,6 +205,7 @@ var requestTypes = map[string]struct {
 	decode func([]byte) error
 }{
 	"POST /v1/faults":     {faultFields, "FaultRequest", func(b []byte) error { _, err := faults.Parse(b); return err }},
+	"POST /v1/control":    {controlFields, "ControlRequest", func(b []byte) error { _, err := decodeControl(b); return err }},
 	"POST /v1/log-level":  {logLevelFields, "LogLevelRequest", func(b []byte) error { _, err := decodeLogLevel(b); return err }},
 	"POST /v1/acquire":    {acquireFields, "AcquireRequest", func(b []byte) error { _, err := decodeAcquire(b, defaultTTL); return err }},
 	"POST /v1/renew":      {renewFields, "RenewRequest", func(b []byte) error { _, err := decodeRenew(b, defaultTTL); return err }},

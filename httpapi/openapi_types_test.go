@@ -28,6 +28,7 @@ var wireTypes = []reflect.Type{
 	reflect.TypeFor[wire.LogEntry](), reflect.TypeFor[wire.Version](), reflect.TypeFor[wire.Live](), reflect.TypeFor[wire.Ready](),
 	reflect.TypeFor[wire.RemoveNodeRequest](), reflect.TypeFor[wire.RemoveNode](), reflect.TypeFor[wire.TransferRequest](), reflect.TypeFor[wire.Transfer](),
 	reflect.TypeFor[wire.Problem](), reflect.TypeFor[wire.FaultRequest](), reflect.TypeFor[wire.Fault](), reflect.TypeFor[wire.Faults](),
+	reflect.TypeFor[wire.ControlRequest](), reflect.TypeFor[wire.Control](), reflect.TypeFor[wire.Waiter](),
 	reflect.TypeFor[wire.LogLevelRequest](), reflect.TypeFor[wire.LogLevel](),
 }
 

@@ -41,6 +41,9 @@ func LeaseOf(v cluster.LeaseView) wire.Lease {
 		return l
 	}
 	l.Waiters = v.Lease.Waiters
+	if v.Queue != nil {
+		l.Queue = new(queueOf(*v.Queue))
+	}
 	switch v.Lease.State() {
 	case lease.Held:
 		addGrant(&l, v.Lease.Grant, v.Remaining)
@@ -48,6 +51,14 @@ func LeaseOf(v cluster.LeaseView) wire.Lease {
 		addCooldown(&l, v.Lease.Cooldown, v.Remaining)
 	}
 	return l
+}
+
+func queueOf(waiters []*lease.Waiter) []wire.Waiter {
+	queue := make([]wire.Waiter, len(waiters))
+	for i, w := range waiters {
+		queue[i] = wire.Waiter{Holder: w.Holder, Index: w.Place}
+	}
+	return queue
 }
 
 func addGrant(l *wire.Lease, g *lease.Grant, left time.Duration) {

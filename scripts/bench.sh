@@ -22,7 +22,8 @@ mkdir -p "$repo/data"
 use_private_cluster "$repo/data"
 tell_if_in_memory "$repo/data"
 
-"$repo/scripts/cluster.sh" start 3
+# Lab mode adds work to every request, so measure without it.
+LEASEHOLD_SERVE_FLAGS="--lab=false ${LEASEHOLD_SERVE_FLAGS:-}" "$repo/scripts/cluster.sh" start 3
 servers=
 for node in n1 n2 n3; do
   address=$(url_of "$node")

@@ -2,20 +2,22 @@
 # The fast failover setting of a local cluster. Sourced by cluster.sh, after nodes.sh.
 #
 # `leasehold serve` has fast failover on by default. cluster.sh turns it off, so that an election
-# is slow enough to watch and follows the Raft paper. The setting is not stored anywhere: it is
-# read from the command lines of the running nodes.
-# shellcheck disable=SC2154 # nodes and binary come from nodes.sh and lib.sh
+# is slow enough to watch and follows the Raft paper. A new process gets the setting from the command
+# lines of the live nodes. Its saved setting (flags.sh) applies only if all nodes have crashed.
+# shellcheck disable=SC2154 # nodes, binary and saved_flags come from the other files
 
-# fast_failover_in ARGUMENTS: prints true or false according to the last --fast-failover flag,
-# or nothing if there is no such flag.
-fast_failover_in() {
-  local pattern='.*[[:space:]]--?fast-failover(=([^[:space:]]*))?[[:space:]]'
-  [[ " $1 " =~ $pattern ]] || return 0
+# boolean_flag NAME ARGUMENTS: prints true or false according to the last flag with this name, or
+# nothing if there is no such flag.
+boolean_flag() {
+  local pattern=".*[[:space:]]--?$1(=([^[:space:]]*))?[[:space:]]"
+  [[ " $2 " =~ $pattern ]] || return 0
   case ${BASH_REMATCH[2]} in
     '' | 1 | t | T | true | True | TRUE) echo true ;;
     *) echo false ;;
   esac
 }
+
+fast_failover_in() { boolean_flag fast-failover "$1"; }
 
 # nodes_with_fast_failover true|false: prints the live nodes that have this setting. A node
 # without the flag runs an older version, which has no fast failover.
@@ -31,17 +33,22 @@ nodes_with_fast_failover() {
 
 binary_has_fast_failover() { [[ $("$binary" serve --help 2>&1 </dev/null) == *--fast-failover* ]]; }
 
-# fast_failover_flag: prints the flag that gives a new process the setting of the live nodes.
-# It prints nothing if LEASEHOLD_SERVE_FLAGS already has the flag, or if the binary would reject it.
-fast_failover_flag() {
-  if [[ $(fast_failover_in "${LEASEHOLD_SERVE_FLAGS:-}") ]] || ! binary_has_fast_failover; then return; fi
-  if [[ $(nodes_with_fast_failover true) ]]; then echo --fast-failover; else echo --fast-failover=false; fi
+# running_fast_failover: prints true if any live node has fast failover, false if none has it, and
+# nothing if no node is live.
+running_fast_failover() {
+  if [[ $(nodes_with_fast_failover true) ]]; then
+    echo true
+  elif [[ $(nodes_with_fast_failover false) ]]; then
+    echo false
+  fi
 }
 
 # report_fast_failover: prints the setting of the live nodes. It writes to standard error, because
 # scripts parse the standard output of cluster.sh.
 report_fast_failover() {
   local on off value=${LEASEHOLD_SERVE_FLAGS:-} command
+  # The suggested restart must not lose the other flags.
+  if [[ ! $value ]] && load_shared_flags; then value=$saved_flags; fi
   on=$(nodes_with_fast_failover true)
   off=$(nodes_with_fast_failover false)
   if [[ $(fast_failover_in "$value") != true ]]; then value+="${value:+ }--fast-failover"; fi

@@ -107,7 +107,7 @@ check_names() {
   [[ ! -e $size_file ]] || taken="  $size_file"$'\n'
   for node in $nodes; do
     is_data_of "$node" && continue
-    for file in "$dir/$node.log" "$dir/$node.pid" "$dir/$node"/*; do
+    for file in "$dir/$node.log" "$dir/$node.pid" "$dir/$node.flags" "$dir/$node"/*; do
       case ${file#"$dir/$node/"} in
         raft.db | log | snapshots | lost+found) ;; # the node checks these itself
         *) [[ ! -e $file ]] || taken+="  $file"$'\n' ;;
@@ -137,7 +137,7 @@ delete_node() {
     rmdir -- "$data"/snapshots/*-*-* "$data"/{snapshots,log} 2>/dev/null || true
     rm -f -- "$data/node.json" # last, because it identifies the other files as the node's data
   fi
-  rm -f -- "$dir/$1.log" "$dir/$1.pid"
+  rm -f -- "$dir/$1.log" "$dir/$1.pid" "$dir/$1.flags"
   rmdir -- "$data" 2>/dev/null || true
 }
 
@@ -163,7 +163,7 @@ first_nodes() {
 free_name() {
   local i
   for ((i = 1; i <= 9; i++)); do
-    [[ " $nodes " == *" n$i "* || -e $dir/n$i || -e $dir/n$i.log || -e $dir/n$i.pid ]] || { echo "n$i" && return; }
+    [[ " $nodes " == *" n$i "* || -e $dir/n$i || -e $dir/n$i.log || -e $dir/n$i.pid || -e $dir/n$i.flags ]] || { echo "n$i" && return; }
   done
   die "the node IDs n1 to n9 are all in use in $dir"
 }
@@ -261,7 +261,7 @@ wait_gone() {
     done
     ((${#left[@]})) || return 0
     (($(now_ms) < deadline)) || break
-    sleep 0.1
+    sleep 0.02
     set -- "${left[@]}"
   done
   echo "${left[*]}"

@@ -85,7 +85,16 @@ type Lease struct {
 	ClusterID       string `json:"cluster_id,omitempty"`
 	Term            uint64 `json:"term,omitempty"`
 	Index           uint64 `json:"index,omitempty"` // log index of the state that was read
+	// Queue lists the first 20 waiters in order. It is set only in the read of one lease, and only if
+	// there are waiters. It is a pointer so that Lease values can be compared with ==.
+	Queue *[]Waiter `json:"queue,omitempty"`
 	*StaleRead
+}
+
+// Waiter is a request in the queue of a lease.
+type Waiter struct {
+	Holder string `json:"holder"`
+	Index  uint64 `json:"index"` // index of the entry that queued the request
 }
 
 // Last says how a lease's previous grant ended.

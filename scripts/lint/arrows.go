@@ -20,7 +20,7 @@ import (
 var arrows = map[string][]string{
 	"main":         {"cli"},
 	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
-	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "cluster", "keys", "web"},
+	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
@@ -36,6 +36,9 @@ var arrows = map[string][]string{
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
+
+	// Runs the script of --lab-control.
+	"httpapi/internal/control": {},
 
 	// The logic of the commands that the labs use. Their flags and output are in cli.
 	"cli/internal/grade":     {},

@@ -1,0 +1,94 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"leasehold/httpapi/internal/control"
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
+	"leasehold/strictjson"
+	"leasehold/utf8text"
+)
+
+// The endpoint in this file crashes, pauses and restarts the processes of a local cluster. The node
+// that receives the request runs the script, so the request is never redirected and needs no quorum.
+
+const controlPath = "/v1/control"
+
+// setUpControl enables the endpoint if there is a script, and otherwise removes it from s.routes.
+func (s *Server) setUpControl(script string) {
+	if script != "" {
+		s.script = control.New(script)
+		return
+	}
+	s.routes = slices.DeleteFunc(slices.Clone(s.routes), func(rt route) bool { return rt.pattern == controlPath })
+	s.mux.HandleFunc(controlPath, func(w http.ResponseWriter, r *http.Request) {
+		s.refuse(w, r, fmt.Errorf("%w: node %s cannot control processes, because it was not started with --lab-control; scripts/cluster.sh starts nodes with that flag", errNotFound, s.nodeID))
+	})
+}
+
+// control handles POST /v1/control.
+func (s *Server) control(c *call) (response, error) {
+	r, err := decodeControl(c.body)
+	if err == nil {
+		err = s.checkControlled(r.Node)
+	}
+	if err != nil {
+		return response{}, err
+	}
+	c.notes = []any{"action", r.Action, "node", r.Node}
+	c.routine = r.Action == control.Status
+	done, err := s.script.Begin(c.r.Context(), r.Action, r.Node, func() func(bool) { return func(bool) {} })
+	if err != nil {
+		return response{}, err
+	}
+	select {
+	case result := <-done:
+		if result.Err != nil {
+			return response{}, result.Err
+		}
+		if r.Node == s.nodeID {
+			// A node that has paused itself gets here only after it was resumed.
+			result.State = control.Running
+		}
+		return response{body: wire.Control{Node: r.Node, Action: r.Action, State: result.State, Output: result.Output}}, nil
+	case <-s.stopping.Done():
+		// The script may be waiting for "cluster.sh stop", which is waiting for this node.
+		return response{}, fmt.Errorf("%w: node %s is shutting down, and the script continues without it; ask another node for the status", control.ErrFailed, s.nodeID)
+	}
+}
+
+// checkControlled returns an error unless id may be passed to the script.
+func (s *Server) checkControlled(id string) error {
+	var ids []string
+	for _, p := range s.knownMembers() {
+		ids = append(ids, p.ID)
+	}
+	switch {
+	case id != s.nodeID && !slices.Contains(ids, id):
+		return &lease.FieldError{Field: "node", Detail: fmt.Sprintf("is %s, which is not a member; the members are %s", utf8text.Clip(id), strings.Join(ids, ", "))}
+	case !control.IsPlainID(id):
+		return &lease.FieldError{Field: "node", Detail: fmt.Sprintf("is %s, which the script would not understand as a node ID", utf8text.Clip(id))}
+	}
+	return nil
+}
+
+var controlFields = strictjson.Fields{Names: []string{"node", "action"}, Required: 2}
+
+func decodeControl(body []byte) (wire.ControlRequest, error) {
+	var c wire.ControlRequest
+	err := strictjson.ReadObject(body, controlFields, func(r *strictjson.Reader, name string) (err error) {
+		if name == "node" {
+			c.Node, err = r.String()
+			return err
+		}
+		if c.Action, err = r.String(); err == nil && !slices.Contains(control.Actions, c.Action) {
+			return r.Refuse("must be one of %s", strings.Join(control.Actions, ", "))
+		}
+		return err
+	})
+	return c, err
+}

@@ -1,0 +1,192 @@
+// Package control runs the script that crashes, pauses and restarts the nodes of a local cluster
+// (serve --lab-control). The script is run without a shell, as
+//
+//	SCRIPT control ACTION NODE [SECONDS]
+//
+// where SECONDS limits a pause. On success, the script exits with 0, and the last line of its output
+// is the state of the node's process. scripts/control.sh implements this interface.
+package control
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The actions of the script.
+const (
+	Kill   = "kill"
+	Pause  = "pause"
+	Resume = "resume"
+	Start  = "start"
+	Status = "status"
+)
+
+// Actions lists all actions.
+var Actions = []string{Kill, Pause, Resume, Start, Status}
+
+// Running is the state of a process that is alive and not paused.
+const Running = "running"
+
+var states = []string{Running, "paused", "dead", "stopped"}
+
+const (
+	maxPause = 10 * time.Minute
+	// timeLimit applies once to the wait for an earlier command, and again to the script.
+	timeLimit = 30 * time.Second
+	// Only the last keptOutput bytes of the output are returned. A script is killed once it has
+	// written more than maxOutput bytes, which is checked every outputInterval.
+	keptOutput     = 4 << 10
+	maxOutput      = 1 << 20
+	outputInterval = 100 * time.Millisecond
+)
+
+// ErrFailed is wrapped by every error of this package, except for the error of a context.
+var ErrFailed = errors.New("control failed")
+
+// IsPlainID reports whether the script can only understand id as the ID of a node. The script
+// gives other meanings to "leader", to numbers and to options, which are all valid node IDs.
+func IsPlainID(id string) bool {
+	return id != "leader" && !strings.HasPrefix(id, "-") && strings.Trim(id, "0123456789") != ""
+}
+
+// Result is the outcome of a command.
+type Result struct {
+	State  string // the state of the node's process after the action
+	Output string // the end of the script's output, without the state
+	Err    error
+}
+
+// Script runs one command at a time.
+//
+// A command is waiting, running or finished. Only a waiting command can be canceled. A running
+// command belongs to a goroutine of its own, which holds the turn until the script has exited, so
+// the caller may leave at any time. The script may also kill or pause this process:
+//
+//   - After a kill, the script continues, because it has its own session and writes to a file. A
+//     pipe would end it with SIGPIPE.
+//   - After a pause, the time limit may have passed although the script has long since exited. The
+//     exit status therefore decides the result, not the timer.
+type Script struct {
+	path  string
+	limit time.Duration
+	turn  chan struct{} // holds a value while a command is running
+}
+
+// New returns a Script that runs the executable file at path.
+func New(path string) *Script {
+	hideDescriptors()
+	return &Script{path: path, limit: timeLimit, turn: make(chan struct{}, 1)}
+}
+
+// Begin waits for earlier commands and then starts a command, whose result arrives on the returned
+// channel. The caller must have validated action and node. ctx cancels only the wait.
+//
+// Begin calls began immediately before the script starts, and the function that began returns
+// immediately after the script has exited.
+func (s *Script) Begin(ctx context.Context, action, node string, began func() (ended func(success bool))) (<-chan Result, error) {
+	select {
+	case s.turn <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(s.limit):
+		return nil, fmt.Errorf("%w: nothing happened, because earlier commands were still running after %v", ErrFailed, s.limit)
+	}
+	args := []string{"control", action, node}
+	if action == Pause {
+		args = append(args, strconv.Itoa(int(maxPause.Seconds())))
+	}
+	result := make(chan Result, 1)
+	go func() {
+		defer func() { <-s.turn }()
+		ended := began()
+		r := resultOf(s.run(args))
+		ended(r.Err == nil)
+		result <- r
+	}()
+	return result, nil
+}
+
+// resultOf interprets the output and the error of a script.
+func resultOf(output string, err error) Result {
+	_, exited := errors.AsType[*exec.ExitError](err)
+	switch {
+	case exited && output != "":
+		return Result{Err: fmt.Errorf("%w: %s", ErrFailed, output)}
+	case err != nil:
+		return Result{Err: fmt.Errorf("%w: run the script: %w", ErrFailed, err)}
+	}
+	lastLine := strings.LastIndexByte(output, '\n') + 1
+	if state := output[lastLine:]; slices.Contains(states, state) {
+		return Result{State: state, Output: strings.TrimSpace(output[:lastLine])}
+	}
+	return Result{Err: fmt.Errorf("%w: the output of the script does not end with the state of the node: %q", ErrFailed, output)}
+}
+
+// run runs the script and returns the end of its output. It does not wait for the script's
+// background processes.
+func (s *Script) run(args []string) (string, error) {
+	out, err := os.CreateTemp("", "leasehold-control-")
+	if err != nil {
+		return "", err
+	}
+	defer out.Close()
+	// Remove the name now, so that nothing is left behind if the script kills this process.
+	if err := os.Remove(out.Name()); err != nil {
+		return "", err
+	}
+	cmd := exec.Command(s.path, args...)
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, ownSession()
+	if err := cmd.Start(); err != nil {
+		return "", err
+	}
+	err = s.wait(cmd, out)
+	return tail(out), err
+}
+
+// wait waits for the script to exit, and kills it if it takes too long or writes too much.
+func (s *Script) wait(cmd *exec.Cmd, out *os.File) error {
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	timeout := time.After(s.limit)
+	ticks := time.Tick(outputInterval)
+	var exceeded error
+	for exceeded == nil {
+		select {
+		case err := <-exited:
+			return err
+		case <-timeout:
+			exceeded = fmt.Errorf("killed because it did not finish within %v", s.limit)
+		case <-ticks:
+			if sizeOf(out) > maxOutput {
+				exceeded = fmt.Errorf("killed because it wrote more than %d bytes", maxOutput)
+			}
+		}
+	}
+	killGroup(cmd.Process)
+	if err := <-exited; err == nil || cmd.ProcessState != nil && cmd.ProcessState.Exited() {
+		return err // the script had exited before the signal
+	}
+	return exceeded
+}
+
+// tail returns the last keptOutput bytes of a file, without surrounding white space.
+func tail(f *os.File) string {
+	buf := make([]byte, keptOutput)
+	n, _ := f.ReadAt(buf, max(0, sizeOf(f)-keptOutput)) // a short file ends with io.EOF
+	return strings.TrimSpace(strings.ToValidUTF8(string(buf[:n]), "\uFFFD"))
+}
+
+func sizeOf(f *os.File) int64 {
+	info, err := f.Stat()
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}

@@ -1,0 +1,54 @@
+# shellcheck shell=bash
+# The command that a node runs for POST /v1/control. Sourced by cluster.sh, after flags.sh. The
+# environment of the node names the cluster directory; see launch.
+# shellcheck disable=SC2154 # nodes, started and the saved_ variables come from the other files
+
+# command_control ACTION NODE [SECONDS]: performs the action, and then prints the state of the node's
+# process as the last line. It needs no leader and no API key.
+command_control() {
+  [[ $1 =~ ^(kill|pause|resume|start|status)$ ]] ||
+    usage_error "invalid action \"$1\": expected kill, pause, resume, start or status"
+  [[ $1 == pause || $# == 2 ]] || usage_error "too many arguments after \"control $1\""
+  [[ $1 == status ]] || lock_directory # several nodes may run this command concurrently
+  need_cluster
+  need_node "$2"
+  case $1 in
+    start) start_again "$2" ;;
+    kill | pause | resume) "command_$1" "${@:2}" ;;
+  esac
+  state_of "$2"
+}
+
+# start_again NODE: starts the node with the binary and the flags of its last process, and waits
+# until it responds. Unlike `start`, it does not wait for a leader, which there may never be.
+start_again() {
+  local deadline
+  if pid_of "$1" >/dev/null; then
+    echo "$1 is already running"
+    return
+  fi
+  # This process has inherited the variable from another node, whose flags may differ.
+  unset LEASEHOLD_SERVE_FLAGS
+  if load_flags "$1"; then
+    binary=$saved_binary
+  elif ((!$(count_running))); then
+    die "$1 was not started, because the cluster has been stopped" # while this command was waiting
+  fi
+  [[ -x $binary ]] || die "$1 was not started, because $binary is not an executable file"
+  # The port of a killed process stays open until its last thread has exited.
+  deadline=$(($(now_ms) + 2000))
+  while listening "$(port_of "$1")" && (($(now_ms) < deadline)); do sleep 0.05; done
+  check_ports "$1"
+  launch "$1" "$(running_fast_failover)"
+  unlock_directory
+  deadline=$(($(now_ms) + 15000))
+  until ask --output /dev/null "http://$(address_of "$1")/livez"; do
+    [[ ! $(dead_nodes) ]] || die "$1 exited during startup. The last lines of $dir/$1.log:"$'\n'"$(tail -n 3 "$dir/$1.log")"
+    if (($(now_ms) >= deadline)); then
+      echo "started $1, but it does not respond yet; see $dir/$1.log"
+      return
+    fi
+    sleep 0.02
+  done
+  echo "started $1 at http://$(address_of "$1")"
+}

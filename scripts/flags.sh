@@ -1,0 +1,74 @@
+# shellcheck shell=bash
+# Chooses the flags of a node, and saves them for its next start. Sourced by cluster.sh, after
+# failover.sh.
+#
+# The file NODE.flags has four values, each followed by a zero byte: the working directory (for
+# relative paths in the flags), the binary, the fast failover setting, and the other flags of
+# LEASEHOLD_SERVE_FLAGS. `stop` deletes the file, so that the next start begins with the defaults.
+# shellcheck disable=SC2154 # nodes, dir, repo and binary come from nodes.sh and lib.sh
+
+# load_flags NODE: sets the saved_ variables, or fails if nothing is saved for the node.
+# shellcheck disable=SC2034 # control.sh uses saved_binary
+load_flags() {
+  {
+    IFS= read -r -d '' saved_directory && IFS= read -r -d '' saved_binary &&
+      IFS= read -r -d '' saved_failover && IFS= read -r -d '' saved_flags
+  } 2>/dev/null <"$dir/$1.flags"
+}
+
+# load_shared_flags: loads the flags of the first node that another node can use too.
+load_shared_flags() {
+  local node
+  for node in $nodes; do
+    load_flags "$node" && [[ ! $(value_of_flag bind "$saved_flags") ]] && return
+  done
+  return 1
+}
+
+# choose_flags NODE RUNNING: sets node_directory and node_flags for a new process of the node, and
+# saves them. RUNNING is the fast failover setting of the live nodes, and is empty if there are none.
+choose_flags() {
+  local given=() own=() word failover=$2 explicit help
+  node_directory=$PWD
+  read -r -a given <<<"${LEASEHOLD_SERVE_FLAGS:-}" || true
+  if ((${#given[@]} == 0)) && { load_flags "$1" || load_shared_flags; }; then
+    read -r -a given <<<"$saved_flags" || true
+    [[ ! -d $saved_directory ]] || node_directory=$saved_directory
+    failover=${failover:-$saved_failover}
+  fi
+  for word in ${given[@]+"${given[@]}"}; do
+    [[ $(fast_failover_in "$word") ]] || own+=("$word")
+  done
+  explicit=$(fast_failover_in "${given[*]-}")
+  failover=${explicit:-${failover:-false}}
+  printf '%s\0' "$node_directory" "$binary" "$failover" "${own[*]-}" >"$dir/$1.flags"
+
+  # An older binary rejects the flags that its help does not list.
+  help=$("$binary" serve --help 2>&1 </dev/null) || true
+  node_flags=()
+  if [[ ! $explicit && $help == *--fast-failover* ]]; then
+    if [[ $failover == true ]]; then node_flags+=(--fast-failover); else node_flags+=(--fast-failover=false); fi
+  fi
+  if [[ $help == *'--lab '* ]] && allows_lab "${given[*]-}"; then
+    node_flags+=(--lab)
+    if [[ $help == *--lab-control* && -x $repo/scripts/cluster.sh ]]; then
+      node_flags+=(--lab-control "$repo/scripts/cluster.sh")
+    fi
+  fi
+  node_flags+=(${given[@]+"${given[@]}"})
+}
+
+# allows_lab FLAGS: succeeds unless the flags turn lab mode off or let other machines reach the node.
+allows_lab() {
+  local name loopback='^((127(\.[0-9]+){3}|localhost|\[::1\]):[0-9]+)?$'
+  [[ $(boolean_flag lab "$1") != false ]] || return 1
+  for name in address bind; do
+    [[ $(value_of_flag "$name" "$1") =~ $loopback ]] || return 1
+  done
+}
+
+# value_of_flag NAME FLAGS: prints the value of the last flag with this name, if there is one.
+value_of_flag() {
+  local pattern=".* --?$1[= ]([^ ]*)"
+  [[ ! " $2" =~ $pattern ]] || printf '%s\n' "${BASH_REMATCH[1]}"
+}
