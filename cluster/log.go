@@ -58,26 +58,33 @@ func readLog(log raft.LogStore, from uint64, limit int) (LogPage, error) {
 }
 
 func decodeEntry(l *raft.Log) LogEntry {
-	e := LogEntry{Index: l.Index, Term: l.Term}
+	e := LogEntry{Index: l.Index, Term: l.Term, Kind: entryKind(l)}
 	if !l.AppendedAt.IsZero() { // The first configuration entry has no time.
 		e.At = l.AppendedAt.UnixMilli()
 	}
 	switch l.Type {
 	case raft.LogCommand:
-		e.Kind = fsm.KindName(l.Data)
 		if c, err := fsm.DecodeCommand(l.Data); err == nil {
 			e.Command = c
 		}
 	case raft.LogConfiguration:
-		e.Kind, e.Members = "configuration", membersOf(raft.DecodeConfiguration(l.Data).Servers)
-	case raft.LogNoop:
-		e.Kind = "noop"
-	case raft.LogBarrier:
-		e.Kind = "barrier"
-	default:
-		e.Kind = fmt.Sprintf("raft type %d", l.Type)
+		e.Members = membersOf(raft.DecodeConfiguration(l.Data).Servers)
 	}
 	return e
+}
+
+func entryKind(l *raft.Log) string {
+	switch l.Type {
+	case raft.LogCommand:
+		return fsm.KindName(l.Data)
+	case raft.LogConfiguration:
+		return "configuration"
+	case raft.LogNoop:
+		return "noop"
+	case raft.LogBarrier:
+		return "barrier"
+	}
+	return fmt.Sprintf("raft type %d", l.Type)
 }
 
 // Inspection describes the contents of a data directory.

@@ -47,6 +47,8 @@ type Status struct {
 	Version       string
 	Uptime        time.Duration
 	Waiting       string // why a starting node is not ready yet
+
+	HeartbeatTimeout time.Duration // as configured
 }
 
 // PeerStatus is this node's view of another node.
@@ -62,6 +64,7 @@ func (n *Node) Status() Status {
 		ID: n.cfg.ID, Address: n.cfg.Address, Role: Starting,
 		Leader: n.knownLeader(), LastContact: n.lastContact(), Peers: n.peers.status(),
 		Version: n.cfg.Version, Uptime: time.Since(n.opened), Waiting: n.waitingFor(),
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout,
 	}
 	n.machine.View(func(t *lease.Table) {
 		s.AppliedIndex, s.StateHash = t.Applied().Index, t.Hash()

@@ -485,7 +485,7 @@ paths:
                      "cluster_id":"1274c674029de746","life_id":"1274c674029de746","last_index":28,"commit_index":28,"applied_index":28,"snapshot_index":0,
                      "state_hash":"5a4e0056b8ae9cc2","last_contact_ms":0,"peers":[{"id":"n2","address":"127.0.0.1:8002","reachable":true,
                      "last_heard_ms":44},{"id":"n3","address":"127.0.0.1:8003","reachable":true,"last_heard_ms":44}],"leases":1,"waiters":0,
-                     "registers":1,"version":"dev","uptime_ms":8231,"lab":false}
+                     "registers":1,"version":"dev","uptime_ms":8231,"lab":false,"heartbeat_timeout_ms":500}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
   /v1/cluster:
@@ -604,6 +604,42 @@ paths:
                     {"first":1,"last":28,"entries":[{"index":4,"term":2,"at":"2026-12-01T01:21:43.027Z","kind":"acquire",
                      "name":"jobs/nightly","holder":"alice","request_id":"alice-1","ttl_ms":3600000}]}
         '400': {$ref: '#/components/responses/Invalid'}
+        '500': {$ref: '#/components/responses/Internal'}
+  /v1/trace:
+    get:
+      operationId: trace
+      tags: [node]
+      summary: Show this node's latest Raft messages, role changes and disk writes.
+      description: >-
+        Only a node that was started with `--lab` records a trace; other nodes respond with `not_found`. The request is
+        never redirected.
+      parameters:
+        - $ref: '#/components/parameters/Via'
+        - name: after
+          in: query
+          description: >-
+            The `seq` of the last record that the client has seen. If it is beyond the last record, for example because
+            the node has restarted, the page is empty.
+          schema: {$ref: '#/components/schemas/Index', default: 0}
+        - name: limit
+          in: query
+          description: The maximum number of records to return.
+          schema: {type: integer, minimum: 1, maximum: 20000, default: 2000}
+      responses:
+        '200':
+          description: A page of the trace.
+          headers: *commonHeaders
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Trace'}
+              examples:
+                vote:
+                  value:
+                    {"node":"n2","boot_id":"6f1c0a9d3b7e4852","now_us":912044,"dropped":0,"more":true,"records":[{"seq":5,
+                     "t_us":731208,"type":"stored","term":2,"role":"follower","commit_index":0,"last_index":1,"peer":"n1",
+                     "stored":"vote","stored_term":2}]}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '404': {$ref: '#/components/responses/NotFound'}
         '500': {$ref: '#/components/responses/Internal'}
   /v1/snapshot:
     get:
@@ -1970,6 +2006,7 @@ components:
         - registers
         - version
         - uptime_ms
+        - heartbeat_timeout_ms
         - lab
         - control
       properties:
@@ -1992,6 +2029,7 @@ components:
         registers: {$ref: '#/components/schemas/Count'}
         version: {type: string}
         uptime_ms: {$ref: '#/components/schemas/Millis'}
+        heartbeat_timeout_ms: {$ref: '#/components/schemas/Millis', description: How long a follower waits for its leader before it may start an election.}
         lab: {type: boolean, description: 'True if the node was started with `--lab`, which enables fault injection.'}
         control: {type: boolean, description: 'True if the node was started with `--lab-control`, which enables `POST /v1/control`.'}
         faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'The active faults, in lab mode.'}
@@ -2034,6 +2072,48 @@ components:
         first: {$ref: '#/components/schemas/Index', description: The index of the node's first entry. 0 if the log is empty.}
         last: {$ref: '#/components/schemas/Index', description: The index of the node's last entry. 0 if the log is empty.}
         entries: {type: array, items: {$ref: '#/components/schemas/LogEntry'}}
+    Trace:
+      type: object
+      required: [node, boot_id, now_us, dropped, more, records]
+      properties:
+        node: {type: string}
+        boot_id: {type: string, pattern: '^[0-9a-f]{16}$', description: 'Changes when the node restarts, and `seq` then starts at 1 again.'}
+        now_us: {type: integer, minimum: 0, description: 'The time of this read, on the clock of `t_us`.'}
+        dropped: {$ref: '#/components/schemas/Index', description: 'The number of records between `after` and the last returned record that were overwritten.'}
+        more: {type: boolean, description: True if `limit` has cut the page short.}
+        records: {type: array, items: {$ref: '#/components/schemas/TraceRecord'}, description: In the order of `seq`.}
+    TraceRecord:
+      type: object
+      description: >-
+        One observation, with the state that the node had in memory at that moment. Which other fields are present
+        depends on `type`, as docs/API.md describes. They are omitted if they are zero, false or empty.
+      required: [seq, t_us, type, term, role, commit_index, last_index]
+      properties:
+        seq: {$ref: '#/components/schemas/Index', description: 'The position of the record, starting at 1.'}
+        t_us: {type: integer, minimum: 0, description: Monotonic time since the node started. It never decreases with `seq`.}
+        type: {enum: [sent, response, received, role, stored, control]}
+        term: {$ref: '#/components/schemas/Index'}
+        role: {enum: [follower, candidate, leader, shutdown]}
+        commit_index: {$ref: '#/components/schemas/Index'}
+        last_index: {$ref: '#/components/schemas/Index'}
+        peer: {type: string, description: 'The ID of the other node of a request, the candidate of a vote, or the target of an action.'}
+        rpc: {enum: [heartbeat, append_entries, pre_vote, request_vote, install_snapshot, timeout_now]}
+        request_term: {$ref: '#/components/schemas/Index'}
+        log_index: {$ref: '#/components/schemas/Index', description: 'The entry that a request refers to, or the first entry of a write.'}
+        log_term: {$ref: '#/components/schemas/Index', description: 'The term of the entry at `log_index`.'}
+        entries: {$ref: '#/components/schemas/Count', description: The number of entries in a request or a write.}
+        transfer: {type: boolean, description: True if a vote request is part of a leadership transfer.}
+        request: {$ref: '#/components/schemas/Index', description: 'The `seq` of the `sent` record that a response belongs to.'}
+        response_term: {$ref: '#/components/schemas/Index'}
+        success: {type: boolean, description: 'True if the request was accepted, the vote was granted, or the action succeeded.'}
+        error: {type: boolean, description: True if the call failed without a response.}
+        leader: {type: string, description: The ID of the leader that this node knows.}
+        last_term: {$ref: '#/components/schemas/Index', description: 'The term of the entry at `last_index`.'}
+        stored: {enum: [term, vote, append, delete]}
+        stored_term: {$ref: '#/components/schemas/Index', description: 'The new term, or the term of the vote.'}
+        kind: {type: string, description: 'The kind of the appended entries, as in `LogEntry`.'}
+        action: {enum: [kill, pause, resume, start]}
+        began_us: {type: integer, minimum: 0, description: 'When the action began, on the clock of `t_us`.'}
     LogEntry:
       type: object
       description: A decoded log entry. Which fields are present depends on `kind`.

@@ -92,6 +92,8 @@ var (
 		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount},
 		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex,
 	}
+	// ownBoundsOf has the parameters whose name means something else in other calls.
+	ownBoundsOf  = map[string]map[string]strictjson.Bounds{"GET " + tracePath: {"after": anyIndex, "limit": traceLimit}}
 	textBoundsOf = map[string][2]int{
 		"name": {1, lease.MaxNameLen}, "lease": {1, lease.MaxNameLen}, "prefix": {0, lease.MaxNameLen}, "after": {0, lease.MaxNameLen},
 		"holder": {1, lease.MaxHolderLen}, "request_id": {1, lease.MaxRequestIDLen}, "value": {0, lease.MaxValueLen}, "reason": {1, lease.MaxReasonLen},
@@ -112,7 +114,11 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 			faults = append(faults, fmt.Sprintf("%s: %s of %s is %s, want %v", where, keyword, name, got, want))
 		}
 	}
-	switch i, isInt := intBoundsOf[name]; {
+	i, isInt := intBoundsOf[name]
+	if own, ok := ownBoundsOf[where][name]; ok {
+		i, isInt = own, true
+	}
+	switch {
 	case isInt:
 		check("type", "integer")
 		check("minimum", i.Min)
@@ -186,7 +192,7 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 	size, _ := new(call).pageSize()
 	from, _ := new(call).integer("from", anyIndex, 0)
 	as, _ := new(call).consistency()
-	for key, want := range map[string]any{"GET /v1/leases query limit": size, "GET /v1/log query from": from, "GET /v1/leases/{name} query consistency": as} {
+	for key, want := range map[string]any{"GET /v1/leases query limit": size, "GET /v1/log query from": from, "GET /v1/trace query limit": defaultTraceLimit, "GET /v1/leases/{name} query consistency": as} {
 		call, name, _ := strings.Cut(key, " query ")
 		if o := d.operations[call]; o != nil {
 			if got := d.resolved(o.parameters["query "+name])["default"]; fmt.Sprint(got) != fmt.Sprint(want) {

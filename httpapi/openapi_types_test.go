@@ -25,6 +25,7 @@ var wireTypes = []reflect.Type{
 	reflect.TypeFor[wire.Leases](), reflect.TypeFor[wire.Request](), reflect.TypeFor[wire.Write](), reflect.TypeFor[wire.Register](),
 	reflect.TypeFor[wire.RegisterWrite](), reflect.TypeFor[wire.Event](), reflect.TypeFor[wire.Heartbeat](), reflect.TypeFor[wire.Status](),
 	reflect.TypeFor[wire.PeerStatus](), reflect.TypeFor[wire.Cluster](), reflect.TypeFor[wire.Member](), reflect.TypeFor[wire.Log](),
+	reflect.TypeFor[wire.Trace](), reflect.TypeFor[wire.TraceRecord](),
 	reflect.TypeFor[wire.LogEntry](), reflect.TypeFor[wire.Version](), reflect.TypeFor[wire.Live](), reflect.TypeFor[wire.Ready](),
 	reflect.TypeFor[wire.RemoveNodeRequest](), reflect.TypeFor[wire.RemoveNode](), reflect.TypeFor[wire.TransferRequest](), reflect.TypeFor[wire.Transfer](),
 	reflect.TypeFor[wire.Problem](), reflect.TypeFor[wire.FaultRequest](), reflect.TypeFor[wire.Fault](), reflect.TypeFor[wire.Faults](),

@@ -150,6 +150,8 @@ func statusOf(st cluster.Status) wire.Status {
 		Version:           st.Version,
 		UptimeMillis:      st.Uptime.Milliseconds(),
 		Waiting:           st.Waiting,
+
+		HeartbeatTimeoutMillis: st.HeartbeatTimeout.Milliseconds(),
 	}
 	for _, p := range st.Peers {
 		w.Peers = append(w.Peers, wire.PeerStatus{

@@ -36,6 +36,9 @@ type Status struct {
 	Keys string `json:"keys,omitempty"`
 	// Warning is set if the node is reachable from the network without sufficient protection.
 	Warning string `json:"warning,omitempty"`
+	// HeartbeatTimeoutMillis is how long a follower waits for its leader before it may start an
+	// election.
+	HeartbeatTimeoutMillis int64 `json:"heartbeat_timeout_ms"`
 }
 
 // PeerStatus describes another node, as the responding node sees it.

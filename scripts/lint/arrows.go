@@ -24,7 +24,7 @@ var arrows = map[string][]string{
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
-	"cluster":      {"cluster/expiry", "cluster/disk", "fsm", "keys", "transport"},
+	"cluster":      {"cluster/expiry", "cluster/disk", "cluster/internal/trace", "fsm", "keys", "transport"},
 	"metrics":      {"cluster"},
 	"fsm":          {"lease"},
 	"transport":    {"transport/faulty", "transport/memory", "certs"},
@@ -87,6 +87,9 @@ var arrows = map[string][]string{
 
 	// The workarounds for hashicorp/raft do not depend on the rest of leasehold.
 	"cluster/internal/raftfix": {},
+
+	// The recorder behind GET /v1/trace observes Raft below the workarounds.
+	"cluster/internal/trace": {"cluster/internal/raftfix"},
 
 	// This package is for tests. No path leads to it from main, so it never enters the binary.
 	"cluster/clustertest": {"cluster", "transport/memory"},

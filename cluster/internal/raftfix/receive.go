@@ -15,6 +15,9 @@ func (s *Shim) receive() {
 	for {
 		select {
 		case rpc := <-s.NetworkTransport.Consumer():
+			if s.cfg.Tap != nil {
+				s.cfg.Tap.Received(rpc)
+			}
 			s.dispatch(rpc)
 		case <-s.closing.Done():
 			return

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Config holds the dependencies and settings of a [Shim]. All fields are required.
+// Config holds the dependencies and settings of a [Shim]. All fields except Tap are required.
 type Config struct {
 	// Listener yields the Raft connections of other nodes. Its Addr is the advertised address.
 	Listener net.Listener
@@ -34,6 +34,8 @@ type Config struct {
 	// MaxElectionTimeout.
 	ElectionTimeout, MaxElectionTimeout time.Duration
 	Logger                              hclog.Logger
+	// Tap observes the messages of this node. It may be nil.
+	Tap Tap
 }
 
 const (
@@ -48,7 +50,7 @@ const (
 
 // Shim is the raft.Transport of one node. It also starts and stops that node's Raft.
 type Shim struct {
-	*raft.NetworkTransport
+	NetworkTransport
 	cfg  Config
 	raft atomic.Pointer[raft.Raft] // nil until Start has created it
 	id   raft.ServerID             // ID of this node; set before Start stores raft
@@ -89,6 +91,9 @@ func New(cfg Config) *Shim {
 		MaxRPCsInFlight: 1,
 		Logger:          cfg.Logger, MsgpackUseNewTimeFormat: true,
 	})
+	if cfg.Tap != nil {
+		s.NetworkTransport = cfg.Tap.Wrap(s.NetworkTransport)
+	}
 	return s
 }
 
@@ -101,6 +106,10 @@ func (s *Shim) Start(cfg *raft.Config, fsm raft.FSM, log raft.LogStore, stable r
 		return nil, err
 	}
 	s.raft.Store(r)
+	if s.cfg.Tap != nil {
+		term, index := s.LastEntry()
+		s.cfg.Tap.Started(r, term, index)
+	}
 	s.tasks.Go(s.receive)
 	s.tasks.Go(s.watch)
 	return r, nil
