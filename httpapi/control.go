@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"leasehold/httpapi/internal/control"
 	"leasehold/httpapi/wire"
@@ -41,7 +42,7 @@ func (s *Server) control(c *call) (response, error) {
 	}
 	c.notes = []any{"action", r.Action, "node", r.Node}
 	c.routine = r.Action == control.Status
-	done, err := s.script.Begin(c.r.Context(), r.Action, r.Node, func() func(bool) { return func(bool) {} })
+	done, err := s.script.Begin(c.r.Context(), r.Action, r.Node, func(time.Time, bool) {})
 	if err != nil {
 		return response{}, err
 	}

@@ -56,18 +56,6 @@ func TestCluster_LaterNodesInheritFastFailover(t *testing.T) {
 
 func TestCluster_StartsBinaryWithoutFastFailover(t *testing.T) {
 	c := newCluster(t)
-	// Like a released version, this wrapper neither lists nor accepts the flag.
-	older := filepath.Join(t.TempDir(), "older")
-	script := `#!/usr/bin/env bash
-case $* in
-  *fast-failover*) echo "flag provided but not defined" >&2; exit 2 ;;
-  *--help*) "$CURRENT" "$@" | grep -v fast-failover ;;
-  *) exec "$CURRENT" "$@" ;;
-esac
-`
-	// A child process writes the file: a descriptor of this process could leak into a concurrent
-	// fork, and executing the file would then fail with ETXTBSY.
-	c.run(t, "bash", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, older, script).expect(t, 0)
-	c.env = append(c.env, "LEASEHOLD="+older, "CURRENT="+program)
+	c.env = append(c.env, "LEASEHOLD="+c.olderBinary(t, "fast-failover"))
 	c.do(t, "start").expect(t, 0, " leads at ", "this version of leasehold does not support it")
 }

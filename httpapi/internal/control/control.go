@@ -34,7 +34,8 @@ var Actions = []string{Kill, Pause, Resume, Start, Status}
 // Running is the state of a process that is alive and not paused.
 const Running = "running"
 
-var states = []string{Running, "paused", "dead", "stopped"}
+// States lists all states of a process.
+var States = []string{Running, "paused", "dead", "stopped"}
 
 const (
 	maxPause = 10 * time.Minute
@@ -88,9 +89,8 @@ func New(path string) *Script {
 // Begin waits for earlier commands and then starts a command, whose result arrives on the returned
 // channel. The caller must have validated action and node. ctx cancels only the wait.
 //
-// Begin calls began immediately before the script starts, and the function that began returns
-// immediately after the script has exited.
-func (s *Script) Begin(ctx context.Context, action, node string, began func() (ended func(success bool))) (<-chan Result, error) {
+// As soon as the script has exited, ended is called with the time at which the script was started.
+func (s *Script) Begin(ctx context.Context, action, node string, ended func(began time.Time, success bool)) (<-chan Result, error) {
 	select {
 	case s.turn <- struct{}{}:
 	case <-ctx.Done():
@@ -105,9 +105,9 @@ func (s *Script) Begin(ctx context.Context, action, node string, began func() (e
 	result := make(chan Result, 1)
 	go func() {
 		defer func() { <-s.turn }()
-		ended := began()
+		began := time.Now()
 		r := resultOf(s.run(args))
-		ended(r.Err == nil)
+		ended(began, r.Err == nil)
 		result <- r
 	}()
 	return result, nil
@@ -123,7 +123,7 @@ func resultOf(output string, err error) Result {
 		return Result{Err: fmt.Errorf("%w: run the script: %w", ErrFailed, err)}
 	}
 	lastLine := strings.LastIndexByte(output, '\n') + 1
-	if state := output[lastLine:]; slices.Contains(states, state) {
+	if state := output[lastLine:]; slices.Contains(States, state) {
 		return Result{State: state, Output: strings.TrimSpace(output[:lastLine])}
 	}
 	return Result{Err: fmt.Errorf("%w: the output of the script does not end with the state of the node: %q", ErrFailed, output)}

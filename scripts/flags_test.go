@@ -1,0 +1,144 @@
+package scripts_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// executable writes an executable file and returns its path. A child process writes the file: a
+// descriptor of this process could leak into a concurrent fork, and executing the file would then
+// fail with ETXTBSY.
+func (c *cluster) executable(t *testing.T, path, text string) string {
+	t.Helper()
+	c.run(t, "bash", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, path, text).expect(t, 0)
+	return path
+}
+
+// olderBinary returns a wrapper of leasehold that, like a released version, neither lists nor
+// accepts the flags that begin with this name.
+func (c *cluster) olderBinary(t *testing.T, flag string) string {
+	t.Helper()
+	return c.executable(t, filepath.Join(t.TempDir(), "older"), `#!/usr/bin/env bash
+case $* in
+  *--`+flag+`*) echo "flag provided but not defined" >&2; exit 2 ;;
+  *--help*) '`+program+`' "$@" | grep -v -e --`+flag+` ;;
+  *) exec '`+program+`' "$@" ;;
+esac
+`)
+}
+
+// withFlags runs cluster.sh with LEASEHOLD_SERVE_FLAGS.
+func (c *cluster) withFlags(t *testing.T, flags string, args ...string) result {
+	t.Helper()
+	return c.run(t, "env", append([]string{"LEASEHOLD_SERVE_FLAGS=" + flags, "./cluster.sh"}, args...)...)
+}
+
+func TestCluster_KeepsTheFlagsOfEachNodeUntilItIsStopped(t *testing.T) {
+	c := newCluster(t)
+	c.withFlags(t, "--max-waiters 7", "start").expect(t, 0)
+	c.do(t, "kill", "n3").expect(t, 0)
+	c.withFlags(t, "--max-waiters 9", "start", "n3").expect(t, 0)
+	want := map[string]string{"n2": c.commandLine(t, "n2"), "n3": c.commandLine(t, "n3")}
+	if !strings.HasSuffix(want["n2"], "cluster.sh --max-waiters 7") || !strings.HasSuffix(want["n3"], "cluster.sh --max-waiters 9") {
+		t.Fatalf("the command lines are %q", want)
+	}
+	check := func(when string) {
+		t.Helper()
+		for node, line := range want {
+			if got := c.commandLine(t, node); got != line {
+				t.Errorf("%s:\n got %s\nwant %s", when, got, line)
+			}
+		}
+	}
+
+	for node := range want {
+		c.control(t, "n1", "kill", node).expect(t, 200)
+		c.control(t, "n1", "start", node).expect(t, 200)
+	}
+	check("after a start through the API")
+	c.do(t, "kill", "n3").expect(t, 0)
+	c.do(t, "start", "n3").expect(t, 0, "='--max-waiters 7 --fast-failover' scripts/cluster.sh restart")
+	check("after a start without the variable")
+
+	c.do(t, "add").expect(t, 0)
+	if got := c.commandLine(t, "n4"); !strings.HasSuffix(got, "--max-waiters 7") {
+		t.Errorf("the added node runs as %s", got)
+	}
+	c.do(t, "restart").expect(t, 0)
+	if got := c.commandLine(t, "n3"); strings.Contains(got, "--max-waiters") {
+		t.Errorf("after a restart of the cluster, n3 runs as %s", got)
+	}
+}
+
+func TestCluster_KeepsTheFlagsWhenAllNodesHaveCrashed(t *testing.T) {
+	c := newCluster(t)
+	c.withFlags(t, "--fast-failover --max-waiters 7", "start").expect(t, 0)
+	for _, node := range []string{"n1", "n2", "n3"} {
+		c.do(t, "kill", node).expect(t, 0)
+	}
+	c.do(t, "start").expect(t, 0, "fast failover is on: ")
+	if got := c.commandLine(t, "n2"); !strings.HasSuffix(got, "--max-waiters 7") {
+		t.Errorf("n2 runs as %s", got)
+	}
+}
+
+func TestCluster_LabModeCanBeTurnedOff(t *testing.T) {
+	c := newCluster(t)
+	c.withFlags(t, "--lab=false", "start").expect(t, 0)
+	c.do(t, "kill", "n1").expect(t, 0)
+	c.do(t, "start", "n1").expect(t, 0)
+	c.send(t, "n1", "GET", "/v1/status", "").expect(t, 200, `"lab":false`, `"control":false`)
+	c.control(t, "n1", "kill", "n2").expect(t, 404, "not_found", "--lab-control")
+	if r := c.send(t, "n1", "GET", "/", ""); r.status != 200 || strings.Contains(r.body, "/v1/control") {
+		t.Errorf("GET / responds with %d:\n%s", r.status, r.body)
+	}
+}
+
+func TestCluster_RestartsANodeWithItsOlderBinary(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "kill", "n2").expect(t, 0)
+	c.run(t, "env", "LEASEHOLD="+c.olderBinary(t, "lab-control"), "./cluster.sh", "start", "n2").expect(t, 0)
+	c.control(t, "n1", "kill", "n2").expect(t, 200)
+	c.control(t, "n1", "start", "n2").expect(t, 200)
+	c.send(t, "n2", "GET", "/v1/status", "").expect(t, 200, `"lab":true`, `"control":false`)
+}
+
+// The test starts no node, so nothing listens on these addresses.
+func TestCluster_AddsOnlyTheLabFlagsThatAreAcceptedAndSafe(t *testing.T) {
+	c := newCluster(t)
+	choose := func(binary, flags string) string {
+		r := c.run(t, "env", "LEASEHOLD="+binary, "LEASEHOLD_SERVE_FLAGS="+flags, "LEASEHOLD_CLUSTER_DIR="+t.TempDir(), "bash", "-euc", `
+for file in lib nodes failover flags; do source "./$file.sh"; done
+choose_flags n1 ''
+line=${node_flags[*]}
+echo "${line/"$repo"/REPO}"`)
+		r.expect(t, 0)
+		return strings.TrimSpace(r.text)
+	}
+	const none, both = "--fast-failover=false", "--fast-failover=false --lab --lab-control REPO/scripts/cluster.sh"
+	for flags, added := range map[string]string{
+		"":                                    both,
+		"--lab":                               both,
+		"--lab-seed 3":                        both,
+		"--lab=false --lab":                   both,
+		"--bind 127.0.0.2:1":                  both,
+		"--bind=[::1]:1":                      both,
+		"--bind 0.0.0.0:1 --bind localhost:1": both,
+		"--lab=false":                         none,
+		"--lab -lab=0":                        none,
+		"--bind 0.0.0.0:1":                    none,
+		"--lab -bind=:1":                      none,
+		"--bind [::]:1":                       none,
+		"--bind 127.example:1":                none,
+		"--address 192.0.2.1:1":               none,
+	} {
+		if got, want := choose(program, flags), strings.TrimSpace(added+" "+flags); got != want {
+			t.Errorf("with %q the flags are %q, want %q", flags, got, want)
+		}
+	}
+	if got := choose(c.olderBinary(t, "lab"), ""); got != none {
+		t.Errorf("a binary without lab mode gets the flags %q", got)
+	}
+}
