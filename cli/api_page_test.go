@@ -279,6 +279,7 @@ func (w world) startThree(t *testing.T) []*server {
 		}
 		nodes = append(nodes, begin(t, filepath.Join(dir, id), address, append([]string{
 			"--id", id, "--cluster", strings.Join(founders, ","), "--heartbeat-timeout", timeout, "--election-timeout", timeout,
+			"--lab", "--lab-control", "../httpapi/testdata/control.sh",
 		}, w.flags...)...))
 	}
 	for _, n := range nodes {

@@ -184,11 +184,14 @@ func (b *fakeBackend) Gauges() cluster.Gauges   { return cluster.Gauges{} }
 
 // newServer makes a server with the default bounds whose log goes to the test and
 // whose answers are held against the description of the API.
-func newServer(t testing.TB, b Backend) *Server {
+func newServer(t testing.TB, b Backend, options ...func(*Config)) *Server {
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Backend, cfg.Meter = b, metrics.New()
 	cfg.Logger = hclog.New(&hclog.LoggerOptions{Output: testLog{t}, Level: hclog.Debug})
+	for _, option := range options {
+		option(&cfg)
+	}
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

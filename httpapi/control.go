@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -19,16 +18,13 @@ import (
 
 const controlPath = "/v1/control"
 
-// setUpControl enables the endpoint if there is a script, and otherwise removes it from s.routes.
+// setUpControl enables the endpoint if the node has a script.
 func (s *Server) setUpControl(script string) {
-	if script != "" {
-		s.script = control.New(script)
+	if script == "" {
+		s.disableRoute(controlPath, "process control is off because node "+s.nodeID+" was not started with --lab-control; scripts/cluster.sh starts nodes with that flag")
 		return
 	}
-	s.routes = slices.DeleteFunc(slices.Clone(s.routes), func(rt route) bool { return rt.pattern == controlPath })
-	s.mux.HandleFunc(controlPath, func(w http.ResponseWriter, r *http.Request) {
-		s.refuse(w, r, fmt.Errorf("%w: node %s cannot control processes, because it was not started with --lab-control; scripts/cluster.sh starts nodes with that flag", errNotFound, s.nodeID))
-	})
+	s.script = control.New(script)
 }
 
 // control handles POST /v1/control.
@@ -42,7 +38,11 @@ func (s *Server) control(c *call) (response, error) {
 	}
 	c.notes = []any{"action", r.Action, "node", r.Node}
 	c.routine = r.Action == control.Status
-	done, err := s.script.Begin(c.r.Context(), r.Action, r.Node, func(time.Time, bool) {})
+	done, err := s.script.Begin(c.r.Context(), r.Action, r.Node, func(began time.Time, success bool) {
+		if r.Action != control.Status {
+			s.trace.Control(r.Action, r.Node, began, success)
+		}
+	})
 	if err != nil {
 		return response{}, err
 	}

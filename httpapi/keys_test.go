@@ -18,7 +18,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/cluster"
-	"leasehold/faults/lab"
 	"leasehold/httpapi/wire"
 	"leasehold/keys"
 	"leasehold/lease"
@@ -93,8 +92,7 @@ func TestServer_Keys_EveryRoute(t *testing.T) {
 	b := newFake()
 	b.reg = &lease.Register{Name: "jobs/a"}
 	b.outcome.Result.Register, b.outcome.Result.Ended = b.reg, fakeEnded
-	s := newServer(t, b)
-	s.enableLab(lab.New(hclog.NewNullLogger(), 1))
+	s := newServer(t, b, withControl)
 	k := askForKeys(t, s)
 	for _, rt := range routes {
 		body, known := writesTo[keyOf(rt)]

@@ -485,7 +485,7 @@ paths:
                      "cluster_id":"1274c674029de746","life_id":"1274c674029de746","last_index":28,"commit_index":28,"applied_index":28,"snapshot_index":0,
                      "state_hash":"5a4e0056b8ae9cc2","last_contact_ms":0,"peers":[{"id":"n2","address":"127.0.0.1:8002","reachable":true,
                      "last_heard_ms":44},{"id":"n3","address":"127.0.0.1:8003","reachable":true,"last_heard_ms":44}],"leases":1,"waiters":0,
-                     "registers":1,"version":"dev","uptime_ms":8231,"lab":false,"heartbeat_timeout_ms":500}
+                     "registers":1,"version":"dev","uptime_ms":8231,"lab":true,"control":true,"heartbeat_timeout_ms":500}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
   /v1/cluster:
@@ -713,7 +713,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Control'}
               examples:
-                killed: {value: {"node":"n2","action":"kill","state":"dead","output":"killed n2 (kill -9 4711); start it again with: scripts/cluster.sh start n2"}}
+                status: {value: {"node":"n2","action":"status","state":"running","output":""}}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}

@@ -116,7 +116,7 @@ func everyCall() map[string]string {
 // described, and no other. Of a bug (500) and of events that are gone only the
 // server is real, not what is behind it.
 func TestOpenAPI_EveryAnswer(t *testing.T) {
-	var answers []answered
+	answers := playControl(t)
 	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playFaults, playTrouble, playCutOffRemoval, playStepDown, playBugs} {
 		synctest.Test(t, func(t *testing.T) { answers = append(answers, play(t)...) })
 	}

@@ -129,7 +129,7 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("type", "integer")
 		check("minimum", -maxShift)
 		check("maximum", maxShift)
-	case name == "fault", name == "direction", name == "level": // see wordFaults
+	case name == "fault", name == "direction", name == "level", name == "action": // see wordFaults
 	case name == "peers":
 		check("type", "array")
 		check("minItems", 1)
@@ -149,7 +149,7 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 	case name == "acquire", name == "renew", name == "release": // the bodies of other calls, see wireFaults
 	case name == "consistency":
 		return differ(where+": consistency", texts(s["enum"]), []string{string(cluster.Linearizable), string(cluster.Stale)})
-	case name == via, name == "timeout":
+	case name == via, name == "timeout", name == "node":
 		check("type", "string")
 	default:
 		text, known := textBoundsOf[name]

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leasehold/cluster"
+	"leasehold/httpapi/internal/control"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
 )
@@ -188,6 +189,9 @@ func wordFaults(t testing.TB, d *document) (faults []string) {
 		"Fault fault":            kinds,
 		"FaultRequest direction": constants(t, "../faults", "Direction"),
 		"Fault direction":        constants(t, "../faults", "Direction"),
+		"ControlRequest action":  control.Actions,
+		"Control action":         control.Actions,
+		"Control state":          control.States,
 		"LogLevelRequest level":  LogLevels,
 		"LogLevel level":         LogLevels,
 		"LogLevel then":          LogLevels,

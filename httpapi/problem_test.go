@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leasehold/cluster"
+	"leasehold/httpapi/internal/control"
 	"leasehold/httpapi/internal/kubeapi"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
@@ -188,7 +189,7 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
 		&compactedError{}, &otherClusterError{}, &cluster.RenewedError{},
 		lease.ErrCooling, cluster.ErrWaitTimeout,
-		&cluster.Queued{Err: &cluster.Unavailable{}}, &cluster.Unsafe{},
+		&cluster.Queued{Err: &cluster.Unavailable{}}, &cluster.Unsafe{}, control.ErrFailed,
 	}
 	for _, tc := range errorTable {
 		errs = append(errs, tc.err)

@@ -159,7 +159,7 @@ func TestServer_NodeCalls(t *testing.T) {
 	checkResponse(t, s, "GET", "/readyz", "", `{"ready":true}`, "40")
 	checkResponse(t, s, "GET", "/v1/status", "", `{"id":"n1","address":"h1:1","role":"follower","term":4,"leader":null,"cluster_id":"",`+
 		`"last_index":0,"commit_index":0,"applied_index":40,"snapshot_index":0,"state_hash":"0000000000000abc","last_contact_ms":null,`+
-		`"peers":[{"id":"n2","address":"h2:2","reachable":false,"last_heard_ms":null}],"leases":0,"waiters":0,"registers":0,"version":"v0","uptime_ms":0,"lab":false,"heartbeat_timeout_ms":0}`, "40")
+		`"peers":[{"id":"n2","address":"h2:2","reachable":false,"last_heard_ms":null}],"leases":0,"waiters":0,"registers":0,"version":"v0","uptime_ms":0,"lab":false,"control":false,"heartbeat_timeout_ms":0}`, "40")
 	checkResponse(t, s, "GET", "/v1/cluster", "", `{"cluster_id":"","leader":null,"voters":0,"majority":0,"members":[]}`, "40")
 	n1 := cluster.Member{Peer: cluster.Peer{ID: "n1", Address: "h1:1"}, Suffrage: "voter"}
 	n2 := cluster.Member{Peer: cluster.Peer{ID: "n2", Address: "h2:1"}, Suffrage: "nonvoter"}

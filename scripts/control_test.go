@@ -99,6 +99,13 @@ func TestControl_KillsPausesAndStartsNodes(t *testing.T) {
 	// The new process outlives the node that started it, and can control that node.
 	c.control(t, "n2", "kill", "n1").expect(t, 200, `"state":"dead"`)
 	c.control(t, "n2", "start", "n1").expect(t, 200, `"state":"running"`)
+	c.control(t, "n2", "status", "n1").expect(t, 200, `"state":"running"`)
+
+	trace := c.send(t, "n2", "GET", "/v1/trace?limit=20000", "")
+	trace.expect(t, 200, `"type":"control"`, `"action":"kill"`, `"action":"start"`)
+	if strings.Contains(trace.body, `"action":"status"`) {
+		t.Error("the trace records status requests")
+	}
 
 	log, err := os.ReadFile(filepath.Join(c.folder, "n1.log"))
 	if text := string(log); err != nil || !strings.Contains(text, "action=kill node=n2") || strings.Contains(text, "action=status") {

@@ -45,7 +45,7 @@ ttl_is_over() { (($(now_ms) > acquired + ttl * 1000)); }
 
 if ! protected; then
   chapter "Start three nodes"
-  lab_cluster 3 --lab
+  lab_cluster 3
   url=$(url_of "$leader")
 
   chapter "Trust a stale read"

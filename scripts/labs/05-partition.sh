@@ -32,7 +32,7 @@ entry_of() {
 chapter "Start five nodes"
 say "The nodes run in lab mode (--lab), so we can cut the links between them. A leader steps down if it" \
   "cannot reach a majority for 1 s."
-lab_cluster 5 --lab --heartbeat-timeout 1s --election-timeout 1s
+lab_cluster 5 --heartbeat-timeout 1s --election-timeout 1s
 companion=$(a_follower)
 must curl -sL "$(url_of "$leader")/v1/acquire" -d "$(json_body jobs/report alice '"ttl_ms":3600000')"
 alices=$(got token)

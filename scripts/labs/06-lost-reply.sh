@@ -30,7 +30,7 @@ requests_in_log() {
 }
 
 chapter "Start three nodes in lab mode"
-lab_cluster 3 --lab
+lab_cluster 3
 
 chapter "Lose a response"
 if ! protected; then

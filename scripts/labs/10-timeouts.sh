@@ -17,7 +17,7 @@ slow() {
 # leader is elected.
 with_timeout() {
   timeout=$1
-  export LEASEHOLD_SERVE_FLAGS="--lab --heartbeat-timeout $1ms --election-timeout $1ms"
+  export LEASEHOLD_SERVE_FLAGS="--heartbeat-timeout $1ms --election-timeout $1ms"
   must scripts/cluster.sh stop
   show "LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS' scripts/cluster.sh start"
   scripts/cluster.sh start || return 1
@@ -86,7 +86,7 @@ is_good() {
 
 chapter "Three nodes far from each other"
 timeout=200
-lab_cluster 3 --lab --heartbeat-timeout ${timeout}ms --election-timeout ${timeout}ms
+lab_cluster 3 --heartbeat-timeout ${timeout}ms --election-timeout ${timeout}ms
 say "" "From now on, every message between the nodes takes 120 to 160 ms, as it would between continents."
 slow n1 n2 n3
 

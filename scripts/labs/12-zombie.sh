@@ -32,7 +32,7 @@ if ! protected; then
 fi
 
 chapter "Start three nodes, one of them with an injected fault"
-lab_cluster 3 --lab
+lab_cluster 3
 old=$leader
 say "Alice holds a lease with a TTL of $ttl s. $old is the leader, so it runs the lease's expiry timer. A" \
   "correct node discards its timers when it loses the leadership. We" \

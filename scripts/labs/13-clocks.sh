@@ -59,7 +59,7 @@ within() {
 }
 
 chapter "Start three nodes in lab mode"
-lab_cluster 3 --lab
+lab_cluster 3
 
 if ! protected; then
   chapter "Two wall clocks that disagree"

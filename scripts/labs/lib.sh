@@ -6,7 +6,7 @@
 # terminal. Each lab can also run without its safety mechanism, to show that the failure is real.
 #
 #   begin_lab "$@"                 parses the options and arranges the cleanup
-#   lab_cluster 3 --lab            starts three nodes with these flags for `leasehold serve`
+#   lab_cluster 3 [FLAG...]        starts three nodes with these flags for `leasehold serve`
 #   chapter "Kill the leader"      waits for Enter and prints a heading
 #   predict "…?" "no" "*yes"       asks for a prediction; the star marks the correct answer
 #   run curl …                     shows a command, runs it and prints its output
