@@ -1,0 +1,104 @@
+// The App connects the parts of the web UI. Views read it and call its methods.
+
+import { clusterAt } from './model/cluster.mjs';
+import { newHistory } from './model/history.mjs';
+import { formatRoute, parseRoute } from './model/route.mjs';
+import { Api } from './net/api.mjs';
+import { Poller } from './net/poller.mjs';
+import { formField, showDialog } from './view/dialogs.mjs';
+import { h } from './view/dom.mjs';
+
+/** @import { Route, ViewName } from './model/route.mjs' */
+/** @import { Run } from './scenarios/guide.mjs' */
+
+/**
+ * @typedef {object} Layout
+ * @property {boolean} narrow Whether the cards are in a single column, as on a phone.
+ * @property {number} width The width available to the cards, in the pixels of the style sheets.
+ * @property {number} height The height available to the cards. It is irrelevant if the layout is narrow.
+ */
+
+export class App {
+  history = newHistory();
+
+  /** The time of the current frame. */
+  now = performance.now();
+
+  /** The live cluster at that time. */
+  cluster = clusterAt(this.history, this.now);
+
+  api = new Api(this.history, () => this.current().leader?.id, () => this.askForKey());
+  poller = new Poller(this.history, this.api);
+  route = parseRoute(location.hash);
+
+  /** @type {Layout} */
+  layout = { narrow: false, width: 1408, height: 820 };
+
+  /** @type {Run | null} The scenario that is running. */
+  run = null;
+
+  /** @type {{text: string, bad: boolean, until: number} | null} */
+  toast = null;
+
+  /** Counts the calls of redraw, so that a view can tell whether a cached part is outdated. */
+  revision = 0;
+
+  /** The selector of the element that receives the focus after the next frame. */
+  pendingFocus = '';
+
+  /** Starts the background work. */
+  start() {
+    this.poller.run();
+  }
+
+  /** Returns the cluster as it is now. Unlike `cluster`, it is also up to date in a hidden tab. */
+  current() {
+    return clusterAt(this.history, performance.now());
+  }
+
+  /** Requests a frame as soon as possible. Without that, a view is drawn at its own interval. */
+  redraw() {
+    this.revision++;
+  }
+
+  /** @param {string} selector */
+  focus(selector) {
+    this.pendingFocus = selector;
+    this.redraw();
+  }
+
+  /**
+   * Shows a view. A change of the parameters alone does not add to the browser's history.
+   * @param {ViewName} view
+   * @param {Route['params']} [params]
+   */
+  navigate(view, params) {
+    window.history[view === this.route.view ? 'replaceState' : 'pushState'](null, '', formatRoute(view, params));
+    this.route = parseRoute(location.hash);
+    this.redraw();
+  }
+
+  /**
+   * Reports the outcome of an action. An error stays until it is dismissed.
+   * @param {string} text
+   * @param {{bad?: boolean}} options
+   */
+  notify(text, { bad = false } = {}) {
+    this.toast = { text, bad, until: bad ? Infinity : performance.now() + 5000 };
+    this.redraw();
+  }
+
+  askForKey() {
+    const refused = this.api.locked && this.api.key;
+    showDialog({
+      title: 'Enter an API key',
+      body: [
+        h('p', null, refused ? 'The nodes do not know that key.' : 'A key with the read role is enough to look. Acquiring requires the write role, and all other actions require the admin role.'),
+        formField('Key', { name: 'key', type: 'password', required: true, pattern: '\\s*[!-~]+\\s*' }),
+        h('p.dim', null, 'This tab keeps the key until you close it.'),
+      ],
+      confirm: 'Use key',
+      submit: ({ key }) => { this.api.key = key.trim(); },
+    });
+  }
+}

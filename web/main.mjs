@@ -1,0 +1,103 @@
+// Starts the web UI, and draws a frame whenever one is due.
+
+import { App } from './app.mjs';
+import { parseRoute } from './model/route.mjs';
+import { iconButton } from './view/controls.mjs';
+import { h, interactions, render } from './view/dom.mjs';
+import { header, headline, notices, restoreTheme } from './view/header.mjs';
+
+/** @import { Cluster } from './model/cluster.mjs' */
+/** @import { ViewName } from './model/route.mjs' */
+/** @import { Child } from './view/dom.mjs' */
+
+/**
+ * @typedef {object} View
+ * @property {() => Child} draw Returns the cards of the view.
+ * @property {number} interval The milliseconds between two frames.
+ * @property {(event: KeyboardEvent) => void} [onKey] Handles a key that was pressed outside a form.
+ * @property {() => Cluster} [shown] Returns the cluster that the last frame showed, if not the live one.
+ */
+
+// The design is drawn for this window. A larger window scales it up, as on a projector.
+const [designWidth, designHeight] = [1440, 900];
+const minZoom = 0.7;
+const headerHeight = 56;
+
+const app = new App();
+const root = /** @type {HTMLElement} */ (document.getElementById('app'));
+
+/** @type {Partial<Record<ViewName, View>>} */
+const views = {
+};
+
+function resize() {
+  const narrow = innerWidth < designWidth * minZoom;
+  const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / designWidth, innerHeight / designHeight));
+  const width = Math.floor(Math.min(document.documentElement.clientWidth / zoom, 1920)) - (narrow ? 24 : 32);
+  const height = Math.floor(Math.max(innerHeight / zoom, designHeight)) - headerHeight - 24;
+  app.layout = { narrow, width, height };
+  document.body.classList.toggle('narrow-layout', narrow);
+  document.body.style.zoom = String(zoom);
+  document.body.style.setProperty('--width', `${width}px`);
+  document.body.style.setProperty('--height', `${height}px`);
+  app.redraw();
+}
+
+function draw() {
+  app.now = performance.now();
+  app.cluster = app.current();
+  if (app.toast && app.toast.until < app.now) app.toast = null;
+  const view = views[app.route.view];
+  const cards = view?.draw();
+  render(root, [
+    header(app, view?.shown?.() ?? app.cluster),
+    notices(app),
+    h('main', { key: app.route.view, class: `view-${app.route.view}`, tabindex: -1 }, cards),
+    h('div.toasts', { role: 'status' }, app.toast && h('p.row.toast', { class: app.toast.bad && 'bad' },
+      h('span', null, app.toast.text), iconButton('close', 'Dismiss', () => { app.toast = null; }))),
+  ]);
+  const title = `${headline(app.cluster)[0].text} · leasehold`;
+  if (document.title !== title) document.title = title;
+  if (app.pendingFocus) /** @type {HTMLElement | null} */ (root.querySelector(app.pendingFocus))?.focus();
+  app.pendingFocus = '';
+}
+
+let drawnRevision = -1;
+
+function frame() {
+  requestAnimationFrame(frame);
+  const interval = views[app.route.view]?.interval ?? 250;
+  if (drawnRevision === app.revision && performance.now() - app.now < interval) return;
+  drawnRevision = app.revision;
+  draw();
+}
+
+/** @param {KeyboardEvent} event */
+function onKey(event) {
+  const inForm = event.target instanceof Element && event.target.closest('input, select, dialog');
+  if (inForm || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.key === '?') {
+    app.navigate('reference');
+  } else if (event.key === '/') {
+    event.preventDefault();
+    if (!root.querySelector('.search input')) app.navigate('leases');
+    app.focus('.search input');
+  } else {
+    views[app.route.view]?.onKey?.(event);
+    app.redraw();
+  }
+}
+
+restoreTheme();
+resize();
+new ResizeObserver(resize).observe(document.documentElement);
+addEventListener('resize', resize);
+addEventListener('keydown', onKey);
+addEventListener('hashchange', () => {
+  app.route = parseRoute(location.hash);
+  app.redraw();
+});
+interactions.addEventListener('change', () => app.redraw());
+frame();
+// In a frame, another site could trick the user into clicking.
+if (window.top === window) app.start();

@@ -1,0 +1,168 @@
+// Derives the state of the cluster at any time from the history.
+
+import { lifeOf } from './history.mjs';
+import { outageAt } from './outages.mjs';
+import { initialState, stepIndex } from './steps.mjs';
+
+/** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
+/** @import { Silence } from './outages.mjs' */
+/** @import { RaftState } from './steps.mjs' */
+/** @import { Status } from './wire.mjs' */
+
+/**
+ * A node is 'indirect' if only its peers can see it, 'foreign' if it belongs to another cluster, and
+ * 'unknown' if there is no report about it for that time.
+ * @typedef {'up' | Silence | 'indirect' | 'foreign' | 'unknown'} Presence
+ */
+
+/**
+ * @typedef {object} NodeFacts
+ * @property {string} id
+ * @property {string} address
+ * @property {boolean} voter
+ * @property {Presence} presence If the node is not up, its Raft state is the last known one.
+ * @property {number} sinceContact How long ago the heartbeat timer was reset. NaN if that is unknown.
+ * @property {Status | null} status The latest status, whatever the time of the view.
+ */
+
+/** @typedef {NodeFacts & RaftState} NodeView */
+
+/**
+ * @typedef {object} Cluster
+ * @property {number} t
+ * @property {NodeView[]} nodes
+ * @property {NodeView | null} leader The running leader with the highest term.
+ * @property {number} term The highest term of any node.
+ * @property {number} majority
+ * @property {NodeView[][]} groups The nodes that can reach each other. The largest group is last.
+ * @property {(from: string, to: string) => boolean} blocked Whether messages cannot pass.
+ * @property {FaultSpan[]} faults The active faults.
+ * @property {boolean} lab Whether any node runs with --lab.
+ * @property {boolean} control Whether any node runs with --lab-control.
+ * @property {number} heartbeatTimeout
+ */
+
+// A node needs a moment to notice that a peer has started, or that a cut has ended.
+const probeDelay = 1500;
+
+/** @param {NodeView} node */
+export const isUp = (node) => node.presence === 'up' || node.presence === 'indirect';
+
+/**
+ * @param {History} history
+ * @param {number} t
+ * @returns {Cluster}
+ */
+export function clusterAt(history, t) {
+  const nodes = [...history.nodes.values()].map((node) => nodeAt(history, node, t));
+  const statuses = nodes.flatMap((node) => node.status ?? []);
+  const leaders = nodes.filter((node) => isUp(node) && node.role === 'leader').sort((a, b) => b.term - a.term);
+  const hasProcess = (/** @type {string} */ id) => nodes.some((node) => node.id === id && node.presence !== 'crashed' && node.presence !== 'stopped');
+  const faults = history.faults.filter((span) => span.from <= t && t < span.to && hasProcess(span.node));
+  const blocked = (/** @type {string} */ from, /** @type {string} */ to) =>
+    isCut(faults, from, to) || (hasLost(history, from, to, t) && hasLost(history, to, from, t));
+  return {
+    t,
+    nodes,
+    leader: leaders[0] ?? null,
+    term: Math.max(0, ...nodes.map((node) => node.term)),
+    majority: Math.floor(nodes.filter((node) => node.voter).length / 2) + 1,
+    groups: groupsOf(nodes, blocked),
+    blocked,
+    faults,
+    lab: statuses.some((status) => status.lab),
+    control: statuses.some((status) => status.control),
+    heartbeatTimeout: statuses.find((status) => status.heartbeat_timeout_ms)?.heartbeat_timeout_ms ?? NaN,
+  };
+}
+
+/**
+ * @param {History} history
+ * @param {NodeHistory} node
+ * @param {number} t
+ * @returns {NodeView}
+ */
+function nodeAt(history, node, t) {
+  const facts = { id: node.id, address: node.address, voter: node.voter, status: node.status, sinceContact: NaN };
+  if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
+  if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
+
+  const outage = outageAt(node, t);
+  const boot = node.boots.findLast((one) => stepIndex(one, t) >= 0);
+  if (!boot) return { ...facts, ...initialState, presence: outage?.state ?? 'unknown' };
+  const step = boot.steps[stepIndex(boot, t)];
+  // The timer advances only as far as the trace proves that no heartbeat has arrived.
+  const observed = step.record ? Math.min(t - boot.offset, boot.knownUntil) : step.ms;
+  const restarting = node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
+  const state = restarting ? { ...step.state, role: initialState.role } : step.state;
+  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: observed - step.contact };
+}
+
+/**
+ * Describes a node that the browser cannot poll by what its peers say about it.
+ * @param {History} history
+ * @param {NodeHistory} node
+ * @param {number} t
+ * @returns {RaftState & {presence: Presence}}
+ */
+function hearsay(history, node, t) {
+  const outage = outageAt(node, t);
+  if (outage && outage.state !== 'unreachable') return { ...initialState, presence: outage.state };
+  const witnesses = [...history.nodes.values()]
+    .filter((other) => other.responds && (!history.only || history.only === other.id))
+    .flatMap((other) => other.status ?? []);
+  const witness = witnesses.find((status) => status.peers?.some((peer) => peer.id === node.id && peer.reachable));
+  if (!witness) return { ...initialState, presence: outage || history.only ? 'unreachable' : 'unknown' };
+  if (!outage && !history.only) return { ...initialState, presence: 'unknown' }; // its first poll is in flight
+  const leads = witness.leader?.id === node.id;
+  return { ...initialState, presence: 'indirect', ...(leads && { role: 'leader', term: witness.term }) };
+}
+
+/**
+ * @param {FaultSpan[]} faults
+ * @param {string} from
+ * @param {string} to
+ */
+export function isCut(faults, from, to) {
+  return faults.some(({ node, fault }) => {
+    const covers = (/** @type {string} */ peer) => !fault.peers?.length || fault.peers.includes(peer);
+    return fault.fault === 'cut' && ((node === from && covers(to) && fault.direction !== 'in') || (node === to && covers(from) && fault.direction !== 'out'));
+  });
+}
+
+/**
+ * Reports whether a running node has been unable to reach a running peer for a while, and no cut explains that.
+ * @param {History} history
+ * @param {string} id
+ * @param {string} peer
+ * @param {number} t
+ */
+function hasLost(history, id, peer, t) {
+  const since = t - probeDelay;
+  if (!history.lostLinks.some((link) => link.node === id && link.peer === peer && link.from <= since && t < link.to)) return false;
+  const recent = (/** @type {{from: number, to: number}} */ span) => span.from <= t && span.to > since;
+  const faults = history.faults.filter(recent);
+  return !isCut(faults, id, peer) && !isCut(faults, peer, id) && !history.nodes.get(peer)?.outages.some(recent);
+}
+
+/**
+ * @param {NodeView[]} nodes
+ * @param {Cluster['blocked']} blocked
+ */
+function groupsOf(nodes, blocked) {
+  /** @type {NodeView[][]} */
+  let groups = [];
+  const linked = (/** @type {NodeView} */ a, /** @type {NodeView} */ b) => !blocked(a.id, b.id) || !blocked(b.id, a.id);
+  for (const node of nodes.filter(isUp)) {
+    const joined = groups.filter((group) => group.some((other) => linked(node, other)));
+    groups = [...groups.filter((group) => !joined.includes(group)), [...joined.flat(), node]];
+  }
+  groups.sort((a, b) => a.length - b.length);
+  // A silent node connects no groups. It is drawn in the largest group from which it is not cut off.
+  for (const node of nodes.filter((one) => !isUp(one))) {
+    const group = groups.findLast((members) => members.some((other) => linked(node, other)));
+    if (group) group.push(node);
+    else groups.unshift([node]);
+  }
+  return groups.map((group) => nodes.filter((node) => group.includes(node)));
+}

@@ -1,0 +1,260 @@
+// The history is everything that the nodes have reported about Raft. It is a pure function of the
+// reports: this directory has no clock, no network and no DOM. cluster.mjs derives the picture for
+// any time from it, which is why the live view, the scrubber and the replay share their code.
+//
+// All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
+
+import { addEntries, addStored, forgetEntries } from './log.mjs';
+import { addOutage, addRunning, settleOutages } from './outages.mjs';
+import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
+
+/** @import { Log } from './log.mjs' */
+/** @import { Outage, Silence } from './outages.mjs' */
+/** @import { Boot } from './steps.mjs' */
+/** @import { Address, Fault, LogEntry, Member, Status, Trace } from './wire.mjs' */
+
+/**
+ * @typedef {object} NodeHistory
+ * @property {string} id
+ * @property {string} address
+ * @property {boolean} voter
+ * @property {Status | null} status The latest status.
+ * @property {number} statusAt When it was requested.
+ * @property {boolean} responds Whether the latest poll succeeded.
+ * @property {Boot[]} boots Oldest first.
+ * @property {Outage[]} outages Oldest first.
+ * @property {Log} log
+ */
+
+/** @typedef {{node: string, fault: Fault, from: number, to: number}} FaultSpan */
+
+/** @typedef {{node: string, peer: string, from: number, to: number}} LostLink A node could not reach a peer. */
+
+/**
+ * @typedef {object} History
+ * @property {string} life Identifies the cluster. It changes when the cluster is recreated or restored.
+ * @property {Map<string, NodeHistory>} nodes In order of their IDs.
+ * @property {boolean} knowsMembers Whether the nodes come from the cluster's configuration.
+ * @property {string} only The only node that the browser can poll, or '' if it can poll all nodes.
+ * @property {FaultSpan[]} faults
+ * @property {LostLink[]} lostLinks
+ */
+
+/**
+ * @typedef {{type: 'poll', sentAt: number, status: Status, only: boolean, trace: TracePage | null}
+ *   | {type: 'silence', id: string, at: number}
+ *   | {type: 'process', id: string, state: string, commanded: boolean, sentAt: number, at: number}
+ *   | {type: 'members', members: Member[]}
+ *   | {type: 'log', id: string, entries: LogEntry[], commit: number, at: number}
+ *   | {type: 'tick', at: number}} Report
+ */
+
+/** @typedef {{body: Trace, sentAt: number, at: number}} TracePage */
+
+/** The history covers this many milliseconds, or fewer if the nodes are very busy. */
+export const retention = 300_000;
+
+// An idle cluster of five nodes produces about 100,000 steps in five minutes.
+const maxSteps = 120_000;
+const maxBoots = 32;
+const maxSpans = 1024;
+
+/** @type {Record<string, Silence | undefined>} */
+const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'paused', stopped: 'stopped' };
+
+/** @returns {History} */
+export const newHistory = () => ({ life: '', nodes: new Map(), knowsMembers: false, only: '', faults: [], lostLinks: [] });
+
+/** @param {Status | null} status */
+export const lifeOf = (status) => status?.life_id || status?.cluster_id || '';
+
+/**
+ * Adds a report to the history.
+ * @param {History} history
+ * @param {Report} report
+ */
+export function record(history, report) {
+  if (report.type === 'poll') return addPoll(history, report);
+  if (report.type === 'members') return setMembers(history, report.members);
+  if (report.type === 'tick') return forget(history, report.at);
+  const node = history.nodes.get(report.id);
+  if (!node) return;
+  if (report.type === 'log') return addEntries(node.log, report.entries, report.commit, report.at);
+  const heard = node.status ? Math.min(node.statusAt, report.at) : report.at;
+  if (report.type === 'silence') {
+    node.responds = false;
+    return addOutage(history, node, { state: 'unreachable', earliest: heard, latest: report.at, commanded: false });
+  }
+  const state = silences[report.state];
+  if (!state) return addRunning(node, report.sentAt);
+  node.responds = false;
+  addOutage(history, node, { state, earliest: report.sentAt, latest: report.at, commanded: report.commanded });
+}
+
+/**
+ * Returns a copy that keeps its past while the original forgets it.
+ * @param {History} history
+ * @returns {History}
+ */
+export function snapshot(history) {
+  const copy = (/** @type {NodeHistory} */ node) => ({
+    ...node,
+    boots: node.boots.map((boot) => ({ ...boot, steps: [...boot.steps], changes: [...boot.changes], gaps: [...boot.gaps] })),
+    outages: node.outages.map((outage) => ({ ...outage })),
+    log: new Map(node.log),
+  });
+  const nodes = new Map([...history.nodes].map(([id, node]) => [id, copy(node)]));
+  return { ...history, nodes, faults: [...history.faults], lostLinks: [...history.lostLinks] };
+}
+
+/**
+ * @param {History} history
+ * @param {Address} member
+ */
+function ensureNode(history, { id, address }) {
+  let node = history.nodes.get(id);
+  if (!node) {
+    node = { id, address, voter: true, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], log: new Map() };
+    history.nodes = new Map([...history.nodes.set(id, node)].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true })));
+  }
+  return node;
+}
+
+/**
+ * @param {History} history
+ * @param {Member[]} members
+ */
+function setMembers(history, members) {
+  if (members.length === 0) return;
+  history.knowsMembers = true;
+  for (const id of history.nodes.keys()) {
+    if (!members.some((member) => member.id === id)) history.nodes.delete(id);
+  }
+  for (const member of members) {
+    Object.assign(ensureNode(history, member), { address: member.address, voter: member.suffrage === 'voter' });
+  }
+}
+
+/**
+ * @param {History} history
+ * @param {Extract<Report, {type: 'poll'}>} report
+ */
+function addPoll(history, { sentAt, status, only, trace }) {
+  history.only = only ? status.id : '';
+  if (history.knowsMembers && !history.nodes.has(status.id) && lifeOf(status) === history.life) return;
+  const previousAt = ensureNode(history, status).statusAt;
+  Object.assign(ensureNode(history, status), { status, statusAt: sentAt, responds: true });
+  followLife(history);
+  if (lifeOf(status) && lifeOf(status) !== history.life) return;
+  if (!history.knowsMembers) status.peers?.forEach((peer) => ensureNode(history, peer));
+
+  const node = ensureNode(history, status);
+  followFaults(history, status, previousAt, sentAt);
+  followLinks(history, status, sentAt);
+  let since = sentAt;
+  if (trace) {
+    since = addTracePage(history, node, trace) ?? sentAt;
+  } else if (!node.boots.at(-1)?.id || status.uptime_ms < (node.boots.at(-1)?.knownUntil ?? 0) - 1000) {
+    const last = node.boots.at(-1);
+    const boot = last && status.uptime_ms >= last.knownUntil - 1 && !last.id ? last : addBoot(node, '', sentAt - status.uptime_ms);
+    boot.offset = Math.max(boot.offset, sentAt - status.uptime_ms);
+    addStatus(boot, status);
+  }
+  settleOutages(history, since);
+}
+
+/**
+ * Returns the time of the first new step, if there is one.
+ * @param {History} history
+ * @param {NodeHistory} node
+ * @param {TracePage} page
+ */
+function addTracePage(history, node, { body, sentAt, at }) {
+  const boot = node.boots.find(({ id }) => id === body.boot_id) ?? addBoot(node, body.boot_id, 0);
+  estimateOffset(boot, body.now_us / 1000, sentAt, at);
+  const steps = addTrace(boot, body);
+  for (const { ms, record: traced } of steps) {
+    if (traced?.stored === 'append' || traced?.stored === 'delete') addStored(node.log, traced, ms + boot.offset);
+    if (traced?.type !== 'control' || !traced.success) continue;
+    const [target, state] = [history.nodes.get(traced.peer ?? ''), silences[traced.action ?? '']];
+    const earliest = (traced.began_us ?? 0) / 1000 + boot.offset;
+    if (target && state) addOutage(history, target, { state, earliest, latest: ms + boot.offset, commanded: true });
+  }
+  return steps.length > 0 ? steps[0].ms + boot.offset : undefined;
+}
+
+/**
+ * @param {NodeHistory} node
+ * @param {string} id
+ * @param {number} offset
+ */
+function addBoot(node, id, offset) {
+  const boot = newBoot(id, offset);
+  node.boots = [...node.boots, boot].slice(-maxBoots);
+  return boot;
+}
+
+/**
+ * Wiped nodes form a new cluster under the old addresses, possibly while other nodes still run in
+ * the old cluster. The history follows the cluster with the most responding nodes, and starts over
+ * when that is another one.
+ * @param {History} history
+ */
+function followLife(history) {
+  const lives = [...history.nodes.values()].filter((node) => node.responds).map((node) => lifeOf(node.status)).filter(Boolean);
+  const size = (/** @type {string} */ life) => lives.filter((other) => other === life).length;
+  const largest = lives.reduce((best, life) => (size(life) > size(best) ? life : best), history.life);
+  if (largest === history.life) return;
+  if (history.life) {
+    const nodes = [...history.nodes.values()].filter((node) => node.responds && lifeOf(node.status) === largest);
+    Object.assign(history, newHistory(), { only: history.only });
+    for (const node of nodes) Object.assign(ensureNode(history, node), { status: node.status, statusAt: node.statusAt, responds: true });
+  }
+  history.life = largest;
+}
+
+/**
+ * @param {History} history
+ * @param {Status} status
+ * @param {number} previousAt When the previous status was requested.
+ * @param {number} at
+ */
+function followFaults(history, { id: node, faults = [] }, previousAt, at) {
+  const active = history.faults.filter((span) => span.node === node && span.to > previousAt);
+  for (const span of active) {
+    if (!faults.some(({ id }) => id === span.fault.id)) span.to = Math.min(span.to, Math.max(previousAt, span.from + 1));
+  }
+  for (const fault of faults) {
+    const to = at + fault.remaining_ms;
+    const span = active.find((known) => known.fault.id === fault.id);
+    if (span) span.to = to;
+    else history.faults = [...history.faults, { node, fault, from: to - fault.duration_ms, to }].slice(-maxSpans);
+  }
+}
+
+/**
+ * @param {History} history
+ * @param {Status} status
+ * @param {number} at
+ */
+function followLinks(history, { id: node, peers }, at) {
+  for (const { id: peer, reachable } of peers ?? []) {
+    const open = history.lostLinks.findLast((link) => link.node === node && link.peer === peer && link.to === Infinity);
+    if (open && reachable) open.to = at;
+    if (!open && !reachable) history.lostLinks = [...history.lostLinks, { node, peer, from: at, to: Infinity }].slice(-maxSpans);
+  }
+}
+
+/**
+ * @param {History} history
+ * @param {number} now
+ */
+function forget(history, now) {
+  const boots = [...history.nodes.values()].flatMap((node) => node.boots);
+  const excess = 1 - maxSteps / boots.reduce((sum, boot) => sum + boot.steps.length, 0);
+  for (const boot of boots) {
+    const oldest = excess > 0 ? boot.steps[Math.floor(boot.steps.length * excess)]?.ms + boot.offset : -Infinity;
+    forgetSteps(boot, Math.max(now - retention, oldest || -Infinity));
+  }
+  for (const node of history.nodes.values()) forgetEntries(node.log);
+}

@@ -1,0 +1,128 @@
+// Finds the turning points in the history: elections, outages and faults. The timeline marks them,
+// and the Events view lists them.
+
+import { clusterAt } from './cluster.mjs';
+import { stepsBetween } from './steps.mjs';
+
+/** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
+/** @import { Silence } from './outages.mjs' */
+
+/**
+ * @typedef {object} Election
+ * @property {'elected'} kind
+ * @property {number} t When the node became the leader.
+ * @property {string} node
+ * @property {number} term
+ * @property {boolean} replayable Whether the winner's trace contains the election.
+ * @property {string[]} voters The other nodes whose votes it had when it won.
+ * @property {number} lostAt When the previous leader fell silent or stepped down. NaN if that is unknown.
+ */
+
+/**
+ * @typedef {Election
+ *   | {kind: 'stepped-down', t: number, node: string, term: number, alone: boolean}
+ *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean}
+ *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean}
+ *   | {kind: 'split', t: number, cutOff: string[], rest: string[]}
+ *   | {kind: 'rejoined', t: number}
+ *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan}} Milestone
+ *
+ * A leader that steps down `alone` has not learned of a higher term: it has lost its majority.
+ */
+
+// The cuts of one partition begin and end on several nodes within this time.
+const sameMoment = 400;
+
+/**
+ * Returns the milestones up to a time, oldest first.
+ * @param {History} history
+ * @param {number} now
+ * @returns {Milestone[]}
+ */
+export function milestones(history, now) {
+  const nodes = [...history.nodes.values()];
+  const all = [...nodes.flatMap(ofRoles), ...nodes.flatMap(ofOutages), ...ofFaults(history)]
+    .filter(({ t }) => t <= now)
+    .sort((a, b) => a.t - b.t);
+  let lostAt = NaN;
+  let leader = '';
+  for (const milestone of all) {
+    if (milestone.kind === 'elected') {
+      milestone.lostAt = lostAt;
+      [leader, lostAt] = [milestone.node, NaN];
+    } else if ((milestone.kind === 'stepped-down' || milestone.kind === 'silent') && milestone.node === leader) {
+      [leader, lostAt] = ['', milestone.t];
+    } else if (milestone.kind === 'silent' && milestone.wasLeader && Number.isNaN(lostAt) && !leader) {
+      lostAt = milestone.t;
+    }
+  }
+  return all;
+}
+
+/**
+ * Returns the latest election that can be replayed.
+ * @param {Milestone[]} all
+ */
+export const lastElection = (all) => all.filter((milestone) => milestone.kind === 'elected').findLast((election) => election.replayable);
+
+/**
+ * @param {NodeHistory} node
+ * @returns {Milestone[]}
+ */
+function ofRoles({ id: node, boots }) {
+  return boots.flatMap((boot) => boot.changes.flatMap(/** @returns {Milestone[]} */ ({ ms, state }, i) => {
+    const t = ms + boot.offset;
+    const before = boot.changes[i - 1]?.state;
+    if (!before) return [];
+    if (state.role === 'leader' && (before.role !== 'leader' || !boot.id)) {
+      const round = stepsBetween(boot, boot.changes[i - 1].ms + boot.offset - 0.001, t).findLast((step) => step.state.round)?.state.round;
+      return [{ kind: 'elected', t, node, term: state.term, replayable: Boolean(round), voters: round?.granted ?? [], lostAt: NaN }];
+    }
+    if (before.role !== 'leader' || state.role === 'leader') return [];
+    // Raft changes its role before it stores a new term, so the term may follow a moment later.
+    const next = boot.changes[i + 1];
+    const deposed = state.term > before.term || (next?.state.term > before.term && next.ms - ms < 100);
+    return [{ kind: 'stepped-down', t, node, term: before.term, alone: !deposed && state.role === 'follower' }];
+  }));
+}
+
+/**
+ * @param {NodeHistory} node
+ * @returns {Milestone[]}
+ */
+function ofOutages({ id: node, outages, boots }) {
+  return outages.flatMap(/** @returns {Milestone[]} */ ({ state, commanded, from, to }, i) => {
+    const boot = boots.findLast(({ offset }) => offset <= from);
+    const wasLeader = boot?.changes.findLast(({ ms }) => ms + boot.offset <= from)?.state.role === 'leader';
+    const silent = /** @type {const} */ ({ kind: 'silent', t: from, node, state, commanded, wasLeader });
+    if (outages[i + 1]?.from < to) return [silent];
+    const restarted = boots.some(({ offset }) => offset > from && offset <= to + sameMoment);
+    return [silent, { kind: 'returned', t: to, node, state, restarted }];
+  });
+}
+
+/**
+ * Reports the cuts that divide the cluster as a split, and all other faults one by one.
+ * @param {History} history
+ * @returns {Milestone[]}
+ */
+function ofFaults(history) {
+  /** @type {Milestone[]} */
+  const found = [];
+  const cutOffAt = (/** @type {number} */ t) => clusterAt(history, t).groups.map((group) => group.map(({ id }) => id));
+  const edges = history.faults
+    .flatMap((span) => /** @type {const} */ ([{ kind: 'fault', t: span.from, span }, { kind: 'healed', t: span.to, span }]))
+    .sort((a, b) => a.t - b.t);
+  found.push(...edges.filter(({ span }) => span.fault.fault !== 'cut'));
+  for (let cuts = edges.filter(({ span }) => span.fault.fault === 'cut').slice(-64); cuts.length > 0;) {
+    const { t, kind } = cuts[0];
+    const end = cuts.findIndex((edge) => edge.kind !== kind || edge.t - t >= sameMoment);
+    const together = end < 0 ? cuts : cuts.slice(0, end);
+    cuts = cuts.slice(together.length);
+    const [before, after] = [cutOffAt(t - 0.01), cutOffAt(together[together.length - 1].t + 0.01)];
+    if (String(before.at(-1)) === String(after.at(-1))) found.push(...together);
+    else if (after.length === 1) found.push({ kind: 'rejoined', t });
+    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1] });
+  }
+  return found;
+}

@@ -1,0 +1,141 @@
+// The JSON types of the HTTP API, limited to the fields that the web UI reads.
+// httpapi/openapi.yaml describes them in full.
+
+/** @typedef {{id: string, address: string}} Address */
+/** @typedef {Address & {suffrage: 'voter' | 'nonvoter'}} Member */
+
+/**
+ * @typedef {object} Status
+ * @property {string} id
+ * @property {string} address
+ * @property {string} role
+ * @property {number} term
+ * @property {Address | null} leader
+ * @property {string} cluster_id
+ * @property {string} [life_id]
+ * @property {number} last_index
+ * @property {number} commit_index
+ * @property {number} applied_index
+ * @property {string} state_hash
+ * @property {number | null} last_contact_ms
+ * @property {number} [heartbeat_timeout_ms] Older releases do not report it.
+ * @property {(Address & {reachable: boolean})[] | null} peers
+ * @property {number} leases
+ * @property {number} waiters
+ * @property {number} uptime_ms
+ * @property {boolean} lab
+ * @property {boolean} [control] Older releases do not report it.
+ * @property {Fault[]} [faults]
+ * @property {string} [waiting]
+ * @property {string} [keys]
+ * @property {string} [warning]
+ */
+
+/**
+ * @typedef {object} Fault
+ * @property {string} id
+ * @property {string} fault
+ * @property {number} remaining_ms
+ * @property {number} duration_ms
+ * @property {string[]} [peers]
+ * @property {'in' | 'out' | 'both'} [direction]
+ * @property {number} [delay_ms]
+ */
+
+/**
+ * @typedef {object} LogEntry
+ * @property {number} index
+ * @property {number} term
+ * @property {string} kind
+ * @property {string} [name]
+ * @property {string} [holder]
+ * @property {number} [token]
+ * @property {number} [wait_ms]
+ * @property {string} [register]
+ * @property {Address} [node]
+ * @property {Member[]} [members]
+ * @property {unknown[]} [renewals]
+ */
+
+/** @typedef {'heartbeat' | 'append_entries' | 'pre_vote' | 'request_vote' | 'install_snapshot' | 'timeout_now'} RPC */
+
+/**
+ * @typedef {object} TraceRecord
+ * @property {number} seq
+ * @property {number} t_us
+ * @property {'sent' | 'response' | 'received' | 'role' | 'stored' | 'control'} type
+ * @property {number} term
+ * @property {string} role
+ * @property {number} commit_index
+ * @property {number} last_index
+ * @property {string} [peer]
+ * @property {RPC} [rpc]
+ * @property {number} [request_term]
+ * @property {number} [log_index]
+ * @property {number} [log_term]
+ * @property {number} [entries]
+ * @property {boolean} [transfer]
+ * @property {number} [request]
+ * @property {number} [response_term]
+ * @property {boolean} [success]
+ * @property {boolean} [error]
+ * @property {string} [leader]
+ * @property {number} [last_term]
+ * @property {'term' | 'vote' | 'append' | 'delete'} [stored]
+ * @property {number} [stored_term]
+ * @property {string} [kind]
+ * @property {string} [action]
+ * @property {number} [began_us]
+ */
+
+/**
+ * @typedef {object} Trace
+ * @property {string} node
+ * @property {string} boot_id
+ * @property {number} now_us
+ * @property {boolean} more
+ * @property {TraceRecord[]} records
+ */
+
+/**
+ * @typedef {object} Lease
+ * @property {string} name
+ * @property {'held' | 'cooling' | 'free'} state
+ * @property {string} [holder]
+ * @property {number} [token]
+ * @property {number} [ttl_ms]
+ * @property {number} [remaining_ms]
+ * @property {number} [lock_delay_ms]
+ * @property {string} [value]
+ * @property {string} [granted_at]
+ * @property {string} [renewed_at]
+ * @property {number} renewals
+ * @property {number} waiters
+ * @property {{holder: string, index: number}[]} [queue]
+ * @property {{token: number, holder: string, how: string, index: number, why: string}} [last]
+ * @property {number} [index]
+ */
+
+/**
+ * @typedef {object} LeaseEvent
+ * @property {number} index
+ * @property {number} term
+ * @property {string} at
+ * @property {string} kind
+ * @property {string} why
+ * @property {string} [name]
+ * @property {string} [register]
+ * @property {string} [node]
+ * @property {string} [holder]
+ * @property {string} [request_id]
+ * @property {number} [token]
+ * @property {number} [place]
+ * @property {string} [reason]
+ * @property {string} [cause]
+ * @property {number} [lock_delay_ms]
+ * @property {boolean} [more]
+ */
+
+/** @typedef {{code: string, detail: string, field?: string, highest_token?: number, index?: number}} Problem */
+
+export {};

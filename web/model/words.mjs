@@ -1,0 +1,41 @@
+// Formats numbers, durations and lists for sentences.
+
+/** @param {number} n */
+export const number = (n) => n.toLocaleString('en');
+
+/**
+ * Returns, for example, "1 node" or "3 nodes".
+ * @param {number} n
+ * @param {string} one
+ * @param {string} many
+ */
+export const count = (n, one, many = `${one}s`) => `${number(n)} ${n === 1 ? one : many}`;
+
+/**
+ * Returns, for example, "n1, n2 and n3".
+ * @param {(string | number)[]} items
+ */
+export const list = (items) => (items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`);
+
+/**
+ * Formats a duration with two or three significant digits.
+ * @param {number} ms
+ */
+export function duration(ms) {
+  if (ms < 9.95) return `${Number(ms.toFixed(1))} ms`;
+  if (ms < 999.5) return `${Math.round(ms)} ms`;
+  if (ms < 9950) return `${Number((ms / 1000).toFixed(1))} s`;
+  if (ms < 90_000) return `${Math.round(ms / 1000)} s`;
+  const minutes = Math.round(ms / 60_000);
+  return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/**
+ * Shortens text to at most the given number of characters.
+ * @param {string} text
+ * @param {number} length
+ */
+export function clip(text, length) {
+  const characters = [...text];
+  return characters.length <= length ? text : `${characters.slice(0, Math.max(1, length - 1)).join('')}…`;
+}

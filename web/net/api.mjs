@@ -1,0 +1,193 @@
+// Sends requests to the nodes. The web UI talks to every member directly, so it keeps working when
+// the node that served it goes down.
+
+/** @import { History } from '../model/history.mjs' */
+/** @import { Problem } from '../model/wire.mjs' */
+
+/**
+ * The outcome of a request. The status is 0 if there was no response.
+ * @template T
+ * @typedef {{ok: true, status: number, body: T, node: string} | {ok: false, status: number, body: Problem}} Result
+ */
+
+/**
+ * @typedef {object} Options
+ * @property {string} [method] The default is POST if there is a body, and GET otherwise.
+ * @property {object} [body]
+ * @property {AbortSignal} [signal]
+ * @property {number} [timeout] In milliseconds. The default is ten seconds.
+ */
+
+const keyName = 'leasehold-key';
+
+/**
+ * Waits for a time, or until the signal aborts.
+ * @param {number} ms
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<void>}
+ */
+export function sleep(ms, signal) {
+  return new Promise((resolve) => {
+    const wake = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', wake);
+      resolve();
+    };
+    const timer = setTimeout(wake, signal?.aborted ? 0 : ms);
+    signal?.addEventListener('abort', wake);
+  });
+}
+
+/**
+ * Reports whether the web UI was opened at an address. Browsers omit the default port.
+ * @param {string} address
+ */
+export const isOpenedAt = (address) => URL.parse(`${location.protocol}//${address}`)?.host === location.host;
+
+/**
+ * @param {number} status
+ * @param {string} code
+ * @param {string} detail
+ * @returns {{ok: false, status: number, body: Problem}}
+ */
+const failure = (status, code, detail) => ({ ok: false, status, body: { code, detail } });
+
+export class Api {
+  /** The ID of the node that responds at the URL of the web UI. Behind a proxy it can change. */
+  home = '';
+
+  /** Whether a node has refused the API key. No request is sent until there is a new key. */
+  locked = false;
+
+  /** A proxy may serve the web UI under a path prefix. */
+  #homeURL = new URL('.', location.href).href.slice(0, -1);
+
+  /** @type {Map<string, AbortController>} */
+  #connections = new Map();
+
+  /** @type {Set<string>} */
+  #avoided = new Set();
+
+  /**
+   * @param {History} history
+   * @param {() => string | undefined} leader Returns the ID of the current leader.
+   * @param {() => void} onLocked
+   */
+  constructor(history, leader, onLocked) {
+    this.history = history;
+    this.leader = leader;
+    this.onLocked = onLocked;
+  }
+
+  get key() { return sessionStorage.getItem(keyName) ?? ''; }
+
+  set key(key) {
+    sessionStorage.setItem(keyName, key);
+    this.locked = false;
+  }
+
+  /**
+   * Reports whether requests may be sent to a node. The nodes accept cross-origin requests only from
+   * a member's own address, so behind a proxy or a tunnel only the home node is in reach.
+   * @param {string} id
+   */
+  canReach(id) {
+    return !this.#avoided.has(id) && (id === this.home || (!this.history.only && this.history.nodes.has(id)));
+  }
+
+  /**
+   * Aborts all requests to a node. A paused node keeps its connections open without responding.
+   * @param {string} id
+   */
+  disconnect(id) {
+    this.#connections.get(id)?.abort();
+    this.#connections.delete(id);
+  }
+
+  /**
+   * Sends nothing to a node while the task runs. The browser logs every broken connection as an
+   * error, so the web UI disconnects from a node before it has the node killed.
+   * @template T
+   * @param {string} id
+   * @param {() => Promise<T>} task
+   */
+  async avoiding(id, task) {
+    this.#avoided.add(id);
+    this.disconnect(id);
+    try {
+      return await task();
+    } finally {
+      this.#avoided.delete(id);
+    }
+  }
+
+  /**
+   * Starts a request and returns the raw response, for streams. It rejects if there is no response.
+   * @param {string} id
+   * @param {string} path
+   * @param {Options} options
+   */
+  async open(id, path, { body, method = body ? 'POST' : 'GET', signal } = {}) {
+    if (this.locked || !this.canReach(id)) throw new Error(`cannot send a request to ${id}`);
+    const connection = this.#connections.get(id) ?? new AbortController();
+    this.#connections.set(id, connection);
+    const base = id === this.home ? this.#homeURL : `${location.protocol}//${this.history.nodes.get(id)?.address}`;
+    const { key } = this;
+    const response = await fetch(base + path, {
+      method,
+      headers: { ...(key && { 'X-Leasehold-Key': key }), ...(body && { 'Content-Type': 'application/json' }) },
+      body: body && JSON.stringify(body),
+      signal: signal ? AbortSignal.any([signal, connection.signal]) : connection.signal,
+      redirect: 'manual',
+    });
+    if (response.status === 401 && !this.locked && key === this.key) {
+      this.locked = true;
+      this.onLocked();
+    }
+    return response;
+  }
+
+  /**
+   * Sends a request to one node. It never rejects.
+   * @template T
+   * @param {string} id
+   * @param {string} path
+   * @param {Options} options
+   * @returns {Promise<Result<T>>}
+   */
+  async request(id, path, { timeout = 10_000, ...options } = {}) {
+    if (this.locked) return failure(401, 'unauthenticated', 'The nodes require an API key.');
+    if (!this.canReach(id)) return failure(503, 'out_of_reach', `The web UI cannot reach ${id} from this address, so nothing was sent.`);
+    const request = new AbortController();
+    const abort = () => request.abort();
+    const timer = setTimeout(abort, timeout);
+    options.signal?.addEventListener('abort', abort);
+    if (options.signal?.aborted) abort();
+    try {
+      const response = await this.open(id, path, { ...options, signal: request.signal });
+      if (response.type === 'opaqueredirect') return failure(503, 'no_leader', 'The leader has changed. Try again.');
+      const body = await response.json();
+      const node = response.headers.get('X-Leasehold-Node') ?? id; // readable only for the home node
+      return response.ok ? { ok: true, status: response.status, body, node } : { ok: false, status: response.status, body };
+    } catch {
+      return failure(0, 'no_response', `${id || 'The node'} did not respond, so the request may or may not have been applied.`);
+    } finally {
+      clearTimeout(timer);
+      options.signal?.removeEventListener('abort', abort);
+    }
+  }
+
+  /**
+   * Sends a request to the leader. With the parameter via, a node that has lost its leadership
+   * responds with 503 instead of a redirect, which a browser could not follow to another origin.
+   * @template T
+   * @param {string} path
+   * @param {Options} [options]
+   * @returns {Promise<Result<T>>}
+   */
+  async requestLeader(path, options) {
+    const leader = this.leader();
+    if (!leader) return failure(503, 'no_leader', 'The cluster has no leader at the moment. Try again after the election.');
+    return this.request(leader, `${path}${path.includes('?') ? '&' : '?'}via=page`, options);
+  }
+}

@@ -1,0 +1,237 @@
+// Polls the status, the trace and the log of every node, and reports the results to the history.
+//
+// Each node has one loop, so the reports about a node are in order. A node that does not respond is
+// left alone until a peer can reach it again, because the browser logs every failed request.
+
+import { lifeOf, record } from '../model/history.mjs';
+import { versionAt } from '../model/log.mjs';
+import { isOpenedAt, sleep } from './api.mjs';
+
+/** @import { History, NodeHistory, TracePage } from '../model/history.mjs' */
+/** @import { LogEntry, Member, Status, Trace } from '../model/wire.mjs' */
+/** @import { Api } from './api.mjs' */
+
+const period = 200;
+const pollTimeout = 2000;
+const retryPeriod = 2000;
+const membersPeriod = 1000;
+const processPeriod = 5000;
+const tailLength = 32;
+
+export class Poller {
+  /**
+   * Older log entries that are on the screen, in addition to the end of each log.
+   * @type {number[]}
+   */
+  wanted = [];
+
+  /** @type {Set<string>} */
+  #polled = new Set();
+
+  /**
+   * When a silent node was last polled, and when the process control was last asked about it.
+   * @type {Map<string, {polled: number, checked: number}>}
+   */
+  #silent = new Map();
+
+  /** The API key with which the process control was refused. */
+  #refusedKey = /** @type {string | null} */ (null);
+
+  /**
+   * The reads of each node's log that returned nothing new, so that they are not repeated.
+   * @type {Map<string, string>}
+   */
+  #fruitless = new Map();
+
+  /**
+   * @param {History} history
+   * @param {Api} api
+   */
+  constructor(history, api) {
+    this.history = history;
+    this.api = api;
+  }
+
+  /** Runs for as long as the page is open. */
+  async run() {
+    for (let membersAt = -Infinity; ; await sleep(period / 2)) {
+      const ids = this.history.only || this.history.nodes.size === 0 ? [this.api.home] : this.history.nodes.keys();
+      for (const id of ids) this.#follow(id);
+      if (performance.now() - membersAt < membersPeriod) continue;
+      record(this.history, { type: 'tick', at: performance.now() });
+      if (this.#readMembers()) membersAt = performance.now();
+    }
+  }
+
+  /**
+   * Polls a silent node as soon as possible, because it has been started or resumed.
+   * @param {string} id
+   */
+  expect(id) {
+    this.#silent.delete(id);
+  }
+
+  /**
+   * Kills, pauses, resumes or starts a node's process, or asks for its state. The command runs on
+   * another node if there is one.
+   * @param {string} id
+   * @param {'kill' | 'pause' | 'resume' | 'start' | 'status'} action
+   */
+  async control(id, action) {
+    const operator = this.operatorFor(id) ?? id;
+    const silences = action === 'kill' || action === 'pause';
+    const send = async () => {
+      const sentAt = performance.now();
+      /** @type {import('./api.mjs').Result<{state: string}>} */
+      const result = await this.api.request(operator, '/v1/control', { body: { node: id, action }, timeout: 60_000 });
+      if (!result.ok) return result;
+      const { state } = result.body;
+      record(this.history, { type: 'process', id, state, commanded: silences, sentAt, at: performance.now() });
+      if (state !== 'running') this.#silent.set(id, { polled: performance.now(), checked: performance.now() });
+      else if (action !== 'status') this.expect(id);
+      return result;
+    };
+    return silences && operator !== id ? this.api.avoiding(id, send) : send();
+  }
+
+  /**
+   * Returns a responding node that can control the process of a node, preferably another one.
+   * @param {string} id
+   */
+  operatorFor(id) {
+    const able = this.#responding().filter((node) => node.status?.control);
+    return (able.find((node) => node.id !== id) ?? able[0])?.id;
+  }
+
+  #responding() {
+    return [...this.history.nodes.values()].filter((node) => node.responds && this.api.canReach(node.id));
+  }
+
+  /**
+   * Polls a node once, unless a poll is in progress or not due.
+   * @param {string} id Empty until the home node has said who it is.
+   */
+  async #follow(id) {
+    if (this.#polled.has(id) || this.api.locked || !this.api.canReach(id)) return;
+    this.#polled.add(id);
+    try {
+      while (this.#isDue(id) && this.api.canReach(id)) {
+        const began = performance.now();
+        const more = await this.#poll(id);
+        await sleep(more ? 0 : began + period - performance.now());
+      }
+      await this.#checkProcess(id);
+    } finally {
+      this.#polled.delete(id);
+    }
+  }
+
+  /** @param {string} id */
+  #isDue(id) {
+    const silent = this.#silent.get(id);
+    if (!silent) return !this.api.locked;
+    const others = this.#responding().filter((node) => node.id !== id && node.status?.peers?.length);
+    // A peer counts a node as reachable for up to a second after it has gone down.
+    const seen = others.some((node) => node.statusAt > silent.polled + 1000 && node.status?.peers?.some((peer) => peer.id === id && peer.reachable));
+    // A node that is running but partitioned is seen by nobody, so it must be polled to find out.
+    const state = this.history.nodes.get(id)?.outages.at(-1)?.state ?? 'unreachable';
+    const unexplained = state === 'unreachable' || !this.operatorFor(id);
+    return seen || (unexplained && performance.now() - silent.polled > retryPeriod);
+  }
+
+  /**
+   * Asks the process control why a node is silent.
+   * @param {string} id
+   */
+  async #checkProcess(id) {
+    const silent = this.#silent.get(id);
+    if (!silent || performance.now() - silent.checked < processPeriod || !this.operatorFor(id) || this.#refusedKey === this.api.key) return;
+    silent.checked = performance.now();
+    const { status } = await this.control(id, 'status');
+    if (status === 403) this.#refusedKey = this.api.key;
+  }
+
+  /**
+   * Returns whether the node has more trace records.
+   * @param {string} id
+   */
+  async #poll(id) {
+    const { api, history } = this;
+    const sentAt = performance.now();
+    /** @type {import('./api.mjs').Result<Status>} */
+    const result = await api.request(id, '/v1/status', { timeout: pollTimeout });
+    if (!result.ok) {
+      if (result.status !== 401 && api.canReach(id)) this.#lose(id);
+      return false;
+    }
+    const status = result.body;
+    this.#silent.delete(id);
+    if (id === api.home) api.home = status.id;
+    const trace = status.lab && status.heartbeat_timeout_ms ? await this.#readTrace(status.id) : null;
+    const only = status.id === api.home ? !isOpenedAt(status.address) : false;
+    record(history, { type: 'poll', sentAt, status, only, trace });
+    const node = history.nodes.get(status.id);
+    if (node && history.life && lifeOf(status) === history.life && !trace?.body.more) await this.#readLog(node, status);
+    return trace?.body.more ?? false;
+  }
+
+  /** @param {string} id */
+  #lose(id) {
+    const at = performance.now();
+    this.#silent.set(id, { polled: at, checked: this.#silent.get(id)?.checked ?? -Infinity });
+    this.api.disconnect(id);
+    record(this.history, { type: 'silence', id, at });
+  }
+
+  /**
+   * @param {string} id
+   * @param {boolean} restarted
+   * @returns {Promise<TracePage | null>}
+   */
+  async #readTrace(id, restarted = false) {
+    const boot = restarted ? undefined : this.history.nodes.get(id)?.boots.at(-1);
+    const sentAt = performance.now();
+    /** @type {import('./api.mjs').Result<Trace>} */
+    const result = await this.api.request(id, `/v1/trace?after=${boot?.seq ?? 0}`, { timeout: pollTimeout });
+    if (!result.ok || result.body.node !== id) return null;
+    if (boot?.seq && boot.id !== result.body.boot_id) return this.#readTrace(id, true);
+    return { body: result.body, sentAt, at: performance.now() };
+  }
+
+  /**
+   * Reads the entries on the screen that are not known for certain.
+   * @param {NodeHistory} node
+   * @param {Status} status
+   */
+  async #readLog(node, { last_index: last, commit_index: commit, term }) {
+    const tail = Array.from({ length: Math.min(last, tailLength) }, (_, i) => last - i);
+    // An entry that was uncommitted when it was read may have been replaced since.
+    const isCurrent = (/** @type {number} */ index) => versionAt(node.log, index, Infinity)?.confirmed;
+    const missing = [...new Set([...tail, ...this.wanted])].filter((index) => index <= last && !isCurrent(index)).sort((a, b) => a - b);
+    const attempt = `${term} ${commit} ${missing}`;
+    if (missing.length === 0 || this.#fruitless.get(node.id) === attempt) return;
+    for (let rest = missing; rest.length > 0;) {
+      const run = rest.filter((index) => index < rest[0] + tailLength);
+      rest = rest.slice(run.length);
+      const path = `/v1/log?from=${run[0]}&limit=${run[run.length - 1] - run[0] + 1}`;
+      /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
+      const result = await this.api.request(node.id, path, { timeout: pollTimeout });
+      if (!result.ok || result.node !== node.id) return;
+      record(this.history, { type: 'log', id: node.id, entries: result.body.entries, commit, at: performance.now() });
+    }
+    this.#fruitless.set(node.id, attempt);
+  }
+
+  /** Starts a read of the members, and returns whether there was a node to ask. */
+  #readMembers() {
+    const { history } = this;
+    const { life } = history;
+    const members = this.#responding().filter((node) => life && lifeOf(node.status) === life);
+    const source = members.find((node) => node.id === this.api.leader()) ?? (history.knowsMembers && !history.only ? undefined : members[0]);
+    if (!source) return history.knowsMembers;
+    /** @type {Promise<import('./api.mjs').Result<{members: Member[]}>>} */
+    const request = this.api.request(source.id, '/v1/cluster', { timeout: pollTimeout });
+    request.then((result) => result.ok && life === history.life && record(history, { type: 'members', members: result.body.members }));
+    return true;
+  }
+}

@@ -1,0 +1,153 @@
+// Runs a guided scenario. A scenario is an async function that acts on the real cluster and then
+// describes what happened. Each step waits for the user, and no timer runs across a step.
+
+import { sleep } from '../net/api.mjs';
+
+/** @import { App } from '../app.mjs' */
+/** @import { ViewName } from '../model/route.mjs' */
+/** @import { Result } from '../net/api.mjs' */
+/** @import { Icon } from '../view/shapes.mjs' */
+
+/**
+ * @typedef {object} Scenario
+ * @property {string} name
+ * @property {Icon} icon
+ * @property {string} teaser
+ * @property {string} pitch
+ * @property {ViewName} view The view in which it takes place.
+ * @property {[title: string, text: string][]} steps General descriptions. A run fills in its own facts.
+ * @property {(app: App) => string} obstacle Says why the scenario cannot start now, or returns ''.
+ * @property {(app: App, run: Run) => Promise<void>} play
+ */
+
+/** Ends a scenario with a message for the user. */
+export class ScenarioError extends Error {}
+
+/**
+ * Returns the body of a successful response, and ends the scenario otherwise.
+ * @template T
+ * @param {Result<T>} result
+ */
+export function must(result) {
+  if (!result.ok) throw new ScenarioError(result.body.detail);
+  return result.body;
+}
+
+/** One run of a scenario. Once the user has ended it, every method that waits rejects. */
+export class Run {
+  step = 1;
+  title = '';
+  text = '';
+
+  /** The label of the button that continues, or '' while the scenario is working. */
+  action = '';
+
+  #ended = new AbortController();
+  #proceed = () => {};
+
+  /** @type {(() => unknown)[]} */
+  #cleanups = [];
+
+  /**
+   * @param {Scenario} scenario
+   * @param {() => void} redraw
+   */
+  constructor(scenario, redraw) {
+    this.scenario = scenario;
+    this.redraw = redraw;
+  }
+
+  get signal() { return this.#ended.signal; }
+
+  /**
+   * Says what the scenario is doing. There is no button until the next call of show.
+   * @param {number} step
+   * @param {string} title
+   * @param {string} text
+   */
+  working(step, title, text) {
+    this.signal.throwIfAborted();
+    Object.assign(this, { step, title, text, action: '' });
+    this.redraw();
+  }
+
+  /**
+   * Shows a step, and waits until the user presses its button.
+   * @param {number} step
+   * @param {string} title
+   * @param {string} text
+   * @param {string} action
+   */
+  async show(step, title, text, action = 'Next') {
+    this.working(step, title, text);
+    this.action = action;
+    await new Promise((resolve) => { this.#proceed = () => resolve(undefined); });
+    this.signal.throwIfAborted();
+  }
+
+  /**
+   * Waits until a function returns a truthy value, and returns that value.
+   * @template T
+   * @param {string} what Completes the sentence "The scenario timed out while waiting for …".
+   * @param {() => T} find
+   * @param {number} timeout
+   * @returns {Promise<NonNullable<Exclude<T, false>>>}
+   */
+  async until(what, find, timeout = 30_000) {
+    // Counting attempts instead of time gives a hidden tab, whose timers are slow, the same chance.
+    for (let attempt = 0; attempt < timeout / 50; attempt++) {
+      this.signal.throwIfAborted();
+      const found = find();
+      if (found) return /** @type {NonNullable<Exclude<T, false>>} */ (found);
+      await sleep(50, this.signal);
+    }
+    throw new ScenarioError(`The scenario timed out while waiting for ${what}.`);
+  }
+
+  /**
+   * Registers a function that restores the cluster however the run ends. The last one runs first.
+   * @param {() => unknown} cleanup
+   */
+  defer(cleanup) {
+    this.#cleanups.push(cleanup);
+  }
+
+  next() {
+    if (!this.action) return;
+    this.action = '';
+    this.#proceed();
+  }
+
+  end() {
+    this.#ended.abort();
+    this.#proceed();
+  }
+
+  async cleanUp() {
+    Object.assign(this, { title: 'Cleaning up', text: 'The scenario is undoing what it did to the cluster.', action: '' });
+    this.redraw();
+    for (const cleanup of this.#cleanups.reverse()) await cleanup();
+  }
+}
+
+/**
+ * Plays a scenario to its end, unless another one is running.
+ * @param {App} app
+ * @param {Scenario} scenario
+ */
+export async function startScenario(app, scenario) {
+  if (app.run) return;
+  const run = new Run(scenario, () => app.redraw());
+  app.run = run;
+  app.navigate(scenario.view);
+  try {
+    await scenario.play(app, run);
+  } catch (error) {
+    if (error instanceof ScenarioError) app.notify(error.message, { bad: true });
+    else if (!run.signal.aborted) throw error;
+  } finally {
+    await run.cleanUp();
+    app.run = null;
+    app.redraw();
+  }
+}

@@ -1,0 +1,2 @@
+/** @type {import('./guide.mjs').Scenario[]} */
+export const scenarios = [];

@@ -1,0 +1,82 @@
+// Modal dialogs. The browser traps the focus in them, and closes them with Escape.
+
+import { h, render } from './dom.mjs';
+
+/** @import { Child, Props } from './dom.mjs' */
+
+/**
+ * @typedef {object} Question
+ * @property {string} title
+ * @property {Child} body
+ * @property {string} [confirm] The label of the button that submits the form. Without it, the dialog only informs.
+ * @property {boolean} [danger]
+ * @property {(fields: Record<string, string>) => Promise<string | void> | string | void} [submit]
+ *   Returns an error message to keep the dialog open.
+ */
+
+/**
+ * A labelled input for a form.
+ * @param {string} label
+ * @param {Props} input
+ * @param {string} [unit]
+ */
+export const formField = (label, input, unit) => h('label.form-field', null, label,
+  h('span.field', null, h('input', { autocomplete: 'off', spellcheck: 'false', ...input }), unit && h('span.dim', null, unit)));
+
+/**
+ * @param {Event} event A submit event.
+ * @returns {Record<string, string>}
+ */
+export function fieldsOf(event) {
+  event.preventDefault();
+  return Object.fromEntries([...new FormData(/** @type {HTMLFormElement} */ (event.target))].map(([name, value]) => [name, String(value)]));
+}
+
+/**
+ * Shows a dialog, and resolves to whether it was submitted.
+ * @param {Question} question
+ * @returns {Promise<boolean>}
+ */
+export function showDialog({ title, body, confirm, danger, submit }) {
+  const dialog = document.body.appendChild(document.createElement('dialog'));
+  dialog.setAttribute('aria-label', title);
+  let busy = false;
+  const draw = (error = '') => render(dialog, h('form', { onsubmit },
+    h('h2', null, title),
+    body,
+    h('p.bad', { role: 'alert' }, error),
+    h('div.row.dialog-buttons', null,
+      h('button.btn', { type: 'button', onclick: () => dialog.close() }, confirm ? 'Cancel' : 'Close'),
+      confirm && h('button.btn', { class: danger ? 'danger' : 'main', 'aria-disabled': busy }, confirm))));
+
+  /** @param {Event} event */
+  async function onsubmit(event) {
+    const fields = fieldsOf(event);
+    if (busy) return;
+    busy = true;
+    draw();
+    const error = await submit?.(fields);
+    busy = false;
+    if (error) draw(error);
+    else dialog.close('submitted');
+  }
+
+  draw();
+  dialog.showModal();
+  return new Promise((resolve) => dialog.addEventListener('close', () => {
+    dialog.remove();
+    resolve(dialog.returnValue === 'submitted');
+  }));
+}
+
+/**
+ * Copies text to the clipboard. Browsers allow that only with TLS or on this machine, so otherwise
+ * the text is shown for the user to select.
+ * @param {string} content
+ * @returns {Promise<boolean>} Whether the text was copied.
+ */
+export async function copy(content) {
+  const copied = await navigator.clipboard?.writeText(content).then(() => true, () => false);
+  if (!copied) showDialog({ title: 'Copy this text', body: h('code.command', null, content) });
+  return Boolean(copied);
+}

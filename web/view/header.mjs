@@ -1,0 +1,103 @@
+// The header: the state of the cluster in one line, the tabs, and notices about the web UI itself.
+
+import { isUp } from '../model/cluster.mjs';
+import { formatRoute } from '../model/route.mjs';
+import { count, list } from '../model/words.mjs';
+import { isOpenedAt } from '../net/api.mjs';
+import { iconButton } from './controls.mjs';
+import { h } from './dom.mjs';
+import { circle, drawing, icon, path, stroke, termClass } from './shapes.mjs';
+
+/** @import { App } from '../app.mjs' */
+/** @import { Cluster } from '../model/cluster.mjs' */
+/** @import { ViewName } from '../model/route.mjs' */
+
+/** @type {[ViewName, string][]} */
+const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing'], ['events', 'Events']];
+
+/**
+ * Summarizes the cluster. The first part is the most important.
+ * @param {Cluster} cluster
+ * @returns {{text: string, bad?: boolean}[]}
+ */
+export function headline({ nodes, leader, groups, majority, faults }) {
+  if (nodes.every((node) => node.presence === 'unknown')) return [{ text: 'Connecting…' }];
+  const up = nodes.filter(isUp);
+  if (up.length === 0) return [{ text: 'No node responds', bad: true }, { text: 'the last known state is shown' }];
+  if (up.every((node) => node.role === 'starting')) return [{ text: 'The cluster is forming' }];
+
+  const hasQuorum = groups.some((group) => group.filter((node) => node.voter && isUp(node)).length >= majority);
+  const candidate = up.filter((node) => node.role === 'candidate').sort((a, b) => b.term - a.term)[0];
+  const cutOff = groups.slice(0, -1).flat().map((node) => node.id);
+  const others = faults.filter(({ fault }) => fault.fault !== 'cut' || cutOff.length === 0);
+  return [
+    leader ? { text: `Leader: ${leader.id}` } : { text: hasQuorum ? 'No leader' : 'No quorum', bad: true },
+    leader ? { text: `term ${leader.term}` } : candidate && { text: `${candidate.id} is a candidate in term ${candidate.term}` },
+    { text: `${up.length} of ${count(nodes.length, 'node')} up` },
+    cutOff.length > 0 && { text: `${list(cutOff)} cut off`, bad: true },
+    others.length > 0 && { text: count(others.length, 'fault'), bad: true },
+  ].flatMap((part) => part || []);
+}
+
+/**
+ * @param {App} app
+ * @param {Cluster} cluster The cluster that is on the screen, which is not the live one during a replay.
+ */
+export function header(app, cluster) {
+  const parts = headline(cluster);
+  const replaying = cluster !== app.cluster;
+  const logo = [circle(12, 12, 9.5, 'no-fill stroke-wire', stroke(4)), path('M12 2.5A9.5 9.5 0 1 1 2.5 12', 'no-fill round stroke-ink', stroke(4))];
+  return h('header', null,
+    h('h1', null, h('a.row.brand', { href: '#cluster' }, drawing(24, 24, logo), 'leasehold')),
+    h('div.row.status', { role: 'status', 'aria-live': replaying ? 'off' : null },
+      replaying
+        ? h('span.chip', { key: 'replay' }, icon('replay'), 'Replay')
+        : h('span.dot', { key: 'dot', class: cluster.leader ? termClass(cluster.leader.term) : 'red' }),
+      h('span.headline', null, parts.map(({ text, bad }, i) => [
+        i > 0 && h('span.separator', null, ' · '),
+        i === 0 || bad ? h('b', { class: bad && 'bad' }, text) : text,
+      ]))),
+    h('nav', { 'aria-label': 'Views' }, tabs.map(([view, name]) =>
+      h('a', { href: formatRoute(view), 'aria-current': view === app.route.view ? 'page' : null }, name))),
+    h('div.row.tail', null,
+      app.cluster.lab && h('span.chip.lab', { title: 'The nodes run with --lab, so they accept faults and record their messages.' }, icon('lab'), 'Lab mode'),
+      (app.api.locked || app.api.key) && iconButton('key', 'Change the API key', () => app.askForKey(), { key: 'key' }),
+      h('a.btn.square', { href: '#reference', 'aria-label': 'Help', title: 'Help' }, icon('help')),
+      iconButton('theme', 'Switch theme', switchTheme)));
+}
+
+const themeName = 'leasehold-theme';
+
+export function restoreTheme() {
+  document.documentElement.dataset.theme = localStorage.getItem(themeName) ?? '';
+}
+
+function switchTheme() {
+  const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
+  const next = (document.documentElement.dataset.theme || system) === 'dark' ? 'light' : 'dark';
+  localStorage.setItem(themeName, next === system ? '' : next);
+  restoreTheme();
+}
+
+/**
+ * Explains limits and problems that the drawings do not show.
+ * @param {App} app
+ */
+export function notices({ cluster, history, api }) {
+  const linkTo = (/** @type {string} */ address) => h('a', { href: `${location.protocol}//${address}/${location.hash}` }, address);
+  const up = cluster.nodes.filter((node) => node.presence === 'up');
+  const statuses = up.flatMap((node) => node.status ?? []);
+  const home = statuses.find((status) => status.id === api.home);
+  const diverged = statuses.find((a) => statuses.some((b) => a.applied_index === b.applied_index && a.cluster_id === b.cluster_id && a.state_hash !== b.state_hash));
+  const elsewhere = cluster.nodes.find((node) => !isOpenedAt(node.address));
+  const lines = [
+    api.locked && 'The nodes require an API key. Enter one with the key button above.',
+    home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open `, linkTo(home.address), '.'],
+    !api.locked && up.length === 0 && elsewhere && !history.only && cluster.nodes.some((node) => node.presence !== 'unknown') &&
+      ['If the cluster is running, the node that served this page may no longer be a member. Open ', linkTo(elsewhere.address), ' instead.'],
+    diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,
+    home?.warning,
+    ...statuses.map((status) => status.waiting && status.uptime_ms > 3000 && `${status.id} is not ready: ${status.waiting}`),
+  ].filter(Boolean);
+  return lines.length > 0 && h('aside.notices', { 'aria-label': 'Notices' }, lines.map((line) => h('p', null, line)));
+}
