@@ -4,6 +4,7 @@ import { clusterAt } from './model/cluster.mjs';
 import { newHistory } from './model/history.mjs';
 import { formatRoute, parseRoute } from './model/route.mjs';
 import { Api } from './net/api.mjs';
+import { EventStream } from './net/events.mjs';
 import { Poller } from './net/poller.mjs';
 import { formField, showDialog } from './view/dialogs.mjs';
 import { h } from './view/dom.mjs';
@@ -29,6 +30,7 @@ export class App {
 
   api = new Api(this.history, () => this.current().leader?.id, () => this.askForKey());
   poller = new Poller(this.history, this.api);
+  events = new EventStream(this.history, this.api);
   route = parseRoute(location.hash);
 
   /** @type {Layout} */
@@ -49,6 +51,7 @@ export class App {
   /** Starts the background work. */
   start() {
     this.poller.run();
+    this.events.run();
   }
 
   /** Returns the cluster as it is now. Unlike `cluster`, it is also up to date in a hidden tab. */

@@ -16,6 +16,7 @@
  * @property {number} last_index
  * @property {number} commit_index
  * @property {number} applied_index
+ * @property {number} [snapshot_index]
  * @property {string} state_hash
  * @property {number | null} last_contact_ms
  * @property {number} [heartbeat_timeout_ms] Older releases do not report it.
