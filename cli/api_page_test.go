@@ -47,6 +47,9 @@ var varying = map[string]*regexp.Regexp{
 	"Date":                regexp.MustCompile(`(?m)^(Date): \w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d GMT$`),
 	"Retry-After":         regexp.MustCompile(`(?m)^(Retry-After): \d+$`),
 	"Content-Length":      regexp.MustCompile(`(?m)^(Content-Length): \d+$`),
+
+	// The nodes of this test have a long timeout, so that a busy machine causes no election.
+	"heartbeat_timeout_ms": regexp.MustCompile(`"(heartbeat_timeout_ms)":\d+`),
 }
 
 const wallClock = `\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`

@@ -36,6 +36,7 @@
 //	membership          membership.go, bootstrap.go, join.go, admission.go, change.go
 //	stepping down       transfer.go, watchdog.go
 //	backup and restore  backup.go, life.go
+//	lab mode            lab.go, trace.go
 //
 // All workarounds for the Raft library are in internal/raftfix.
 //

@@ -133,7 +133,7 @@ func TestServer_Names(t *testing.T) {
 // Every path answers a method that it does not have with 405 and the ones that
 // it has.
 func TestServer_Methods(t *testing.T) {
-	s := newServer(t, newFake(), withControl)
+	s := newServerWithEveryRoute(t, newFake())
 	methods := make(map[string][]string) // by pattern
 	for _, rt := range routes {
 		methods[rt.pattern] = append(methods[rt.pattern], rt.method)

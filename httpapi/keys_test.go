@@ -92,7 +92,7 @@ func TestServer_Keys_EveryRoute(t *testing.T) {
 	b := newFake()
 	b.reg = &lease.Register{Name: "jobs/a"}
 	b.outcome.Result.Register, b.outcome.Result.Ended = b.reg, fakeEnded
-	s := newServer(t, b, withControl)
+	s := newServerWithEveryRoute(t, b)
 	k := askForKeys(t, s)
 	for _, rt := range routes {
 		body, known := writesTo[keyOf(rt)]

@@ -220,7 +220,7 @@ func TestUnrenewedSince_HoldsAgainstEveryKindOfRenewal(t *testing.T) {
 
 func TestUnrenewedSince_IsNeverIgnored(t *testing.T) {
 	b := newFake()
-	s := newServer(t, b, withControl)
+	s := newServerWithEveryRoute(t, b)
 	refused := func(r *http.Request) {
 		t.Helper()
 		ctx, cancel := context.WithCancel(r.Context())

@@ -632,15 +632,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Trace'}
-              examples:
-                vote:
-                  value:
-                    {"node":"n2","boot_id":"6f1c0a9d3b7e4852","now_us":912044,"dropped":0,"more":true,"records":[{"seq":5,
-                     "t_us":731208,"type":"stored","term":2,"role":"follower","commit_index":0,"last_index":1,"peer":"n1",
-                     "stored":"vote","stored_term":2}]}
         '400': {$ref: '#/components/responses/Invalid'}
         '404': {$ref: '#/components/responses/NotFound'}
-        '500': {$ref: '#/components/responses/Internal'}
   /v1/snapshot:
     get:
       operationId: snapshot

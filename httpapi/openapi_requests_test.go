@@ -48,7 +48,7 @@ func (d *document) requestsJudgedOtherwise(t *testing.T) (faults []string) {
 			}
 		}
 	}
-	s := newServer(t, newFake())
+	s := newServerWithEveryRoute(t, newFake())
 	for _, rt := range routes {
 		if rt.method != "GET" || rt.pattern == "/v1/events" { // it would not end
 			continue
@@ -62,7 +62,7 @@ func (d *document) requestsJudgedOtherwise(t *testing.T) (faults []string) {
 			target := strings.NewReplacer("{name...}", "a", "{request_id...}", "r").Replace(rt.pattern)
 			for _, value := range queryValues {
 				var typed any = value
-				if intBoundsOf[name].Max > 0 && json.Valid([]byte(value)) {
+				if (intBoundsOf[name].Max > 0 || ownBoundsOf[keyOf(rt)][name].Max > 0) && json.Valid([]byte(value)) {
 					typed = anyJSON(t, value)
 				}
 				r := httptest.NewRequest("GET", target, nil)

@@ -65,6 +65,28 @@ func constants(t testing.TB, dir, typ string) (values []string) {
 	return values
 }
 
+// constantNames lists the constants of a block that begins with the given type, in snake case and
+// without a prefix.
+func constantNames(t testing.TB, dir, typ, prefix string) (names []string) {
+	t.Helper()
+	for _, f := range parsedPackage(t, dir) {
+		for _, decl := range f.Decls {
+			block, ok := decl.(*ast.GenDecl)
+			if !ok || block.Tok != token.CONST {
+				continue
+			}
+			if first, ok := block.Specs[0].(*ast.ValueSpec).Type.(*ast.Ident); !ok || first.Name != typ {
+				continue
+			}
+			for _, spec := range block.Specs {
+				name := strings.TrimPrefix(spec.(*ast.ValueSpec).Names[0].Name, prefix)
+				names = append(names, strings.ToLower(camel.ReplaceAllString(name, "${1}_$2")))
+			}
+		}
+	}
+	return names
+}
+
 // typesIn lists the structs of a package.
 func typesIn(t testing.TB, dir string) (names []string) {
 	t.Helper()

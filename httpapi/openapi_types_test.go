@@ -197,6 +197,11 @@ func wordFaults(t testing.TB, d *document) (faults []string) {
 		"LogLevel then":          LogLevels,
 		"Write verdict":          {string(lease.Accepted)},
 		"Status role":            constants(t, "../cluster", "Role"),
+		"TraceRecord type":       constantNames(t, "../cluster/internal/trace", "Type", ""),
+		"TraceRecord rpc":        constantNames(t, "../cluster/internal/trace", "RPC", ""),
+		"TraceRecord stored":     constantNames(t, "../cluster/internal/trace", "Write", "Write"),
+		"TraceRecord role":       {"follower", "candidate", "leader", "shutdown"}, // the states of hashicorp/raft
+		"TraceRecord action":     slices.DeleteFunc(slices.Clone(control.Actions), func(a string) bool { return a == control.Status }),
 		"LogEntry kind":          append(commands, "noop", "barrier", "configuration"),
 	}
 	for typ, schema := range d.node("components", "schemas") {

@@ -24,6 +24,8 @@
 //
 // A connection belongs to a member, not to an address (routes.go).
 //
+// tap.go is not a workaround: it lets package trace observe the messages on the wire.
+//
 // The library uses two requests from the thesis that the paper does not have. With a pre-vote
 // (section 9.6), a node asks whether it could win an election before it increases its term. With
 // TimeoutNow (section 3.10), a leader transfers leadership: the receiver starts an election
