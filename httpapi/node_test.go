@@ -89,8 +89,18 @@ func TestServer_Page(t *testing.T) {
 			t.Errorf("%s: got %d %s", part[1], w.Code, w.Header().Get("Content-Type"))
 		}
 	}
-	if w := askPage(s, http.MethodGet, "/web/web.go", ""); w.Code != 404 {
-		t.Errorf("a file that is no part of the page: got %d", w.Code)
+}
+
+func TestServer_WebServesOnlyTheFilesOfTheUI(t *testing.T) {
+	s := newServer(t, newFake())
+	if w := askPage(s, http.MethodGet, "/web/model/history.mjs", ""); w.Code != http.StatusOK {
+		t.Errorf("a module in a subdirectory: got status %d", w.Code)
+	}
+	for _, path := range []string{"/web", "/web/", "/web/model", "/web/model/", "/web/main.mjs/", "/web/web.go", "/web/package.json"} {
+		w := askPage(s, http.MethodGet, path, "", "Accept", "text/html")
+		if w.Code != http.StatusNotFound || w.Header().Get("Location") != "" || !strings.Contains(w.Body.String(), `"not_found"`) {
+			t.Errorf("GET %s: got %d %s, want the problem not_found", path, w.Code, w.Body)
+		}
 	}
 }
 
