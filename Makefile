@@ -88,7 +88,8 @@ check-others:
 	go -C examples test -timeout 20m ./batch-sync
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
-	go -C web/browser test -count=1 -timeout 10m -v .
+	scripts/web.sh test
+	go -C web/browser test -count=1 -timeout 20m -v .
 
 apidiff: ## check that the Go API is compatible with the releases
 	scripts/apidiff.sh

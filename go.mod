@@ -2,6 +2,9 @@ module leasehold
 
 go 1.26.0
 
+// Some of the npm packages that check the web UI contain Go files.
+ignore ./web/node_modules
+
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/anishathalye/porcupine v1.3.1

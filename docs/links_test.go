@@ -37,7 +37,7 @@ func texts(t *testing.T, extensions ...string) map[string]string {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "data"):
+		case entry.IsDir() && (entry.Name() == ".git" || entry.Name() == "data" || entry.Name() == "node_modules"):
 			return fs.SkipDir
 		case entry.IsDir() || !slices.Contains(extensions, filepath.Ext(file)):
 			return nil

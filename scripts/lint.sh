@@ -42,4 +42,6 @@ else
   echo 'lint: ruff or mypy is not installed, so the Python code is not checked'
 fi
 
+check 'tsc and eslint' . scripts/web.sh lint
+
 exit "$failed"

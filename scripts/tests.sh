@@ -28,7 +28,7 @@ except)
 shortened)
   # A test counts if testing.Short or rapid.Check, which also obeys -short, appears between its
   # first line and the next test. The examples are a separate module.
-  grep -rE --include='*_test.go' --exclude-dir=examples '^func Test|testing[.]Short|rapid[.]Check' . |
+  grep -rE --include='*_test.go' --exclude-dir=examples --exclude-dir=node_modules '^func Test|testing[.]Short|rapid[.]Check' . |
     awk -F: '
       $2 ~ /^func Test/ { name = substr($2, 6, index($2, "(") - 6); next }
       name { print name, $1; name = "" }'

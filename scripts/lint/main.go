@@ -59,7 +59,7 @@ func lint(module fs.FS) (findings []string, err error) {
 			return err
 		case entry.IsDir():
 			_, err := fs.Stat(module, path.Join(name, "go.mod"))
-			if base := path.Base(name); name != "." && (err == nil || base == "testdata" || strings.ContainsAny(base[:1], "._")) {
+			if base := path.Base(name); name != "." && (err == nil || base == "testdata" || base == "node_modules" || strings.ContainsAny(base[:1], "._")) {
 				return fs.SkipDir
 			}
 			return nil
