@@ -3,170 +3,329 @@ package browser_test
 import (
 	"bytes"
 	"context"
+	cryptorand "crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
 
-// cluster is a number of processes of leasehold on this machine.
+// steady contains flags for tests that an unplanned election would disturb. With them, a leader
+// survives the stalls of a busy machine.
+var steady = []string{"--heartbeat-timeout=2s", "--election-timeout=2s"}
+
+// A cluster consists of leasehold processes named n1, n2, and so on. They end with the test.
 type cluster struct {
-	nodes  []*node
-	scheme string
-	client *http.Client
-	key    string
+	t         testing.TB
+	nodes     []*node
+	dir       string
+	basePort  int
+	client    *http.Client
+	key       string   // the API key of the test's own requests
+	scriptEnv []string // the environment of scripts/cluster.sh, or nil if the test starts the nodes
 }
 
 type node struct {
-	id, address string
-	data        string // its folder
-	args        []string
-	process     *exec.Cmd // nil while it does not run
-	log         *bytes.Buffer
+	cluster          *cluster
+	id, address, url string
+	data             string    // the data directory
+	args             []string  // the command line, unless scripts/cluster.sh starts the node
+	process          *exec.Cmd // nil unless the test has started the node itself
 }
 
-// startCluster starts nodes n1, n2, … and waits for a leader. The flags are for each.
-func startCluster(t testing.TB, count int, flags ...string) *cluster {
+// startCluster starts nodes with the given flags, and waits until all of them are ready.
+func startCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
-	c := newCluster(t, count, flags...)
-	c.start(t)
+	c := newCluster(t, size, flags...)
+	c.start()
 	return c
 }
 
-func newCluster(t testing.TB, count int, flags ...string) *cluster {
+// startScriptCluster starts three to five nodes through scripts/cluster.sh, as a user does. They run
+// in lab mode, and the web UI can kill, pause and restart them.
+func startScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{scheme: "http", client: &http.Client{Timeout: 10 * time.Second}}
-	folder := t.TempDir()
+	c := newCluster(t, size)
+	c.scriptEnv = append(os.Environ(),
+		"LEASEHOLD="+program,
+		"LEASEHOLD_CLUSTER_DIR="+c.dir,
+		fmt.Sprint("LEASEHOLD_BASE_PORT=", c.basePort),
+		"LEASEHOLD_SERVE_FLAGS="+strings.Join(flags, " "))
+	t.Cleanup(func() { c.script("stop") }) // also stops paused and restarted nodes
+	c.script("start", fmt.Sprint(size))
+	c.waitUntilReady()
+	return c
+}
+
+// newCluster prepares a cluster without starting it.
+func newCluster(t testing.TB, size int, flags ...string) *cluster {
+	t.Helper()
+	needChromium(t)
+	c := &cluster{t: t, dir: t.TempDir(), basePort: reservePorts(t), client: &http.Client{Timeout: patience}}
 	var members []string
-	for i, address := range freeAddresses(t, count) {
-		id := fmt.Sprintf("n%d", i+1)
-		c.nodes = append(c.nodes, &node{id: id, address: address, data: filepath.Join(folder, id)})
+	for i := 1; i <= size; i++ {
+		id, address := fmt.Sprint("n", i), loopback(c.basePort+i)
+		c.nodes = append(c.nodes, &node{cluster: c, id: id, address: address, url: "http://" + address, data: filepath.Join(c.dir, id)})
 		members = append(members, id+"="+address)
 	}
 	for _, n := range c.nodes {
-		n.args = append([]string{
-			"serve", "--id", n.id, "--address", n.address, "--data", n.data, "--cluster", strings.Join(members, ","),
-		}, flags...)
+		n.args = append([]string{"serve", "--id", n.id, "--address", n.address, "--data", n.data, "--cluster", strings.Join(members, ",")}, flags...)
 	}
+	t.Cleanup(func() {
+		for _, n := range c.nodes {
+			if n.process != nil {
+				n.kill()
+			}
+			if t.Failed() {
+				log := n.logFile()
+				t.Logf("the log of %s ends with:\n%s", n.id, log[max(0, len(log)-600):])
+			}
+		}
+	})
 	return c
 }
 
-// freeAddresses are ports in a row that nobody listens on, below the range from which
-// systems give ports to clients.
-func freeAddresses(t testing.TB, count int) []string {
+func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
+
+// reservePorts returns a port that is followed by nine free ports, all below the ephemeral range.
+// The test listens on the returned port, which keeps concurrent tests away from the other nine.
+func reservePorts(t testing.TB) int {
 	t.Helper()
+	inUse := func(port int) bool {
+		l, err := net.Listen("tcp", loopback(port))
+		return err != nil || l.Close() != nil
+	}
 	for range 100 {
-		from := 20000 + 10*rand.IntN(1000)
-		var free []string
-		for port := from; port < from+count; port++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			if err != nil {
-				break
-			}
-			l.Close()
-			free = append(free, l.Addr().String())
+		base := 22000 + 10*rand.IntN(1000)
+		reservation, err := net.Listen("tcp", loopback(base))
+		if err != nil {
+			continue
 		}
-		if len(free) == count {
-			return free
+		t.Cleanup(func() { reservation.Close() })
+		free := true
+		for port := base + 1; free && port < base+10; port++ {
+			free = !inUse(port)
+		}
+		if free {
+			return base
 		}
 	}
-	t.Fatalf("no %d free ports were found", count)
-	return nil
+	t.Fatal("found no ten consecutive free ports")
+	return 0
 }
 
-func (c *cluster) start(t testing.TB) {
-	t.Helper()
+// script runs a command of scripts/cluster.sh and returns its output.
+func (c *cluster) script(args ...string) string {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 2*patience) // the test's context ends before the cleanup
+	defer cancel()
+	command := exec.CommandContext(ctx, "../../scripts/cluster.sh", args...)
+	command.Env, command.WaitDelay = c.scriptEnv, time.Second
+	out, err := command.CombinedOutput()
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		c.t.Fatalf("cluster.sh %q: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// start starts all nodes and waits until they are ready.
+func (c *cluster) start() {
+	c.t.Helper()
 	for _, n := range c.nodes {
-		n.start(t)
+		n.start()
 	}
-	c.leader(t)
+	c.waitUntilReady()
 }
 
-func (n *node) start(t testing.TB) {
-	t.Helper()
-	n.log = new(bytes.Buffer)
-	n.process = exec.Command(program, n.args...)
-	n.process.Stderr = n.log
-	if err := n.process.Start(); err != nil {
-		t.Fatal(err)
+// waitUntilReady waits until every node is running and ready, which requires a leader.
+func (c *cluster) waitUntilReady() {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		eventually(c.t, func() error { return n.request("GET", "/readyz", nil, nil) })
 	}
-	t.Cleanup(func() {
-		n.kill()
-		if t.Failed() {
-			t.Logf("%s said last:\n%s", n.id, n.log.Bytes()[max(0, n.log.Len()-500):])
+}
+
+// node returns the node with the given ID.
+func (c *cluster) node(id string) *node {
+	c.t.Helper()
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == id })
+	if i < 0 {
+		c.t.Fatalf("the cluster has no node %q", id)
+	}
+	return c.nodes[i]
+}
+
+// others returns all nodes except the given ones.
+func (c *cluster) others(except ...*node) []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return slices.Contains(except, n) })
+}
+
+// leader waits until the highest term of the responding nodes has a leader, and returns it.
+func (c *cluster) leader() (leader *node) {
+	c.t.Helper()
+	eventually(c.t, func() (err error) {
+		leader, err = c.findLeader()
+		return err
+	})
+	return leader
+}
+
+func (c *cluster) findLeader() (leader *node, err error) {
+	var term uint64
+	for _, n := range c.nodes {
+		s, err := n.status()
+		if err == nil && s.Term > term {
+			leader, term = nil, s.Term
 		}
+		if err == nil && s.Term == term && s.Role == "leader" {
+			leader = n
+		}
+	}
+	if leader == nil {
+		return nil, errors.New("the cluster has no leader")
+	}
+	return leader, nil
+}
+
+// call sends a request to the leader, and retries it until it succeeds.
+func (c *cluster) call(method, path string, body, response any) {
+	c.t.Helper()
+	eventually(c.t, func() error {
+		leader, err := c.findLeader()
+		if err != nil {
+			return err
+		}
+		return leader.request(method, path, body, response)
 	})
 }
 
-// kill ends the node as a crash does.
-func (n *node) kill() {
-	if n.process == nil {
+// acquire acquires a lease for ten minutes and returns its token.
+func (c *cluster) acquire(name, holder string) uint64 {
+	c.t.Helper()
+	var grant struct{ Token uint64 }
+	c.call("POST", "/v1/acquire", map[string]any{"name": name, "holder": holder, "ttl_ms": 600_000, "request_id": cryptorand.Text()}, &grant)
+	return grant.Token
+}
+
+// start starts the node's process, and waits until it responds.
+func (n *node) start() {
+	t := n.cluster.t
+	t.Helper()
+	if n.cluster.scriptEnv != nil {
+		n.cluster.script("control", "start", n.id)
+	} else {
+		log, err := os.OpenFile(n.data+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer log.Close()
+		process := exec.Command(program, n.args...)
+		process.Stderr = log
+		if err := process.Start(); err != nil {
+			t.Fatal(err)
+		}
+		n.process = process
+	}
+	eventually(t, func() error { return n.request("GET", "/livez", nil, nil) })
+}
+
+func (n *node) kill()   { n.signal("kill", syscall.SIGKILL) }
+func (n *node) pause()  { n.signal("pause", syscall.SIGSTOP) }
+func (n *node) resume() { n.signal("resume", syscall.SIGCONT) }
+
+func (n *node) signal(command string, signal syscall.Signal) {
+	if n.cluster.scriptEnv != nil {
+		n.cluster.script("control", command, n.id)
 		return
 	}
-	_ = n.process.Process.Kill()
-	_ = n.process.Wait() // it was killed
-	n.process = nil
+	if err := n.process.Process.Signal(signal); err != nil {
+		n.cluster.t.Fatalf("%s %s: %v", command, n.id, err)
+	}
+	if signal == syscall.SIGKILL {
+		_ = n.process.Wait() // reports the signal
+		n.process = nil
+	}
 }
 
-// leader waits for a node that leads, and returns it.
-func (c *cluster) leader(t testing.TB) *node {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		for _, n := range c.nodes {
-			var status struct{ Role string }
-			if n.process != nil && c.ask(n, "GET", "/v1/status", nil, &status) == nil && status.Role == "leader" {
-				return n
-			}
+// logFile returns what all processes of the node have logged.
+func (n *node) logFile() string {
+	text, _ := os.ReadFile(n.data + ".log") // missing if the node was never started
+	return string(text)
+}
+
+type status struct {
+	Role        string
+	Term        uint64
+	CommitIndex uint64 `json:"commit_index"`
+	LastIndex   uint64 `json:"last_index"`
+	Faults      []struct{ Fault string }
+}
+
+// status reads /v1/status. It gives up quickly, because a paused node never responds.
+func (n *node) status() (s status, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	err = n.requestContext(ctx, "GET", "/v1/status", nil, &s)
+	return s, err
+}
+
+type logEntry struct {
+	Index, Term        uint64
+	Kind, Name, Holder string
+}
+
+// raftLog returns the first 1,000 entries of this node's own Raft log.
+func (n *node) raftLog() []logEntry {
+	n.cluster.t.Helper()
+	var page struct{ Entries []logEntry }
+	eventually(n.cluster.t, func() error { return n.request("GET", "/v1/log?from=1&limit=1000", nil, &page) })
+	return page.Entries
+}
+
+// request sends one request to the node. The body and the response are JSON, and either may be nil.
+func (n *node) request(method, path string, body, response any) error {
+	return n.requestContext(context.Background(), method, path, body, response)
+}
+
+func (n *node) requestContext(ctx context.Context, method, path string, body, response any) (err error) {
+	var text []byte
+	if body != nil {
+		if text, err = json.Marshal(body); err != nil {
+			return err
 		}
 	}
-	t.Fatal("no node leads after 30 s")
-	return nil
-}
-
-func (c *cluster) url(n *node) string { return c.scheme + "://" + n.address }
-
-// ask sends a request to a node, and reads its answer.
-func (c *cluster) ask(n *node, method, path string, body, answer any) error {
-	text, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	request, err := http.NewRequestWithContext(context.Background(), method, c.url(n)+path, bytes.NewReader(text))
+	request, err := http.NewRequestWithContext(ctx, method, n.url+path, bytes.NewReader(text))
 	if err != nil {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/json")
-	request.Header.Set("X-Leasehold-Key", c.key)
-	got, err := c.client.Do(request)
+	if key := n.cluster.key; key != "" {
+		request.Header.Set("X-Leasehold-Key", key)
+	}
+	got, err := n.cluster.client.Do(request)
 	if err != nil {
 		return err
 	}
 	defer got.Body.Close()
-	said, err := io.ReadAll(got.Body)
-	if err != nil {
+	if text, err = io.ReadAll(got.Body); err != nil {
 		return err
 	}
-	if got.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s %s: %s: %s", method, path, got.Status, said)
+	if got.StatusCode/100 != 2 {
+		return fmt.Errorf("%s %s on %s: %s: %s", method, path, n.id, got.Status, text)
 	}
-	if answer == nil {
+	if response == nil {
 		return nil
 	}
-	return json.Unmarshal(said, answer)
-}
-
-// acquire has the leader grant a lease for ten minutes.
-func (c *cluster) acquire(t testing.TB, name, holder string) {
-	t.Helper()
-	lease := map[string]any{"name": name, "holder": holder, "ttl_ms": 600_000}
-	if err := c.ask(c.leader(t), "POST", "/v1/acquire", lease, nil); err != nil {
-		t.Fatal(err)
-	}
+	return json.Unmarshal(text, response)
 }

@@ -1,4 +1,14 @@
 // Package browser contains the end-to-end tests of the web UI, and no other code. The tests start
 // real nodes, open the UI in headless Chromium, and act as a user would. The package is a separate
 // module, so that leasehold itself does not depend on a browser automation library.
+//
+// The harness is in cluster_test.go (nodes), page_test.go (the browser and what the user does) and
+// checks_test.go (the console, accessibility and width). A typical test looks like this:
+//
+//	c := startCluster(t, 3, "--lab")
+//	p := open(t, c.leader().url)
+//	p.waitForStatus("3 of 3 nodes up")
+//	p.click("Leases")
+//
+// The tests share a busy machine. They wait for conditions, and never assert how long something takes.
 package browser

@@ -3,50 +3,33 @@ package browser_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
-// program is leasehold, built for these tests.
-var program string
+var screenshots = flag.String("screenshots", "", "save a screenshot of each failed test in this `directory`")
 
-func TestMain(m *testing.M) {
-	os.Exit(func() int {
-		dir, err := os.MkdirTemp("", "leasehold-browser-")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		os.Setenv("TMPDIR", dir) // Chromium leaves files there when it is killed
-		program = filepath.Join(dir, "leasehold")
-		build := exec.Command("go", "build", "-C", "../..", "-buildvcs=false", "-o", program, ".")
-		build.Stdout, build.Stderr = os.Stderr, os.Stderr
-		if err := build.Run(); err != nil {
-			panic(err)
-		}
-		return m.Run()
-	}())
+// A page is the only tab of its own browser. Its methods fail the test if they do not succeed.
+//
+// Methods that take a JavaScript expression replace each %s in it with a value, encoded as JSON.
+type page struct {
+	t       testing.TB
+	ctx     context.Context
+	console console
 }
 
-// skip leaves a test out where something is not installed, but never in CI.
-func skip(t testing.TB, missing string) {
-	t.Helper()
-	if os.Getenv("CI") != "" {
-		t.Fatalf("there is no %s here", missing)
-	}
-	t.Skipf("NOT TESTED: there is no %s here", missing)
-}
-
-// needChromium returns where the browser is, or skips the test.
+// needChromium returns the path of the browser, or skips the test.
 func needChromium(t testing.TB) string {
 	t.Helper()
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -54,142 +37,290 @@ func needChromium(t testing.TB) string {
 			return path
 		}
 	}
-	skip(t, "Chromium")
+	skipWithout(t, "Chromium")
 	return ""
 }
 
-// page is a tab of a browser of its own.
-type page struct {
-	ctx context.Context
-
-	mu   sync.Mutex
-	said []chromedp.ConsoleMessage
-	down []string // URLs whose requests may fail: those of nodes that the test has killed
-}
-
-// open opens a page, and fails the test if there is an error on its console until the end.
-func open(t testing.TB, url string, flags ...chromedp.ExecAllocatorOption) *page {
+// open opens a URL in a window of 1440×900. When the test ends, it checks the console.
+func open(t testing.TB, url string, options ...chromedp.ExecAllocatorOption) *page {
 	t.Helper()
-	flags = slices.Concat(chromedp.DefaultExecAllocatorOptions[:], []chromedp.ExecAllocatorOption{
+	options = slices.Concat(chromedp.DefaultExecAllocatorOptions[:], []chromedp.ExecAllocatorOption{
 		chromedp.ExecPath(needChromium(t)),
-		chromedp.WindowSize(1280, 800),
+		chromedp.WSURLReadTimeout(patience),
 		chromedp.Flag("disable-quic", true),
 		chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), // it has nobody else to talk to
-	}, flags)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
-	ctx, _ = chromedp.NewExecAllocator(ctx, flags...)
-	ctx, end := chromedp.NewContext(ctx)
-	p := &page{ctx: ctx}
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"), // the UI works offline
+	}, options)
+	ctx, stopBrowser := chromedp.NewExecAllocator(context.Background(), options...)
+	t.Cleanup(stopBrowser)
+	ctx, closeTab := chromedp.NewContext(ctx)
 	if err := chromedp.Do(ctx); err != nil {
-		t.Fatalf("Chromium does not start: %v", err)
+		t.Fatalf("start Chromium: %v", err)
 	}
-	messages := chromedp.Console(ctx)
-	var listener sync.WaitGroup
-	listener.Go(func() {
-		for message, err := range messages {
-			if err != nil {
-				return
-			}
-			p.mu.Lock()
-			p.said = append(p.said, message)
-			p.mu.Unlock()
-		}
-	})
+	p := &page{t: t, ctx: ctx}
+	collected := p.console.collect(ctx)
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("the page says:\n%.2000s", eval[string](t, p, "document.body.innerText"))
+			p.describe()
 		}
-		p.checkConsole(t)
-		end()
-		cancel()
-		listener.Wait()
+		_, _ = evaluate[int](p, "0") // lets the messages that are in flight arrive
+		closeTab()
+		<-collected
+		p.console.check(t)
 	})
-	p.do(t, chromedp.Navigate(url))
+	p.resize(1440, 900)
+	p.navigate(url)
 	return p
 }
 
-// checkConsole allows no warnings and no errors, but those that the browser writes itself when
-// a node refuses what the user asked for, or is down.
-func (p *page) checkConsole(t testing.TB) {
-	t.Helper()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, m := range p.said {
-		switch m.Type {
-		case chromedp.ConsoleLog, chromedp.ConsoleDebug, chromedp.ConsoleInfo:
-			continue
-		}
-		isDown := func(url string) bool { return strings.HasPrefix(m.URL, url+"/") }
-		refused := strings.Contains(m.Text, "the server responded with a status") && strings.Contains(m.URL, "/v1/")
-		shutOut := strings.Contains(m.Text, "has been blocked by CORS policy")
-		if m.Source != "network" && !shutOut || !refused && !slices.ContainsFunc(p.down, isDown) {
-			t.Errorf("on the console: %s from %s: %s (%s)", m.Type, m.Source, m.Text, m.URL)
+// describe logs what the page shows, to explain a failure.
+func (p *page) describe() {
+	text, _ := evaluate[string](p, "document.body.innerText")
+	p.t.Logf("the page shows: %.3000s", strings.Join(strings.Fields(text), " "))
+	if *screenshots != "" {
+		p.screenshot(filepath.Join(*screenshots, strings.ReplaceAll(p.t.Name(), "/", "-")+".png"))
+	}
+}
+
+// screenshot saves the window as a PNG file.
+func (p *page) screenshot(file string) {
+	p.t.Helper()
+	picture, err := perform(p, chromedp.CaptureScreenshot())
+	if err == nil {
+		err = os.WriteFile(file, picture, 0o644)
+	}
+	if err != nil {
+		p.t.Errorf("save a screenshot: %v", err)
+	}
+}
+
+// perform runs an action with a deadline.
+func perform[T any](p *page, action chromedp.Action[T]) (T, error) {
+	ctx, cancel := context.WithTimeout(p.ctx, patience)
+	defer cancel()
+	return chromedp.Run(ctx, action)
+}
+
+func (p *page) do(actions ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	for _, action := range actions {
+		if _, err := perform(p, action); err != nil {
+			p.t.Fatal(err)
 		}
 	}
 }
 
-// mayFail says that requests to this node can fail from now on.
-func (p *page) mayFail(url string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.down = append(p.down, url)
+func (p *page) navigate(url string) {
+	p.t.Helper()
+	p.do(chromedp.Navigate(url))
 }
 
-func (p *page) do(t testing.TB, steps ...chromedp.Action[chromedp.Void]) {
-	t.Helper()
-	if err := chromedp.Do(p.ctx, steps...); err != nil {
-		t.Fatal(err)
-	}
+// resize changes the size of the window, and waits until the UI has been drawn at that size.
+func (p *page) resize(width, height int64) {
+	p.t.Helper()
+	p.do(chromedp.EmulateViewport(width, height))
+	p.waitFor("innerWidth === %s", width)
+	p.waitForFrame()
 }
 
-// script puts values into an expression of JavaScript, where it has %s.
-func script(t testing.TB, expression string, values ...any) string {
-	t.Helper()
+// waitForFrame waits until the browser has drawn a complete frame.
+func (p *page) waitForFrame() {
+	p.t.Helper()
+	eval[bool](p, "new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(() => resolve(true))))")
+}
+
+// ---- Reading the page ----
+
+func format(expression string, values ...any) string {
 	if len(values) == 0 {
 		return expression
 	}
+	encoded := make([]any, len(values))
 	for i, value := range values {
-		quoted, err := json.Marshal(value)
+		text, err := json.Marshal(value)
 		if err != nil {
-			t.Fatal(err)
+			panic(err)
 		}
-		values[i] = quoted
+		encoded[i] = text
 	}
-	return fmt.Sprintf(expression, values...)
+	return fmt.Sprintf(expression, encoded...)
 }
 
-// eval returns what an expression comes to in the page.
-func eval[T any](t testing.TB, p *page, expression string, values ...any) T {
-	t.Helper()
-	expression = script(t, expression, values...)
-	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
+func evaluate[T any](p *page, expression string, values ...any) (T, error) {
+	return perform(p, chromedp.Evaluate[T](format(expression, values...), chromedp.EvalAwaitPromise))
+}
+
+// eval returns the value of an expression. If the value is a promise, eval waits for it.
+func eval[T any](p *page, expression string, values ...any) T {
+	p.t.Helper()
+	value, err := evaluate[T](p, expression, values...)
 	if err != nil {
-		t.Fatalf("%s: %v", expression, err)
+		p.t.Fatalf("%.300s: %v", format(expression, values...), err)
 	}
 	return value
 }
 
-// waitFor waits until an expression is true in the page.
-func (p *page) waitFor(t testing.TB, expression string, values ...any) {
-	t.Helper()
-	expression = script(t, expression, values...)
-	if _, err := chromedp.Run(p.ctx, chromedp.Poll[chromedp.Void](expression, chromedp.WithPollingTimeout(30*time.Second))); err != nil {
-		t.Fatalf("%s: %v", expression, err)
+// waitFor waits until an expression is truthy. An exception counts as false.
+func (p *page) waitFor(expression string, values ...any) {
+	p.t.Helper()
+	expression = format(expression, values...)
+	eventually(p.t, func() error {
+		ok, err := evaluate[bool](p, "Boolean("+expression+")")
+		if !ok {
+			return errors.Join(errors.New("not true: "+expression), err)
+		}
+		return nil
+	})
+}
+
+// textsOf is the text of each matching element, in HTML or SVG, with its white space collapsed.
+const textsOf = `[...document.querySelectorAll(%s)].map((e) => (e.innerText ?? e.textContent).replace(/\s+/g, ' ').trim())`
+
+// texts returns the text of each element that matches the selector now.
+func (p *page) texts(selector string) []string {
+	p.t.Helper()
+	return eval[[]string](p, textsOf, selector)
+}
+
+// waitForText waits until an element that matches the selector contains the text.
+func (p *page) waitForText(selector, text string) {
+	p.t.Helper()
+	p.waitUntilShown(selector, text, true)
+}
+
+// waitForNoText waits until no element that matches the selector contains the text.
+func (p *page) waitForNoText(selector, text string) {
+	p.t.Helper()
+	p.waitUntilShown(selector, text, false)
+}
+
+func (p *page) waitUntilShown(selector, text string, want bool) {
+	p.t.Helper()
+	eventually(p.t, func() error {
+		texts, err := evaluate[[]string](p, textsOf, selector)
+		if shown := slices.ContainsFunc(texts, func(s string) bool { return strings.Contains(s, text) }); err == nil && shown != want {
+			return fmt.Errorf("%s contains %q: got %t, want %t; its text is %.500q", selector, text, shown, want, texts)
+		}
+		return err
+	})
+}
+
+// waitForStatus waits until the summary in the header contains each of the texts in turn.
+func (p *page) waitForStatus(texts ...string) {
+	p.t.Helper()
+	for _, text := range texts {
+		p.waitForText("header .status", text)
 	}
 }
 
-// waitForText waits until one of some elements shows a text.
-func (p *page) waitForText(t testing.TB, selector, text string) {
-	t.Helper()
-	p.waitFor(t, `[...document.querySelectorAll(%s)].some((e) => e.innerText.includes(%s))`, selector, text)
+// ---- What the user does ----
+
+// findControl finds the only enabled control with a name inside a scope. The name is the control's
+// aria-label, the text of its label, or its own text. If no name is equal, a prefix is enough.
+const findControl = `((scope, name) => {
+  const nameOf = (e) => (e.ariaLabel ?? (e.labels?.[0] ?? e).textContent).replace(/\s+/g, ' ').trim();
+  const kinds = 'button, a[href], input, select, textarea, summary, [role=button], [role=menuitem], [role=option], [role=slider]';
+  const modal = [...document.querySelectorAll('dialog:modal')].at(-1);
+  const controls = [...(modal ?? document).querySelectorAll(kinds)].filter((e) => e.closest(scope) && e.checkVisibility());
+  const equal = controls.filter((e) => nameOf(e) === name);
+  const found = equal.length > 0 ? equal : controls.filter((e) => nameOf(e).startsWith(name));
+  if (found.length !== 1) throw new Error(found.length + ' controls match; the names are ' + JSON.stringify(controls.map(nameOf)));
+  if (found[0].disabled || found[0].ariaDisabled === 'true') throw new Error('the control is disabled');
+  return found[0];
+})(%s, %s)`
+
+// aim returns a point at which the mouse hits an element. The layout can change before the click
+// arrives, so aim also installs a listener that discards a click on any other element.
+const aim = `((element) => {
+  if (!element) throw new Error('no element matches');
+  element.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  const box = element.getBoundingClientRect();
+  const point = [0.5, 0.25, 0.75].flatMap((y) => [0.5, 0.25, 0.75].map((x) => [box.x + x * box.width, box.y + y * box.height]))
+    .find(([x, y]) => element.contains(document.elementFromPoint(x, y)));
+  if (!point) throw new Error('the element is covered or outside the window');
+  window.clickMissed = true;
+  window.clickGuard = (event) => {
+    window.clickMissed = !element.contains(event.target);
+    if (!window.clickMissed) return;
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  };
+  addEventListener('click', window.clickGuard, { capture: true, once: true });
+  return point;
+})`
+
+// click waits for the button, link or field with the given name, and clicks it with the mouse.
+func (p *page) click(name string) {
+	p.t.Helper()
+	p.clickIn("body", name)
 }
 
-// submit fills in fields of a form, and sends it.
-func (p *page) submit(t testing.TB, form string, fields map[string]string) {
-	t.Helper()
-	eval[chromedp.Void](t, p, `((form, fields) => {
-	  for (const [name, value] of Object.entries(fields)) form.elements[name].value = value;
-	  form.requestSubmit();
-	})(document.getElementById(%s), %s)`, form, fields)
+// clickIn is like click, but looks only inside the elements that match a selector.
+func (p *page) clickIn(scope, name string) {
+	p.t.Helper()
+	p.clickElement(name, format(findControl, scope, name))
+}
+
+// clickOn clicks the first element that matches a selector.
+func (p *page) clickOn(selector string) {
+	p.t.Helper()
+	p.clickElement(selector, format("document.querySelector(%s)", selector))
+}
+
+func (p *page) clickElement(description, expression string) {
+	p.t.Helper()
+	eventually(p.t, func() error {
+		point, err := evaluate[[]float64](p, aim+"("+expression+")")
+		if err != nil {
+			return fmt.Errorf("click %q: %w", description, err)
+		}
+		p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, point[0], point[1]), chromedp.MouseClickXY(point[0], point[1]))
+		// The evaluation fails if the click has followed a link to another page.
+		if missed, _ := evaluate[bool](p, "removeEventListener('click', window.clickGuard, true), window.clickMissed === true"); missed {
+			return fmt.Errorf("click %q: the element moved or was replaced", description)
+		}
+		return nil
+	})
+}
+
+// press presses keys. Each argument is text to type, or a constant such as kb.Enter.
+func (p *page) press(keys ...string) {
+	p.t.Helper()
+	for _, key := range keys {
+		p.do(chromedp.KeyEvent(key))
+	}
+}
+
+// tabTo presses Tab until the focus is on an element that matches the selector.
+func (p *page) tabTo(selector string) {
+	p.t.Helper()
+	p.waitFor("document.querySelector(%s)", selector)
+	for range 200 {
+		if eval[bool](p, "document.activeElement.matches(%s)", selector) {
+			return
+		}
+		p.press(kb.Tab)
+	}
+	p.t.Fatalf("the Tab key does not reach %s", selector)
+}
+
+// fill clicks the field with the given label and replaces its text.
+func (p *page) fill(label, text string) {
+	p.t.Helper()
+	p.clickIn("input, textarea", label)
+	eval[bool](p, "document.activeElement.select(), true")
+	p.press(kb.Backspace, text)
+}
+
+// fields maps the labels of fields to the text to enter.
+type fields map[string]string
+
+// submitDialog waits for a dialog, fills it in, and clicks the named button.
+func (p *page) submitDialog(button string, values fields) {
+	p.t.Helper()
+	p.waitFor("document.querySelector('dialog:modal')")
+	for label, text := range values {
+		p.fill(label, text)
+	}
+	p.clickIn("button", button)
 }
