@@ -5,6 +5,8 @@ import { newHistory } from './model/history.mjs';
 import { formatRoute, parseRoute } from './model/route.mjs';
 import { Api } from './net/api.mjs';
 import { EventStream } from './net/events.mjs';
+import { LeaseClient } from './net/leaseclient.mjs';
+import { LeaseFeed } from './net/leases.mjs';
 import { Poller } from './net/poller.mjs';
 import { formField, showDialog } from './view/dialogs.mjs';
 import { h } from './view/dom.mjs';
@@ -31,6 +33,8 @@ export class App {
   api = new Api(this.history, () => this.current().leader?.id, () => this.askForKey());
   poller = new Poller(this.history, this.api);
   events = new EventStream(this.history, this.api);
+  leases = new LeaseFeed(this.api, this.events);
+  leaseClient = new LeaseClient(this.api, this.events);
   route = parseRoute(location.hash);
 
   /** @type {Layout} */
@@ -52,6 +56,7 @@ export class App {
   start() {
     this.poller.run();
     this.events.run();
+    this.leases.run();
   }
 
   /** Returns the cluster as it is now. Unlike `cluster`, it is also up to date in a hidden tab. */

@@ -107,6 +107,8 @@
  * @property {number} [ttl_ms]
  * @property {number} [remaining_ms]
  * @property {number} [lock_delay_ms]
+ * @property {number} [cooling_since]
+ * @property {string} [request_id]
  * @property {string} [value]
  * @property {string} [granted_at]
  * @property {string} [renewed_at]

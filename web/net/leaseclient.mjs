@@ -1,0 +1,88 @@
+// Acquires leases for the user, and keeps the requests that wait in a queue.
+//
+// A waiting request is sent, queued (its event has arrived), and finally granted, refused or given up.
+// If the leader changes, the request is repeated with the same ID, which keeps its position. A grant
+// may coincide with giving up. The lease then still counts as ours, because its request ID says so.
+
+import { sleep } from './api.mjs';
+
+/** @import { LeaseState } from '../model/leases.mjs' */
+/** @import { Api, Result } from './api.mjs' */
+/** @import { EventStream } from './events.mjs' */
+
+/** @typedef {{name: string, holder: string, ttl_ms: number, value?: string, lock_delay_ms?: number}} Request */
+/** @typedef {{place: number, stop: () => void}} Wait The place is the index of the entry that queued it, or 0. */
+
+/** Each waiting request occupies one of the browser's six connections to the leader. */
+export const maxWaits = 2;
+
+export const longestWait = 600_000;
+const retryPeriod = 250;
+
+export class LeaseClient {
+  /** @type {Set<Wait>} */
+  waits = new Set();
+
+  #idPrefix = `web-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}-`;
+  #requests = 0;
+
+  /**
+   * @param {Api} api
+   * @param {EventStream} events
+   */
+  constructor(api, events) {
+    this.api = api;
+    this.events = events;
+  }
+
+  /**
+   * Reports whether a lease was acquired by this client.
+   * @param {LeaseState} lease
+   */
+  owns(lease) {
+    return lease.requestID.startsWith(this.#idPrefix);
+  }
+
+  /**
+   * @param {Request} request
+   * @returns {Promise<Result<{token: number}>>}
+   */
+  acquire(request) {
+    return this.api.requestLeader('/v1/acquire', { body: { ...request, request_id: this.#idPrefix + ++this.#requests } });
+  }
+
+  /**
+   * Acquires a lease, waiting in its queue if necessary. The result is null if the wait was given up.
+   * @param {Request} request
+   * @param {number} patience In milliseconds.
+   * @param {() => void} onQueued
+   * @returns {Promise<Result<{token: number}> | null>}
+   */
+  async acquireOrWait(request, patience, onQueued) {
+    // The browser would log the server's timeout as an error, so the client disconnects at its own deadline.
+    const body = { ...request, request_id: this.#idPrefix + ++this.#requests, wait_ms: longestWait };
+    const stopped = new AbortController();
+    const wait = { place: 0, stop: () => stopped.abort() };
+    const timer = setTimeout(wait.stop, patience);
+    const unsubscribe = this.events.subscribe((notice) => {
+      if (notice.type === 'reset') wait.stop();
+      if (notice.type !== 'entry' || !notice.events.some((event) => event.kind === 'queued' && event.request_id === body.request_id)) return;
+      wait.place = notice.index;
+      onQueued();
+    });
+    this.waits.add(wait);
+    try {
+      for (; !stopped.signal.aborted; await sleep(retryPeriod, stopped.signal)) {
+        /** @type {Result<{token: number}>} */
+        const result = await this.api.requestLeader('/v1/acquire', { body, signal: stopped.signal, timeout: longestWait });
+        const interrupted = result.status === 0 || result.status === 503;
+        if (!interrupted || (wait.place === 0 && !stopped.signal.aborted)) return result;
+      }
+      return null;
+    } finally {
+      this.waits.delete(wait);
+      clearTimeout(timer);
+      unsubscribe();
+    }
+  }
+}

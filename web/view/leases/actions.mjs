@@ -1,0 +1,135 @@
+// The actions on leases: acquire, renew, release and revoke.
+
+import { count } from '../../model/words.mjs';
+import { longestWait, maxWaits } from '../../net/leaseclient.mjs';
+import { userText } from '../controls.mjs';
+import { formField, showDialog } from '../dialogs.mjs';
+import { h } from '../dom.mjs';
+import { inSentence } from './parts.mjs';
+
+/** @import { App } from '../../app.mjs' */
+/** @import { LeaseState } from '../../model/leases.mjs' */
+
+/** @typedef {(lease: {name: string, token: number}) => void} OnAcquired It is also called for a request that was queued. */
+
+/** @param {string | undefined} seconds */
+const toMillis = (seconds) => Math.round(Number(seconds ?? 0) * 1000);
+
+/** @param {string} detail The server's messages start in lower case and have no full stop. */
+const sentence = (detail) => (detail.endsWith('.') ? detail : `The request failed: ${detail}.`);
+
+/**
+ * The fields that every acquire needs.
+ * @param {string} name
+ * @param {string} holder
+ */
+export const acquireFields = (name, holder) => [
+  formField('Lease name', { name: 'name', value: name, required: true, maxlength: 255 }),
+  formField('Holder', { name: 'holder', value: holder, required: true, maxlength: 255 }),
+  formField('Time to live (TTL)', { name: 'ttl', type: 'number', value: '60', required: true, min: 0.001, step: 'any' }, 'seconds'),
+];
+
+/**
+ * Sends the acquire that a form describes. It resolves once the request is granted or queued, or to
+ * an error message.
+ * @param {App} app
+ * @param {Record<string, string>} fields
+ * @param {OnAcquired} onAcquired
+ * @returns {Promise<string | void>}
+ */
+export async function acquire(app, fields, onAcquired) {
+  const [name, holder, patience] = [fields.name.trim(), fields.holder.trim(), toMillis(fields.wait)];
+  const request = { name, holder, ttl_ms: toMillis(fields.ttl), value: fields.value, lock_delay_ms: toMillis(fields.delay) };
+  const taken = app.events.node ? app.leases.table.leases.get(name) : undefined;
+  if (taken && patience === 0) {
+    const obstacle = taken.state === 'held' ? `held by ${inSentence(taken.holder)}` : 'closed by a lock delay';
+    return `${inSentence(name)} is ${obstacle}. Choose another name, or enter a time to wait in its queue.`;
+  }
+  if (patience > 0 && app.leaseClient.waits.size >= maxWaits) {
+    return `This tab already waits for ${count(maxWaits, 'lease')}, and browsers limit its connections. Stop one of the waits first.`;
+  }
+  const announce = (/** @type {number} */ token) => app.notify(`${inSentence(holder)} acquired ${inSentence(name)} with token ${token}.`);
+
+  return new Promise((resolve) => {
+    let queued = false;
+    const onQueued = () => {
+      if (!queued) onAcquired({ name, token: app.leases.tokenOf(name) });
+      queued = true;
+      resolve();
+    };
+    const outcome = patience > 0 ? app.leaseClient.acquireOrWait(request, patience, onQueued) : app.leaseClient.acquire(request);
+    outcome.then((result) => {
+      if (result?.ok) {
+        if (queued) announce(result.body.token);
+        else onAcquired({ name, token: result.body.token });
+        app.redraw();
+        return resolve();
+      }
+      const message = result ? sentence(result.body.detail) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
+      if (queued) app.notify(message, { bad: Boolean(result) });
+      return resolve(message);
+    });
+  });
+}
+
+const sampleNames = ['jobs/nightly', 'db/primary', 'cache/warm', 'jobs/backup'];
+const sampleHolders = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank'];
+
+/**
+ * Shows the Acquire dialog. With a name, it proposes to wait for that lease.
+ * @param {App} app
+ * @param {OnAcquired} onAcquired
+ * @param {string} [name]
+ */
+export function askToAcquire(app, onAcquired, name) {
+  const { leases } = app.leases.table;
+  const busy = new Set([...leases.values()].flatMap((lease) => [lease.holder, ...lease.queue.map(({ holder }) => holder)]));
+  const seconds = { type: 'number', min: 0, step: 'any' };
+  return showDialog({
+    title: 'Acquire a lease',
+    body: [
+      acquireFields(name ?? sampleNames.find((sample) => !leases.has(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? ''),
+      h('div.field-pair', null,
+        formField('If it is held, wait up to', { name: 'wait', value: name ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
+        formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
+      formField('Value (optional)', { name: 'value', maxlength: 4096 }),
+      h('p.dim', null, 'The lease expires after its TTL unless you renew it in the Leases view.'),
+    ],
+    confirm: 'Acquire',
+    submit: (fields) => acquire(app, fields, onAcquired),
+  });
+}
+
+/**
+ * Renews or releases a lease as its holder.
+ * @param {App} app
+ * @param {'renew' | 'release'} action
+ * @param {LeaseState} lease
+ */
+export async function actAsHolder(app, action, { name, holder, token }) {
+  const result = await app.api.requestLeader(`/v1/${action}`, { body: { name, holder, token } });
+  if (result.ok) app.notify(`${inSentence(holder)} ${action === 'renew' ? 'renewed' : 'released'} ${inSentence(name)}.`);
+  else app.notify(sentence(result.body.detail), { bad: true });
+}
+
+/**
+ * Shows the Revoke dialog. It names the token, so it cannot end a grant that is made while it is open.
+ * @param {App} app
+ * @param {LeaseState} lease
+ */
+export function askToRevoke(app, { name, holder, token }) {
+  return showDialog({
+    title: 'Revoke a lease',
+    body: [
+      h('p', null, 'This ends the grant of ', h('b', null, userText(name)), ' to ', h('b', null, userText(holder)), ` (token ${token}). `,
+        'The holder finds out at its next renewal, and may keep working until then.'),
+      formField('Reason, which the holder will see', { name: 'reason', required: true, maxlength: 255 }),
+    ],
+    confirm: 'Revoke',
+    danger: true,
+    submit: async ({ reason }) => {
+      const result = await app.api.requestLeader('/v1/revoke', { body: { name, token, reason } });
+      return result.ok ? app.notify(`Token ${token} of ${inSentence(name)} was revoked.`) : sentence(result.body.detail);
+    },
+  });
+}

@@ -1,0 +1,62 @@
+// The parts of a lease that the card, the table and the details share.
+
+import { lowFraction, remaining } from '../../model/leases.mjs';
+import { clip, duration } from '../../model/words.mjs';
+import { ttlBar, userText } from '../controls.mjs';
+import { h } from '../dom.mjs';
+
+/** @import { LeaseState } from '../../model/leases.mjs' */
+
+/** @typedef {{t: number, running: boolean, hasLeader: boolean}} Clock The time on the screen, and whether timers run. */
+
+export const noLeaderNote = 'No lease can expire without a leader. The next leader restarts every TTL from the beginning.';
+
+export const dash = h('span.dim', null, '–');
+
+/**
+ * Prepares a user's text for a plain string. The isolates keep it from reordering the words around it.
+ * @param {string} text
+ */
+export const inSentence = (text) => `\u2068${clip(text, 60)}\u2069`;
+
+/** @param {number} ms */
+export const ttlText = (ms) => (ms < 10_000 || ms >= 1_000_000 ? duration(ms).replace(' 0 min', '') : `${Math.round(ms / 1000)} s`);
+
+/**
+ * Rounds up to whole seconds, so that a lease shows 0 s only when its time is up.
+ * @param {number} left
+ * @param {number} ttl
+ */
+export function leftText(left, ttl) {
+  if (ttl < 1000) return `${Math.round(left)} ms`;
+  return left === 0 ? '0 s' : ttlText(Math.min(ttl, Math.ceil(left / 1000) * 1000));
+}
+
+/**
+ * Returns what is left on the timer of a lease. Both numbers are NaN if it is unknown or not running.
+ * @param {LeaseState} lease
+ * @param {Clock} clock
+ */
+export function timerOf(lease, { t, running }) {
+  const left = running ? remaining(lease, t) : NaN;
+  const fraction = left / lease.ttl;
+  return { left, fraction, low: lease.state === 'held' && fraction <= lowFraction };
+}
+
+/**
+ * The bar and the remaining time.
+ * @param {LeaseState} lease
+ * @param {Clock} clock
+ */
+export function expiry(lease, clock) {
+  const { left, fraction, low } = timerOf(lease, clock);
+  const cooling = lease.state === 'cooling';
+  const bar = ttlBar(fraction, cooling ? 'cooling' : '');
+  if (!clock.running) return [bar, h('span.dim', null, clock.hasLeader ? 'restarting' : 'no leader')];
+  if (Number.isNaN(left)) return [bar, h('span.dim', null, Number.isNaN(lease.ttl) ? '…' : `up to ${ttlText(lease.ttl)}`)];
+  if (cooling) return [bar, h('span.dim.num', null, `reopens in ${leftText(left, lease.ttl)}`)];
+  return [bar, h('span.num', null, h('b', { class: low && 'bad' }, leftText(left, lease.ttl)), h('span.dim', null, ` of ${ttlText(lease.ttl)}`))];
+}
+
+/** @param {LeaseState} lease */
+export const holderOf = (lease) => (lease.state === 'held' ? userText(lease.holder) : h('span.chip', null, 'Cooling'));
