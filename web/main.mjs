@@ -4,7 +4,9 @@ import { App } from './app.mjs';
 import { parseRoute } from './model/route.mjs';
 import { iconButton } from './view/controls.mjs';
 import { h, interactions, render } from './view/dom.mjs';
+import { EventsView } from './view/events/view.mjs';
 import { header, headline, notices, restoreTheme } from './view/header.mjs';
+import { LeasesView } from './view/leases/view.mjs';
 
 /** @import { Cluster } from './model/cluster.mjs' */
 /** @import { ViewName } from './model/route.mjs' */
@@ -28,6 +30,8 @@ const root = /** @type {HTMLElement} */ (document.getElementById('app'));
 
 /** @type {Partial<Record<ViewName, View>>} */
 const views = {
+  leases: new LeasesView(app),
+  events: new EventsView(app),
 };
 
 function resize() {

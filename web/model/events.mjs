@@ -85,6 +85,15 @@ export class RecentEvents {
     return this.#merged;
   }
 
+  /**
+   * Returns the events of one lease except its renewals, oldest first.
+   * @param {string} name
+   */
+  about(name) {
+    const events = [this.#classes.get('other') ?? [], this.#classes.get('refused') ?? []].flatMap((kept) => kept.filter((event) => event.name === name));
+    return events.sort((a, b) => a.seq - b.seq);
+  }
+
   #changed() {
     this.version++;
     this.#merged = null;

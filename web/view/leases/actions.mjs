@@ -76,7 +76,7 @@ const sampleNames = ['jobs/nightly', 'db/primary', 'cache/warm', 'jobs/backup'];
 const sampleHolders = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank'];
 
 /**
- * Shows the Acquire dialog. With a name, it proposes to wait for that lease.
+ * Shows the Acquire dialog. With the name of a lease that is taken, it proposes to wait.
  * @param {App} app
  * @param {OnAcquired} onAcquired
  * @param {string} [name]
@@ -90,7 +90,7 @@ export function askToAcquire(app, onAcquired, name) {
     body: [
       acquireFields(name ?? sampleNames.find((sample) => !leases.has(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? ''),
       h('div.field-pair', null,
-        formField('If it is held, wait up to', { name: 'wait', value: name ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
+        formField('If it is held, wait up to', { name: 'wait', value: name && leases.has(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
         formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
       formField('Value (optional)', { name: 'value', maxlength: 4096 }),
       h('p.dim', null, 'The lease expires after its TTL unless you renew it in the Leases view.'),

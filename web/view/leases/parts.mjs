@@ -60,3 +60,28 @@ export function expiry(lease, clock) {
 
 /** @param {LeaseState} lease */
 export const holderOf = (lease) => (lease.state === 'held' ? userText(lease.holder) : h('span.chip', null, 'Cooling'));
+
+/**
+ * A name or a holder within a sentence.
+ * @param {string} name
+ */
+export const shortName = (name) => userText(clip(name, 48));
+
+/**
+ * Returns how long ago a time on the leader's wall clock was, in whole seconds at least.
+ * @param {string} time
+ */
+export function age(time) {
+  const seconds = Math.max(0, Math.floor((Date.now() - Date.parse(time)) / 1000));
+  return seconds === 0 ? '0 s' : duration(seconds * 1000);
+}
+
+/**
+ * Formats a wall time in the browser's time zone, as in "14:02:11".
+ * @param {number} ms
+ * @param {{millis?: boolean}} options
+ */
+export function timeOfDay(ms, { millis = false } = {}) {
+  const date = new Date(ms);
+  return date.toTimeString().slice(0, 8) + (millis ? `.${String(date.getMilliseconds()).padStart(3, '0')}` : '');
+}

@@ -1,0 +1,88 @@
+// Filters, counts and sorts the leases for the Leases view.
+
+import { lowFraction, remaining } from './leases.mjs';
+
+/** @import { LeaseState } from './leases.mjs' */
+
+/** @typedef {'all' | 'queued' | 'expiring' | 'cooling'} Category */
+/** @typedef {'name' | 'holder' | 'token' | 'expiry' | 'queue' | 'age' | 'renewals'} Column */
+/** @typedef {{prefix: string, category: Category, column: Column, descending: boolean}} Query */
+
+/**
+ * @typedef {object} Listing
+ * @property {LeaseState[]} rows
+ * @property {Record<Category | 'waiters', number>} counts They cover all leases with the prefix.
+ * @property {{prefix: string, size: number}[]} groups The longer prefixes that end at the next "/", largest first.
+ */
+
+/**
+ * Reports whether a name can start with the text. The server refuses to list any other prefix.
+ * @param {string} text
+ */
+export function isValidPrefix(text) {
+  const isSegment = (/** @type {string} */ segment) => /^[\w.:@=+-]+$/.test(segment) && segment !== '.' && segment !== '..';
+  return [text, `${text}x`].some((name) => name.length <= 255 && name.split('/').every(isSegment));
+}
+
+/**
+ * @param {Iterable<LeaseState>} leases
+ * @param {Query} query
+ * @param {{t: number, running: boolean}} clock
+ * @returns {Listing}
+ */
+export function listLeases(leases, query, { t, running }) {
+  const matching = [...leases].filter(({ name }) => name.startsWith(query.prefix));
+  const categories = {
+    all: matching,
+    queued: matching.filter((lease) => lease.waiters > 0),
+    expiring: matching.filter((lease) => running && lease.state === 'held' && remaining(lease, t) <= lowFraction * lease.ttl),
+    cooling: matching.filter((lease) => lease.state === 'cooling'),
+  };
+  const { all, queued, expiring, cooling } = categories;
+  const waiters = queued.reduce((sum, lease) => sum + lease.waiters, 0);
+  return {
+    rows: sorted(categories[query.category], query),
+    counts: { all: all.length, queued: queued.length, expiring: expiring.length, cooling: cooling.length, waiters },
+    groups: groupsOf(matching, query.prefix),
+  };
+}
+
+/** @type {Record<Column, (lease: LeaseState) => string | number>} */
+const sortKeys = {
+  name: (lease) => lease.name,
+  holder: (lease) => lease.holder,
+  token: (lease) => lease.token,
+  expiry: (lease) => lease.startedAt + lease.ttl || Infinity,
+  queue: (lease) => lease.waiters,
+  age: (lease) => -lease.token || -Infinity, // a lower token is an older grant
+  renewals: (lease) => lease.renewals,
+};
+
+/**
+ * @param {string | number} a
+ * @param {string | number} b
+ */
+const compare = (a, b) => Number(a > b) - Number(a < b);
+
+/**
+ * @param {LeaseState[]} leases
+ * @param {Query} query
+ */
+function sorted(leases, { column, descending }) {
+  const [key, direction] = [sortKeys[column], descending ? -1 : 1];
+  return leases.toSorted((a, b) => direction * compare(key(a), key(b)) || compare(a.name, b.name));
+}
+
+/**
+ * @param {LeaseState[]} leases
+ * @param {string} prefix
+ */
+function groupsOf(leases, prefix) {
+  /** @type {Map<string, number>} */
+  const sizes = new Map();
+  for (const { name } of leases) {
+    const group = name.slice(0, name.indexOf('/', prefix.length) + 1);
+    if (group) sizes.set(group, (sizes.get(group) ?? 0) + 1);
+  }
+  return [...sizes].map(([group, size]) => ({ prefix: group, size })).sort((a, b) => b.size - a.size || compare(a.prefix, b.prefix));
+}

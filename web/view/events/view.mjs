@@ -1,0 +1,128 @@
+// The Events view: the committed events and the milestones of the nodes in one list, newest first.
+
+import { describe, filterJournal, journal, plainText } from '../../model/journal.mjs';
+import { milestones } from '../../model/milestones.mjs';
+import { clip } from '../../model/words.mjs';
+import { button, searchField, segments, toggle, userText } from '../controls.mjs';
+import { h } from '../dom.mjs';
+import { dash, shortName, timeOfDay } from '../leases/parts.mjs';
+import { termClass } from '../shapes.mjs';
+import { VirtualTable } from '../table.mjs';
+
+/** @import { App } from '../../app.mjs' */
+/** @import { Line, Part, Topic } from '../../model/journal.mjs' */
+
+/** @type {[Topic, string][]} */
+const topics = [['all', 'All'], ['leases', 'Leases'], ['raft', 'Raft'], ['faults', 'Faults']];
+
+const titles = ['Time', 'Index', 'Term', 'Event', 'Details'].map((title) => h('span', { role: 'columnheader' }, title));
+const refreshPeriod = 200;
+
+/** Returns the wall time at which the monotonic clock was zero. It moves when the computer sleeps. */
+function clockOrigin() {
+  const origin = Date.now() - performance.now();
+  return Math.abs(origin - performance.timeOrigin) < 100 ? performance.timeOrigin : origin;
+}
+
+export class EventsView {
+  interval = 250;
+
+  #table = new VirtualTable('events');
+  #paused = false;
+  #renewals = true;
+
+  /** @type {Topic} */
+  #topic = 'all';
+
+  /** @type {{lines: Line[], at: number, origin: number, life: string}} */
+  #journal = { lines: [], at: -Infinity, origin: 0, life: '' };
+
+  /** @type {{source: Line[], key: string, lines: Line[]} | null} */
+  #filtered = null;
+
+  /** @param {App} app */
+  constructor(app) {
+    this.app = app;
+  }
+
+  /** Released versions linked to the events of a lease with the parameter "prefix". */
+  get #text() { return this.app.route.params.filter ?? this.app.route.params.prefix ?? ''; }
+
+  draw() {
+    const { app } = this;
+    this.#table.rowHeight = app.layout.narrow ? 80 : 43;
+    // New lines would push away the ones that the user has scrolled to.
+    const scrolled = !this.#table.isAtTop;
+    if (this.#journal.life !== app.history.life) this.#refresh();
+    else if (!this.#paused && !scrolled && app.now - this.#journal.at > refreshPeriod) this.#refresh();
+    const lines = this.#lines();
+    return h('section.card.table-card', { 'aria-label': 'Events' },
+      this.#tools(),
+      this.#table.draw({ 'aria-label': 'Events' }, titles, lines, (line) => this.#row(line)),
+      lines.length === 0 && h('div.table-note', null, this.#journal.lines.length > 0
+        ? [h('b', null, 'No event matches'), h('p', null, 'The web UI keeps only recent events.')]
+        : [h('b', null, 'No events yet'), h('p', null, 'Events appear here as the nodes commit them.')]),
+      h('div.foot', null,
+        h('span', null, 'Events with an index are committed and identical on every node. The others come from the traces of individual nodes.'),
+        h('b.push', null, this.#status(scrolled))));
+  }
+
+  #refresh() {
+    const { events, history, now } = this.app;
+    const origin = clockOrigin();
+    this.#journal = { lines: journal(events.recent.all(), milestones(history, now), events.gaps, origin), at: now, origin, life: history.life };
+  }
+
+  #lines() {
+    const filter = { text: this.#text, topic: this.#topic, renewals: this.#renewals };
+    const [source, key] = [this.#journal.lines, JSON.stringify(filter)];
+    if (this.#filtered?.source !== source || this.#filtered.key !== key) {
+      if (this.#filtered?.key !== key) this.#table.reveal(0);
+      this.#filtered = { source, key, lines: filterJournal(source, filter) };
+    }
+    return this.#filtered.lines;
+  }
+
+  /** @param {boolean} scrolled */
+  #status(scrolled) {
+    if (this.#paused) return 'Paused';
+    if (scrolled) return 'Scroll to the top for new events';
+    return this.app.events.node ? '' : 'Not connected';
+  }
+
+  #tools() {
+    const togglePause = () => {
+      this.#paused = !this.#paused;
+      if (!this.#paused) this.#table.reveal(0);
+    };
+    return h('div.row.tools', null,
+      searchField('Filter by lease, holder or node', this.#text, (filter) => this.app.navigate('events', { filter })),
+      segments('Kind of event', topics, this.#topic, (topic) => { this.#topic = topic; }),
+      toggle('Show renewals', this.#renewals, (on) => { this.#renewals = on; }, 'push'),
+      button(this.#paused ? 'Resume' : 'Pause', togglePause, { icon: this.#paused ? 'play' : 'pause' }));
+  }
+
+  /** @param {Line} line */
+  #row(line) {
+    const { title, parts, bad } = describe(line);
+    const event = 'event' in line ? line.event : null;
+    const term = event?.term ?? ('milestone' in line && 'term' in line.milestone ? line.milestone.term : 0);
+    const role = 'cell';
+    return {
+      props: { key: event?.seq ?? `${title} ${plainText(parts)}` },
+      cells: [
+        h('span.dim.num', { role }, timeOfDay(event ? Date.parse(event.at) : this.#journal.origin + line.t, { millis: true })),
+        h('span.num.index', { role }, event ? h('b', null, event.index) : dash),
+        h('span', { role }, term ? h('span.chip', { class: termClass(term) }, `term ${term}`) : dash),
+        h('b.kind', { role, class: bad && 'bad' }, title),
+        h('span.row.sentence', { role }, h('span.clip', { title: plainText(parts) }, parts.map(drawPart))),
+      ],
+    };
+  }
+}
+
+/** @param {Part} part */
+function drawPart(part) {
+  if (typeof part === 'string') return part;
+  return 'name' in part ? h('b', null, shortName(part.name)) : userText(clip(part.text, 300));
+}
