@@ -313,11 +313,11 @@ func TestTrace_RestartAndSnapshot(t *testing.T) {
 		behind := c.Follower()
 		id, firstBoot, before := behind.ID(), behind.Trace().Read(0, 1).BootID, behind.Status()
 		c.Crash(id)
-		leader := transfer(t, c, others(c, c.Leader().ID())[0]) // The snapshot will have a later term.
+		leader := transfer(t, c, others(c, c.Leader().ID())[0])
 		for i := range 10 {
 			mustAcquire(t, leader, acquire(fmt.Sprint("a", i), "alice", fmt.Sprint("r", i), time.Hour))
 		}
-		time.Sleep(10 * time.Second) // The requests that were built before the compaction time out.
+		time.Sleep(time.Second) // The leader takes a snapshot and compacts its log.
 		restarted := c.Start(id)
 		c.Until("the follower has caught up", func() bool { return restarted.Applied() == leader.Applied() })
 

@@ -238,3 +238,24 @@ func TestRings_TakeAboutThreeMegabytes(t *testing.T) {
 		t.Errorf("the rings take %d bytes", size)
 	}
 }
+
+func TestLastEntry_FollowsWhatRaftAdopts(t *testing.T) {
+	last := lastEntry{current: position{5, 2}}
+	for _, step := range []struct {
+		what   string
+		record Record
+		want   position // its index is Raft's last index after the step
+	}{
+		{"an append is stored", Record{Stored: WriteAppend, LogIndex: 6, Entries: 3, LogTerm: 3}, position{5, 2}},
+		{"Raft adopts the append", Record{}, position{8, 3}},
+		{"a shorter suffix replaces it", Record{Stored: WriteAppend, LogIndex: 6, Entries: 1, LogTerm: 4}, position{6, 4}},
+		{"a snapshot arrives", Record{Type: Received, RPC: InstallSnapshot, LogIndex: 20, LogTerm: 5}, position{6, 4}},
+		{"Raft installs the snapshot", Record{}, position{20, 5}},
+		{"Raft refuses a later snapshot", Record{Type: Received, RPC: InstallSnapshot, LogIndex: 30, LogTerm: 6}, position{20, 5}},
+	} {
+		last.expect(&step.record)
+		if got := last.at(step.want.index); got != step.want {
+			t.Fatalf("%s: the last entry is %+v, want %+v", step.what, got, step.want)
+		}
+	}
+}
