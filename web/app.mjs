@@ -2,6 +2,7 @@
 
 import { clusterAt } from './model/cluster.mjs';
 import { newHistory } from './model/history.mjs';
+import { Player } from './model/player.mjs';
 import { formatRoute, parseRoute } from './model/route.mjs';
 import { Api } from './net/api.mjs';
 import { EventStream } from './net/events.mjs';
@@ -35,7 +36,11 @@ export class App {
   events = new EventStream(this.history, this.api);
   leases = new LeaseFeed(this.api, this.events);
   leaseClient = new LeaseClient(this.api, this.events);
+  player = new Player(this.history);
   route = parseRoute(location.hash);
+
+  /** @type {{name: string, token: number} | null} The lease whose token the Cluster view highlights. */
+  selectedLease = null;
 
   /** @type {Layout} */
   layout = { narrow: false, width: 1408, height: 820 };

@@ -2,10 +2,12 @@
 
 import { App } from './app.mjs';
 import { parseRoute } from './model/route.mjs';
+import { ClusterView } from './view/cluster/view.mjs';
 import { iconButton } from './view/controls.mjs';
 import { h, interactions, render } from './view/dom.mjs';
 import { EventsView } from './view/events/view.mjs';
 import { header, headline, notices, restoreTheme } from './view/header.mjs';
+import { referenceView } from './view/reference.mjs';
 import { LeasesView } from './view/leases/view.mjs';
 
 /** @import { Cluster } from './model/cluster.mjs' */
@@ -30,6 +32,8 @@ const root = /** @type {HTMLElement} */ (document.getElementById('app'));
 
 /** @type {Partial<Record<ViewName, View>>} */
 const views = {
+  cluster: new ClusterView(app),
+  reference: { draw: () => referenceView(app), interval: 500 },
   leases: new LeasesView(app),
   events: new EventsView(app),
 };

@@ -1,2 +1,5 @@
+import { crash } from './crash.mjs';
+import { split } from './split.mjs';
+
 /** @type {import('./guide.mjs').Scenario[]} */
-export const scenarios = [];
+export const scenarios = [crash, split];

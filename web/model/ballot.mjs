@@ -1,0 +1,121 @@
+// Groups the vote requests of a recording into ballots, and explains each node's response.
+
+import { isVote } from './steps.mjs';
+
+/** @import { Cluster, NodeView } from './cluster.mjs' */
+/** @import { Message } from './messages.mjs' */
+
+/**
+ * A ballot is one round of pre-votes or votes.
+ * @typedef {object} Ballot
+ * @property {string} candidate
+ * @property {boolean} preVote
+ * @property {number} term The term that the candidate wants to win.
+ * @property {number} began
+ * @property {Message[]} messages
+ */
+
+/** @typedef {{result: 'granted' | 'refused' | '', text: string, detail: string}} Verdict */
+
+// A request that is repeated within this time is a retry, not a new round.
+const retryTime = 50;
+
+/**
+ * @param {Message[]} messages In order of time.
+ * @returns {Ballot[]}
+ */
+export function roundsOf(messages) {
+  /** @type {Ballot[]} */
+  const ballots = [];
+  for (const message of messages.filter(({ request }) => isVote(request))) {
+    const [candidate, preVote, term] = [message.from, message.rpc === 'pre_vote', message.request.request_term ?? 0];
+    const ballot = ballots.findLast((one) => one.candidate === candidate && one.preVote === preVote && one.term === term);
+    const earlier = ballot?.messages.find(({ to }) => to === message.to);
+    if (!ballot || (preVote && message.sent - ballot.began > retryTime && earlier)) {
+      ballots.push({ candidate, preVote, term, began: message.sent, messages: [message] });
+    } else if (!earlier || !earlier.success) {
+      ballot.messages = [...ballot.messages.filter((other) => other !== earlier), message];
+    }
+  }
+  return ballots;
+}
+
+/**
+ * Returns the granted votes in the order in which they reached the candidate.
+ * @param {Ballot} ballot
+ */
+export const grantsOf = ({ messages }) => messages.filter(({ success }) => success).sort((a, b) => a.returned - b.returned);
+
+/**
+ * Returns the ballot that matters most at the time of the cluster: the latest vote of a node that is
+ * still a candidate, or else the latest pre-vote.
+ * @param {Ballot[]} ballots
+ * @param {Cluster} cluster
+ */
+export function currentBallot(ballots, { t, nodes }) {
+  const open = ballots.filter((ballot) => {
+    const role = nodes.find(({ id }) => id === ballot.candidate)?.role;
+    return ballot.began <= t && (role === 'candidate' || role === 'pre-candidate');
+  });
+  if (nodes.some((node) => node.role === 'leader' && open.some((ballot) => ballot.term <= node.term))) return undefined;
+  return open.findLast((ballot) => !ballot.preVote) ?? open.at(-1);
+}
+
+/**
+ * Compares the voter's last entry with the candidate's (section 5.4.1 of the Raft paper). The result
+ * is positive if the voter's log is more up to date, and NaN if the voter's trace lacks the request.
+ * @param {Message} message
+ */
+export function compareLogs({ request, receipt }) {
+  const voter = receipt?.record;
+  return voter ? (voter.last_term ?? 0) - (request.log_term ?? 0) || voter.last_index - (request.log_index ?? 0) : NaN;
+}
+
+/**
+ * A response does not say why a vote was refused. This function repeats Raft's checks, in their
+ * order, on what the voter had recorded. It returns '' if none of them explains the refusal.
+ * @param {Message} message
+ * @param {NodeView | undefined} voter The voter's state when it responded.
+ */
+export function refusalReason(message, voter) {
+  const { from, to, request, receipt } = message;
+  if (!receipt?.record) return '';
+  const { leader, role, term } = receipt.record;
+  const wanted = request.request_term ?? 0;
+  if (leader && leader !== from && role !== 'candidate' && !request.transfer) return leader === to ? 'is still the leader' : `still follows ${leader}`;
+  if (term > wanted) return `is already in term ${term}`;
+  if (voter?.term === wanted && voter.vote === to) return 'is a candidate itself';
+  if (message.rpc === 'request_vote' && voter?.term === wanted && voter.vote && voter.vote !== from) return `has already voted for ${voter.vote}`;
+  return compareLogs(message) > 0 ? 'has a more recent log' : '';
+}
+
+/**
+ * Describes a node's part in a ballot at a time.
+ * @param {Ballot} ballot
+ * @param {NodeView} node
+ * @param {number} t
+ * @param {(t: number) => Cluster} clusterThen
+ * @returns {Verdict}
+ */
+export function verdictOf({ candidate, preVote, messages }, node, t, clusterThen) {
+  if (node.id === candidate) {
+    const { log_index: index = 0, log_term: term = 0 } = messages[0].request;
+    return { result: 'granted', text: preVote ? 'Asks for pre-votes' : 'Voted for itself', detail: `last entry: index ${index}, term ${term}` };
+  }
+  const message = messages.find(({ to }) => to === node.id);
+  const pending = (/** @type {string} */ text) => /** @type {Verdict} */ ({ result: '', text, detail: '' });
+  if (node.presence !== 'up') return pending(node.lastIndex > 0 ? 'No response. Its last known log is shown.' : 'No response.');
+  if (!node.voter) return pending('Not a voter.');
+  if (!message || t < message.sent) return pending('Not asked yet.');
+  if (Number.isNaN(message.arrived)) return pending('The request did not arrive.');
+  if (t < message.arrived) return pending('The request is in flight.');
+  if (Number.isNaN(message.returned)) return pending('The candidate recorded no response.');
+  if (t < message.replied) return pending(message.success ? 'Saving its vote to disk.' : 'Processing the request.');
+  if (!message.success) {
+    const voter = clusterThen(message.returned).nodes.find(({ id }) => id === node.id);
+    return { result: 'refused', text: 'Refused', detail: refusalReason(message, voter) };
+  }
+  const order = compareLogs(message);
+  const logs = order === 0 ? 'same last entry' : order < 0 ? 'its own log is behind' : '';
+  return { result: 'granted', text: `${preVote ? 'Would vote' : 'Voted'} for ${candidate}`, detail: t < message.returned ? 'response in flight' : logs };
+}

@@ -1,0 +1,180 @@
+// Combines the traces of all nodes into messages, and aligns the nodes' clocks.
+//
+// Each trace is on its own clock, and the polls relate the clocks only to within a millisecond or
+// so. That is longer than a message takes on one machine, so a request could appear to arrive before
+// it was sent. But a request must arrive between its sending and its response, and every message
+// therefore constrains two clocks. Times across nodes remain estimates; their order is causal.
+
+import { settleOutages } from './outages.mjs';
+import { stepsBetween } from './steps.mjs';
+
+/** @import { History } from './history.mjs' */
+/** @import { Boot, Step } from './steps.mjs' */
+/** @import { RPC, TraceRecord } from './wire.mjs' */
+
+/**
+ * @typedef {object} Message
+ * @property {string} from
+ * @property {string} to
+ * @property {RPC} rpc
+ * @property {TraceRecord} request The request, as the sender or the receiver recorded it.
+ * @property {Step | null} receipt The receiver's step, unless its trace lacks it.
+ * @property {number} term The sender's term.
+ * @property {number} sent
+ * @property {number} arrived NaN if the request is not known to have arrived.
+ * @property {number} replied When the receiver had stored what it had to. NaN without a response.
+ * @property {number} returned NaN without a response.
+ * @property {boolean} success
+ */
+
+/** @typedef {{node: string, boot: Boot, step: Step, record: TraceRecord}} Sighting */
+/** @typedef {{sender: Sighting, receiver: Sighting | null} | {sender: null, receiver: Sighting}} Pair */
+
+// A message whose sender has crashed may be known only from its arrival. It is drawn with this duration.
+const assumedFlight = 0.1;
+const minFlight = 0.001;
+
+/** @param {Sighting} sighting */
+const timeOf = ({ boot, step }) => step.ms + boot.offset;
+
+/** @param {Sighting} sender */
+const responseOf = ({ step }) => (step.response?.record?.error ? null : step.response);
+
+/**
+ * Returns the messages that were sent in a period, in order. It corrects the offsets of the clocks,
+ * so the history must be a snapshot.
+ * @param {History} history
+ * @param {number} from
+ * @param {number} to
+ */
+export function alignMessages(history, from, to) {
+  const pairs = pairRecords(history, from, to);
+  alignClocks(pairs);
+  for (const node of history.nodes.values()) {
+    for (const outage of node.outages) if (from <= outage.earliest && outage.earliest <= to) outage.from = outage.earliest;
+  }
+  settleOutages(history, from);
+  return pairs.map(messageOf).sort((a, b) => a.sent - b.sent);
+}
+
+/**
+ * Matches each sent request with the nearest equal request that its destination received.
+ * @param {History} history
+ * @param {number} from
+ * @param {number} to
+ * @returns {Pair[]}
+ */
+function pairRecords(history, from, to) {
+  /** @type {Sighting[]} */
+  const senders = [];
+  /** @type {Map<string, Sighting[]>} */
+  const receivers = new Map();
+  for (const { id: node, boots } of history.nodes.values()) {
+    for (const boot of boots) {
+      for (const step of stepsBetween(boot, from, to)) {
+        const { record } = step;
+        if (record?.type === 'sent') senders.push({ node, boot, step, record });
+        if (record?.type !== 'received') continue;
+        const key = keyOf(record.peer, node, record);
+        receivers.set(key, [...receivers.get(key) ?? [], { node, boot, step, record }]);
+      }
+    }
+  }
+  // A request with a response has certainly arrived, so those choose first.
+  senders.sort((a, b) => Number(!responseOf(a)) - Number(!responseOf(b)));
+  /** @type {Pair[]} */
+  const pairs = senders.map((sender) => {
+    const candidates = receivers.get(keyOf(sender.node, sender.record.peer, sender.record)) ?? [];
+    const distance = (/** @type {Sighting} */ receiver) => Math.abs(timeOf(receiver) - timeOf(sender));
+    const [receiver] = candidates.filter((one) => couldBeReceipt(sender, one)).sort((a, b) => distance(a) - distance(b));
+    if (receiver) candidates.splice(candidates.indexOf(receiver), 1);
+    return { sender, receiver: receiver ?? null };
+  });
+  return pairs.concat([...receivers.values()].flat().map((receiver) => ({ sender: null, receiver })));
+}
+
+/**
+ * @param {string | undefined} from
+ * @param {string | undefined} to
+ * @param {TraceRecord} record
+ */
+const keyOf = (from, to, record) => [from, to, record.rpc, record.request_term, record.log_index, record.entries].join(' ');
+
+/**
+ * @param {Sighting} sender
+ * @param {Sighting} receiver
+ */
+function couldBeReceipt(sender, receiver) {
+  const drift = Math.abs(sender.boot.measured - timeOf(sender)) * 1e-4;
+  const error = (sender.boot.roundTrip + receiver.boot.roundTrip) / 2 + drift + 1;
+  const ended = (sender.step.response?.ms ?? Infinity) + sender.boot.offset;
+  return timeOf(sender) - error <= timeOf(receiver) && timeOf(receiver) <= ended + error;
+}
+
+/** @param {Pair[]} pairs */
+function alignClocks(pairs) {
+  // Each bound says: b.offset - a.offset <= most. Only the tightest bound of two clocks matters.
+  /** @type {{a: Boot, b: Boot, most: number}[]} */
+  const bounds = [];
+  const find = (/** @type {Boot} */ a, /** @type {Boot} */ b) => bounds.find((bound) => bound.a === a && bound.b === b);
+  const limit = (/** @type {Boot} */ a, /** @type {Boot} */ b, /** @type {number} */ most) => {
+    const known = find(a, b);
+    if (known) known.most = Math.min(known.most, most);
+    else bounds.push({ a, b, most });
+  };
+  for (const { sender, receiver } of pairs) {
+    if (!sender || !receiver) continue;
+    limit(receiver.boot, sender.boot, receiver.step.ms - sender.step.ms - minFlight);
+    const response = responseOf(sender);
+    if (response) limit(sender.boot, receiver.boot, response.ms - receiver.step.ms - minFlight);
+  }
+  // Move towards offsets at which the fastest message takes equally long in both directions.
+  for (let pass = 0; pass < 20; pass++) {
+    for (const { a, b, most } of bounds) {
+      const excess = b.offset - a.offset - (most - (find(b, a)?.most ?? NaN)) / 2 || 0;
+      [a.offset, b.offset] = [a.offset + excess / 4, b.offset - excess / 4];
+    }
+  }
+  // Then enforce the bounds, with the Bellman-Ford algorithm.
+  for (let pass = 0; pass < bounds.length; pass++) {
+    for (const { a, b, most } of bounds) b.offset = Math.min(b.offset, a.offset + most);
+  }
+}
+
+/**
+ * @param {Pair} pair
+ * @returns {Message}
+ */
+function messageOf({ sender, receiver }) {
+  const { record: request } = sender ?? receiver;
+  const response = sender && responseOf(sender);
+  const returned = response ? response.ms + sender.boot.offset : NaN;
+  const sent = sender ? timeOf(sender) : timeOf(receiver) - assumedFlight;
+  const arrived = receiver ? timeOf(receiver) : (sent + returned) / 2;
+  const requestTerm = request.request_term ?? 0;
+  return {
+    from: sender?.node ?? request.peer ?? '',
+    to: receiver?.node ?? request.peer ?? '',
+    rpc: request.rpc ?? 'heartbeat',
+    request,
+    receipt: receiver?.step ?? null,
+    term: request.rpc === 'pre_vote' ? requestTerm - 1 : requestTerm || request.term,
+    sent,
+    arrived,
+    replied: response ? (receiver && lastWrite(receiver, returned)) ?? arrived : NaN,
+    returned,
+    success: Boolean(response?.record?.success),
+  };
+}
+
+/**
+ * The trace has no record of a response leaving, but a node responds only after it has stored its
+ * vote or the entries.
+ * @param {Sighting} receiver
+ * @param {number} returned
+ */
+function lastWrite(receiver, returned) {
+  if (receiver.record.rpc === 'heartbeat') return null;
+  const write = stepsBetween(receiver.boot, timeOf(receiver), returned - minFlight).findLast((step) => step.record?.type === 'stored');
+  return write ? write.ms + receiver.boot.offset : null;
+}

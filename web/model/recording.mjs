@@ -1,0 +1,221 @@
+// A recording is a short period that is replayed message by message. Its axis gives every message
+// room and compresses idle time, because an election is a second of waiting and milliseconds of work.
+
+import { roundsOf } from './ballot.mjs';
+import { clusterAt } from './cluster.mjs';
+import { snapshot } from './history.mjs';
+import { alignMessages } from './messages.mjs';
+import { milestones } from './milestones.mjs';
+import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
+
+/** @import { Ballot } from './ballot.mjs' */
+/** @import { History } from './history.mjs' */
+/** @import { Message } from './messages.mjs' */
+/** @import { Election, Milestone } from './milestones.mjs' */
+
+/** @typedef {{t: number, x: number}} Knot A time, and its position on the axis from 0 to 1. */
+
+/**
+ * @typedef {object} Recording
+ * @property {History} history A snapshot with aligned clocks.
+ * @property {Election | null} election
+ * @property {Message[]} messages
+ * @property {Ballot[]} ballots
+ * @property {Milestone[]} milestones
+ * @property {Knot[]} axis
+ * @property {number} from
+ * @property {number} to
+ */
+
+/** A pause between two events that is longer than this counts as idle time. */
+export const idleGap = 25;
+
+const longestPrelude = 5000;
+const mostRounds = 5;
+const mostMessages = 24;
+
+/** @param {Pick<Message, 'rpc' | 'request'>} message */
+export const isHeartbeat = ({ rpc, request }) => rpc === 'heartbeat' || (rpc === 'append_entries' && !request.entries);
+
+/**
+ * Reports whether the response to a message is drawn.
+ * @param {Message} message
+ */
+export const showsResponse = (message) => !isHeartbeat(message) && !Number.isNaN(message.returned);
+
+/**
+ * Records an election, from the last heartbeats of the old leader to the first entries of the new one.
+ * @param {History} source
+ * @param {Election} wanted
+ * @returns {Recording}
+ */
+export function recordElection(source, wanted) {
+  const history = snapshot(source);
+  const start = Math.max(wanted.t - longestPrelude, wanted.lostAt - 250 || wanted.t - 2500);
+  const all = alignMessages(history, start, wanted.t + 250);
+  const isWanted = (/** @type {Milestone} */ one) => one.kind === 'elected' && one.term === wanted.term;
+  const election = /** @type {Election} */ (milestones(history, Infinity).find(isWanted) ?? wanted);
+
+  const relevant = roundsOf(all).filter((round) => round.began <= election.t && round.term <= election.term);
+  const ballots = relevant.slice(-mostRounds);
+  const firstVote = ballots[0]?.began ?? election.t;
+  const prelude = ballots.length < relevant.length ? [] : all.filter((message) => message.term < election.term && message.arrived < firstVote);
+  const heartbeats = perLink(prelude.filter((message) => message.rpc === 'heartbeat').reverse(), 2);
+  const appends = perLink(all.filter((message) => message.term === election.term && message.request.entries), 2);
+  const messages = [...heartbeats, ...prelude.filter(({ rpc }) => rpc === 'timeout_now'), ...ballots.flatMap((round) => round.messages), ...appends];
+  return recordingOf(history, messages.sort((a, b) => a.sent - b.sent), ballots, election);
+}
+
+/**
+ * Records the next exchange of entries or votes in a direction from a time. If there is none, it
+ * records the heartbeats around that time. It returns null if the traces have no messages.
+ * @param {History} source
+ * @param {number} t
+ * @param {1 | -1} direction
+ */
+export function recordExchange(source, t, direction) {
+  const times = [...source.nodes.values()].flatMap((node) => node.boots).flatMap((boot) => {
+    const steps = direction > 0 ? stepsBetween(boot, t, Infinity) : stepsBetween(boot, -Infinity, t).reverse();
+    const step = steps.find(({ record }) => record?.type === 'sent' && (record.entries || isVote(record)));
+    return step ? [step.ms + boot.offset] : [];
+  });
+  const nearest = direction > 0 ? Math.min(...times) : Math.max(...times);
+  const centre = Number.isFinite(nearest) ? nearest : t - 100;
+  const history = snapshot(source);
+  const all = alignMessages(history, centre - 100, centre + 100);
+  const important = all.filter((message) => !isHeartbeat(message));
+  const byDistance = (important.length > 0 ? important : all).toSorted((a, b) => Math.abs(a.sent - centre) - Math.abs(b.sent - centre));
+  const messages = byDistance.slice(0, mostMessages).sort((a, b) => a.sent - b.sent);
+  return messages.length > 0 ? recordingOf(history, messages, roundsOf(messages), null) : null;
+}
+
+/**
+ * Returns the first messages that have arrived over each link.
+ * @param {Message[]} messages
+ * @param {number} most
+ */
+function perLink(messages, most) {
+  /** @type {Message[]} */
+  const kept = [];
+  for (const message of messages) {
+    const others = kept.filter(({ from, to }) => from === message.from && to === message.to);
+    if (!Number.isNaN(message.arrived) && others.length < most) kept.push(message);
+  }
+  return kept;
+}
+
+/**
+ * @param {History} history
+ * @param {Message[]} messages
+ * @param {Ballot[]} ballots
+ * @param {Election | null} election
+ * @returns {Recording}
+ */
+function recordingOf(history, messages, ballots, election) {
+  const flights = flightsOf(messages);
+  const times = [...flights.flat(), ...messages.map(({ sent }) => sent), ...ballots.map(({ began }) => began), ...election ? [election.t] : []];
+  const boots = [...history.nodes.values()].flatMap((node) => node.boots);
+  const last = Math.max(...times);
+  const first = Math.min(...times);
+  const changes = boots.flatMap((boot) => boot.changes.map(({ ms }) => ms + boot.offset));
+  const appends = messages.filter((message) => message.request.entries).map((message) => appendTime(history, message));
+  const from = Math.min(first, ...appends, ...changes.filter((t) => t < first && t > first - idleGap)) - 0.2;
+  const to = commitTime(history, messages, last) + 0.2;
+  const marks = milestones(history, to).filter(({ t }) => t >= from);
+  const events = [...times, ...appends, ...changes, ...marks.map(({ t }) => t)].filter((t) => from < t && t < to);
+  return { history, election, messages, ballots, milestones: marks, axis: axisOf([from, ...events, to], flights), from, to };
+}
+
+/**
+ * Returns when the sender of an AppendEntries stored its last entry, or when it sent the request if
+ * that was much later.
+ * @param {History} history
+ * @param {Message} message
+ */
+export function appendTime(history, { from, sent, request }) {
+  const index = (request.log_index ?? 0) + (request.entries ?? 0);
+  for (const boot of history.nodes.get(from)?.boots ?? []) {
+    const step = stepsBetween(boot, sent - idleGap, sent).findLast(({ record }) => record?.stored === 'append' && (record.log_index ?? 0) <= index);
+    if (step) return step.ms + boot.offset;
+  }
+  return sent;
+}
+
+/**
+ * Returns when the leader first reported the recorded entries as committed, if that was soon after
+ * the last message. Otherwise it returns the time of the last message.
+ * @param {History} history
+ * @param {Message[]} messages
+ * @param {number} last
+ */
+function commitTime(history, messages, last) {
+  const append = messages.findLast((message) => message.request.entries);
+  const index = (append?.request.log_index ?? 0) + (append?.request.entries ?? 0);
+  const sender = clusterAt(history, last).nodes.find(({ id }) => id === append?.from);
+  if (!sender || sender.commit >= index) return last;
+  for (const boot of history.nodes.get(sender.id)?.boots ?? []) {
+    const step = stepsBetween(boot, last, last + 150).find(({ state }) => state.commit >= index);
+    if (step) return step.ms + boot.offset;
+  }
+  return last;
+}
+
+/**
+ * Returns the start and the end of every request and response that is drawn.
+ * @param {Message[]} messages
+ */
+export const flightsOf = (messages) => messages.filter(({ arrived }) => !Number.isNaN(arrived)).flatMap((message) =>
+  (showsResponse(message) ? [[message.sent, message.arrived], [message.replied, message.returned]] : [[message.sent, message.arrived]]));
+
+/**
+ * The distance between two events grows with the logarithm of the time between them, and every
+ * flight has a minimum width.
+ * @param {number[]} events
+ * @param {number[][]} flights
+ * @returns {Knot[]}
+ */
+function axisOf(events, flights) {
+  const times = [...new Set(events)].sort((a, b) => a - b);
+  const positions = new Map([[times[0], 0]]);
+  let x = 0;
+  for (let i = 1; i < times.length; i++) {
+    const gap = times[i] - times[i - 1];
+    x += gap > idleGap ? 5 : i === 1 || i === times.length - 1 ? 2 : 0.1 + 0.45 * Math.log2(1 + gap / 0.2);
+    for (const [start, end] of flights) if (end === times[i]) x = Math.max(x, (positions.get(start) ?? 0) + 3);
+    positions.set(times[i], x);
+  }
+  return [...positions].map(([t, position]) => ({ t, x: position / x }));
+}
+
+/**
+ * @param {Knot[]} axis
+ * @param {keyof Knot} known
+ * @param {keyof Knot} wanted
+ * @param {number} value
+ */
+function interpolate(axis, known, wanted, value) {
+  const i = Math.min(axis.length - 2, Math.max(0, lastAtMost(axis, (knot) => knot[known], value)));
+  const [a, b] = [axis[i], axis[i + 1]];
+  const fraction = Math.min(1, Math.max(0, (value - a[known]) / (b[known] - a[known])));
+  return a[wanted] + fraction * (b[wanted] - a[wanted]);
+}
+
+/**
+ * @param {Recording} recording
+ * @param {number} t
+ */
+export const positionOf = ({ axis }, t) => interpolate(axis, 't', 'x', t);
+
+/**
+ * @param {Recording} recording
+ * @param {number} x
+ */
+export const timeAt = ({ axis }, x) => interpolate(axis, 'x', 't', x);
+
+/**
+ * Returns the time that is halfway between two times on the axis.
+ * @param {Recording} recording
+ * @param {number} start
+ * @param {number} end
+ */
+export const halfway = (recording, start, end) => timeAt(recording, (positionOf(recording, start) + positionOf(recording, end)) / 2);

@@ -1,0 +1,112 @@
+// Lays the nodes' logs side by side, and describes their entries.
+
+import { versionAt } from './log.mjs';
+import { count, list } from './words.mjs';
+
+/** @import { Cluster, NodeView } from './cluster.mjs' */
+/** @import { History } from './history.mjs' */
+/** @import { LogEntry } from './wire.mjs' */
+
+/**
+ * One node's entry at one index.
+ * @typedef {object} Cell
+ * @property {number} index
+ * @property {number} term 0 if the node has an entry there, but has not reported which.
+ * @property {string} kind
+ * @property {LogEntry | null} entry
+ * @property {boolean} uncommitted Whether the index is above this node's own commit index.
+ * @property {boolean} conflicts Whether the newest leader has another term at this index.
+ */
+
+/** @typedef {(node: NodeView, index: number) => Cell | null} CellFinder Returns null where a log has no entry. */
+
+// A replay corrects the clocks, but the versions of a log keep their times. They differ by less than this.
+const clockCorrection = 50;
+
+/**
+ * @param {History[]} histories The history that is shown. Entries that it lacks are looked up in the next one.
+ * @param {Cluster} cluster
+ * @param {number} t The time at which the logs are read. It is Infinity for the latest reports.
+ * @returns {CellFinder}
+ */
+export function cellFinder(histories, { leader }, t) {
+  /**
+   * @param {NodeView} node
+   * @param {number} index
+   */
+  function find(node, index) {
+    if (index > node.lastIndex) return null;
+    for (const history of histories) {
+      const log = history.nodes.get(node.id)?.log;
+      const version = log && (versionAt(log, index, t) ?? versionAt(log, index, t + clockCorrection));
+      if (version?.term === 0) return null;
+      if (version && version.term <= node.term) return version;
+    }
+    return { term: 0, kind: '', entry: null };
+  }
+  return (node, index) => {
+    const own = find(node, index);
+    if (!own) return null;
+    const leaders = leader && find(leader, index)?.term;
+    const conflicts = Boolean(own.term && leaders && leaders !== own.term);
+    return { index, term: own.term, kind: own.kind, entry: own.entry, uncommitted: index > node.commit, conflicts };
+  };
+}
+
+/**
+ * Chooses the indexes to show: the end of the logs, and a pinned index if that has scrolled away.
+ * @param {Cluster} cluster
+ * @param {number} columns
+ * @param {number} pinned 0 if there is none.
+ */
+export function visibleIndexes({ nodes }, columns, pinned) {
+  const last = Math.max(columns, ...nodes.map((node) => node.lastIndex));
+  const indexes = Array.from({ length: columns }, (_, i) => last - columns + 1 + i);
+  return pinned > 0 && pinned < indexes[0] ? [pinned, ...indexes.slice(1)] : indexes;
+}
+
+/**
+ * Returns the lowest index at which a log conflicts with the leader's, or 0. Only uncommitted entries can conflict.
+ * @param {Cluster} cluster
+ * @param {CellFinder} cellOf
+ */
+export function firstConflict({ nodes }, cellOf) {
+  const found = nodes.filter((node) => node.presence === 'up').flatMap((node) => {
+    let index = node.lastIndex;
+    while (index > node.commit && index > node.lastIndex - 256 && cellOf(node, index - 1)?.conflicts) index--;
+    return cellOf(node, index)?.conflicts ? [index] : [];
+  });
+  return found.length > 0 ? Math.min(...found) : 0;
+}
+
+/**
+ * Says what an entry asks for. The log does not say whether the state machine grants the request.
+ * @param {LogEntry} entry
+ */
+export function describeEntry({ kind, name, holder, token, register, node, members = [], renewals = [], wait_ms: wait }) {
+  switch (kind) {
+    case 'configuration': return `The members are ${list(members.map(({ id }) => id))}.`;
+    case 'noop': return 'A no-op, the first entry of every new leader. Committing it also commits all earlier entries.';
+    case 'lead': return `${node?.id} now keeps the lease timers, and every TTL restarts.`;
+    case 'acquire': return `${holder} asks for ${name}${wait ? ', and is willing to wait' : ''}.`;
+    case 'renew': return `${holder} asks to renew ${name} with token ${token}.`;
+    case 'renew-many': return `${holder} asks to renew ${count(renewals.length, 'lease')}.`;
+    case 'release': return `${holder} releases ${name} with token ${token}.`;
+    case 'expire': return `The leader reports that the TTL of ${name} with token ${token} has run out.`;
+    case 'reopen': return `The leader reports that the lock delay of ${name} has ended.`;
+    case 'abandon': return `A client leaves the queue for ${name}.`;
+    case 'revoke': return `An operator revokes ${name} with token ${token}.`;
+    case 'write': return `A client writes to the register ${register} ${token ? `with token ${token}` : 'without a token'}.`;
+    default: return `An entry of the kind “${kind}”.`;
+  }
+}
+
+/**
+ * Names an entry in a few words.
+ * @param {Cell} cell
+ */
+export function nameEntry({ kind, entry }) {
+  if (kind === 'acquire' && entry) return `${entry.holder}’s request for ${entry.name}`;
+  if (kind === 'noop') return 'a no-op';
+  return `${/^[aeiou]/.test(kind) ? 'an' : 'a'} ${kind} entry`;
+}

@@ -1,0 +1,30 @@
+// Cuts and heals the links between nodes, with the fault API of nodes that run with --lab.
+
+/** @import { FaultSpan } from '../model/history.mjs' */
+/** @import { Fault } from '../model/wire.mjs' */
+/** @import { Api, Result } from './api.mjs' */
+
+/** A fault heals by itself after ten minutes at most. */
+const longestFault = 600_000;
+
+/**
+ * Cuts a node off from some peers, or from all other nodes. Clients can still reach it.
+ * @param {Api} api
+ * @param {string} id
+ * @param {string[]} [peers]
+ * @returns {Promise<Result<Fault>>}
+ */
+export const cut = (api, id, peers) => api.request(id, '/v1/faults', { body: { fault: 'cut', peers, duration_ms: longestFault } });
+
+/**
+ * Heals faults, and returns the first failure, if there is one.
+ * @param {Api} api
+ * @param {Pick<FaultSpan, 'node' | 'fault'>[]} faults
+ * @returns {Promise<Result<unknown>>}
+ */
+export async function heal(api, faults) {
+  const results = await Promise.all(faults.map(({ node, fault }) =>
+    api.request(node, `/v1/faults/${encodeURIComponent(fault.id)}`, { method: 'DELETE' })));
+  // A fault that is not found has ended already.
+  return results.find((result) => !result.ok && result.status !== 404) ?? { ok: true, status: 200, body: null, node: '' };
+}

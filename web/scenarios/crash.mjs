@@ -1,0 +1,124 @@
+// "Crash the leader": kills the leader's process, records the election, and replays it in four parts.
+
+import { grantsOf, refusalReason } from '../model/ballot.mjs';
+import { clusterAt } from '../model/cluster.mjs';
+import { milestones } from '../model/milestones.mjs';
+import { halfway, recordElection } from '../model/recording.mjs';
+import { duration, list } from '../model/words.mjs';
+import { must, ScenarioError } from './guide.mjs';
+import { awaitTraces, raftObstacle, stableLeader } from './raft.mjs';
+
+/** @import { Ballot } from '../model/ballot.mjs' */
+/** @import { Election } from '../model/milestones.mjs' */
+/** @import { Recording } from '../model/recording.mjs' */
+
+/** @typedef {{title: string, text: string, until: number}} Chapter A step, and the moment at which its replay pauses. */
+
+/** @type {import('./guide.mjs').Scenario} */
+export const crash = {
+  name: 'Crash the leader',
+  icon: 'crash',
+  teaser: 'Watch an election in slow motion',
+  pitch: 'Kill the leader’s process, then replay the election message by message.',
+  view: 'cluster',
+  steps: [
+    ['The leader sends heartbeats', 'Each heartbeat empties a follower’s ring. As long as heartbeats arrive, no follower starts an election.'],
+    ['The leader crashes', 'Followers cannot tell a crashed leader from a slow one. They can only wait for a timeout.'],
+    ['Followers ask for pre-votes', 'A pre-vote tests for support without raising the term. Nodes that still follow the old leader refuse, so the first attempts often fail.'],
+    ['A candidate collects votes', 'It raises the term, votes for itself and asks the others. Each node has one vote per term, and a majority wins.'],
+    ['The new leader takes over', 'It commits a no-op and a lead entry. Every lease keeps its holder and token, and its TTL restarts.'],
+  ],
+
+  obstacle(app) {
+    const control = 'This scenario kills a real process, so the nodes must run with --lab-control. scripts/cluster.sh starts its nodes with that flag.';
+    return raftObstacle(app) || (app.cluster.control ? '' : control);
+  },
+
+  async play(app, run) {
+    const { player, poller, history } = app;
+    player.goLive();
+    run.defer(() => player.goLive());
+    await run.show(1, ...crash.steps[0], 'Crash the leader');
+
+    run.working(2, 'Crashing the leader', 'The election is over in about a second, so it is recorded first and then replayed.');
+    const old = await stableLeader(app, run);
+    must(await poller.control(old.id, 'kill'));
+    run.defer(async () => {
+      const result = await poller.control(old.id, 'start');
+      if (!result.ok) app.notify(result.body.detail, { bad: true });
+    });
+    const leader = await run.until('a new leader', () => {
+      const found = app.current().leader;
+      return found && found.term > old.term && found.commit >= old.lastIndex + 2 && found.commit === found.lastIndex && found;
+    });
+    await awaitTraces(app, run);
+    const election = milestones(history, Infinity).filter((one) => one.kind === 'elected').find(({ term }) => term === leader.term);
+    if (!election?.replayable) throw new ScenarioError('The traces do not contain the election. Start the scenario again.');
+
+    const recording = recordElection(history, election);
+    let t = recording.from;
+    for (const [i, { title, text, until }] of chaptersOf(recording, old.id).entries()) {
+      if (player.recording !== recording) player.replay(recording);
+      player.play(t, until);
+      t = Math.max(t, until);
+      await run.show(i + 2, title, text, i === 3 ? `Restart ${old.id}` : 'Next');
+    }
+  },
+};
+
+/**
+ * Describes the steps 2 to 5 with the facts of a recorded election.
+ * @param {Recording} recording
+ * @param {string} old The leader that crashed.
+ * @returns {Chapter[]}
+ */
+export function chaptersOf(recording, old) {
+  const { ballots, history, to } = recording;
+  const { node: winner, term, t: wonAt, lostAt } = /** @type {Election} */ (recording.election);
+  const { majority, nodes } = clusterAt(history, wonAt);
+  const vote = ballots.findLast((ballot) => !ballot.preVote && ballot.candidate === winner);
+  const preVote = ballots.findLast((ballot) => ballot.preVote && ballot.candidate === winner);
+  const deciding = (/** @type {Ballot | undefined} */ ballot) => ballot && grantsOf(ballot)[majority - 2];
+  const inFlight = (/** @type {Ballot | undefined} */ ballot, /** @type {number} */ otherwise) => {
+    const message = deciding(ballot);
+    return message ? halfway(recording, message.replied, message.returned) : otherwise;
+  };
+  const boots = [...history.nodes.values()].flatMap((node) => node.boots);
+  const timeouts = boots.flatMap((boot) => boot.changes.map(({ ms }) => ms + boot.offset)).filter((t) => t > lostAt && t > recording.from);
+  const firstMove = Math.min(wonAt, ...timeouts);
+
+  const failed = ballots.filter((ballot) => ballot.preVote && !deciding(ballot) && ballot.began < (preVote?.began ?? 0));
+  const failures = [...new Set(failed.map(({ candidate }) => candidate))];
+  const loyal = failed.some((ballot) => ballot.messages.some((message) => !message.success && message.receipt?.record?.leader === old));
+  const attempts = failures.length === 0
+    ? `${winner} collects a majority of pre-votes at its first attempt.`
+    : `${list(failures)} ${failures.length > 1 ? 'fail' : 'fails'} at first${loyal ? `, because nodes that still follow ${old} refuse` : ''}. Then ${winner} succeeds.`;
+
+  const voteMoment = inFlight(vote, wonAt);
+  const earlier = vote ? grantsOf(vote).slice(0, majority - 2).map(({ to: voter }) => voter) : [];
+  const refusals = (vote?.messages ?? []).filter((message) => !message.success && message.replied <= voteMoment).map((message) => {
+    const reason = refusalReason(message, nodes.find(({ id }) => id === message.to));
+    return ` ${message.to} refuses${reason && ` because it ${reason}`}.`;
+  });
+  const votes = `It has its own vote${earlier.length > 0 ? ` and ${earlier.length > 1 ? 'those' : 'one'} from ${list(earlier)}` : ''}.`;
+
+  return [{
+    title: `${old}, the leader, has crashed`,
+    text: preVote
+      ? `Followers cannot tell a crashed leader from a slow one, so they wait. The first timeout comes after ${duration(firstMove - lostAt || 0)}.`
+      : 'With fast failover, the followers notice that its port is closed, and do not wait for a timeout.',
+    until: firstMove - 0.01,
+  }, {
+    title: preVote ? 'Followers ask for pre-votes' : `${winner} starts an election immediately`,
+    text: preVote ? `A pre-vote tests for support without raising the term. ${attempts}` : 'It knows that the leader is gone, so it skips the pre-vote.',
+    until: inFlight(preVote, vote?.began ?? wonAt),
+  }, {
+    title: `${winner} needs one more vote to win term ${term}`,
+    text: `${votes} The vote from ${deciding(vote)?.to ?? 'another node'} is in flight.${refusals[0] ?? ''}`,
+    until: voteMoment,
+  }, {
+    title: 'The new leader takes over',
+    text: `${winner} commits a no-op and a lead entry. Every lease keeps its holder and token, and its TTL restarts.`,
+    until: to,
+  }];
+}

@@ -1,0 +1,47 @@
+// What the two scenarios about Raft share.
+
+/** @import { App } from '../app.mjs' */
+/** @import { Cluster } from '../model/cluster.mjs' */
+/** @import { Run } from './guide.mjs' */
+
+/** @param {Cluster} cluster */
+const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presence === 'up') && groups.length === 1;
+
+/**
+ * Says why a scenario about Raft cannot start, or returns ''.
+ * @param {App} app
+ */
+export function raftObstacle({ cluster, history }) {
+  if (history.only) return `This scenario needs all nodes, but at this address the browser can reach only ${history.only}.`;
+  if (!cluster.lab || cluster.nodes.some((node) => node.status && !node.status.lab)) {
+    return 'This scenario injects a fault and replays real messages, so all nodes must run with --lab. scripts/cluster.sh starts its nodes with that flag.';
+  }
+  if (cluster.nodes.filter((node) => node.voter).length < 3) return 'This scenario needs at least three voting nodes, so that a majority remains.';
+  if (!isWhole(cluster)) return 'This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes by clicking them.';
+  return '';
+}
+
+/**
+ * Waits until all nodes are up and follow the same leader, and returns that leader.
+ * @param {App} app
+ * @param {Run} run
+ */
+export const stableLeader = (app, run) => run.until('all nodes to follow one leader', () => {
+  const cluster = app.current();
+  const { leader, nodes } = cluster;
+  return isWhole(cluster) && leader && nodes.every((node) => node.term === leader.term && node.leader === leader.id) && leader;
+});
+
+/**
+ * Waits until the traces of all running nodes have been read up to a moment that is safely after now.
+ * @param {App} app
+ * @param {Run} run
+ */
+export async function awaitTraces({ history }, run) {
+  const t = performance.now() + 300;
+  await run.until('the traces', () => [...history.nodes.values()].every((node) => {
+    const boot = node.boots.at(-1);
+    return !node.responds || (boot && boot.knownUntil + boot.offset > t);
+  }));
+  return t;
+}

@@ -1,0 +1,165 @@
+// "Split the network": cuts the leader off from the majority, writes to both sides, and heals the cut.
+
+import { snapshot } from '../model/history.mjs';
+import { milestones } from '../model/milestones.mjs';
+import { cellFinder, firstConflict } from '../model/table.mjs';
+import { count, duration, list } from '../model/words.mjs';
+import { cut, heal } from '../net/faults.mjs';
+import { must, ScenarioError } from './guide.mjs';
+import { awaitTraces, raftObstacle, stableLeader } from './raft.mjs';
+
+/** @import { App } from '../app.mjs' */
+/** @import { NodeView } from '../model/cluster.mjs' */
+/** @import { FaultSpan } from '../model/history.mjs' */
+/** @import { Result } from '../net/api.mjs' */
+
+/** @typedef {{results: {acquire?: {name: string, holder: string, token: number}}[]}} Batch */
+
+// The lease outlasts the longest cut, so that it does not expire while the user reads.
+const ttl = 600_000;
+
+/** @type {import('./guide.mjs').Scenario} */
+export const split = {
+  name: 'Split the network',
+  icon: 'split',
+  teaser: 'See the logs diverge, then recover',
+  pitch: 'Cut the leader off from the majority and see the logs diverge.',
+  view: 'cluster',
+  steps: [
+    ['The leader is cut off from the majority', 'All nodes keep running, but the leader’s side can no longer reach the other side.'],
+    ['The old leader cannot commit', 'It appends two requests, but they do not reach a majority. After a heartbeat timeout without a majority, it steps down.'],
+    ['The logs have diverged, but only the majority can commit', 'The old leader appended its entries before stepping down. The new leader committed different entries at those indexes.'],
+    ['The network heals', 'The minority learns of the new term, and the new leader overwrites its uncommitted entries. No client was told that those requests had succeeded.'],
+  ],
+  obstacle: raftObstacle,
+
+  async play(app, run) {
+    const { api, player, history } = app;
+    const { span } = player;
+    player.goLive();
+    player.span = 6000;
+    run.defer(() => {
+      player.goLive();
+      player.span = span;
+    });
+    run.working(1, 'Splitting the network', 'The old leader steps down within a second, so the events are recorded first and then replayed.');
+    const old = await stableLeader(app, run);
+    const { minority, majority } = sidesOf(app, old);
+
+    // If the majority elects a leader before the user ends the scenario, the late requests are
+    // overwritten. Otherwise they commit, so the cleanup releases whatever the scenario holds.
+    const suffix = app.cluster.nodes.some((node) => node.status?.leases) ? `-${old.lastIndex}` : '';
+    const [late, other] = [`demo/late${suffix}`, `demo/other${suffix}`];
+    run.defer(() => releaseAll(app, [late, other]));
+    /** @type {Pick<FaultSpan, 'node' | 'fault'>[]} */
+    const cuts = [];
+    run.defer(() => heal(api, cuts.splice(0)));
+    const splitAt = performance.now();
+    const results = await Promise.all(minority.map((id) => cut(api, id, majority)));
+    results.forEach((result, i) => result.ok && cuts.push({ node: minority[i], fault: result.body }));
+    results.forEach(must);
+    const stranded = acquire(app, old.id, [[late, 'frank'], [other, 'heidi']]);
+
+    const leader = await run.until('the majority to elect a leader', () => {
+      const found = app.current().leader;
+      return found && found.term > old.term && found.commit >= old.lastIndex + 2 && found;
+    });
+    const token = must(await acquire(app, leader.id, [[late, 'grace']])).results[0].acquire?.token;
+    const lateResult = await stranded;
+    await run.until('the old leader to step down', () => app.current().nodes.every((node) => node.id !== old.id || node.role !== 'leader'));
+    const end = await awaitTraces(app, run);
+
+    const divergence = divergenceOf(app, old.id);
+    const steppedDown = milestones(history, end).findLast((mark) => mark.kind === 'stepped-down' && mark.node === old.id)?.t ?? end;
+    if (!divergence || (lateResult.ok && lateResult.body.results.some((result) => result.acquire))) {
+      throw new ScenarioError(`${old.id} stepped down before the requests reached it, so the logs did not diverge. Start the scenario again.`);
+    }
+    const { entries, appendedAt, requests } = divergence;
+    const past = snapshot(history);
+    const replay = (/** @type {number} */ from, /** @type {number} */ to) => {
+      player.span = end - splitAt < 5500 ? 6000 : 60_000;
+      player.rewind(past, end);
+      player.play(from, to);
+    };
+    const size = minority.length + majority.length;
+
+    replay(splitAt - 1000, appendedAt - 0.05);
+    await run.show(1, split.steps[0][0], `All ${size} nodes keep running, but ${list(minority)} can no longer reach ${list(majority)}. ${old.id} does not know that yet.`);
+
+    replay(appendedAt - 0.05, steppedDown + 1);
+    await run.show(2, split.steps[1][0], `${old.id} appends ${requests}, but only ${minority.length} of ${size} nodes can store them. ` +
+      `After ${duration(steppedDown - splitAt)} without a majority, it steps down.`);
+
+    if (token) app.selectedLease = { name: late, token };
+    replay(steppedDown + 1, end);
+    await run.show(3, split.steps[2][0], `${old.id} appended ${entries} before stepping down. The new leader, ${leader.id}, committed different entries there.`, 'Heal the network');
+
+    player.goLive();
+    run.working(4, 'Healing the network', 'The links are restored.');
+    must(await heal(api, cuts.splice(0)));
+    const healed = await run.until('the logs to agree', () => {
+      const { nodes, leader: now, groups } = app.current();
+      return now && groups.length === 1 && nodes.every((node) => node.presence !== 'up' || (node.term === now.term && node.commit >= (token ?? 0))) && now;
+    });
+    const learns = minority.length > 1 ? `${list(minority)} learn` : `${old.id} learns`;
+    await run.show(4, split.steps[3][0], `${learns} of term ${healed.term}, and ${healed.id} overwrites ${entries}. No client was told that those requests had succeeded.`, 'Finish');
+  },
+};
+
+/**
+ * Divides the nodes into the leader with as many of its neighbours as a majority can spare, and the rest.
+ * @param {App} app
+ * @param {NodeView} leader
+ */
+function sidesOf(app, leader) {
+  const { nodes, majority } = app.current();
+  const voters = nodes.filter((node) => node.voter).map(({ id }) => id);
+  const size = voters.length - majority;
+  const start = Math.max(0, Math.min(voters.indexOf(leader.id) - (voters.indexOf(leader.id) < voters.length / 2 ? size - 1 : 0), voters.length - size));
+  const minority = voters.slice(start, start + size);
+  return { minority, majority: nodes.map(({ id }) => id).filter((id) => !minority.includes(id)) };
+}
+
+/**
+ * Sends acquires as one batch, which the leader appends in a single write.
+ * @param {App} app
+ * @param {string} id
+ * @param {[name: string, holder: string][]} leases
+ * @returns {Promise<Result<Batch>>}
+ */
+const acquire = ({ api }, id, leases) =>
+  api.request(id, '/v1/batch?via=page', { body: { calls: leases.map(([name, holder]) => ({ acquire: { name, holder, ttl_ms: ttl } })) } });
+
+/**
+ * Describes the entries with which the old leader's log conflicts, or returns null if there are none.
+ * @param {App} app
+ * @param {string} id
+ */
+function divergenceOf(app, id) {
+  const cluster = app.current();
+  const node = cluster.nodes.find((one) => one.id === id);
+  const first = firstConflict(cluster, cellFinder([app.history], cluster, cluster.t));
+  const version = app.history.nodes.get(id)?.log.get(first)?.at(-1);
+  if (!node || !version) return null;
+  const n = node.lastIndex - first + 1;
+  const entries = n === 1 ? `entry ${first}` : `entries ${first} ${n === 2 ? 'and' : 'to'} ${node.lastIndex}`;
+  return { entries, requests: n === 2 ? 'two requests' : count(n, 'request'), appendedAt: version.from };
+}
+
+/**
+ * Releases the leases that the scenario's clients hold. It waits for a leader, but not forever.
+ * @param {App} app
+ * @param {string[]} names
+ */
+async function releaseAll(app, names) {
+  for (let attempt = 0; attempt < 100 && !app.current().nodes.every(({ presence, leader }) => presence !== 'up' || leader); attempt++) {
+    await new Promise((resolve) => setTimeout(resolve, 100));
+  }
+  for (const name of names) {
+    /** @type {Result<import('../model/wire.mjs').Lease>} */
+    const lease = await app.api.requestLeader(`/v1/leases/${name}`);
+    const { holder = '', token } = lease.ok ? lease.body : {};
+    if (['frank', 'grace', 'heidi'].includes(holder)) await app.api.requestLeader('/v1/release', { body: { name, holder, token } });
+  }
+  if (names.includes(app.selectedLease?.name ?? '')) app.selectedLease = null;
+}

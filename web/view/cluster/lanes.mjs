@@ -1,0 +1,173 @@
+// The parts that the live timeline and the timeline of a replay share.
+
+import { bandsOf } from '../../model/lanes.mjs';
+import { clip } from '../../model/words.mjs';
+import { h } from '../dom.mjs';
+import { rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
+import { capitalize } from './figure.mjs';
+
+/** @import { History } from '../../model/history.mjs' */
+/** @import { Band } from '../../model/lanes.mjs' */
+/** @import { Milestone } from '../../model/milestones.mjs' */
+
+/**
+ * @typedef {object} Frame
+ * @property {number} left The position of the first moment.
+ * @property {number} right The position of the last moment.
+ * @property {number} bottom The level of the scrubber.
+ * @property {number} width
+ * @property {boolean} narrow
+ * @property {string[]} ids The nodes, from top to bottom.
+ * @property {(id: string) => number} y
+ */
+
+/** @typedef {{node: string, from: number, to: number}} Obstacle A part of a lane that a label must not cover. */
+
+/** @typedef {{x: number, texts: string[], bad?: boolean, before?: boolean}} Label The texts are alternatives, longest first. */
+
+/**
+ * @param {string[]} ids
+ * @param {number} width
+ * @param {number} height
+ * @param {boolean} narrow
+ * @returns {Frame}
+ */
+export function frameOf(ids, width, height, narrow) {
+  const longestID = Math.min(narrow ? 5 : 12, Math.max(2, ...ids.map((id) => id.length)));
+  const bottom = height - 32;
+  const pitch = (bottom - 29) / Math.max(1, ids.length);
+  return {
+    left: (narrow ? 11 : 33) + longestID * 8.5, right: width - (narrow ? 8 : 22), bottom, width, narrow, ids,
+    y: (id) => 20.5 + (ids.indexOf(id) + 0.5) * pitch,
+  };
+}
+
+/** @param {Frame} frame */
+export const laneNames = ({ ids, y, narrow }) => ids.map((id) => text(0, y(id), clip(id, narrow ? 5 : 12), 'bold', 14));
+
+export const hatching = () => h('defs', null,
+  h('pattern', { id: 'hatching', width: 7, height: 7, patternUnits: 'userSpaceOnUse', patternTransform: 'rotate(40)' },
+    h('rect.fill-wire', { width: 2, height: 7, opacity: 0.5 })));
+
+/**
+ * Draws the roles of all nodes. Each label goes into the first part of its band that is free.
+ * @param {History} history
+ * @param {Frame} frame
+ * @param {{from: number, to: number, x: (t: number) => number}} axis
+ * @param {Obstacle[]} obstacles
+ * @param {string[]} stranded The nodes that cannot reach a majority at the end of the period.
+ */
+export function roleBands(history, frame, { from, to, x }, obstacles, stranded = []) {
+  return [...history.nodes.values()].map((node) => bandsOf(node, from, to).map((band) => {
+    const [start, end, y] = [x(band.from), x(band.to), frame.y(node.id)];
+    const blockers = obstacles.filter((obstacle) => obstacle.node === node.id && obstacle.to > start && obstacle.from < end);
+    const starts = [start, ...blockers.map((obstacle) => obstacle.to)].sort((a, b) => a - b);
+    const isFree = (/** @type {number} */ at, /** @type {number} */ width) =>
+      at + width < end && !blockers.some((obstacle) => obstacle.to > at && obstacle.from < at + width);
+    const [label] = bandLabels(band, band.to > to - 1 && stranded.includes(node.id), frame.narrow).flatMap((content) =>
+      starts.filter((at) => isFree(at, textWidth(content, 12) + 6)).map((at) => ({ at, content })));
+    const ink = { leader: 'fill-on', crashed: 'fill-bad', unreachable: 'fill-bad' }[/** @type {string} */ (band.state)] ?? 'fill-deep';
+    return h('g', { class: termClass(band.term) },
+      bandShape(band.state, start, Math.max(1, end - start - 1.5), y),
+      label && text(label.at + 8, y, label.content, `semibold ${ink}`, 12));
+  }));
+}
+
+/**
+ * @param {Band} band
+ * @param {boolean} stranded
+ * @param {boolean} narrow
+ */
+function bandLabels({ state, term }, stranded, narrow) {
+  const name = capitalize(state);
+  if (state === 'follower' || state === 'starting') return [];
+  if (state === 'pre-candidate' && stranded) return [`${name}: cannot reach a majority, so its term stays at ${term}`, name];
+  if (state === 'leader' || state === 'candidate') return narrow ? [name] : [`${name}, term ${term}`, name];
+  return state === 'crashed' ? [name, 'Down'] : [name];
+}
+
+/**
+ * @param {Band['state']} state
+ * @param {number} x
+ * @param {number} width
+ * @param {number} y
+ */
+function bandShape(state, x, width, y) {
+  switch (state) {
+    case 'leader': return rect(x, y - 9, width, 18, 4, 'fill-solid');
+    case 'candidate': return rect(x, y - 8.5, width, 17, 4, 'fill-card stroke-solid', stroke(2));
+    case 'pre-candidate': return [rect(x, y - 8.5, width, 17, 4, 'fill-card'), rect(x, y - 8.5, width, 17, 4, 'fill-solid', { opacity: 0.16 })];
+    case 'crashed': return rect(x, y - 9, width, 18, 4, 'red fill-tint');
+    case 'unreachable': return rect(x, y - 8.5, width, 17, 4, 'fill-card stroke-bad', stroke(1, '4 3'));
+    case 'paused': case 'stopped': return rect(x, y - 9, width, 18, 4, 'fill-pick');
+    default: return rect(x, y - 2, width, 4, 2, 'fill-solid', { opacity: 0.32 });
+  }
+}
+
+/**
+ * Returns the box in which a leader's lane shows the indexes of new entries.
+ * @param {number} x
+ * @param {number} y
+ * @param {string} label
+ * @param {boolean} committed
+ */
+export function entryBox(x, y, label, committed) {
+  const width = entryBoxWidth(label);
+  return [rect(x - width / 2, y - 9, width, 18, 4, 'fill-card stroke-solid', stroke(1.5, committed ? undefined : '3 2')), text(x, y, label, 'middle bold fill-deep', 11.5)];
+}
+
+/** @param {string} label */
+export const entryBoxWidth = (label) => Math.max(22, label.length * 7.2 + 7);
+
+/**
+ * Writes labels into one line. A label that has no room is shortened or omitted, so the most
+ * important labels must come first.
+ * @param {Label[]} labels
+ * @param {number} y
+ * @param {number} width
+ * @param {string} classes
+ * @param {number} size
+ */
+export function labelLine(labels, y, width, classes, size) {
+  /** @type {{label: Label, content: string, from: number, to: number, before: boolean}[]} */
+  const placed = [];
+  // Every label first gets its shortest text, and then the longest text that still fits.
+  for (const longest of [false, true]) {
+    for (const label of labels) {
+      const old = placed.findIndex((one) => one.label === label);
+      const options = (longest ? label.texts : label.texts.slice(-1)).flatMap((content) => [Boolean(label.before), !label.before].map((before) => {
+        const length = textWidth(content, size) * 0.95;
+        return { label, content, before, from: before ? label.x - length : label.x, to: before ? label.x : label.x + length };
+      }));
+      const option = options.find(({ from, to }) =>
+        from >= 0 && to <= width && placed.every((other, i) => i === old || to <= other.from - 5 || from >= other.to + 5));
+      if (option) placed[old < 0 ? placed.length : old] = option;
+    }
+  }
+  return placed.map(({ label, content, before }) => text(label.x, y, content, `${classes} ${before ? 'end' : ''} ${label.bad ? 'fill-bad' : ''}`, size));
+}
+
+/**
+ * Returns the texts that describe a milestone in the timeline, longest first.
+ * @param {Milestone} milestone
+ * @returns {Omit<Label, 'x'>}
+ */
+export function milestoneLabel(milestone) {
+  switch (milestone.kind) {
+    case 'elected': {
+      const { node, term, t, lostAt } = milestone;
+      const after = t - lostAt >= 10 ? [`${node} wins term ${term} after ${((t - lostAt) / 1000).toFixed(2)} s`] : [];
+      return { texts: [...term === 2 ? [`${node} wins term 2, the first election`] : after, `${node} wins term ${term}`] };
+    }
+    case 'stepped-down': return { texts: [`${milestone.node} steps down`] };
+    case 'silent': {
+      const verb = { crashed: 'crashes', paused: 'is paused', stopped: 'stops', unreachable: 'falls silent' }[milestone.state];
+      return { texts: [`${milestone.node} ${verb}`], bad: true, before: true };
+    }
+    case 'returned': return { texts: [`${milestone.node} ${milestone.restarted ? 'restarts' : milestone.state === 'paused' ? 'resumes' : 'returns'}`] };
+    case 'split': return { texts: ['Network splits'], bad: true, before: true };
+    case 'rejoined': return { texts: ['Network heals'] };
+    case 'fault': return { texts: [`${milestone.span.node}: ${milestone.span.fault.fault}`], bad: true };
+    case 'healed': return { texts: [`${milestone.span.node}: ${milestone.span.fault.fault} ends`] };
+  }
+}

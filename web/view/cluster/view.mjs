@@ -1,0 +1,192 @@
+// The Cluster view. It shows the moment that the player has chosen, live or in the past.
+
+import { clusterAt } from '../../model/cluster.mjs';
+import { liveFlights, recordedFlights } from '../../model/flights.mjs';
+import { cellFinder } from '../../model/table.mjs';
+import { h } from '../dom.mjs';
+import { guideBar, welcome } from '../guide.mjs';
+import { leaseCard } from '../leases/card.mjs';
+import { logsCard } from './logs.mjs';
+import { menuWidth, nodeMenu } from './menu.mjs';
+import { nodesCard } from './nodes.mjs';
+import { arrange } from './places.mjs';
+import { timelineCard } from './timeline.mjs';
+
+/** @import { App } from '../../app.mjs' */
+/** @import { Cluster } from '../../model/cluster.mjs' */
+/** @import { Child } from '../dom.mjs' */
+/** @import { Logs } from './logs.mjs' */
+/** @import { Arrangement } from './places.mjs' */
+
+const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
+
+/** Returns a function that draws again only when one of the keys has changed. */
+function cache() {
+  /** @type {{keys: unknown[], drawn: Child} | undefined} */
+  let last;
+  return (/** @type {unknown[]} */ keys, /** @type {() => Child} */ draw) => {
+    if (!last || keys.some((key, i) => key !== last?.keys[i])) last = { keys, drawn: draw() };
+    return last.drawn;
+  };
+}
+
+/**
+ * Computes the sizes of the cards. More than five nodes make the view taller than the window.
+ * @param {App['layout']} layout
+ * @param {number} nodes
+ * @param {boolean} first
+ */
+function sizesOf({ narrow, width, height }, nodes, first) {
+  const rows = Math.max(nodes, 3);
+  if (narrow) return { map: [Math.min(width, 440), nodes > 3 ? 376 : 330], logs: [width - 24, rows * 42], time: [width - 24, 61 + rows * 27], rows: '' };
+  const more = Math.max(0, nodes - 5);
+  const spare = Math.min(160, height - 820) / 2;
+  const [guide, logs, list, time] = first && nodes <= 3 ? [164, 262, 156, 202] : first ? [164, 318, 156, 252] : [68, 318, 146, 252];
+  const [logsHeight, timeHeight] = [logs + spare + more * 34, time + spare + more * 22];
+  return {
+    map: [520, logsHeight + 12 + list - 36],
+    logs: [width - 564, logsHeight - 108],
+    time: [width - 32, timeHeight - 56],
+    rows: `minmax(${guide}px, auto) ${logsHeight}px ${list}px ${timeHeight}px`,
+  };
+}
+
+export class ClusterView {
+  /** The node whose menu is open, or ''. */
+  #open = '';
+
+  /** @type {Logs['cell']} */
+  #cell = null;
+
+  /** The life of the cluster that has been greeted and no longer is. */
+  #greeted = '';
+
+  /** @type {Arrangement['places']} Where the nodes were in the last frame. */
+  #places = new Map();
+
+  #cache = { logs: cache(), leases: cache(), lanes: cache() };
+
+  /** @param {App} app */
+  constructor(app) {
+    this.app = app;
+    this.cluster = app.cluster;
+  }
+
+  /** Only moving messages need many frames. */
+  get interval() {
+    const { player, cluster } = this.app;
+    return player.playing || (player.live && cluster.lab && !reducedMotion.matches) ? 28 : 200;
+  }
+
+  shown() {
+    return this.app.player.live ? this.app.cluster : this.cluster;
+  }
+
+  /** @param {KeyboardEvent} event */
+  onKey(event) {
+    const { player, cluster } = this.app;
+    const onControl = event.target instanceof Element && event.target.closest('button, a');
+    if (event.key === 'Escape' && !this.app.run) player.goLive();
+    else if (!cluster.lab) return;
+    else if (event.key === ' ' && !onControl) player.toggle();
+    else if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') player.step(event.key === 'ArrowLeft' ? -1 : 1);
+    else return;
+    event.preventDefault();
+  }
+
+  draw() {
+    const { app } = this;
+    const { player, layout } = app;
+    player.advance(app.now);
+    // Without a trace there is nothing to wait for, so the view shows the latest status.
+    const cluster = player.live && !app.cluster.lab ? app.cluster : clusterAt(player.shown, player.t);
+    this.cluster = cluster;
+    const first = this.#isFirstVisit();
+    const sizes = sizesOf(layout, cluster.nodes.length, first);
+    // While messages move, the other cards are drawn less often.
+    const moment = [app.revision, player.recording ? player.t : Math.floor(app.now / 150)];
+    const map = this.#nodes(cluster, sizes.map, first);
+    const guide = first ? welcome(app) : guideBar(app);
+    return h('div.cluster-grid', { style: { 'grid-template-rows': sizes.rows || undefined } },
+      layout.narrow && !first && !app.run ? [map, guide] : [guide, map],
+      this.#cache.logs(moment, () => this.#logs(cluster, sizes.logs, first)),
+      this.#cache.leases(moment, () => leaseCard(app, {
+        cluster, live: player.live, first, selected: app.selectedLease?.name ?? '',
+        select: (lease) => { [app.selectedLease, this.#cell] = [lease, null]; },
+      })),
+      timelineCard(app, sizes.time[0], sizes.time[1], this.#cache.lanes));
+  }
+
+  /** An empty, healthy cluster shows the welcome, until anything happens to it. */
+  #isFirstVisit() {
+    const { cluster: { leader, nodes, faults }, history, run, player } = this.app;
+    const status = leader?.status;
+    if (this.#greeted === history.life) return false;
+    const troubled = faults.length > 0 || nodes.some(({ presence }) => presence !== 'up' && presence !== 'unknown');
+    if (run || !player.live || status?.leases || (status && troubled && status.uptime_ms > 3000)) this.#greeted = history.life;
+    return this.#greeted !== history.life && Boolean(status);
+  }
+
+  /**
+   * @param {Cluster} cluster
+   * @param {number[]} size
+   * @param {boolean} first
+   */
+  #nodes(cluster, [width, height], first) {
+    const { app } = this;
+    const { player } = app;
+    const arrangement = this.#glide(arrange(cluster, width, height));
+    const node = player.live ? app.cluster.nodes.find(({ id }) => id === this.#open) : undefined;
+    const place = node && arrangement.places.get(node.id);
+    if (!place) this.#open = '';
+    const choose = (/** @type {string} */ id) => {
+      this.#open = id;
+      app.focus('.menu button');
+    };
+    const close = (/** @type {boolean} */ refocus) => {
+      if (refocus) app.focus(`.node[data-node="${CSS.escape(this.#open)}"]`);
+      this.#open = '';
+    };
+    const corner = place && (app.layout.narrow
+      ? { x: Math.max(8, Math.min(width - menuWidth - 8, place.x - menuWidth / 2)), y: place.y + arrangement.radius + 20 }
+      : { x: place.x + arrangement.radius + 27, y: place.y - 52 });
+    const moving = player.live && reducedMotion.matches ? [] : liveFlights(player.shown, cluster);
+    const flights = player.recording ? recordedFlights(player.recording, cluster) : moving;
+    const diagram = { cluster, flights, arrangement, width, height, narrow: app.layout.narrow, first, open: this.#open, choose: player.live ? choose : null };
+    return nodesCard(diagram, node && corner && nodeMenu(app, node, corner, close));
+  }
+
+  /**
+   * Moves each node a part of the way to its place, so that the eye can follow a split.
+   * @param {Arrangement} arrangement
+   */
+  #glide(arrangement) {
+    for (const [id, place] of arrangement.places) {
+      const old = this.#places.get(id);
+      if (!old || reducedMotion.matches || Math.hypot(place.x - old.x, place.y - old.y) < 1) continue;
+      arrangement.places.set(id, { ...place, x: old.x + (place.x - old.x) * 0.25, y: old.y + (place.y - old.y) * 0.25 });
+      this.app.redraw();
+    }
+    this.#places = arrangement.places;
+    return arrangement;
+  }
+
+  /**
+   * @param {Cluster} cluster
+   * @param {number[]} size
+   * @param {boolean} first
+   */
+  #logs(cluster, [width, height], first) {
+    const { app } = this;
+    const { player } = app;
+    const { card, indexes } = logsCard({
+      cluster, width, height, first, narrow: app.layout.narrow, recording: player.recording,
+      cellOf: cellFinder([player.shown, app.history], cluster, cluster.t),
+      lease: app.selectedLease,
+      cell: this.#cell,
+      select: (cell) => { this.#cell = cell; },
+    });
+    app.poller.wanted = indexes;
+    return card;
+  }
+}
