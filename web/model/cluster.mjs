@@ -89,7 +89,9 @@ function nodeAt(history, node, t) {
 
   const outage = outageAt(node, t);
   const boot = node.boots.findLast((one) => stepIndex(one, t) >= 0);
-  if (!boot) return { ...facts, ...initialState, presence: outage?.state ?? 'unknown' };
+  // The trace is empty until Raft starts, which happens only when the cluster has formed.
+  const forming = node.boots.some((one) => one.steps.length === 0 && one.offset <= t);
+  if (!boot) return { ...facts, ...initialState, presence: outage?.state ?? (forming ? 'up' : 'unknown') };
   const step = boot.steps[stepIndex(boot, t)];
   // The timer advances only as far as the trace proves that no heartbeat has arrived.
   const observed = step.record ? Math.min(t - boot.offset, boot.knownUntil) : step.ms;
