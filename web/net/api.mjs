@@ -45,6 +45,17 @@ export function sleep(ms, signal) {
 export const isOpenedAt = (address) => URL.parse(`${location.protocol}//${address}`)?.host === location.host;
 
 /**
+ * Moves the web UI from localhost to 127.0.0.1 if that is the address of the node that served it,
+ * because the other nodes accept only that origin. A different port means a tunnel, and the node's
+ * address may then belong to another program on this machine.
+ * @param {string} address
+ */
+export function leaveLocalhost(address) {
+  const url = URL.parse(`${location.protocol}//${address}/${location.hash}`);
+  if (location.hostname === 'localhost' && url?.hostname === '127.0.0.1' && url.port === location.port) location.replace(url);
+}
+
+/**
  * @param {number} status
  * @param {string} code
  * @param {string} detail

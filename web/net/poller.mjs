@@ -5,7 +5,7 @@
 
 import { lifeOf, record } from '../model/history.mjs';
 import { versionAt } from '../model/log.mjs';
-import { isOpenedAt, sleep } from './api.mjs';
+import { isOpenedAt, leaveLocalhost, sleep } from './api.mjs';
 
 /** @import { History, NodeHistory, TracePage } from '../model/history.mjs' */
 /** @import { LogEntry, Member, Status, Trace } from '../model/wire.mjs' */
@@ -169,6 +169,7 @@ export class Poller {
     if (id === api.home) api.home = status.id;
     const trace = status.lab && status.heartbeat_timeout_ms ? await this.#readTrace(status.id) : null;
     const only = status.id === api.home ? !isOpenedAt(status.address) : false;
+    if (only) leaveLocalhost(status.address);
     record(history, { type: 'poll', sentAt, status, only, trace });
     const node = history.nodes.get(status.id);
     if (node && history.life && lifeOf(status) === history.life && !trace?.body.more) await this.#readLog(node, status);
@@ -208,7 +209,7 @@ export class Poller {
     // An entry that was uncommitted when it was read may have been replaced since.
     const isCurrent = (/** @type {number} */ index) => versionAt(node.log, index, Infinity)?.confirmed;
     const missing = [...new Set([...tail, ...this.wanted])].filter((index) => index <= last && !isCurrent(index)).sort((a, b) => a - b);
-    const attempt = `${term} ${commit} ${missing}`;
+    const attempt = `${this.history.life} ${term} ${commit} ${missing}`;
     if (missing.length === 0 || this.#fruitless.get(node.id) === attempt) return;
     for (let rest = missing; rest.length > 0;) {
       const run = rest.filter((index) => index < rest[0] + tailLength);
