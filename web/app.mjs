@@ -8,6 +8,7 @@ import { Api } from './net/api.mjs';
 import { EventStream } from './net/events.mjs';
 import { LeaseClient } from './net/leaseclient.mjs';
 import { LeaseFeed } from './net/leases.mjs';
+import { Fencing } from './net/fencing.mjs';
 import { Poller } from './net/poller.mjs';
 import { formField, showDialog } from './view/dialogs.mjs';
 import { h } from './view/dom.mjs';
@@ -37,6 +38,7 @@ export class App {
   leases = new LeaseFeed(this.api, this.events);
   leaseClient = new LeaseClient(this.api, this.events);
   player = new Player(this.history);
+  fencing = new Fencing(this.api, this.events);
   route = parseRoute(location.hash);
 
   /** @type {{name: string, token: number} | null} The lease whose token the Cluster view highlights. */

@@ -6,6 +6,7 @@ import { ClusterView } from './view/cluster/view.mjs';
 import { iconButton } from './view/controls.mjs';
 import { h, interactions, render } from './view/dom.mjs';
 import { EventsView } from './view/events/view.mjs';
+import { fencingView } from './view/fencing/view.mjs';
 import { header, headline, notices, restoreTheme } from './view/header.mjs';
 import { referenceView } from './view/reference.mjs';
 import { LeasesView } from './view/leases/view.mjs';
@@ -36,6 +37,7 @@ const views = {
   reference: { draw: () => referenceView(app), interval: 500 },
   leases: new LeasesView(app),
   events: new EventsView(app),
+  fencing: fencingView(app),
 };
 
 function resize() {

@@ -115,7 +115,7 @@
  * @property {number} renewals
  * @property {number} waiters
  * @property {{holder: string, index: number}[]} [queue]
- * @property {{token: number, holder: string, how: string, index: number, why: string}} [last]
+ * @property {{token: number, holder: string, how: string, index: number, at: string, why: string}} [last]
  * @property {number} [index]
  */
 
@@ -137,6 +137,14 @@
  * @property {string} [cause]
  * @property {number} [lock_delay_ms]
  * @property {boolean} [more]
+ */
+
+/**
+ * @typedef {object} Register
+ * @property {string} name
+ * @property {string} value
+ * @property {{index: number, token: number, verdict: string, at: string}[] | null} writes
+ * @property {number} index
  */
 
 /** @typedef {{code: string, detail: string, field?: string, highest_token?: number, index?: number}} Problem */

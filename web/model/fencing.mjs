@@ -1,0 +1,299 @@
+// Derives what the Fencing view shows at any time: who held the lease, what the register decided, and
+// what each client believed. The first two come only from the nodes. A client in the web UI reports its
+// own belief. For any other holder, the log proves a belief only where the holder uses its token.
+
+/** @import { Timed, Watch } from './watch.mjs' */
+
+/**
+ * The state of a client from a certain time on.
+ * @typedef {object} Moment
+ * @property {number} t
+ * @property {'idle' | 'waiting' | 'holding' | 'stopped'} state
+ * @property {boolean} frozen
+ * @property {number} token The token of its latest grant, or 0.
+ * @property {number} confirmedAt When the cluster last confirmed that grant.
+ * @property {string} note Why it lost the lease, or why its latest request failed.
+ */
+
+/**
+ * What a client in the web UI reports about itself.
+ * @typedef {object} Diary
+ * @property {string} holder
+ * @property {string} id All its request IDs start with this.
+ * @property {number} ttl
+ * @property {Moment[]} moments Oldest first.
+ * @property {number[]} written The indexes of its accepted writes. The log does not name the author of a write.
+ */
+
+/** @typedef {{watch: Watch, diaries: Diary[]}} Recording */
+
+/**
+ * A span is 'silent' if the holder later used its token again, and 'unknown' if it has not done so.
+ * @typedef {{kind: 'waiting' | 'holding' | 'frozen' | 'silent' | 'unknown', from: number, to: number, token: number}} Span
+ */
+
+/**
+ * @typedef {object} Actor
+ * @property {string} holder
+ * @property {Diary | null} diary Null for a holder outside the web UI.
+ * @property {Moment | null} moment
+ * @property {Span[]} spans
+ */
+
+/**
+ * @typedef {object} Grant
+ * @property {number} token
+ * @property {Actor} actor
+ * @property {number} from
+ * @property {number} to Infinity while the grant is live.
+ * @property {Timed | null} start Null if the event is no longer available.
+ * @property {Timed | null} end
+ * @property {number} timerAt When its TTL last started.
+ * @property {number} usedAt When its token was last used while it was live.
+ * @property {Timed[]} lateUses The renewals and writes with its token after it was lost.
+ */
+
+/**
+ * @typedef {object} Write
+ * @property {number} t
+ * @property {number} index
+ * @property {number} token 0 if none was sent.
+ * @property {Actor | null} actor
+ * @property {boolean} accepted
+ * @property {number} highest The highest token that the register is known to have accepted before.
+ * @property {boolean} stale Whether its author is known not to have held the lease.
+ */
+
+/**
+ * A holder has stopped working, or has lost its lease without releasing it.
+ * @typedef {object} Incident
+ * @property {Grant} grant
+ * @property {Span | null} pause
+ * @property {Grant | null} successor
+ * @property {number} believedUntil The last time at which the holder is known to have believed in the grant.
+ * @property {{from: number, to: number} | null} overlap While another holder believed the same.
+ * @property {Write | null} write Its first write after the end of the grant.
+ */
+
+/**
+ * @typedef {object} Story
+ * @property {number} t
+ * @property {Timed[]} events
+ * @property {Actor[]} actors The clients in the web UI come first.
+ * @property {Grant[]} grants
+ * @property {Grant | null} live
+ * @property {Write[]} writes
+ * @property {Incident | null} incident The latest one.
+ */
+
+const ends = new Set(['released', 'expired', 'revoked', 'reclaimed']);
+
+/**
+ * Reports whether a grant ended against the will of its holder.
+ * @param {Grant} grant
+ */
+export const wasLost = ({ end }) => end?.kind === 'expired' || end?.kind === 'revoked';
+
+/** @param {Span} span */
+const isBelief = ({ kind, token }) => token > 0 && kind !== 'unknown';
+
+/**
+ * @param {Recording} recording
+ * @param {number} t
+ * @returns {Story}
+ */
+export function storyAt({ watch, diaries }, t) {
+  const events = watch.events.filter((event) => event.t <= t);
+  const actors = diaries.map((diary) => clientAt(diary, t)).filter((actor) => actor.moment);
+  const grants = grantsOf(events, actors);
+  const writes = writesOf(events, grants, actors);
+  for (const actor of actors) if (!actor.diary) actor.spans = provenSpans(actor, events, grants, t);
+  return { t, events, actors, grants, live: grants.find(({ to }) => to === Infinity) ?? null, writes, incident: incidentOf(grants, writes) };
+}
+
+/**
+ * @param {Diary} diary
+ * @param {number} t
+ * @returns {Actor}
+ */
+function clientAt(diary, t) {
+  const moments = diary.moments.filter((moment) => moment.t <= t);
+  /** @type {Span[]} */
+  const spans = [];
+  moments.forEach(({ t: from, state, frozen, token: latest }, i) => {
+    if (state === 'stopped' || (state === 'idle' && !frozen)) return;
+    const kind = frozen || state === 'idle' ? 'frozen' : state;
+    const [to, token, last] = [moments[i + 1]?.t ?? t, state === 'holding' ? latest : 0, spans.at(-1)];
+    if (last?.kind === kind && last.token === token && last.to === from) last.to = to;
+    else spans.push({ kind, from, to, token });
+  });
+  return { holder: diary.holder, diary, moment: moments.at(-1) ?? null, spans };
+}
+
+/**
+ * Returns the author of an event, and adds it to the actors if it is new. Another tab also has a
+ * client called alice, so the name alone does not identify a client of this tab.
+ * @param {Actor[]} actors
+ * @param {Timed} event
+ */
+function actorOf(actors, { holder = '', request_id: request = '', token }) {
+  const known = actors.find(({ diary }) => diary && (request.startsWith(diary.id) || diary.moments.some((moment) => moment.token === token)))
+    ?? actors.find((actor) => !actor.diary && actor.holder === holder);
+  if (!known) actors.push({ holder, diary: null, moment: null, spans: [] });
+  return known ?? actors[actors.length - 1];
+}
+
+/**
+ * @param {Timed[]} events
+ * @param {Actor[]} actors
+ */
+function grantsOf(events, actors) {
+  /** @type {Map<number, Grant>} */
+  const grants = new Map();
+  /** @type {Grant | undefined} */
+  let latest;
+  for (const event of events) {
+    const { kind, token = 0, t } = event;
+    if (kind === 'leader' && latest?.to === Infinity) latest.timerAt = t;
+    if (kind === 'queued') actorOf(actors, event);
+    if (!grants.has(token) && (kind === 'granted' || kind === 'renewed' || ends.has(kind))) {
+      if (latest) latest.to = Math.min(latest.to, t); // its end may be in a gap of the stream
+      const start = kind === 'granted' ? event : null;
+      latest = { token, actor: actorOf(actors, event), from: t, to: Infinity, start, end: null, timerAt: t, usedAt: t, lateUses: [] };
+      grants.set(token, latest);
+    }
+    const grant = grants.get(token);
+    if (grant) applyEvent(grant, event);
+  }
+  return [...grants.values()];
+}
+
+/**
+ * @param {Grant} grant
+ * @param {Timed} event An event with the token of the grant.
+ */
+function applyEvent(grant, event) {
+  const { kind, t } = event;
+  const refusedHolder = kind === 'refused' && event.cause === 'lease_lost' && event.holder === grant.actor.holder;
+  if (ends.has(kind)) Object.assign(grant, { to: t, end: event });
+  if (kind === 'renewed') grant.timerAt = t;
+  if (kind === 'renewed' || kind === 'released' || (event.register && grant.to === Infinity)) grant.usedAt = t;
+  else if (wasLost(grant) && (event.register || refusedHolder)) grant.lateUses.push(event);
+}
+
+/**
+ * @param {Timed[]} events
+ * @param {Grant[]} grants
+ * @param {Actor[]} actors
+ * @returns {Write[]}
+ */
+function writesOf(events, grants, actors) {
+  const byToken = new Map(grants.map((grant) => [grant.token, grant]));
+  const authors = new Map(actors.flatMap((actor) => actor.diary?.written.map((index) => [index, actor]) ?? []));
+  let highestSoFar = 0;
+  return events.filter((event) => event.register).map(({ t, index, kind, token = 0 }) => {
+    const actor = authors.get(index) ?? byToken.get(token)?.actor ?? null;
+    const grant = token ? byToken.get(token) : grants.findLast((other) => other.actor === actor && other.token < index);
+    const write = { t, index, token, actor, accepted: kind === 'written', highest: highestSoFar, stale: (grant?.end?.index ?? Infinity) < index };
+    if (write.accepted) highestSoFar = Math.max(highestSoFar, token);
+    return write;
+  });
+}
+
+/**
+ * Returns what the log proves about a holder outside the web UI.
+ * @param {Actor} actor
+ * @param {Timed[]} events
+ * @param {Grant[]} grants
+ * @param {number} t
+ */
+function provenSpans(actor, events, grants, t) {
+  /** @type {Map<number | undefined, Span>} By the index of the entry that queued the request. */
+  const waits = new Map();
+  for (const event of events) {
+    if (event.holder !== actor.holder || !event.place) continue;
+    const wait = waits.get(event.place);
+    if (wait && event.kind !== 'queued') wait.to = event.t;
+    if (!wait && event.kind === 'queued' && actorOf([actor], event) === actor) waits.set(event.place, { kind: 'waiting', from: event.t, to: t, token: 0 });
+  }
+  const spans = [...waits.values()];
+  for (const grant of grants) {
+    if (grant.actor !== actor) continue;
+    const { token, from, usedAt, lateUses } = grant;
+    spans.push({ kind: 'holding', from, to: usedAt, token });
+    if (lateUses.length > 0) spans.push({ kind: 'silent', from: usedAt, to: lateUses[lateUses.length - 1].t, token });
+    else if (wasLost(grant) || grant.to === Infinity) spans.push({ kind: 'unknown', from: usedAt, to: t, token });
+  }
+  spans.sort((a, b) => a.from - b.from);
+  return spans.map((span, i) => (span.kind === 'unknown' ? { ...span, to: spans[i + 1]?.from ?? t } : span));
+}
+
+/**
+ * @param {Grant[]} grants
+ * @param {Write[]} writes
+ * @returns {Incident | null}
+ */
+function incidentOf(grants, writes) {
+  const pauseOf = (/** @type {Grant} */ { actor, token }) => actor.spans.findLast((span) => span.token === token && span.kind !== 'holding') ?? null;
+  const grant = grants.findLast((other) => wasLost(other) || (other.to === Infinity && other.actor.moment?.frozen && pauseOf(other)));
+  if (!grant) return null;
+  const beliefIn = (/** @type {Grant} */ { actor, token }) => actor.spans.filter((span) => span.token === token && isBelief(span));
+  const believedUntil = beliefIn(grant).at(-1)?.to ?? grant.from;
+  const successor = grants[grants.indexOf(grant) + 1] ?? null;
+  const rival = successor ? beliefIn(successor) : [];
+  const [from, to] = [Math.max(grant.to, rival[0]?.from ?? Infinity), Math.min(believedUntil, rival.at(-1)?.to ?? -Infinity)];
+  const endIndex = grant.end?.index ?? Infinity;
+  const write = writes.find((other) => other.stale && other.actor === grant.actor && other.index > endIndex) ?? null;
+  return { grant, pause: pauseOf(grant), successor, believedUntil, overlap: from < to ? { from, to } : null, write };
+}
+
+/** The time axis covers at least this many milliseconds. */
+export const minSpan = 11_000;
+const maxSpan = 600_000;
+
+// An incident stays on the axis until the log has continued for this long after it.
+const afterglow = { client: 20_000, outside: 60_000 };
+
+/**
+ * Returns the part of the time axis that is worth showing. It stands still while nothing can happen.
+ * @param {Story} story
+ */
+export function windowOf({ t, events, actors, live, incident }) {
+  const own = events.filter(({ kind }) => kind !== 'leader');
+  const first = Math.min(own[0]?.t ?? t, ...actors.map(({ diary }) => diary?.moments[0].t ?? t));
+  const last = own.at(-1)?.t ?? t;
+  const to = live || actors.some(({ moment }) => moment && moment.state !== 'stopped') ? t : last;
+  let from = Math.min(to - minSpan, last - 1000);
+  if (incident) {
+    const { grant, pause, believedUntil } = incident;
+    const concludedAt = grant.actor.diary || grant.lateUses.length > 0 ? Math.max(believedUntil, grant.end?.t ?? t) : grant.to;
+    const began = Math.min(pause?.from ?? Infinity, grant.usedAt);
+    if (last - concludedAt < afterglow[grant.actor.diary ? 'client' : 'outside']) from = Math.min(from, began - Math.max(3000, (to - began) / 5));
+  }
+  from = Math.max(from, first);
+  // A lease with a long TTL can be quiet for hours. Its last events are more useful than an empty axis.
+  const end = Math.min(to, last + maxSpan / 2);
+  from = Math.max(from, end - maxSpan);
+  return { from, to: Math.max(end, from + minSpan) };
+}
+
+/**
+ * Returns the write that deserves attention: the latest troublesome one since a time, or else the latest one.
+ * @param {Story} story
+ * @param {number} since
+ */
+export const notableWrite = ({ writes }, since) => writes.findLast((write) => write.t >= since && (!write.accepted || write.stale)) ?? writes.at(-1);
+
+/**
+ * Returns the milliseconds that are left of the live grant, and its TTL. Both are NaN if they are unknown.
+ * @param {Story} story
+ * @param {Watch} watch
+ */
+export function timeLeft({ live, t }, { timer }) {
+  const read = timer?.token === live?.token ? timer : null;
+  const ttl = live?.actor.diary?.ttl ?? read?.ttl ?? NaN;
+  if (!live) return { ttl, left: NaN };
+  // The renewals of an old grant may be older than the known events.
+  const expiresAt = Math.max(live.timerAt + ttl, (!live.actor.diary && read?.expiresAt) || -Infinity);
+  return { ttl, left: Math.min(ttl, Math.max(0, expiresAt - t)) };
+}
