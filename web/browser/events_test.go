@@ -1,0 +1,69 @@
+package browser_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+// waitForEvents waits until the Events view shows exactly these kinds of events, newest first.
+func (p *page) waitForEvents(kinds ...string) {
+	p.t.Helper()
+	p.waitFor(textsOf+".join() === %s", "#events .kind", strings.Join(kinds, ","))
+}
+
+func TestEvents_FilterAndPause(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	grant := map[string]any{"name": "jobs/a", "holder": "alice", "token": c.acquire("jobs/a", "alice")}
+	c.call("POST", "/v1/renew", grant, nil)
+	c.acquire("db/primary", "bob")
+	p := open(t, c.leader().url+"/#events&prefix=jobs/")
+	p.waitForEvents("Renewed", "Granted")
+	p.click("Show renewals")
+	p.waitForEvents("Granted")
+	p.fill("Filter by", "")
+	p.click("Raft")
+	p.waitForEvents("New leader")
+	p.clickIn(".segments", "Leases")
+	p.waitForEvents("Granted", "Granted")
+	p.checkAccessibility("the Events view")
+
+	p.tabTo(".tools > .btn")
+	p.press(kb.Enter)
+	p.waitForText(".foot", "Paused")
+	c.call("POST", "/v1/release", grant, nil)
+	p.clickIn("nav", "Leases")
+	p.waitForLeases("db/primary") // proves that the event has arrived
+	p.clickIn("nav", "Events")
+	p.waitForEvents("Granted", "Granted")
+	p.click("Resume")
+	p.waitForEvents("Released", "Granted", "Granted")
+}
+
+func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
+	c := startCluster(t, 3)
+	p := open(t, c.leader().url+"/#events&filter=acquired")
+	p.expectDown(c.nodes...)
+	var tokens []string
+	acquire := func() {
+		token := c.acquire(fmt.Sprint("jobs/", len(tokens)), "alice")
+		tokens = append([]string{fmt.Sprint(token)}, tokens...)
+		p.waitFor(textsOf+".join() === %s", "#events .index", strings.Join(tokens, ","))
+	}
+	acquire()
+
+	killed := c.leader()
+	killed.kill()
+	acquire()
+	killed.start()
+	c.waitUntilReady()
+
+	paused := c.leader()
+	paused.pause()
+	acquire()
+	p.fill("Filter by", paused.id)
+	p.click("Faults")
+	p.waitForText("#events", "stopped responding")
+}

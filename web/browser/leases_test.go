@@ -1,0 +1,192 @@
+package browser_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+const leaseRows = "#leases [aria-selected]"
+
+func (p *page) selectLease(name string) {
+	p.t.Helper()
+	p.clickOn(fmt.Sprintf("[id=%q]", "lease:"+name))
+	p.waitForText(".details h2", name)
+}
+
+// waitForLeases waits until the table shows exactly these names, in this order.
+func (p *page) waitForLeases(names ...string) {
+	p.t.Helper()
+	p.waitFor(`[...document.querySelectorAll('#leases .name')].map((e) => e.textContent).join() === %s`, strings.Join(names, ","))
+}
+
+type leaseState struct {
+	State, Holder, Value string
+	Token                uint64
+	Renewals, Waiters    int
+	Last                 struct{ How, Reason string }
+}
+
+func (c *cluster) readLease(name string) (l leaseState) {
+	c.t.Helper()
+	c.call("GET", "/v1/leases/"+name, nil, &l)
+	return l
+}
+
+func TestLeases_AcquireRenewRelease(t *testing.T) {
+	c := startCluster(t, 3, steady...)
+	p := open(t, c.others(c.leader())[0].url+"/#leases")
+	p.waitForText(".table-note", "No lease is held")
+
+	p.expectStatus(400, "/v1/acquire")
+	p.click("Acquire")
+	p.submitDialog("Acquire", fields{"Lease name": "no spaces"})
+	p.waitForText("dialog [role=alert]", "name")
+	p.checkAccessibility("the Acquire dialog")
+	p.submitDialog("Acquire", fields{"Lease name": "jobs/a+b", "Holder": "zoe", "Time to live": "600", "Value": "10.0.0.7"})
+	p.waitForText(leaseRows, "of 600 s")
+	p.waitForText(".details", "10.0.0.7")
+	got := c.readLease("jobs/a+b")
+	if got.Holder != "zoe" || got.Value != "10.0.0.7" {
+		t.Fatalf("the cluster has %+v, want the grant to zoe", got)
+	}
+	p.waitForText(".details .token", fmt.Sprint(got.Token))
+
+	p.clickIn(".details", "Renew")
+	p.waitForText(".activity", "zoe renewed")
+	p.clickIn(".details", "Release")
+	p.waitForText(".details", "Nobody holds this lease")
+	if got := c.readLease("jobs/a+b"); got.Last.How != "released" {
+		t.Errorf("the cluster has %+v, want a released lease", got)
+	}
+}
+
+func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
+	c := startCluster(t, 3, steady...)
+	c.acquire("db/primary", "alice")
+	p := open(t, c.leader().url+"/#leases")
+	p.selectLease("db/primary")
+	if actions := p.texts(".details .actions .btn"); slices.Contains(actions, "Release") {
+		t.Errorf("the actions on another client's lease are %q", actions)
+	}
+	for _, holder := range []string{"bob", "carol"} {
+		p.click("Join the queue")
+		p.submitDialog("Acquire", fields{"Holder": holder, "Time to live": "600", "If it is held": "600"})
+		p.waitForText(".waiters li", holder)
+	}
+	p.waitForText(leaseRows, "2 waiting")
+	p.waitForText(".details", "passes to bob")
+	p.checkAccessibility("a lease with a queue")
+
+	old := c.leader()
+	p.expectStatus(503, "/v1/acquire")
+	p.expectDown(old) // it may close the connections of its waiters
+	c.call("POST", "/v1/transfer", struct{}{}, nil)
+	p.waitForStatus("Leader: " + c.leader().id)
+	p.clickIn(".waiters li:first-child", "Leave")
+	p.waitForText(".activity", "bob left the queue")
+
+	p.click("Revoke")
+	p.submitDialog("Revoke", fields{"Reason": "alice hangs"})
+	p.waitForText(".details .actions", "Release")
+	p.waitForText(".activity", "Revoked: alice hangs")
+	if got := c.readLease("db/primary"); got.Holder != "carol" || got.Waiters != 0 || got.Last.Reason != "alice hangs" {
+		t.Errorf("the cluster has %+v, want a grant to carol after the revoke", got)
+	}
+}
+
+func TestLeases_FilterSortAndKeyboard(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	for _, name := range []string{"jobs/b", "jobs/a", "db/primary"} {
+		c.acquire(name, "alice")
+	}
+	for i := range 60 {
+		c.acquire(fmt.Sprintf("shards/%02d", i), "bob")
+	}
+	p := open(t, c.leader().url+"/#leases&prefix=jobs/")
+	p.waitForLeases("jobs/a", "jobs/b")
+	p.click("Token")
+	p.waitForLeases("jobs/b", "jobs/a")
+	p.click("With a queue")
+	p.waitForText(".table-note", "No lease is in this state")
+	p.click("Matching leases")
+	p.click("Clear filter")
+	p.clickIn(".prefixes", "db/")
+	p.waitForLeases("db/primary")
+	p.waitFor("location.hash === '#leases&prefix=db/'")
+	p.fill("Filter by name prefix", "a b")
+	p.waitForText(".table-note", "No name can start like that")
+	p.fill("Filter by name prefix", "shards/")
+	p.waitForText(".foot", "of 60")
+	if drawn := len(p.texts(leaseRows)); drawn >= 40 {
+		t.Errorf("%d rows are drawn, want only those in view", drawn)
+	}
+
+	p.tabTo("#leases")
+	p.press(kb.End, kb.ArrowUp)
+	p.waitForText("#leases [aria-selected=true]", "58")
+	p.waitForText(".foot", "–60 of 60")
+	p.press(kb.Enter)
+	p.tabTo(".details .danger")
+	p.press(kb.Enter)
+	p.waitFor("document.activeElement.name === 'reason'")
+	p.press("by keyboard", kb.Enter)
+	p.waitForText(".foot", "of 59")
+	if got := c.readLease("shards/58"); got.Last.Reason != "by keyboard" {
+		t.Errorf("the cluster has %+v, want a revoked lease", got)
+	}
+	p.waitFor("!document.querySelector('dialog')")
+	p.press(kb.Escape)
+	p.waitFor("document.activeElement.id === 'leases' && document.querySelector('.details.unselected')")
+}
+
+func TestLeases_NoTimerRunsWithoutALeader(t *testing.T) {
+	c := startCluster(t, 3)
+	c.acquire("jobs/a", "alice")
+	leader := c.leader()
+	home, other := c.others(leader)[0], c.others(leader)[1]
+	p := open(t, home.url+"/#leases")
+	p.waitForText(leaseRows, "of 600 s")
+
+	p.expectDown(leader, other)
+	other.kill()
+	leader.kill()
+	p.waitForText(leaseRows, "no leader")
+	p.navigate("about:blank")
+	p.navigate(home.url + "/#leases") // the list needs no leader either
+	p.waitForText(leaseRows, "no leader")
+
+	other.start()
+	p.waitForText(leaseRows, "of 600 s")
+}
+
+func TestLeases_HostileTextStaysTextAndFits(t *testing.T) {
+	const markup = `<img src=x onerror=alert(1)>`
+	name, holder := strings.Repeat("W", 200)+"/"+strings.Repeat("W", 54), markup+"א"+strings.Repeat("W", 220)
+	c := startCluster(t, 1, steady...)
+	c.call("POST", "/v1/acquire", map[string]any{"name": name, "holder": holder, "ttl_ms": 600_000, "value": markup + strings.Repeat("W", 4000)}, nil)
+	p := open(t, c.leader().url+"/#leases")
+	p.selectLease(name)
+	p.waitForText(".details code", markup)
+	check := func(state string) {
+		for _, width := range []int64{1440, 375} {
+			p.resize(width, 900)
+			p.checkWidth(state)
+			p.waitFor(`[...document.querySelectorAll('.card, .table, dialog')].every((e) => e.scrollWidth <= e.clientWidth)`)
+		}
+		if eval[bool](p, "document.querySelector('img') !== null") {
+			t.Errorf("%s: text became an element", state)
+		}
+	}
+	check("the Leases view")
+	p.checkAccessibility("the Leases view on a phone")
+	p.click("Revoke")
+	check("the Revoke dialog")
+	p.submitDialog("Revoke", fields{"Reason": markup})
+	p.click("Show all events")
+	p.waitForText("#events", "(token 4): "+markup)
+	check("the Events view")
+}

@@ -1,0 +1,135 @@
+// Runs the event stream and the lease feed against scripted nodes, on a simulated clock.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { EventStream } from '../net/events.mjs';
+import { LeaseFeed } from '../net/leases.mjs';
+import { held } from './leasefixtures.mjs';
+
+/** Starts a stream on three nodes that have applied index 10. The leader is n1. */
+async function start(t) {
+  let now = 0;
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  t.mock.method(performance, 'now', () => now);
+  const intervals = new Set();
+  t.mock.method(globalThis, 'setInterval', (callback) => intervals.add(callback) && callback);
+  t.mock.method(globalThis, 'clearInterval', (callback) => intervals.delete(callback));
+
+  const node = (id) => [id, { id, responds: true, get statusAt() { return now; }, status: { id, cluster_id: 'c', applied_index: 10 } }];
+  const history = { life: 'c', nodes: new Map(['n1', 'n2', 'n3'].map(node)) };
+  const world = {
+    history, leader: 'n1', connections: [], requests: [], notices: [],
+    async advance(ms) {
+      for (const end = now + ms; now < end;) {
+        now += 10;
+        t.mock.timers.tick(10);
+        intervals.forEach((callback) => callback());
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    },
+    get last() { return this.connections.at(-1); },
+  };
+  world.api = {
+    leader: () => world.leader,
+    canReach: () => true,
+    request: (id, path) => new Promise((resolve) => world.requests.push({ path, respond: (body) => resolve({ ok: true, body }) })),
+    async open(id, path, { signal }) {
+      let controller;
+      const body = new ReadableStream({ start: (given) => { controller = given; } });
+      signal.addEventListener('abort', () => controller.error(new Error('aborted')));
+      const send = (kind, data) => controller.enqueue(new TextEncoder().encode(`event: ${kind}\ndata: ${JSON.stringify({ kind, ...data })}\n\n`));
+      const since = Number(path.split('=')[1]);
+      world.connections.push({ target: [id, since], send, break: () => controller.error(new Error('broken')) });
+      const { applied_index: index, cluster_id: clusterID } = history.nodes.get(id).status;
+      send('heartbeat', { index, since, cluster_id: world.impostor ?? clusterID });
+      return { ok: true, status: 200, body };
+    },
+  };
+  world.stream = new EventStream(history, world.api);
+  world.stream.subscribe((notice) => world.notices.push(notice.type === 'entry' ? notice.events.map(({ index }) => index).join() : notice.type));
+  world.stream.run();
+  await world.advance(200);
+  return world;
+}
+
+test('a connection that breaks within an entry resumes before that entry on another node', async (t) => {
+  const world = await start(t);
+  world.last.send('granted', { index: 11 });
+  world.last.send('released', { index: 12, more: true });
+  await world.advance(50);
+  world.last.break();
+  await world.advance(300);
+  assert.deepEqual(world.connections.map(({ target }) => target), [['n1', 0], ['n2', 11]]);
+  world.last.send('released', { index: 12, more: true });
+  world.last.send('granted', { index: 12 });
+  await world.advance(50);
+  assert.deepEqual(world.notices, ['11', '12,12']);
+});
+
+test('the stream leaves a silent connection, and follows a new leader', async (t) => {
+  const world = await start(t);
+  await world.advance(2500);
+  assert.equal(world.connections.length, 1);
+  await world.advance(700);
+  assert.equal(world.stream.node, 'n2');
+  world.leader = 'n3';
+  await world.advance(300);
+  assert.equal(world.stream.node, 'n3');
+});
+
+test('the stream leaves a leader that falls behind', async (t) => {
+  const world = await start(t);
+  world.history.nodes.get('n3').status.applied_index = 50;
+  for (let second = 0; second < 5; second++) {
+    world.last.send('heartbeat', { index: 10, since: 10, cluster_id: 'c' });
+    await world.advance(1000);
+  }
+  assert.deepEqual(world.connections.map(({ target }) => target), [['n1', 0], ['n3', 10]]);
+});
+
+test('compacted events are reported as a gap, and the stream continues at the present', async (t) => {
+  const world = await start(t);
+  world.last.send('granted', { index: 11 });
+  world.history.nodes.get('n1').status.applied_index = 900;
+  world.last.send('compacted', {});
+  await world.advance(300);
+  assert.deepEqual([world.notices, world.last.target], [['11', 'gap'], ['n1', 900]]);
+  assert.deepEqual(world.stream.gaps.map(({ after, upTo }) => [after, upTo]), [[11, 900]]);
+});
+
+test('a wiped node is not believed until the history follows the new cluster', async (t) => {
+  const world = await start(t);
+  world.last.send('granted', { index: 11 });
+  await world.advance(50);
+  world.impostor = 'd';
+  world.last.break();
+  await world.advance(500);
+  assert.deepEqual([world.stream.node, world.notices], ['', ['11']]);
+  world.history.life = 'd';
+  for (const { status } of world.history.nodes.values()) status.cluster_id = 'd';
+  await world.advance(1500);
+  world.last.send('granted', { index: 4 });
+  await world.advance(50);
+  assert.deepEqual([world.notices, world.stream.recent.all().length], [['11', 'reset', '4'], 1]);
+});
+
+test('the feed holds back a list until the stream has reached it, and lists again after a gap', async (t) => {
+  const world = await start(t);
+  const feed = new LeaseFeed(world.api, world.stream);
+  feed.run();
+  world.requests[0].respond({ leases: [held('a', 4, { waiters: 1 })], next: '', index: 11 });
+  await world.advance(200);
+  assert.equal(feed.ready, false);
+  world.last.send('queued', { index: 11, name: 'a', place: 11 });
+  world.last.send('queued', { index: 12, name: 'a', place: 12 });
+  await world.advance(200);
+  assert.deepEqual([feed.ready, feed.table.leases.get('a').waiters], [true, 2]);
+
+  world.history.nodes.get('n1').status.applied_index = 900;
+  world.last.send('compacted', {});
+  await world.advance(400);
+  world.requests[1].respond({ leases: [held('b', 800)], next: '', index: 900 });
+  await world.advance(200);
+  assert.deepEqual([...feed.table.leases.keys()], ['b']);
+  assert.deepEqual([12, 13, 900].map((index) => feed.past.at(index)?.leases[0].name), ['a', undefined, 'b']);
+});
