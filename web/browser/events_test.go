@@ -67,3 +67,14 @@ func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
 	p.click("Faults")
 	p.waitForText("#events", "stopped responding")
 }
+
+func TestEvents_ReplayElection(t *testing.T) {
+	c := startCluster(t, 3, append([]string{"--lab"}, steady...)...)
+	p := open(t, c.leader().url+"/#events")
+	p.waitForText("#events", "New leader")
+	c.call("POST", "/v1/transfer", struct{}{}, nil)
+	p.waitForText("#events [aria-rowindex='2']", c.leader().id+" won term")
+	p.clickIn("#events [aria-rowindex='2']", "Replay election")
+	p.waitFor("location.hash === '#cluster'")
+	p.waitForStatus("Replay")
+}

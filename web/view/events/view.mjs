@@ -11,6 +11,7 @@ import { VirtualTable } from '../table.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Line, Part, Topic } from '../../model/journal.mjs' */
+/** @import { Election } from '../../model/milestones.mjs' */
 
 /** @type {[Topic, string][]} */
 const topics = [['all', 'All'], ['leases', 'Leases'], ['raft', 'Raft'], ['faults', 'Faults']];
@@ -107,6 +108,8 @@ export class EventsView {
     const { title, parts, bad } = describe(line);
     const event = 'event' in line ? line.event : null;
     const term = event?.term ?? ('milestone' in line && 'term' in line.milestone ? line.milestone.term : 0);
+    const { election } = line;
+    const replayLabel = this.app.layout.narrow ? 'Replay' : 'Replay election';
     const role = 'cell';
     return {
       props: { key: event?.seq ?? `${title} ${plainText(parts)}` },
@@ -115,9 +118,22 @@ export class EventsView {
         h('span.num.index', { role }, event ? h('b', null, event.index) : dash),
         h('span', { role }, term ? h('span.chip', { class: termClass(term) }, `term ${term}`) : dash),
         h('b.kind', { role, class: bad && 'bad' }, title),
-        h('span.row.sentence', { role }, h('span.clip', { title: plainText(parts) }, parts.map(drawPart))),
+        h('span.row.sentence', { role },
+          h('span.clip', { title: plainText(parts) }, parts.map(drawPart)),
+          election?.replayable && button(replayLabel, () => this.#replay(election), { icon: 'replay', class: 'small push' })),
       ],
     };
+  }
+
+  /** @param {Election} election */
+  #replay({ term }) {
+    const { app } = this;
+    // The list may have been paused for longer than the history keeps the messages.
+    const election = milestones(app.history, performance.now()).filter((one) => one.kind === 'elected').find((one) => one.term === term);
+    if (!election?.replayable) return app.notify('The web UI no longer has the messages of that election.');
+    app.player.replayElection(election);
+    app.navigate('cluster');
+    return app.focus('.play');
   }
 }
 
