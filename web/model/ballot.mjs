@@ -98,12 +98,13 @@ export function refusalReason(message, voter) {
  * @returns {Verdict}
  */
 export function verdictOf({ candidate, preVote, messages }, node, t, clusterThen) {
+  const pending = (/** @type {string} */ text) => /** @type {Verdict} */ ({ result: '', text, detail: '' });
   if (node.id === candidate) {
+    if (!preVote && node.vote !== candidate) return pending('Saving its own vote to disk.');
     const { log_index: index = 0, log_term: term = 0 } = messages[0].request;
     return { result: 'granted', text: preVote ? 'Asks for pre-votes' : 'Voted for itself', detail: `last entry: index ${index}, term ${term}` };
   }
   const message = messages.find(({ to }) => to === node.id);
-  const pending = (/** @type {string} */ text) => /** @type {Verdict} */ ({ result: '', text, detail: '' });
   if (node.presence !== 'up') return pending(node.lastIndex > 0 ? 'No response. Its last known log is shown.' : 'No response.');
   if (!node.voter) return pending('Not a voter.');
   if (!message || t < message.sent) return pending('Not asked yet.');

@@ -92,7 +92,19 @@ export function liveFlights(history, { t, nodes, blocked }) {
       }
     }
   }
-  return flights;
+  return flights.filter((flight) => !flights.some((other) => other !== flight && hides(other, flight)));
+}
+
+/**
+ * Two messages on one link would cover each other, so a heartbeat gives way to any other message.
+ * Of the messages that a node loses at the same time, one is enough to show that it tries.
+ * @param {Flight} a
+ * @param {Flight} b
+ */
+function hides(a, b) {
+  if (a.lost && b.lost && a.from === b.from) return a.to < b.to;
+  const sameLink = (a.from === b.from && a.to === b.to) || (a.from === b.to && a.to === b.from);
+  return sameLink && b.glyph === 'heartbeat' && a.glyph !== 'heartbeat';
 }
 
 /**

@@ -14,6 +14,7 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  * @property {number} from The last sign of life between those bounds.
  * @property {number} to The first sign of life after them, or Infinity.
  * @property {boolean} commanded Whether the process control caused the outage.
+ * @property {number} [revoked] When the process control found the process running again.
  */
 
 const maxOutages = 256;
@@ -26,7 +27,9 @@ const maxOutages = 256;
  */
 export function addOutage(history, node, news) {
   const known = node.outages.findLast((outage) => outage.earliest <= news.latest && outage.to > news.latest);
-  if (known && (news.state === 'unreachable' || news.state === known.state)) {
+  if (known?.revoked) {
+    node.outages.push({ ...news, earliest: known.revoked, from: known.revoked, to: Infinity });
+  } else if (known && (news.state === 'unreachable' || news.state === known.state)) {
     known.commanded ||= news.commanded;
   } else if (known?.state === 'unreachable' && (!news.commanded || news.earliest <= known.latest)) {
     Object.assign(known, { state: news.state, commanded: news.commanded });
@@ -38,14 +41,13 @@ export function addOutage(history, node, news) {
 }
 
 /**
- * Notes that the process of a silent node is running, so the reason for its silence is unknown again.
+ * Notes that the process of a silent node is running. If the node stays silent, the reason is unknown again.
  * @param {NodeHistory} node
  * @param {number} t
  */
 export function addRunning(node, t) {
   const last = node.outages.at(-1);
-  if (!last || last.to < Infinity || last.state === 'unreachable' || t < last.latest) return;
-  node.outages.push({ state: 'unreachable', earliest: t, latest: t, from: t, to: Infinity, commanded: false });
+  if (last && last.state !== 'unreachable' && last.latest < t) last.revoked = t;
 }
 
 /**

@@ -14,10 +14,11 @@ import { lastAtMost } from './steps.mjs';
 /** @import { Election } from './milestones.mjs' */
 /** @import { Recording } from './recording.mjs' */
 
-const liveDelay = 300;
+// The live view trails the clock by the shorter delay, and by up to the longer one while polls are late.
+const [liveDelay, longestDelay] = [300, 1000];
 
-/** In a replay, no pause between two events lasts longer than this. */
-const longestPause = 600;
+// A replay compresses pauses, so that it takes no longer than a recording of this length would in slow motion.
+const nominalLength = 10;
 
 export const slowdowns = [500, 2000, 10_000];
 
@@ -62,10 +63,16 @@ export class Player {
     const elapsed = Math.min(now - this.#now, 200);
     this.#now = now;
     if (this.past && this.past.life !== this.history.life) this.goLive();
-    if (this.live) this.t = this.end = now - liveDelay;
+    if (this.live) this.t = this.end = Math.max(now - longestDelay, this.end, Math.min(now - liveDelay, this.end + 1.2 * elapsed, this.#horizon()));
     if (this.target === null) return;
     this.t = Math.min(this.target, this.recording ? this.#slowMotion(this.recording, elapsed) : this.t + elapsed);
     if (this.t === this.target) this.target = null;
+  }
+
+  /** Returns the moment up to which the traces are known, ignoring nodes that lag far behind the others. */
+  #horizon() {
+    const known = [...this.history.nodes.values()].flatMap(({ boots }) => boots.slice(-1)).map((boot) => boot.knownUntil + boot.offset);
+    return Math.min(...known.filter((t) => t > Math.max(...known) - 400));
   }
 
   /**
@@ -75,7 +82,7 @@ export class Player {
   #slowMotion({ axis, to }, elapsed) {
     let { t } = this;
     for (let i = Math.max(0, lastAtMost(axis, (knot) => knot.t, t)); i < axis.length - 1; i++) {
-      const speed = Math.max(1 / this.slowdown, (axis[i + 1].t - axis[i].t) / longestPause);
+      const speed = Math.max(1, (axis[i + 1].t - axis[i].t) / (axis[i + 1].x - axis[i].x) / nominalLength) / this.slowdown;
       const needed = (axis[i + 1].t - t) / speed;
       if (needed > elapsed) return t + elapsed * speed;
       [t, elapsed] = [axis[i + 1].t, elapsed - needed];

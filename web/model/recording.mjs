@@ -123,7 +123,7 @@ function recordingOf(history, messages, ballots, election) {
   const to = commitTime(history, messages, last) + 0.2;
   const marks = milestones(history, to).filter(({ t }) => t >= from);
   const events = [...times, ...appends, ...changes, ...marks.map(({ t }) => t)].filter((t) => from < t && t < to);
-  return { history, election, messages, ballots, milestones: marks, axis: axisOf([from, ...events, to], flights), from, to };
+  return { history, election, messages, ballots, milestones: marks, axis: axisOf([from, ...events, to], flights, election?.lostAt ?? NaN), from, to };
 }
 
 /**
@@ -169,19 +169,24 @@ export const flightsOf = (messages) => messages.filter(({ arrived }) => !Number.
 
 /**
  * The distance between two events grows with the logarithm of the time between them, and every
- * flight has a minimum width.
+ * flight has a minimum width. The heartbeats before the loss of the leader get little room.
  * @param {number[]} events
  * @param {number[][]} flights
+ * @param {number} lostAt
  * @returns {Knot[]}
  */
-function axisOf(events, flights) {
+function axisOf(events, flights, lostAt) {
   const times = [...new Set(events)].sort((a, b) => a - b);
   const positions = new Map([[times[0], 0]]);
   let x = 0;
   for (let i = 1; i < times.length; i++) {
     const gap = times[i] - times[i - 1];
-    x += gap > idleGap ? 5 : i === 1 || i === times.length - 1 ? 2 : 0.1 + 0.45 * Math.log2(1 + gap / 0.2);
-    for (const [start, end] of flights) if (end === times[i]) x = Math.max(x, (positions.get(start) ?? 0) + 3);
+    const prelude = times[i] <= lostAt;
+    if (i === 1 || i === times.length - 1) x += 2;
+    else if (prelude) x += 0.1;
+    else if (gap > idleGap) x += times[i - 1] - lostAt < idleGap ? 13 : 7;
+    else x += 0.1 + 0.35 * Math.log2(1 + gap / 0.2);
+    for (const [start, end] of flights) if (end === times[i]) x = Math.max(x, (positions.get(start) ?? 0) + (prelude ? 1.8 : 4));
     positions.set(times[i], x);
   }
   return [...positions].map(([t, position]) => ({ t, x: position / x }));

@@ -132,7 +132,7 @@ export function addTrace(boot, trace) {
     const lost = record.seq > boot.seq + 1;
     if (lost) addGap(boot, previous?.ms ?? 0, ms);
     const state = stateAfter(previous?.state ?? initialState, record);
-    const contact = resetsTimer(state, record) ? ms : lost ? NaN : previous?.contact ?? NaN;
+    const contact = resetsTimer(previous?.state ?? state, record) ? ms : lost ? NaN : previous?.contact ?? NaN;
     const step = { ms, record, state, contact, response: null };
     addStep(boot, step);
     boot.seq = record.seq;
@@ -189,11 +189,13 @@ function addGap(boot, from, to) {
 }
 
 /**
- * Raft resets the heartbeat timer of a follower when the leader contacts it, and when it grants a vote.
- * @param {RaftState} state
+ * Raft resets the heartbeat timer of a follower when the leader contacts it, when it grants a vote,
+ * and when it has just been the leader itself.
+ * @param {RaftState} state The state before the record.
  * @param {TraceRecord} record
  */
 function resetsTimer(state, record) {
+  if (state.role === 'leader') return true;
   if (record.type === 'stored') return record.stored === 'vote';
   const fromLeader = record.rpc === 'heartbeat' || record.rpc === 'append_entries' || record.rpc === 'install_snapshot';
   return record.type === 'received' && fromLeader && (record.request_term ?? 0) >= state.term;

@@ -51,7 +51,7 @@ export const crash = {
       const found = app.current().leader;
       return found && found.term > old.term && found.commit >= old.lastIndex + 2 && found.commit === found.lastIndex && found;
     });
-    await awaitTraces(app, run);
+    await awaitTraces(app, run, performance.now() + 300);
     const election = milestones(history, Infinity).filter((one) => one.kind === 'elected').find(({ term }) => term === leader.term);
     if (!election?.replayable) throw new ScenarioError('The traces do not contain the election. Start the scenario again.');
 

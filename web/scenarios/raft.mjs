@@ -33,15 +33,14 @@ export const stableLeader = (app, run) => run.until('all nodes to follow one lea
 });
 
 /**
- * Waits until the traces of all running nodes have been read up to a moment that is safely after now.
+ * Waits until the traces of all running nodes have been read up to a moment.
  * @param {App} app
  * @param {Run} run
+ * @param {number} t
  */
-export async function awaitTraces({ history }, run) {
-  const t = performance.now() + 300;
+export async function awaitTraces({ history }, run, t) {
   await run.until('the traces', () => [...history.nodes.values()].every((node) => {
     const boot = node.boots.at(-1);
     return !node.responds || (boot && boot.knownUntil + boot.offset > t);
   }));
-  return t;
 }

@@ -4,6 +4,7 @@ import { snapshot } from '../model/history.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { cellFinder, firstConflict } from '../model/table.mjs';
 import { count, duration, list } from '../model/words.mjs';
+import { sleep } from '../net/api.mjs';
 import { cut, heal } from '../net/faults.mjs';
 import { must, ScenarioError } from './guide.mjs';
 import { awaitTraces, raftObstacle, stableLeader } from './raft.mjs';
@@ -11,9 +12,12 @@ import { awaitTraces, raftObstacle, stableLeader } from './raft.mjs';
 /** @import { App } from '../app.mjs' */
 /** @import { NodeView } from '../model/cluster.mjs' */
 /** @import { FaultSpan } from '../model/history.mjs' */
+/** @import { Lease } from '../model/wire.mjs' */
 /** @import { Result } from '../net/api.mjs' */
+/** @import { Run } from './guide.mjs' */
 
-/** @typedef {{results: {acquire?: {name: string, holder: string, token: number}}[]}} Batch */
+/** @typedef {{results: {acquire?: {token: number}, problem?: {code: string}}[]}} Batch */
+/** @typedef {Pick<FaultSpan, 'node' | 'fault'>[]} Cuts */
 
 // The lease outlasts the longest cut, so that it does not expire while the user reads.
 const ttl = 600_000;
@@ -43,41 +47,30 @@ export const split = {
       player.span = span;
     });
     run.working(1, 'Splitting the network', 'The old leader steps down within a second, so the events are recorded first and then replayed.');
-    const old = await stableLeader(app, run);
-    const { minority, majority } = sidesOf(app, old);
 
-    // If the majority elects a leader before the user ends the scenario, the late requests are
-    // overwritten. Otherwise they commit, so the cleanup releases whatever the scenario holds.
-    const suffix = app.cluster.nodes.some((node) => node.status?.leases) ? `-${old.lastIndex}` : '';
-    const [late, other] = [`demo/late${suffix}`, `demo/other${suffix}`];
-    run.defer(() => releaseAll(app, [late, other]));
-    /** @type {Pick<FaultSpan, 'node' | 'fault'>[]} */
+    // If the user ends the scenario before the majority has a leader, the late requests commit after
+    // all. So the cleanup releases whatever the scenario's clients hold.
+    const suffix = app.leases.table.tokenOf('demo/late') ? `-${app.cluster.leader?.lastIndex}` : '';
+    const names = [`demo/late${suffix}`, `demo/other${suffix}`];
+    /** @type {Cuts} */
     const cuts = [];
+    run.defer(() => releaseAll(app, names));
     run.defer(() => heal(api, cuts.splice(0)));
-    const splitAt = performance.now();
-    const results = await Promise.all(minority.map((id) => cut(api, id, majority)));
-    results.forEach((result, i) => result.ok && cuts.push({ node: minority[i], fault: result.body }));
-    results.forEach(must);
-    const stranded = acquire(app, old.id, [[late, 'frank'], [other, 'heidi']]);
+    const { old, minority, majority, splitAt } = await strandLeader(app, run, names, cuts);
 
     const leader = await run.until('the majority to elect a leader', () => {
       const found = app.current().leader;
       return found && found.term > old.term && found.commit >= old.lastIndex + 2 && found;
     });
-    const token = must(await acquire(app, leader.id, [[late, 'grace']])).results[0].acquire?.token;
-    const lateResult = await stranded;
-    await run.until('the old leader to step down', () => app.current().nodes.every((node) => node.id !== old.id || node.role !== 'leader'));
-    const end = await awaitTraces(app, run);
+    const token = must(await acquire(app, leader.id, [[names[0], 'grace']])).results[0].acquire?.token;
+    const end = Math.max(performance.now() + 700, splitAt + 3500);
+    await awaitTraces(app, run, end);
 
-    const divergence = divergenceOf(app, old.id);
+    const { entries, appendedAt, requests } = divergenceOf(app, old.id);
     const steppedDown = milestones(history, end).findLast((mark) => mark.kind === 'stepped-down' && mark.node === old.id)?.t ?? end;
-    if (!divergence || (lateResult.ok && lateResult.body.results.some((result) => result.acquire))) {
-      throw new ScenarioError(`${old.id} stepped down before the requests reached it, so the logs did not diverge. Start the scenario again.`);
-    }
-    const { entries, appendedAt, requests } = divergence;
     const past = snapshot(history);
     const replay = (/** @type {number} */ from, /** @type {number} */ to) => {
-      player.span = end - splitAt < 5500 ? 6000 : 60_000;
+      player.span = end - splitAt < 6000 ? 6000 : 60_000;
       player.rewind(past, end);
       player.play(from, to);
     };
@@ -90,21 +83,45 @@ export const split = {
     await run.show(2, split.steps[1][0], `${old.id} appends ${requests}, but only ${minority.length} of ${size} nodes can store them. ` +
       `After ${duration(steppedDown - splitAt)} without a majority, it steps down.`);
 
-    if (token) app.selectedLease = { name: late, token };
+    if (token) app.selectedLease = { name: names[0], token };
     replay(steppedDown + 1, end);
-    await run.show(3, split.steps[2][0], `${old.id} appended ${entries} before stepping down. The new leader, ${leader.id}, committed different entries there.`, 'Heal the network');
+    await run.show(3, split.steps[2][0], `${old.id} appended ${entries} before stepping down. ` +
+      `The new leader, ${leader.id}, committed different entries at those indexes.`, 'Heal the network');
 
     player.goLive();
     run.working(4, 'Healing the network', 'The links are restored.');
     must(await heal(api, cuts.splice(0)));
-    const healed = await run.until('the logs to agree', () => {
-      const { nodes, leader: now, groups } = app.current();
-      return now && groups.length === 1 && nodes.every((node) => node.presence !== 'up' || (node.term === now.term && node.commit >= (token ?? 0))) && now;
-    });
+    const healed = await stableLeader(app, run);
+    await run.until('the logs to agree', () => app.current().nodes.every((node) => node.commit >= leader.commit));
     const learns = minority.length > 1 ? `${list(minority)} learn` : `${old.id} learns`;
-    await run.show(4, split.steps[3][0], `${learns} of term ${healed.term}, and ${healed.id} overwrites ${entries}. No client was told that those requests had succeeded.`, 'Finish');
+    await run.show(4, split.steps[3][0], `${learns} of term ${healed.term}, and ${healed.id} overwrites ${entries}. ` +
+      'No client was told that those requests had succeeded.', 'Finish');
   },
 };
+
+/**
+ * Cuts the leader off, and sends it requests that it cannot commit. The requests must reach it before
+ * it steps down. On a busy machine they may be too late, and then this function starts over.
+ * @param {App} app
+ * @param {Run} run
+ * @param {string[]} names
+ * @param {Cuts} cuts Receives the cuts that are active.
+ */
+async function strandLeader(app, run, names, cuts) {
+  for (let attempt = 0; attempt < 5; attempt++) {
+    const old = await stableLeader(app, run);
+    const { minority, majority } = sidesOf(app, old);
+    const splitAt = performance.now();
+    const results = await Promise.all(minority.map((id) => cut(app.api, id, majority)));
+    results.forEach((result, i) => result.ok && cuts.push({ node: minority[i], fault: result.body }));
+    results.forEach(must);
+    const batch = await acquire(app, old.id, [[names[0], 'frank'], [names[1], 'heidi']]);
+    if (batch.ok && batch.body.results.some(({ problem }) => problem?.code === 'outcome_unknown')) return { old, minority, majority, splitAt };
+    must(await heal(app.api, cuts.splice(0)));
+    await awaitTraces(app, run, performance.now() + 1000);
+  }
+  throw new ScenarioError('The leader stepped down before the requests reached it, so the logs did not diverge. This machine may be too busy.');
+}
 
 /**
  * Divides the nodes into the leader with as many of its neighbours as a majority can spare, and the rest.
@@ -131,7 +148,7 @@ const acquire = ({ api }, id, leases) =>
   api.request(id, '/v1/batch?via=page', { body: { calls: leases.map(([name, holder]) => ({ acquire: { name, holder, ttl_ms: ttl } })) } });
 
 /**
- * Describes the entries with which the old leader's log conflicts, or returns null if there are none.
+ * Describes the entries with which the old leader's log conflicts.
  * @param {App} app
  * @param {string} id
  */
@@ -140,7 +157,7 @@ function divergenceOf(app, id) {
   const node = cluster.nodes.find((one) => one.id === id);
   const first = firstConflict(cluster, cellFinder([app.history], cluster, cluster.t));
   const version = app.history.nodes.get(id)?.log.get(first)?.at(-1);
-  if (!node || !version) return null;
+  if (!node || !version) throw new ScenarioError('The logs no longer conflict, because the network has healed.');
   const n = node.lastIndex - first + 1;
   const entries = n === 1 ? `entry ${first}` : `entries ${first} ${n === 2 ? 'and' : 'to'} ${node.lastIndex}`;
   return { entries, requests: n === 2 ? 'two requests' : count(n, 'request'), appendedAt: version.from };
@@ -153,10 +170,10 @@ function divergenceOf(app, id) {
  */
 async function releaseAll(app, names) {
   for (let attempt = 0; attempt < 100 && !app.current().nodes.every(({ presence, leader }) => presence !== 'up' || leader); attempt++) {
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(100);
   }
   for (const name of names) {
-    /** @type {Result<import('../model/wire.mjs').Lease>} */
+    /** @type {Result<Lease>} */
     const lease = await app.api.requestLeader(`/v1/leases/${name}`);
     const { holder = '', token } = lease.ok ? lease.body : {};
     if (['frank', 'grace', 'heidi'].includes(holder)) await app.api.requestLeader('/v1/release', { body: { name, holder, token } });

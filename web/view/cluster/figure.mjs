@@ -39,7 +39,7 @@ export function figureOf(node, cluster) {
   }
   if (role === 'candidate' || role === 'pre-candidate') {
     if (!node.round) return { id, term, title: capitalize(role), note: '', votes: 0, needed: cluster.majority };
-    const votes = 1 + node.round.granted.length;
+    const votes = Number(role === 'pre-candidate' || node.vote === id) + node.round.granted.length;
     const noun = role === 'candidate' ? 'vote' : 'pre-vote';
     const note = `${count(votes, noun)}, ${votes < cluster.majority ? `needs ${cluster.majority}` : 'a majority'}`;
     return { id, term, title: capitalize(role), note, votes, needed: cluster.majority };
@@ -47,18 +47,18 @@ export function figureOf(node, cluster) {
   if (role === 'leader') return { id, term, title: 'Leader', note: cluster.leader && cluster.leader.term > term ? 'of an old term' : '' };
   if (role !== 'follower') return { id, term, title: role === 'stopped' ? 'Stopping' : 'Starting', note: '' };
   const timer = node.sinceContact / cluster.heartbeatTimeout || 0;
-  return { id, term, title: node.voter ? 'Follower' : 'Non-voter', note: followerNote(node, timer), timer };
+  return { id, term, title: node.voter ? 'Follower' : 'Non-voter', note: followerNote(node, timer >= 1 && cluster.groups.length < 2), timer };
 }
 
 /**
  * @param {NodeView} node
- * @param {number} timer
+ * @param {boolean} warns Whether to use the longer text for an expired timer. The box of a group has no room for it.
  */
-function followerNote({ vote, leader, sinceContact }, timer) {
+function followerNote({ vote, leader, sinceContact }, warns) {
   if (Number.isNaN(sinceContact)) return '';
   // Two digits are enough, and they flicker less.
   const since = duration(sinceContact < 10 ? Math.round(sinceContact) : Math.round(sinceContact / 10) * 10);
-  if (timer >= 1) return `no heartbeat for ${since}`;
+  if (warns) return `no heartbeat for ${since}`;
   return vote && !leader ? `voted for ${clip(vote, 12)}` : `heard ${since} ago`;
 }
 

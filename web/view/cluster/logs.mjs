@@ -89,7 +89,8 @@ export function logsCard(logs) {
  * @returns {Grid}
  */
 function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
-  const rows = cluster.groups.flat();
+  const groups = cluster.groups.toSorted((a, b) => cluster.nodes.indexOf(a[0]) - cluster.nodes.indexOf(b[0]));
+  const rows = groups.flat();
   const longestID = Math.min(narrow ? 5 : 12, Math.max(2, ...rows.map(({ id }) => id.length)));
   const digits = String(Math.max(0, ...rows.map((node) => node.lastIndex))).length;
   const left = (narrow ? 23 : 31) + longestID * 9.5;
@@ -101,9 +102,9 @@ function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
   const ellipsis = indexes[1] > indexes[0] + 1 ? 17 : 0;
   if (ellipsis && indexes.length * pitch + ellipsis > room) indexes = indexes.toSpliced(1, 1);
   const step = tutorial || ballot ? pitch : Math.min(pitch * 1.2, (room - ellipsis - (narrow ? 0 : 6)) / indexes.length);
-  const splits = cluster.groups.length - 1;
+  const splits = groups.length - 1;
   const rowPitch = Math.min(tutorial ? 49 : 62, (height - Math.max(0, splits - 1) * 6) / rows.length);
-  const groupOf = (/** @type {number} */ row) => cluster.groups.findIndex((group) => group.includes(rows[row]));
+  const groupOf = (/** @type {number} */ row) => groups.findIndex((group) => group.includes(rows[row]));
   return {
     indexes, rows, left, right, cellWidth: step - 6, cellHeight: rowPitch - 4,
     x: (index) => left + indexes.indexOf(index) * step + (index === indexes[0] ? 0 : ellipsis),

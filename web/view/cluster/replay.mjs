@@ -66,7 +66,7 @@ export function replayLanes(recording, frame) {
   const obstacles = symbols.map((symbol) => ({ node: symbol.node, from: symbol.x - symbol.half, to: symbol.x + symbol.half }));
   const phases = phasesOf(recording);
   return [
-    axis.slice(1).map((knot, i) => knot.t - axis[i].t > idleGap &&
+    axis.slice(1).map((knot, i) => knot.t - axis[i].t > idleGap && knot.t > origin(recording) &&
       rect(x(axis[i].t) + 6 * scale, 24, x(knot.t) - x(axis[i].t) - 18 * scale, bottom - 30, 0, '', { fill: 'url(#hatching)' })),
     roleBands(history, frame, { from, to, x }, obstacles),
     h('g.arrows', null, delivered.map((message) => arrowsOf(message, x, y, scale))),

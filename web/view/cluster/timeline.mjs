@@ -37,8 +37,7 @@ export const labHint = 'This requires the trace of Raft messages, which nodes re
 export function timelineCard(app, width, height, cached) {
   const { player, layout: { narrow } } = app;
   const { recording } = player;
-  const ids = player.live || recording ? [...player.shown.nodes.keys()] : clusterAt(player.shown, player.end).nodes.map(({ id }) => id);
-  const frame = frameOf(ids, width, height, narrow);
+  const frame = frameOf([...player.shown.nodes.keys()], width, height, narrow);
   const lanes = cached([recording, player.past, player.span, player.live && Math.floor(player.end / (player.span > 6000 ? 200 : 60)), width, height], () =>
     h('g', null, hatching(), laneNames(frame), recording ? replayLanes(recording, frame) : liveLanes(player, frame)));
   const subtitle = recording ? replaySummary(recording) : `Roles and log entries over time.${app.cluster.lab ? ' Drag the handle to go back.' : ''}`;
@@ -176,7 +175,7 @@ function scrubber({ player, cluster }, { left, right, bottom, width, narrow }, l
   const { recording, t, end, span } = player;
   const fraction = recording ? positionOf(recording, t) : 1 - (end - t) / span;
   const x = left + fraction * (right - left);
-  const label = player.live ? 'Live' : recording ? replayClock(recording, t) : `−${duration(end - t)}`;
+  const label = player.live ? 'Live' : recording ? replayClock(recording, t) : end - t < 1 ? '0 s' : `−${duration(end - t)}`;
   const labelWidth = textWidth(label) + 15;
 
   const seek = (/** @type {number} */ to) => player.seek(player.recording ? timeAt(player.recording, to) : player.end - (1 - to) * span);

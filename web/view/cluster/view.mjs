@@ -41,7 +41,7 @@ function sizesOf({ narrow, width, height }, nodes, first) {
   if (narrow) return { map: [Math.min(width, 440), nodes > 3 ? 376 : 330], logs: [width - 24, rows * 42], time: [width - 24, 61 + rows * 27], rows: '' };
   const more = Math.max(0, nodes - 5);
   const spare = Math.min(160, height - 820) / 2;
-  const [guide, logs, list, time] = first && nodes <= 3 ? [164, 262, 156, 202] : first ? [164, 318, 156, 252] : [68, 318, 146, 252];
+  const [guide, logs, list, time] = first && nodes <= 3 ? [164, 262, 156, 202] : first ? [138, 288, 156, 202] : [68, 318, 146, 252];
   const [logsHeight, timeHeight] = [logs + spare + more * 34, time + spare + more * 22];
   return {
     map: [520, logsHeight + 12 + list - 36],
@@ -179,6 +179,8 @@ export class ClusterView {
   #logs(cluster, [width, height], first) {
     const { app } = this;
     const { player } = app;
+    const token = app.selectedLease && player.live && app.leases.table.tokenOf(app.selectedLease.name);
+    if (app.selectedLease && token) app.selectedLease.token = token;
     const { card, indexes } = logsCard({
       cluster, width, height, first, narrow: app.layout.narrow, recording: player.recording,
       cellOf: cellFinder([player.shown, app.history], cluster, cluster.t),
