@@ -43,7 +43,7 @@ const views = {
 function resize() {
   const narrow = innerWidth < designWidth * minZoom;
   const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / designWidth, innerHeight / designHeight));
-  const width = Math.floor(Math.min(document.documentElement.clientWidth / zoom, 1920)) - (narrow ? 24 : 32);
+  const width = Math.floor(Math.max(320, Math.min(document.documentElement.clientWidth / zoom, 1920))) - (narrow ? 24 : 32);
   const height = Math.floor(Math.max(innerHeight / zoom, designHeight)) - headerHeight - 24;
   app.layout = { narrow, width, height };
   document.body.classList.toggle('narrow-layout', narrow);

@@ -1,10 +1,7 @@
-// Combines the traces of all nodes into messages, and aligns the nodes' clocks.
-//
-// Each trace is on its own clock, and the polls relate the clocks only to within a millisecond or
-// so. That is longer than a message takes on one machine, so a request could appear to arrive before
-// it was sent. But a request must arrive between its sending and its response, and every message
-// therefore constrains two clocks. Times across nodes remain estimates; their order is causal.
+// Combines the traces of all nodes into messages. Requests carry no IDs, so a sent request is matched
+// with an equal received request whose time is consistent with everything else (see clocks.mjs).
 
+import { Clocks } from './clocks.mjs';
 import { settleOutages } from './outages.mjs';
 import { stepsBetween } from './steps.mjs';
 
@@ -49,7 +46,6 @@ const responseOf = ({ step }) => (step.response?.record?.error ? null : step.res
  */
 export function alignMessages(history, from, to) {
   const pairs = pairRecords(history, from, to);
-  alignClocks(pairs);
   for (const node of history.nodes.values()) {
     for (const outage of node.outages) if (from <= outage.earliest && outage.earliest <= to) outage.from = outage.earliest;
   }
@@ -58,7 +54,7 @@ export function alignMessages(history, from, to) {
 }
 
 /**
- * Matches each sent request with the nearest equal request that its destination received.
+ * Matches each sent request with the nearest possible receipt, and aligns the clocks accordingly.
  * @param {History} history
  * @param {number} from
  * @param {number} to
@@ -80,16 +76,21 @@ function pairRecords(history, from, to) {
       }
     }
   }
-  // A request with a response has certainly arrived, so those choose first.
-  senders.sort((a, b) => Number(!responseOf(a)) - Number(!responseOf(b)));
+  const clocks = new Clocks([...new Set([...senders, ...[...receivers.values()].flat()].map(({ boot }) => boot))], from);
+  const candidatesOf = (/** @type {Sighting} */ { node, record }) => receivers.get(keyOf(node, record.peer, record)) ?? [];
+  // The least ambiguous requests come first: those that have certainly arrived, and have few equals.
+  senders.sort((a, b) => Number(!responseOf(a)) - Number(!responseOf(b)) || candidatesOf(a).length - candidatesOf(b).length);
   /** @type {Pair[]} */
   const pairs = senders.map((sender) => {
-    const candidates = receivers.get(keyOf(sender.node, sender.record.peer, sender.record)) ?? [];
+    const candidates = candidatesOf(sender);
     const distance = (/** @type {Sighting} */ receiver) => Math.abs(timeOf(receiver) - timeOf(sender));
-    const [receiver] = candidates.filter((one) => couldBeReceipt(sender, one)).sort((a, b) => distance(a) - distance(b));
+    const returned = responseOf(sender)?.ms ?? Infinity;
+    const receiver = candidates.sort((a, b) => distance(a) - distance(b)).find(({ boot, step }) =>
+      clocks.narrow(sender.boot, boot, sender.step.ms - step.ms + minFlight, returned - step.ms - minFlight));
     if (receiver) candidates.splice(candidates.indexOf(receiver), 1);
     return { sender, receiver: receiver ?? null };
   });
+  clocks.align();
   return pairs.concat([...receivers.values()].flat().map((receiver) => ({ sender: null, receiver })));
 }
 
@@ -99,47 +100,6 @@ function pairRecords(history, from, to) {
  * @param {TraceRecord} record
  */
 const keyOf = (from, to, record) => [from, to, record.rpc, record.request_term, record.log_index, record.entries].join(' ');
-
-/**
- * @param {Sighting} sender
- * @param {Sighting} receiver
- */
-function couldBeReceipt(sender, receiver) {
-  const drift = Math.abs(sender.boot.measured - timeOf(sender)) * 1e-4;
-  const error = (sender.boot.roundTrip + receiver.boot.roundTrip) / 2 + drift + 1;
-  const ended = (sender.step.response?.ms ?? Infinity) + sender.boot.offset;
-  return timeOf(sender) - error <= timeOf(receiver) && timeOf(receiver) <= ended + error;
-}
-
-/** @param {Pair[]} pairs */
-function alignClocks(pairs) {
-  // Each bound says: b.offset - a.offset <= most. Only the tightest bound of two clocks matters.
-  /** @type {{a: Boot, b: Boot, most: number}[]} */
-  const bounds = [];
-  const find = (/** @type {Boot} */ a, /** @type {Boot} */ b) => bounds.find((bound) => bound.a === a && bound.b === b);
-  const limit = (/** @type {Boot} */ a, /** @type {Boot} */ b, /** @type {number} */ most) => {
-    const known = find(a, b);
-    if (known) known.most = Math.min(known.most, most);
-    else bounds.push({ a, b, most });
-  };
-  for (const { sender, receiver } of pairs) {
-    if (!sender || !receiver) continue;
-    limit(receiver.boot, sender.boot, receiver.step.ms - sender.step.ms - minFlight);
-    const response = responseOf(sender);
-    if (response) limit(sender.boot, receiver.boot, response.ms - receiver.step.ms - minFlight);
-  }
-  // Move towards offsets at which the fastest message takes equally long in both directions.
-  for (let pass = 0; pass < 20; pass++) {
-    for (const { a, b, most } of bounds) {
-      const excess = b.offset - a.offset - (most - (find(b, a)?.most ?? NaN)) / 2 || 0;
-      [a.offset, b.offset] = [a.offset + excess / 4, b.offset - excess / 4];
-    }
-  }
-  // Then enforce the bounds, with the Bellman-Ford algorithm.
-  for (let pass = 0; pass < bounds.length; pass++) {
-    for (const { a, b, most } of bounds) b.offset = Math.min(b.offset, a.offset + most);
-  }
-}
 
 /**
  * @param {Pair} pair

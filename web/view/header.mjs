@@ -55,7 +55,7 @@ export function header(app, cluster) {
         : h('span.dot', { key: 'dot', class: cluster.leader ? termClass(cluster.leader.term) : 'red' }),
       h('span.headline', null, parts.map(({ text, bad }, i) => [
         i > 0 && h('span.separator', null, ' · '),
-        i === 0 || bad ? h('b', { class: bad && 'bad' }, text) : text,
+        i === 0 || bad ? h('b', { class: bad && 'bad' }, text) : h('span', null, text),
       ]))),
     h('nav', { 'aria-label': 'Views' }, tabs.map(([view, name]) =>
       h('a', { href: formatRoute(view), 'aria-current': view === app.route.view ? 'page' : null }, name))),

@@ -95,7 +95,7 @@ function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
   const digits = String(Math.max(0, ...rows.map((node) => node.lastIndex))).length;
   const left = (narrow ? 23 : 31) + longestID * 9.5;
   const right = narrow ? width : width - Math.max(50, digits * 11 + 8);
-  const pitch = tutorial ? 74 : Math.max(narrow ? 55 : 62, digits * 9 + 8);
+  const pitch = tutorial ? 74 : Math.max(narrow ? 54 : 62, digits * 9 + 8);
   const room = right - left + 6 - (ballot ? (narrow ? right - left : ballotWidth) : 0);
   let indexes = visibleIndexes(cluster, tutorial ? 4 : Math.floor(room / pitch), pinned);
   // The pinned column is set apart by an ellipsis, which may displace another column.
@@ -103,7 +103,7 @@ function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
   if (ellipsis && indexes.length * pitch + ellipsis > room) indexes = indexes.toSpliced(1, 1);
   const step = tutorial || ballot ? pitch : Math.min(pitch * 1.2, (room - ellipsis - (narrow ? 0 : 6)) / indexes.length);
   const splits = groups.length - 1;
-  const rowPitch = Math.min(tutorial ? 49 : 62, (height - Math.max(0, splits - 1) * 6) / rows.length);
+  const rowPitch = Math.min(tutorial ? 49 : 68, (height - Math.max(0, splits - 1) * 6) / rows.length);
   const groupOf = (/** @type {number} */ row) => groups.findIndex((group) => group.includes(rows[row]));
   return {
     indexes, rows, left, right, cellWidth: step - 6, cellHeight: rowPitch - 4,

@@ -23,7 +23,7 @@ const top = 44;
  */
 export function arrange({ nodes, groups, leader }, width, height) {
   const small = width < 400 || nodes.length > 6 || groups.length > 3;
-  const radius = width < 400 && (groups.length > 1 || nodes.length > 6) ? 22 : small ? 27 : 35;
+  const radius = width < 400 && (groups.length > 2 || nodes.length > 5 || (groups.length > 1 && groups.some((group) => group.length > 4))) ? 22 : small ? 27 : 35;
   if (groups.length < 2) {
     const margin = radius + (width < 400 ? 31 : 39);
     const first = nodes.length <= 3 ? 104 : 80;
@@ -51,7 +51,7 @@ function ring(nodes, box) {
   const angles = nodes.map((_, i) => (2 * Math.PI * i) / nodes.length);
   const widest = Math.max(0.01, ...angles.map(Math.sin));
   const lowest = Math.max(...angles.map((angle) => 1 - Math.cos(angle)));
-  const reach = Math.min(box.width / 2, nodes.length === 3 ? box.height * 0.76 : Infinity);
+  const reach = Math.min(box.width / 2, nodes.length === 3 ? Math.min(160, box.height * 0.76) : Infinity);
   return nodes.map(({ id }, i) => {
     const depth = lowest ? (1 - Math.cos(angles[i])) / lowest : 0.5;
     // The nodes of the upper half move down a little, which leaves room for their labels.

@@ -6,7 +6,7 @@ import { appendTime, idleGap, isHeartbeat, positionOf, showsResponse } from '../
 import { isVote } from '../../model/steps.mjs';
 import { duration } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
-import { at, circle, glyph, line, path, rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
+import { at, circle, glyph, line, path, rect, stroke, termClass, textWidth } from '../shapes.mjs';
 import { entryBox, entryBoxWidth, labelLine, milestoneLabel, roleBands } from './lanes.mjs';
 
 /** @import { Message } from '../../model/messages.mjs' */
@@ -64,15 +64,13 @@ export function replayLanes(recording, frame) {
     })),
   ];
   const obstacles = symbols.map((symbol) => ({ node: symbol.node, from: symbol.x - symbol.half, to: symbol.x + symbol.half }));
-  const phases = phasesOf(recording);
   return [
     axis.slice(1).map((knot, i) => knot.t - axis[i].t > idleGap && knot.t > origin(recording) &&
       rect(x(axis[i].t) + 6 * scale, 24, x(knot.t) - x(axis[i].t) - 18 * scale, bottom - 30, 0, '', { fill: 'url(#hatching)' })),
     roleBands(history, frame, { from, to, x }, obstacles),
     h('g.arrows', null, delivered.map((message) => arrowsOf(message, x, y, scale))),
     symbols.map((symbol) => at(symbol.x, y(symbol.node), symbol.shape, symbol.classes)),
-    labelLine(phases.map((phase) => ({ ...phase, x: Math.max(left, x(phase.t) - 8) })), 8, width, 'semibold', narrow ? 12 : 13),
-    ticks(recording, phases.map(({ t }) => t).filter((t) => t >= origin(recording)), x, bottom + 20),
+    labelLine(phasesOf(recording).map((phase) => ({ ...phase, x: Math.max(left, x(phase.t) - 8) })), 8, width, 'semibold', narrow ? 12 : 13),
   ];
 }
 
@@ -154,20 +152,18 @@ function phasesOf(recording) {
 }
 
 /**
- * Writes the times of some moments below the lanes, as far as there is room.
+ * Returns the times at which the phases begin, as far as there is room for them.
  * @param {Recording} recording
- * @param {number[]} times
- * @param {(t: number) => number} x
- * @param {number} y
+ * @param {Frame} frame
  */
-function ticks(recording, times, x, y) {
+export function replayTicks(recording, { left, right }) {
   let free = -Infinity;
-  return [...times, recording.to].sort((a, b) => a - b).map((t) => {
+  return phasesOf(recording).map(({ t }) => t).filter((t) => t >= origin(recording)).sort((a, b) => a - b).flatMap((t) => {
     const ms = t - origin(recording);
-    const label = `${ms < 10 ? Number(ms.toFixed(1)) : Math.round(ms)} ms`;
-    const half = textWidth(label, 12.5) / 2;
-    if (x(t) - half < free) return null;
-    free = x(t) + half + 8;
-    return text(x(t), y, label, 'middle fill-ink-3', 12.5);
+    const tick = { x: left + positionOf(recording, t) * (right - left), label: `${ms < 10 ? Number(ms.toFixed(1)) : Math.round(ms)} ms` };
+    const half = textWidth(tick.label, 12.5) / 2;
+    if (tick.x - half < free) return [];
+    free = tick.x + half + 8;
+    return [tick];
   });
 }

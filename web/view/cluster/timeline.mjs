@@ -12,7 +12,7 @@ import { showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { circle, drawing, icon, line, pill, rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
 import { entryBox, entryBoxWidth, frameOf, hatching, labelLine, laneNames, milestoneLabel, roleBands } from './lanes.mjs';
-import { replayClock, replayLanes, replaySummary } from './replay.mjs';
+import { replayClock, replayLanes, replaySummary, replayTicks } from './replay.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Milestone } from '../../model/milestones.mjs' */
@@ -23,8 +23,8 @@ import { replayClock, replayLanes, replaySummary } from './replay.mjs';
 /** @type {[number, string][]} */
 const spans = [[6000, '6 s'], [60_000, '60 s'], [300_000, '5 min']];
 
-/** The marks of the timeline get their labels in this order. */
-const importance = ['elected', 'silent', 'split', 'rejoined', 'returned', 'stepped-down', 'fault', 'healed'];
+/** The marks of the timeline get their labels in this order, and the latest first. */
+const importance = { elected: 0, silent: 0, split: 0, rejoined: 1, returned: 1, 'stepped-down': 2, fault: 2, healed: 3 };
 
 export const labHint = 'This requires the trace of Raft messages, which nodes record only with --lab. scripts/cluster.sh starts its nodes with that flag.';
 
@@ -87,6 +87,18 @@ function replayControls({ player }) {
 }
 
 /**
+ * @param {number} span
+ * @param {Frame} frame
+ */
+function liveTicks(span, { left, right, narrow }) {
+  const divisions = span > 60_000 ? 5 : narrow ? 3 : 6;
+  return Array.from({ length: divisions }, (_, i) => {
+    const seconds = (span / 1000 / divisions) * (divisions - i);
+    return { x: left + (i / divisions) * (right - left), label: span > 60_000 ? `−${seconds / 60} min` : `−${seconds} s` };
+  });
+}
+
+/**
  * @param {Player} player
  * @param {Frame} frame
  */
@@ -94,10 +106,8 @@ function liveLanes({ shown: history, span, end: to }, frame) {
   const { left, right, bottom, width, narrow, y } = frame;
   const from = to - span;
   const x = (/** @type {number} */ t) => left + ((t - from) / span) * (right - left);
-  const divisions = narrow ? 3 : span === 300_000 ? 5 : 6;
-  const ticks = Array.from({ length: divisions }, (_, i) => from + (i * span) / divisions);
   const marks = milestones(history, to).filter((mark) => mark.t >= from && (mark.kind !== 'stepped-down' || mark.alone)).slice(-40);
-  const labels = marks.toReversed().sort((a, b) => importance.indexOf(a.kind) - importance.indexOf(b.kind))
+  const labels = marks.toReversed().sort((a, b) => importance[a.kind] - importance[b.kind])
     .map((mark) => ({ ...milestoneLabel(mark), x: x(mark.t) + (milestoneLabel(mark).before ? -2 : 2) }));
   const bursts = burstsOf(history, from, to, (span * (narrow ? 7 : 14)) / (right - left), span <= 6000)
     .map((burst) => ({ ...burst, label: indexRange(burst.first, burst.last), x: Math.min(x(burst.t), right - 4) }));
@@ -106,10 +116,7 @@ function liveLanes({ shown: history, span, end: to }, frame) {
   const { groups, majority } = clusterAt(history, to);
   const stranded = groups.filter((group) => group.filter(isUp).length < majority).flat().map(({ id }) => id);
   return [
-    h('g', null, ticks.map((t) => [
-      line(x(t), 24, x(t), bottom, 'stroke-line'),
-      text(x(t), bottom + 20, `−${span > 60_000 && !narrow ? `${(to - t) / 60_000} min` : `${Math.round((to - t) / 1000)} s`}`, 'middle fill-ink-3', 12.5),
-    ])),
+    h('g', null, liveTicks(span, frame).map((tick) => line(tick.x, 24, tick.x, bottom, 'stroke-line'))),
     h('g', null, [...history.nodes.values()].map((node) => gapsOf(node, from, to).map((gap) =>
       rect(x(gap.from), y(node.id) - 11, x(gap.to) - x(gap.from), 22, 0, 'gap', { fill: 'url(#hatching)' })))),
     h('g', null, splitLines(milestones(history, to), frame, from, x)),
@@ -171,12 +178,16 @@ function splitLines(all, { ids, y, left, right }, from, x) {
  * @param {Child} lanes
  * @param {number} height
  */
-function scrubber({ player, cluster }, { left, right, bottom, width, narrow }, lanes, height) {
+function scrubber({ player, cluster }, frame, lanes, height) {
+  const { left, right, bottom, width, narrow } = frame;
   const { recording, t, end, span } = player;
   const fraction = recording ? positionOf(recording, t) : 1 - (end - t) / span;
   const x = left + fraction * (right - left);
   const label = player.live ? 'Live' : recording ? replayClock(recording, t) : end - t < 1 ? '0 s' : `−${duration(end - t)}`;
   const labelWidth = textWidth(label) + 15;
+  const labelX = Math.min(x, width - labelWidth / 2);
+  const ticks = (recording ? replayTicks(recording, frame) : liveTicks(span, frame))
+    .filter((tick) => Math.abs(tick.x - labelX) > (labelWidth + textWidth(tick.label)) / 2);
 
   const seek = (/** @type {number} */ to) => player.seek(player.recording ? timeAt(player.recording, to) : player.end - (1 - to) * span);
   const drag = (/** @type {PointerEvent} */ event) => {
@@ -206,12 +217,13 @@ function scrubber({ player, cluster }, { left, right, bottom, width, narrow }, l
   };
   return h('div.scrubber', slider || null, drawing(width, height, [
     lanes,
+    h('g', null, ticks.map((tick) => text(tick.x, bottom + 20, tick.label, 'middle fill-ink-3', 12.5))),
     h('g', null,
       !player.live && rect(x, 22, width - x, bottom - 26, 0, 'fill-card', { opacity: 0.55 }),
       rect(left, bottom - 2, right - left, 4, 2, 'fill-pick'),
       rect(left, bottom - 2, x - left, 4, 2, 'fill-wire'),
       line(x, 24, x, bottom, 'stroke-ink', stroke(2)),
       cluster.lab && circle(x, bottom, 8, 'handle fill-card stroke-ink', stroke(3)),
-      narrow && player.live ? text(width, bottom + 20, label, 'end bold', 12.5) : pill(Math.min(x, width - labelWidth / 2), bottom + 21, labelWidth, label)),
+      narrow && player.live ? text(width, bottom + 20, label, 'end bold', 12.5) : pill(labelX, bottom + 21, labelWidth, label)),
   ]));
 }
