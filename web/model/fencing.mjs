@@ -105,9 +105,11 @@ const isBelief = ({ kind, token }) => token > 0 && kind !== 'unknown';
 export function storyAt({ watch, diaries }, t) {
   const events = watch.events.filter((event) => event.t <= t);
   const actors = diaries.map((diary) => clientAt(diary, t)).filter((actor) => actor.moment);
-  const grants = grantsOf(events, actors);
+  const authorOf = authorFinder(actors);
+  const grants = grantsOf(events, authorOf);
   const writes = writesOf(events, grants, actors);
-  for (const actor of actors) if (!actor.diary) actor.spans = provenSpans(actor, events, grants, t);
+  addWaits(events, authorOf, t);
+  addProvenBeliefs(grants, t);
   return { t, events, actors, grants, live: grants.find(({ to }) => to === Infinity) ?? null, writes, incident: incidentOf(grants, writes) };
 }
 
@@ -131,23 +133,31 @@ function clientAt(diary, t) {
 }
 
 /**
- * Returns the author of an event, and adds it to the actors if it is new. Another tab also has a
- * client called alice, so the name alone does not identify a client of this tab.
+ * Returns a function that finds the author of an event, and adds it to the actors if it is new. Another
+ * tab also has a client called alice, so the name alone does not identify a client of this tab.
  * @param {Actor[]} actors
- * @param {Timed} event
+ * @returns {(event: Timed) => Actor}
  */
-function actorOf(actors, { holder = '', request_id: request = '', token }) {
-  const known = actors.find(({ diary }) => diary && (request.startsWith(diary.id) || diary.moments.some((moment) => moment.token === token)))
-    ?? actors.find((actor) => !actor.diary && actor.holder === holder);
-  if (!known) actors.push({ holder, diary: null, moment: null, spans: [] });
-  return known ?? actors[actors.length - 1];
+function authorFinder(actors) {
+  const clients = [...actors];
+  /** @type {Map<string, Actor>} */
+  const outsiders = new Map();
+  return ({ holder = '', request_id: request, token }) => {
+    const isAuthor = (/** @type {Diary} */ diary) => (request ? request.startsWith(diary.id) : diary.moments.some((moment) => moment.token === token));
+    const known = clients.find(({ diary }) => diary && isAuthor(diary)) ?? outsiders.get(holder);
+    if (known) return known;
+    const actor = { holder, diary: null, moment: null, spans: [] };
+    outsiders.set(holder, actor);
+    actors.push(actor);
+    return actor;
+  };
 }
 
 /**
  * @param {Timed[]} events
- * @param {Actor[]} actors
+ * @param {(event: Timed) => Actor} authorOf
  */
-function grantsOf(events, actors) {
+function grantsOf(events, authorOf) {
   /** @type {Map<number, Grant>} */
   const grants = new Map();
   /** @type {Grant | undefined} */
@@ -155,11 +165,10 @@ function grantsOf(events, actors) {
   for (const event of events) {
     const { kind, token = 0, t } = event;
     if (kind === 'leader' && latest?.to === Infinity) latest.timerAt = t;
-    if (kind === 'queued') actorOf(actors, event);
     if (!grants.has(token) && (kind === 'granted' || kind === 'renewed' || ends.has(kind))) {
       if (latest) latest.to = Math.min(latest.to, t); // its end may be in a gap of the stream
       const start = kind === 'granted' ? event : null;
-      latest = { token, actor: actorOf(actors, event), from: t, to: Infinity, start, end: null, timerAt: t, usedAt: t, lateUses: [] };
+      latest = { token, actor: authorOf(event), from: t, to: Infinity, start, end: null, timerAt: t, usedAt: t, lateUses: [] };
       grants.set(token, latest);
     }
     const grant = grants.get(token);
@@ -201,31 +210,43 @@ function writesOf(events, grants, actors) {
 }
 
 /**
- * Returns what the log proves about a holder outside the web UI.
- * @param {Actor} actor
+ * Adds the times in the queue to the spans of the holders outside the web UI.
  * @param {Timed[]} events
+ * @param {(event: Timed) => Actor} authorOf
+ * @param {number} t
+ */
+function addWaits(events, authorOf, t) {
+  /** @type {Map<number, Span>} By the index of the entry that queued the request. */
+  const waits = new Map();
+  for (const event of events) {
+    if (!event.place) continue;
+    const known = waits.get(event.place);
+    if (known && (event.kind === 'granted' || event.kind === 'abandoned')) known.to = event.t;
+    if (known || event.kind !== 'queued' || authorOf(event).diary) continue;
+    /** @type {Span} */
+    const wait = { kind: 'waiting', from: event.t, to: t, token: 0 };
+    waits.set(event.place, wait);
+    authorOf(event).spans.push(wait);
+  }
+}
+
+/**
+ * Adds what the log proves about the beliefs of the holders outside the web UI.
  * @param {Grant[]} grants
  * @param {number} t
  */
-function provenSpans(actor, events, grants, t) {
-  /** @type {Map<number | undefined, Span>} By the index of the entry that queued the request. */
-  const waits = new Map();
-  for (const event of events) {
-    if (event.holder !== actor.holder || !event.place) continue;
-    const wait = waits.get(event.place);
-    if (wait && event.kind !== 'queued') wait.to = event.t;
-    if (!wait && event.kind === 'queued' && actorOf([actor], event) === actor) waits.set(event.place, { kind: 'waiting', from: event.t, to: t, token: 0 });
-  }
-  const spans = [...waits.values()];
-  for (const grant of grants) {
-    if (grant.actor !== actor) continue;
-    const { token, from, usedAt, lateUses } = grant;
+function addProvenBeliefs(grants, t) {
+  const outside = grants.filter(({ actor }) => !actor.diary);
+  for (const grant of outside) {
+    const { actor: { spans }, token, from, usedAt, lateUses } = grant;
     spans.push({ kind: 'holding', from, to: usedAt, token });
     if (lateUses.length > 0) spans.push({ kind: 'silent', from: usedAt, to: lateUses[lateUses.length - 1].t, token });
     else if (wasLost(grant) || grant.to === Infinity) spans.push({ kind: 'unknown', from: usedAt, to: t, token });
   }
-  spans.sort((a, b) => a.from - b.from);
-  return spans.map((span, i) => (span.kind === 'unknown' ? { ...span, to: spans[i + 1]?.from ?? t } : span));
+  for (const { spans } of new Set(outside.map(({ actor }) => actor))) {
+    spans.sort((a, b) => a.from - b.from);
+    spans.forEach((span, i) => { if (span.kind === 'unknown') span.to = spans[i + 1]?.from ?? t; });
+  }
 }
 
 /**

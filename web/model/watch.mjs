@@ -17,7 +17,7 @@
  * @property {Timed[]} events In log order. The array is replaced, never modified.
  * @property {number} offset Added to the leader's wall clock, it gives the time on the browser's clock.
  * @property {{token: number, ttl: number, expiresAt: number} | null} timer From the latest read of the lease.
- * @property {{index: number, value: string} | null} content From the latest read of the register.
+ * @property {string | null} content The value from the latest read of the register.
  */
 
 export const maxEvents = 2000;
@@ -95,10 +95,9 @@ export function addLease(watch, lease, covered, sentAt) {
  */
 export function addRegister(watch, { name, value, writes }, covered) {
   for (const { index, token, verdict, at } of writes ?? []) {
-    const accepted = verdict === 'accepted';
-    reconstruct(watch, { index, kind: accepted ? 'written' : 'refused', register: name, token, at, why: '' }, covered);
-    if (accepted) watch.content = { index, value };
+    reconstruct(watch, { index, kind: verdict === 'accepted' ? 'written' : 'refused', register: name, token, at, why: '' }, covered);
   }
+  watch.content = value;
 }
 
 /**

@@ -21,7 +21,8 @@ import { seconds } from './versus.mjs';
  */
 
 /** @typedef {Frame & {left: number, right: number, x: (t: number) => number}} Scale */
-/** @typedef {{t: number, number: number, label: string, bad?: boolean}} Marker */
+/** @typedef {{t: number, labels: string[], bad?: boolean}} Turn The first label is the full one, and the others are shorter. */
+/** @typedef {Turn & {number: number}} Marker */
 
 const maxLanes = 3;
 const barHeight = 30;
@@ -34,7 +35,7 @@ const tickSteps = [1, 2, 5, 10, 15, 30, 60, 120, 300].map((step) => step * 1000)
  */
 export function lanes(story, frame) {
   const { from, to, width, narrow } = frame;
-  const [left, right] = narrow ? [11, width - 16] : [150, width - 70];
+  const [left, right] = narrow ? [11, width - 16] : [150, width - 81];
   /** @type {Scale} */
   const scale = { ...frame, left, right, x: (t) => left + (right - left) * Math.min(1, Math.max(0, (t - from) / (to - from))) };
   const actors = shownActors(story, from);
@@ -44,13 +45,13 @@ export function lanes(story, frame) {
   const [top, floor] = [truthY + 24, registerY - (narrow ? 42 : 26)];
   const laneY = (/** @type {number} */ i) => top + ((floor - top) * (i + 0.5)) / count + (narrow ? 8 : 0);
   const markers = markersOf(story).filter(({ t }) => t >= from && t <= to);
-  const summary = markers.map(({ label }) => `${label}.`).join(' ');
+  const summary = markers.map(({ labels }) => `${labels[0]}.`).join(' ');
   const captionY = narrow || count > 2 ? NaN : (top + floor) / 2;
   return [
     drawing(width, height, [
       h('g', null, axis(scale, bottom)),
       h('g', null, wrongBelief(story, scale, top, floor, captionY)),
-      h('g', null, markers.map((marker, i) => drawMarker(marker, markers[i - 1], markers[i + 1], scale, bottom))),
+      h('g', null, drawMarkers(markers, scale, bottom)),
       line(0, top, width, top, 'stroke-line'),
       line(0, floor, width, floor, 'stroke-line'),
       h('g', null, title('Truth', 'the committed log', truthY, narrow), truthBars(story, scale, truthY)),
@@ -60,7 +61,7 @@ export function lanes(story, frame) {
       h('g', null, title('Register', 'writes, by token', registerY, narrow), writeMarks(story, scale, registerY)),
     ], { role: 'img', 'aria-label': `Belief and truth over time. ${summary}` }),
     narrow && markers.length > 0 && h('ol.moments', { 'aria-hidden': true },
-      markers.map(({ number, label, bad }) => h('li.row', { class: bad && 'bad' }, h('i', null, number), label))),
+      markers.map(({ number, labels, bad }) => h('li.row', { class: bad && 'bad' }, h('i', null, number), labels[0]))),
   ];
 }
 
@@ -72,7 +73,8 @@ export function lanes(story, frame) {
 function shownActors({ actors, incident, live }, from) {
   const active = actors.filter(({ moment, spans }) => (moment && moment.state !== 'stopped') || spans.some((span) => span.to >= from));
   const ranked = new Set([...active.filter(({ diary }) => diary), incident?.grant.actor, live?.actor, incident?.successor?.actor, ...active.toReversed()]);
-  const chosen = [...ranked].filter((actor) => actor && active.includes(actor)).slice(0, maxLanes);
+  const candidates = new Set(active);
+  const chosen = [...ranked].filter((actor) => actor && candidates.has(actor)).slice(0, maxLanes);
   return active.filter((actor) => chosen.includes(actor));
 }
 
@@ -112,41 +114,46 @@ function markersOf({ incident, live }) {
   const grant = incident?.grant ?? live;
   if (!grant) return [];
   const name = nameOf(grant.actor);
-  /** @type {Omit<Marker, 'number'>[]} */
-  const markers = grant.start ? [{ t: grant.from, label: `${name} acquires the lease` }] : [];
+  /** @type {Turn[]} */
+  const turns = grant.start ? [{ t: grant.from, labels: [`${name} acquires the lease`, 'Acquired'] }] : [];
   const { pause, successor, write } = incident ?? {};
-  if (pause && pause.from < grant.to) markers.push({ t: pause.from, label: `${name} ${pause.kind === 'frozen' ? 'freezes' : 'falls silent'}` });
+  const frozen = pause?.kind === 'frozen';
+  if (pause && pause.from < grant.to) turns.push({ t: pause.from, labels: frozen ? [`${name} freezes`, 'Frozen'] : [`${name} falls silent`, 'Silent'] });
   if (wasLost(grant)) {
     const passes = successor && successor.token === grant.end?.index ? ` and passes to ${nameOf(successor.actor)}` : '';
-    const ends = grant.end?.kind === 'expired' ? 'expires' : 'is revoked';
-    markers.push({ t: grant.to, label: `${capitalize(pronouns(grant.actor).possessive)} lease ${ends}${passes}` });
+    const ends = `${capitalize(pronouns(grant.actor).possessive)} lease ${grant.end?.kind === 'expired' ? 'expires' : 'is revoked'}`;
+    turns.push({ t: grant.to, labels: [ends + passes, ends, capitalize(grant.end?.kind ?? '')] });
   }
   const late = write ?? grant.lateUses[0];
-  const action = pause?.kind === 'frozen' ? 'wakes up and writes' : write ? 'writes again' : 'tries to renew';
-  if (late) markers.push({ t: late.t, label: `${name} ${action}`, bad: true });
-  return markers.map((marker, i) => ({ ...marker, number: i + 1 }));
+  const action = !write ? 'tries to renew' : frozen ? 'wakes up and writes' : 'writes again';
+  if (late) turns.push({ t: late.t, labels: [`${name} ${action}`, write ? 'Late write' : 'Late renewal'], bad: true });
+  return turns.map((turn, i) => ({ ...turn, number: i + 1 }));
 }
 
 /**
- * The first two markers are labelled to their right and the others to their left, if there is room.
- * @param {Marker} marker
- * @param {Marker | undefined} previous
- * @param {Marker | undefined} next
+ * Each marker gets the longest label for which there is room. The later markers prefer their left side.
+ * @param {Marker[]} markers
  * @param {Scale} scale
  * @param {number} bottom
  */
-function drawMarker({ t, number, label, bad }, previous, next, { x, width, narrow }, bottom) {
-  const needed = textWidth(label, 14) + 28;
-  const before = x(t) - (previous ? x(previous.t) + (previous.number <= 2 ? textWidth(previous.label, 14) + 10 : 0) : 0);
-  const after = next ? x(next.t) - x(t) - (number > 2 ? textWidth(next.label, 14) : 0) : width - x(t);
-  const ink = bad ? 'fill-bad' : 'fill-ink';
-  const leftwards = number > 2 && before >= needed;
-  return h('g', null,
-    h('title', null, label),
-    line(x(t), 24, x(t), bottom, bad ? 'stroke-bad' : 'stroke-ink-3', stroke(1, '2 3')),
-    circle(x(t), 12, 11, `${ink} stroke-card`),
-    text(x(t), 12, number, 'middle bold fill-card'),
-    !narrow && (leftwards || after >= needed) && text(x(t) + (leftwards ? -17 : 17), 12, label, `semibold ${ink} ${leftwards ? 'end' : ''}`, 14));
+function drawMarkers(markers, { x, width, narrow }, bottom) {
+  let usedTo = -Infinity;
+  return markers.map(({ t, number, labels, bad }, i) => {
+    const centre = Math.max(x(t), usedTo + 11);
+    const before = number > 2 ? centre - Math.max(0, usedTo) : 0;
+    const after = (i + 1 < markers.length ? x(markers[i + 1].t) - 11 : width) - centre;
+    const needed = (/** @type {string} */ candidate) => textWidth(candidate, 14) + 17;
+    const label = narrow ? undefined : labels.find((candidate) => needed(candidate) <= Math.max(before, after));
+    const leftwards = label && needed(label) <= before;
+    usedTo = centre + (label && !leftwards ? needed(label) : 11);
+    const ink = bad ? 'fill-bad' : 'fill-ink';
+    return h('g', null,
+      h('title', null, labels[0]),
+      line(x(t), 24, x(t), bottom, bad ? 'stroke-bad' : 'stroke-ink-3', stroke(1, '2 3')),
+      circle(centre, 12, 11, ink),
+      text(centre, 12, number, 'middle bold fill-card'),
+      label && text(centre + (leftwards ? -17 : 17), 12, label, `semibold ${ink} ${leftwards ? 'end' : ''}`, 14));
+  });
 }
 
 /**
@@ -158,7 +165,7 @@ function drawMarker({ t, number, label, bad }, previous, next, { x, width, narro
  * @param {string} classes
  */
 function fit(labels, start, end, y, classes) {
-  const label = labels.find((candidate) => textWidth(candidate, labelSize) + 16 <= end - start);
+  const label = labels.find((candidate) => textWidth(candidate, labelSize) + 8 <= end - start);
   return label && text(start + 12, y, label, classes, labelSize);
 }
 
@@ -199,21 +206,23 @@ function spanBar({ kind, from, to, token }, actor, { grants }, { x }, y) {
   const [start, end] = [x(from), x(to)];
   if (end - start < 8) return null;
   if (kind === 'waiting') return [bar(start, end, y, 'fill-sunk'), fit(['Waiting in the queue', 'Waiting'], start, end, y, 'fill-ink-3')];
-  if (kind === 'holding') return [bar(start, end, y, 'fill-tint'), fit(['“I hold the lease”', '“Mine”'], start, end, y, 'semibold fill-deep')];
+  if (kind === 'holding') return [bar(start, end, y, 'fill-tint'), fit(['“I hold the lease”', '“I hold it”'], start, end, y, 'semibold fill-deep')];
   const outline = (/** @type {string} */ classes) => rect(start, y - barHeight / 2 + 1, end - start - 3, barHeight - 2, 6, classes, stroke(1.5, '5 4'));
   const length = seconds(to - from);
   if (kind === 'unknown') {
     return [outline('fill-card stroke-wire'), fit([`Silent for ${length}: the belief is unknown`, `Silent for ${length}`], start, end, y, 'fill-ink-3')];
   }
   const lostAt = Math.min(end, Math.max(start, x(grants.find((grant) => grant.token === token)?.to ?? Infinity)));
-  const reason = `${pronouns(actor).subject} cannot ${token ? 'renew or notice the expiry' : 'read a response'}`;
-  const labels = kind === 'frozen' ? [`Frozen for ${length}: ${reason}`, `Frozen for ${length}`, 'Frozen'] : [`Silent for ${length}`, 'Silent'];
+  const cannot = (token ? ['renew or notice the expiry', 'renew'] : ['read a response']).map((action) => `${pronouns(actor).subject} cannot ${action}`);
+  const labels = kind === 'frozen'
+    ? [...cannot.map((reason) => `Frozen for ${length}: ${reason}`), `Frozen for ${length}`, 'Frozen']
+    : [`Silent for ${length}`, 'Silent'];
   const snowflake = kind === 'frozen' && end - start > 36;
   return [
     outline(`${token ? 'fill-tint' : 'fill-sunk'} stroke-solid`),
     snowflake && at(start + 10, y - 9, path(icons.freeze, 'no-fill round stroke-solid', stroke(1.6)), '', 0.9),
     fit(labels, start + (snowflake ? 22 : 0), lostAt, y, 'semibold fill-deep'),
-    fit(['Still: “I hold the lease”', '“Mine”'], Math.max(lostAt, start + 22), end, y, 'semibold fill-deep'),
+    fit(['Still: “I hold the lease”', '“I hold it”'], Math.max(lostAt, start + 22), end, y, 'semibold fill-deep'),
   ];
 }
 

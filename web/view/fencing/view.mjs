@@ -27,7 +27,7 @@ const chartMargin = 68 + 232 + 152 + 3 * 12 + 52;
 export function fencingView(app) {
   let drawnAt = app.now;
   return {
-    interval: 50,
+    interval: 80,
     draw() {
       const { fencing, now } = app;
       const { playback } = fencing;
