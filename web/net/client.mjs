@@ -33,7 +33,8 @@ export const clientTTL = 5000;
 const period = 1000;
 const workTime = 150; // between a renewal and the write that follows it
 const retryDelay = 300;
-const requestTimeout = 2000;
+const maxAttempts = 10;
+const requestTimeout = 4000;
 const maxWait = 600_000;
 const maxRecords = 2000;
 
@@ -166,8 +167,13 @@ export class Client {
     const { api, subject, sendsTokens } = this.#environment;
     const { token } = this.now;
     const body = { value: `${this.diary.holder} was here`, ...(sendsTokens() && { token }) };
-    /** @type {Result<{index: number}>} */
-    const result = await api.requestLeader(`/v1/registers/${subject.register}`, { method: 'PUT', body, timeout: requestTimeout });
+    /** @returns {Promise<Result<{index: number}>>} */
+    const send = () => api.requestLeader(`/v1/registers/${subject.register}`, { method: 'PUT', body, timeout: requestTimeout });
+    let result = await send();
+    // A write must not be repeated, unless it is certain that nothing happened.
+    for (let attempt = 1; attempt < maxAttempts && !result.ok && result.body.code === 'no_leader' && await this.#rest(retryDelay); attempt++) {
+      result = await send();
+    }
     if (result.ok) this.diary.written = [...this.diary.written, result.body.index].slice(-maxRecords);
     if (!await this.#rest(0)) return;
     if (!result.ok && result.status === 412) this.#note({ state: 'idle', note: `The register rejected a write with token ${token}.` });
@@ -195,7 +201,7 @@ export class Client {
   /** Waits until the latest acquire has left the queue, and releases its grant. If that fails, the grant expires. */
   async #withdraw() {
     const { api, subject } = this.#environment;
-    for (let attempt = 0; attempt < 5; attempt++) {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       await sleep(retryDelay / 2);
       if (!this.#request) return;
       /** @type {Result<{state: string, token: number}[]>} */

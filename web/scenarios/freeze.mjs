@@ -45,8 +45,8 @@ export const freeze = {
   ],
   obstacle(app) {
     const { leader } = app.cluster;
-    if (!leader) return 'The cluster has no leader, so it cannot grant a lease. Try again after the election.';
-    return app.api.canReach(leader.id) ? '' : `The web UI cannot reach the leader, ${leader.id}, from this address. Open the web UI on the leader.`;
+    if (!leader || app.api.canReach(leader.id)) return '';
+    return `The web UI cannot reach the leader, ${leader.id}, from this address. Open the web UI on the leader.`;
   },
   async play(app, run) {
     const { fencing } = app;
@@ -116,9 +116,9 @@ async function withoutTokens(app, run) {
  */
 async function begin(app, run, sendsTokens) {
   const { fencing } = app;
-  await run.until('the event stream', () => app.events.node);
   for (const name of names) {
     await fencing.stopClients();
+    await run.until('a leader', () => app.api.leader() && app.events.node);
     /** @type {Result<Lease>} */
     const read = await app.api.requestLeader(`/v1/leases/${name}`);
     run.signal.throwIfAborted();
