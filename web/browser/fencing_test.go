@@ -13,21 +13,7 @@ import (
 
 const demoLease = "demo/workers"
 
-type leaseState struct {
-	State, Holder string
-	Token         uint64
-	Waiters       int
-	Last          struct{ How string }
-}
-
-func (c *cluster) readLease(name string) (lease leaseState) {
-	c.t.Helper()
-	c.call("GET", "/v1/leases/"+name, nil, &lease)
-	return lease
-}
-
 type registerState struct {
-	Value  string
 	Writes []struct {
 		Index, Token uint64
 		Verdict      string
