@@ -75,6 +75,13 @@ func (p *page) expectConnectionErrors(origin string) {
 	})
 }
 
+// expectRefusedOrigin allows the messages about requests that CORS has blocked for an origin.
+func (p *page) expectRefusedOrigin(origin string) {
+	p.expectMessages(func(m chromedp.ConsoleMessage) bool {
+		return strings.Contains(m.Text, "from origin '"+origin+"' has been blocked by CORS policy")
+	})
+}
+
 // axeSource returns the script of axe-core, and installs it first if necessary.
 var axeSource = sync.OnceValues(func() ([]byte, error) {
 	if out, err := exec.Command("../../scripts/web.sh", "install").CombinedOutput(); err != nil {

@@ -241,8 +241,19 @@ func (n *node) start() {
 }
 
 func (n *node) kill()   { n.signal("kill", syscall.SIGKILL) }
-func (n *node) pause()  { n.signal("pause", syscall.SIGSTOP) }
 func (n *node) resume() { n.signal("resume", syscall.SIGCONT) }
+
+// pause freezes the node, and waits until the signal has taken effect.
+func (n *node) pause() {
+	n.cluster.t.Helper()
+	n.signal("pause", syscall.SIGSTOP)
+	eventually(n.cluster.t, func() error {
+		if _, err := n.status(); err == nil {
+			return fmt.Errorf("%s still responds", n.id)
+		}
+		return nil
+	})
+}
 
 func (n *node) signal(command string, signal syscall.Signal) {
 	if n.cluster.scriptEnv != nil {

@@ -1,17 +1,188 @@
 package browser_test
 
-import "testing"
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// inBothModes runs a test with and without --lab. The UI takes the roles of the nodes from their
+// traces in lab mode, and from their status otherwise.
+func inBothModes(t *testing.T, test func(t *testing.T, flags []string)) {
+	for _, lab := range []bool{true, false} {
+		t.Run(fmt.Sprint("lab=", lab), func(t *testing.T) { test(t, append([]string{fmt.Sprint("--lab=", lab)}, steady...)) })
+	}
+}
+
+// checkLeases checks that the UI can write, and that it follows the writes of other clients. The
+// prefix must be new to the cluster.
+func checkLeases(p *page, c *cluster, prefix string) {
+	p.t.Helper()
+	p.showView("Leases")
+	acquireInUI(p, prefix+"mine")
+	p.waitFor("!document.querySelector('dialog')") // it stays open after an error
+	c.acquire(prefix+"theirs", "bob")
+	for _, view := range []string{"Leases", "Events", "Cluster"} {
+		p.showView(view)
+		p.waitForText("main", prefix+"mine")
+		p.waitForText("main", prefix+"theirs")
+	}
+}
+
+// acquireInUI submits the Acquire dialog of the Leases view.
+func acquireInUI(p *page, name string) {
+	p.t.Helper()
+	p.click("Acquire")
+	p.submitDialog("Acquire", fields{"Lease name": name, "Holder": "alice", "Time to live": "600"})
+}
 
 func TestUI_SurvivesTheNodeThatServedIt(t *testing.T) {
-	c := startScriptCluster(t, 3)
-	home := c.leader()
-	p := open(t, home.url)
-	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+	inBothModes(t, func(t *testing.T, flags []string) {
+		c := startScriptCluster(t, 3, flags...)
+		home := c.leader()
+		p := open(t, home.url)
+		p.waitForStatus("Leader: "+home.id, "3 of 3 nodes up")
 
-	p.expectDown(home)
-	home.kill()
-	p.waitForStatus("2 of 3 nodes up", "Leader: "+c.leader().id)
+		p.expectDown(home)
+		home.kill()
+		p.waitForStatus("2 of 3 nodes up", "Leader: "+c.leader().id)
+		checkLeases(p, c, "after-")
 
-	home.start()
+		home.start()
+		p.waitForStatus("3 of 3 nodes up")
+	})
+}
+
+// A frozen process keeps its connections open, so the browser reports no error.
+func TestUI_FollowsTheSuccessorOfAFrozenLeader(t *testing.T) {
+	c := startCluster(t, 3, append(steady, "--lab")...)
+	frozen := c.leader()
+	p := open(t, frozen.url)
+	p.waitForStatus("Leader: "+frozen.id, "3 of 3 nodes up")
+
+	frozen.pause()
+	successor := c.leader()
+	p.waitForStatus("Leader: "+successor.id, "2 of 3 nodes up")
+	checkLeases(p, c, "after-")
+
+	frozen.resume()
+	p.waitForStatus("3 of 3 nodes up", "Leader: "+successor.id)
+}
+
+func TestUI_ReportsTheLossOfTheQuorum(t *testing.T) {
+	c := startCluster(t, 5, steady...)
+	leader := c.leader()
+	followers := c.others(leader)
+	p := open(t, leader.url)
+	p.waitForStatus("5 of 5 nodes up")
+
+	p.expectDown(c.nodes...)
+	followers[0].kill()
+	followers[1].kill()
+	p.waitForStatus("3 of 5 nodes up", "Leader: "+leader.id)
+	followers[2].kill()
+	p.waitForStatus("2 of 5 nodes up", "No quorum")
+	p.waitFor("document.title.startsWith('No quorum')")
+
+	followers[0].start()
+	p.waitForStatus("3 of 5 nodes up", "Leader: "+c.leader().id)
+	checkLeases(p, c, "after-")
+
+	for _, n := range c.others(followers[1], followers[2]) {
+		n.kill()
+	}
+	p.waitForStatus("No node responds")
+}
+
+func TestUI_ShowsAClusterThatIsForming(t *testing.T) {
+	inBothModes(t, func(t *testing.T, flags []string) {
+		c := newCluster(t, 3, flags...)
+		first := c.node("n3")
+		first.start()
+		p := open(t, first.url)
+		p.expectDown(c.others(first)...)
+		p.waitForStatus("The cluster is forming")
+		p.waitForText(".notices", "n3 is not ready")
+
+		for _, n := range c.others(first) {
+			n.start()
+		}
+		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().id)
+		p.waitFor("!document.querySelector('.notices')")
+		checkLeases(p, c, "after-")
+	})
+}
+
+// The members refuse requests from the origin of a removed node, so they look dead to its UI.
+func TestUI_LinksToAMemberAfterItsNodeIsRemoved(t *testing.T) {
+	c := startCluster(t, 3, steady...)
+	leader := c.leader()
+	removed := c.others(leader)[0]
+	p := open(t, removed.url)
 	p.waitForStatus("3 of 3 nodes up")
+
+	p.expectDown(c.nodes...)
+	p.expectRefusedOrigin(removed.url)
+	run(t, "members", "remove", "--server", leader.address, removed.id)
+	p.waitForText(".notices", "may no longer be a member")
+	p.clickOn(".notices a")
+	p.waitForStatus("2 of 2 nodes up", "Leader: "+leader.id)
+}
+
+func TestUI_ForgetsAWipedCluster(t *testing.T) {
+	inBothModes(t, func(t *testing.T, flags []string) {
+		c := startCluster(t, 3, flags...)
+		p := open(t, c.node("n2").url)
+		p.waitForStatus("3 of 3 nodes up", "Leader: ")
+		checkLeases(p, c, "old-")
+
+		p.expectDown(c.nodes...)
+		for _, n := range c.nodes {
+			n.kill()
+			if err := os.RemoveAll(n.data); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p.waitForStatus("No node responds")
+		c.node("n1").start()
+		p.waitForStatus("The cluster is forming")
+		c.node("n2").start()
+		c.node("n3").start()
+		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().id)
+		checkLeases(p, c, "new-")
+		checkForgotten(p, "old-")
+	})
+}
+
+// A restored cluster keeps its ID, but its leases have ended and it has only one member.
+func TestUI_ForgetsTheClusterBeforeARestore(t *testing.T) {
+	c := startCluster(t, 3, append(steady, "--lab")...)
+	home := c.node("n1")
+	p := open(t, home.url)
+	p.waitForStatus("3 of 3 nodes up", "Leader: ")
+	checkLeases(p, c, "old-")
+	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
+	run(t, "snapshot", "save", "--server", home.address, backup)
+
+	p.expectDown(c.nodes...)
+	for _, n := range c.nodes {
+		n.kill()
+	}
+	p.waitForStatus("No node responds")
+	run(t, "snapshot", "restore", "--id", home.id, "--address", home.address, "--data", restored, backup)
+	home.args = []string{"serve", "--id", home.id, "--address", home.address, "--data", restored, "--lab"}
+	home.start()
+	p.waitForStatus("1 of 1 node up", "Leader: n1")
+	checkLeases(p, c, "new-")
+	checkForgotten(p, "old-")
+}
+
+// checkForgotten checks that no view mentions a lease with the prefix.
+func checkForgotten(p *page, prefix string) {
+	p.t.Helper()
+	for _, view := range []string{"Cluster", "Events", "Leases"} {
+		p.showView(view)
+		p.waitForNoText("main", prefix)
+	}
 }

@@ -283,6 +283,13 @@ func (p *page) clickElement(description, expression string) {
 	})
 }
 
+// showView clicks the tab of a view, such as "Leases", and waits until the view is drawn.
+func (p *page) showView(name string) {
+	p.t.Helper()
+	p.clickIn("header nav", name)
+	p.waitFor("document.querySelector(%s)", "main.view-"+strings.ToLower(name))
+}
+
 // press presses keys. Each argument is text to type, or a constant such as kb.Enter.
 func (p *page) press(keys ...string) {
 	p.t.Helper()
