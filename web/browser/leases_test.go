@@ -190,3 +190,27 @@ func TestLeases_HostileTextStaysTextAndFits(t *testing.T) {
 	p.waitForText("#events", "(token 4): "+markup)
 	check("the Events view")
 }
+
+func TestLeaseCard_AcquiresSelectsAndRewinds(t *testing.T) {
+	c := startCluster(t, 3, append([]string{"--lab"}, steady...)...)
+	p := open(t, c.leader().url)
+	p.fill("Time to live", "600")
+	p.click("Acquire lease")
+	p.waitForText(".lease.on", "of 600 s")
+	p.waitForText(".lease.on .token", fmt.Sprint(c.readLease("jobs/nightly").Token))
+	c.call("POST", "/v1/transfer", struct{}{}, nil)
+	p.waitForStatus("Leader: " + c.leader().id)
+	for _, name := range []string{"a", "b", "c"} {
+		c.acquire(name, "bob")
+	}
+	const rows = "button.lease > b"
+	p.waitFor(textsOf+".join() === 'b,c,jobs/nightly'", rows)
+	p.waitForText(".list", "3 of 4 shown")
+
+	p.click("Replay last election")
+	p.waitFor(textsOf+".join() === 'jobs/nightly'", rows)
+	p.waitForNoText(".list", "Acquire")
+	p.click("Back to live")
+	p.clickOn(".lease.on")
+	p.waitFor(textsOf+".join() === 'a,b,c'", rows)
+}

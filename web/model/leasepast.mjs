@@ -59,6 +59,8 @@ export class LeasePast {
   /** @type {Moment[] | null} */
   #held = null;
 
+  get isEmpty() { return this.#moments.length === 0; }
+
   /**
    * Records the leases from an index on. Null records that they are unknown.
    * @param {number} index

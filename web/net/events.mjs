@@ -18,7 +18,7 @@ import { sleep } from './api.mjs';
 
 /** @import { Message, Received } from '../model/events.mjs' */
 /** @import { History } from '../model/history.mjs' */
-/** @import { LeaseEvent, Status } from '../model/wire.mjs' */
+/** @import { LeaseEvent, LogEntry, Status } from '../model/wire.mjs' */
 /** @import { Api } from './api.mjs' */
 
 /**
@@ -31,8 +31,10 @@ import { sleep } from './api.mjs';
 
 /** @typedef {{type: 'gap', after: number, upTo: number, arrivedAt: number}} Gap */
 
-/** The stream starts this many log entries in the past. */
-const backlog = 1000;
+// The stream starts this far in the past. A node keeps twice as many events.
+const [backlogEntries, backlogEvents] = [1000, 5000];
+const sampledEntries = 16;
+
 const checkPeriod = 100;
 const silenceTimeout = 3000; // a node sends a heartbeat every second
 const avoidPeriod = 1000;
@@ -51,6 +53,9 @@ export class EventStream {
 
   /** Every entry up to this index has been delivered or skipped. NaN until the stream has started. */
   index = NaN;
+
+  /** Whether the stream began at the start of the log, and has had no gap. */
+  isComplete = false;
 
   /** The node that the stream is connected to, or ''. */
   node = '';
@@ -156,8 +161,8 @@ export class EventStream {
    * @param {() => void} heard
    */
   async #read(status, signal, heard) {
-    // A node that has started from a snapshot has no older events, and would respond with an error.
-    if (Number.isNaN(this.index)) this.index = Math.max(status.applied_index - backlog, oldestKept(status));
+    if (Number.isNaN(this.index)) this.index = await this.#firstIndex(status, signal);
+    if (!this.#started) this.isComplete = this.index === 0;
     const response = await this.api.open(status.id, `/v1/events?since=${this.index}`, { signal });
     if (response.status === 410) return this.#skip(status.id, (await response.json()).index);
     if (!response.ok || !response.body) throw new Error(`${status.id} refused the event stream`);
@@ -182,6 +187,22 @@ export class EventStream {
         restedAt = performance.now();
       }
     }
+  }
+
+  /**
+   * Returns where the backlog begins. Asking for events that the node no longer has would cause an error
+   * on the console. It may have none before its snapshot, and an entry may renew hundreds of leases.
+   * @param {Status} status
+   * @param {AbortSignal} signal
+   */
+  async #firstIndex({ id, applied_index: applied, snapshot_index: snapshot = 0 }, signal) {
+    let eventsPerEntry = 1;
+    if (applied > sampledEntries) {
+      /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
+      const sample = await this.api.request(id, `/v1/log?from=${applied - sampledEntries + 1}&limit=${sampledEntries}`, { signal });
+      if (sample.ok) eventsPerEntry = Math.max(1, ...sample.body.entries.map((entry) => entry.renewals?.length ?? 1));
+    }
+    return Math.max(applied - Math.min(backlogEntries, Math.floor(backlogEvents / eventsPerEntry)), Math.min(snapshot, applied));
   }
 
   /**
@@ -220,6 +241,7 @@ export class EventStream {
     const applied = this.history.nodes.get(id)?.status?.applied_index ?? 0;
     const after = this.index;
     this.index = Math.max(after, floor, this.#started ? applied : Math.ceil((floor + applied) / 2));
+    this.isComplete = false;
     if (!this.#started) return;
     /** @type {Gap} */
     const gap = { type: 'gap', after, upTo: this.index, arrivedAt: performance.now() };
@@ -238,9 +260,3 @@ export class EventStream {
     }
   }
 }
-
-/**
- * Returns an index after which a node has probably kept all events.
- * @param {Status} status
- */
-const oldestKept = (status) => Math.min(status.snapshot_index ?? 0, status.applied_index);

@@ -105,6 +105,7 @@ export class LeaseFeed {
   /** @param {Notice} notice */
   #onNotice(notice) {
     if (notice.type === 'entry') {
+      if (!this.ready && this.events.isComplete) this.#rememberBeginning(notice.index, notice.events);
       this.table.applyEntry(notice.events);
       this.#journal?.push(...notice.events);
       this.#outdated = true;
@@ -127,6 +128,17 @@ export class LeaseFeed {
     this.ready = false;
     this.#sweep = { after: '', listed: 0, at: -Infinity };
     this.#reads.clear();
+  }
+
+  /**
+   * The backlog does not tell how much time a lease had left, but it does prove that there was no lease
+   * before the first grant. That is enough to replay the first election.
+   * @param {number} index
+   * @param {Received[]} events
+   */
+  #rememberBeginning(index, events) {
+    if (this.past.isEmpty) this.past.add(0, summarize(new LeaseTable(), ''));
+    if (events.some(({ kind }) => kind === 'granted')) this.past.add(index, null);
   }
 
   #remember() {
@@ -179,8 +191,13 @@ export class LeaseFeed {
     const { prefix } = table;
     const { after, listed } = this.#sweep;
     if (after === '') this.#outdated = false;
-    const toRead = (/** @type {{leases: Lease[], next: string, index: number}} */ { leases, next }) =>
-      ({ leases, covers: (/** @type {string} */ name) => name.startsWith(prefix) && name > after && (next === '' || name <= next), single: false });
+    /** @param {{leases: Lease[], next: string, index: number}} body */
+    const toRead = ({ leases, next }) => {
+      // No later page would correct the leases beyond the limit, so the last page removes them.
+      const isDropped = (/** @type {string} */ name) => listed + leases.length >= maxLeases && name !== this.#interest.selected;
+      const covers = (/** @type {string} */ name) => name.startsWith(prefix) && name > after && (next === '' || name <= next || isDropped(name));
+      return { leases, covers, single: false };
+    };
     const page = await this.#read(`/v1/leases?${query({ prefix, after, limit: String(pageSize), consistency: 'stale' })}`, toRead);
     if (!page || table !== this.table) {
       this.#outdated = true;

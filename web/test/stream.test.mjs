@@ -133,3 +133,12 @@ test('the feed holds back a list until the stream has reached it, and lists agai
   assert.deepEqual([...feed.table.leases.keys()], ['b']);
   assert.deepEqual([12, 13, 900].map((index) => feed.past.at(index)?.leases[0].name), ['a', undefined, 'b']);
 });
+
+test('the backlog of a young cluster proves that it had no lease before the first grant', async (t) => {
+  const world = await start(t);
+  const feed = new LeaseFeed(world.api, world.stream);
+  world.last.send('leader', { index: 3 });
+  world.last.send('granted', { index: 6, name: 'a' });
+  await world.advance(50);
+  assert.deepEqual([0, 5, 6].map((index) => feed.past.at(index)?.total), [0, 0, undefined]);
+});

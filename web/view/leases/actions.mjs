@@ -88,7 +88,7 @@ export function askToAcquire(app, onAcquired, name) {
   return showDialog({
     title: 'Acquire a lease',
     body: [
-      acquireFields(name ?? sampleNames.find((sample) => !leases.has(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? ''),
+      acquireFields(name ?? sampleNames.find((sample) => !leases.has(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? 'grace'),
       h('div.field-pair', null,
         formField('If it is held, wait up to', { name: 'wait', value: name && leases.has(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
         formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
