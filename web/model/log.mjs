@@ -43,7 +43,9 @@ export function addStored(log, record, t) {
  * @param {number} t
  */
 export function addEntries(log, entries, commit, t) {
-  for (const entry of entries) {
+  for (const { renewals, ...fields } of entries) {
+    // An entry may list hundreds of renewals, which would take most of the memory of the web UI.
+    const entry = renewals ? { ...fields, renewalCount: renewals.length } : fields;
     const versions = log.get(entry.index) ?? [];
     const same = versions.findLast((version) => version.term === entry.term);
     const confirmed = entry.index <= commit;

@@ -83,14 +83,14 @@ export function firstConflict({ nodes }, cellOf) {
  * Says what an entry asks for. The log does not say whether the state machine grants the request.
  * @param {LogEntry} entry
  */
-export function describeEntry({ kind, name, holder, token, register, node, members = [], renewals = [], wait_ms: wait }) {
+export function describeEntry({ kind, name, holder, token, register, node, members = [], renewalCount = 0, wait_ms: wait }) {
   switch (kind) {
     case 'configuration': return `The members are ${list(members.map(({ id }) => id))}.`;
     case 'noop': return 'A no-op, the first entry of every new leader. Committing it also commits all earlier entries.';
     case 'lead': return `${node?.id} now keeps the lease timers, and every TTL restarts.`;
     case 'acquire': return `${holder} asks for ${name}${wait ? ', and is willing to wait' : ''}.`;
     case 'renew': return `${holder} asks to renew ${name} with token ${token}.`;
-    case 'renew-many': return `${holder} asks to renew ${count(renewals.length, 'lease')}.`;
+    case 'renew-many': return `${holder} asks to renew ${count(renewalCount, 'lease')}.`;
     case 'release': return `${holder} releases ${name} with token ${token}.`;
     case 'expire': return `The leader reports that the TTL of ${name} with token ${token} has run out.`;
     case 'reopen': return `The leader reports that the lock delay of ${name} has ended.`;

@@ -56,6 +56,7 @@
  * @property {Address} [node]
  * @property {Member[]} [members]
  * @property {unknown[]} [renewals]
+ * @property {number} [renewalCount] Not part of the API: log.mjs keeps it instead of the renewals.
  */
 
 /** @typedef {'heartbeat' | 'append_entries' | 'pre_vote' | 'request_vote' | 'install_snapshot' | 'timeout_now'} RPC */
