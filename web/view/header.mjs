@@ -18,10 +18,13 @@ const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing
 /**
  * Summarizes the cluster. The first part is the most important.
  * @param {Cluster} cluster
+ * @param {boolean} replaying
  * @returns {{text: string, bad?: boolean}[]}
  */
-export function headline({ nodes, leader, groups, majority, faults }) {
-  if (nodes.every((node) => node.presence === 'unknown')) return [{ text: 'Connecting…' }];
+export function headline({ nodes, leader, groups, majority, faults }, replaying = false) {
+  // A node whose first poll is still in flight must not be counted as down.
+  const awaited = !replaying && nodes.some((node) => node.presence === 'unknown' && !node.status);
+  if (nodes.every((node) => node.presence === 'unknown') || (awaited && !leader)) return [{ text: 'Connecting…' }];
   const up = nodes.filter(isUp);
   if (up.length === 0) return [{ text: 'No node responds', bad: true }, { text: 'the last known state is shown' }];
   if (up.every((node) => node.role === 'starting')) return [{ text: 'The cluster is forming' }];
@@ -33,7 +36,7 @@ export function headline({ nodes, leader, groups, majority, faults }) {
   return [
     leader ? { text: `Leader: ${leader.id}` } : { text: hasQuorum ? 'No leader' : 'No quorum', bad: true },
     leader ? { text: `term ${leader.term}` } : candidate && { text: `${candidate.id} is a candidate in term ${candidate.term}` },
-    { text: `${up.length} of ${count(nodes.length, 'node')} up` },
+    !awaited && { text: `${up.length} of ${count(nodes.length, 'node')} up` },
     cutOff.length > 0 && { text: `${list(cutOff)} cut off`, bad: true },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
   ].flatMap((part) => part || []);
@@ -44,8 +47,8 @@ export function headline({ nodes, leader, groups, majority, faults }) {
  * @param {Cluster} cluster The cluster that is on the screen, which is not the live one during a replay.
  */
 export function header(app, cluster) {
-  const parts = headline(cluster);
   const replaying = cluster !== app.cluster;
+  const parts = headline(cluster, replaying);
   const logo = [circle(12, 12, 9.5, 'no-fill stroke-wire', stroke(4)), path('M12 2.5A9.5 9.5 0 1 1 2.5 12', 'no-fill round stroke-ink', stroke(4))];
   return h('header', null,
     h('h1', null, h('a.row.brand', { href: '#cluster' }, drawing(24, 24, logo), 'leasehold')),
