@@ -164,19 +164,31 @@ function divergenceOf(app, id) {
 }
 
 /**
- * Releases the leases that the scenario's clients hold. It waits for a leader, but not forever.
+ * Releases the leases that the scenario's clients hold. The fate of their requests is certain only
+ * when all nodes follow one leader, so it waits for that, for half a minute at most.
  * @param {App} app
  * @param {string[]} names
  */
 async function releaseAll(app, names) {
-  for (let attempt = 0; attempt < 100 && !app.current().nodes.every(({ presence, leader }) => presence !== 'up' || leader); attempt++) {
-    await sleep(100);
-  }
-  for (const name of names) {
-    /** @type {Result<Lease>} */
-    const lease = await app.api.requestLeader(`/v1/leases/${name}`);
-    const { holder = '', token } = lease.ok ? lease.body : {};
-    if (['frank', 'grace', 'heidi'].includes(holder)) await app.api.requestLeader('/v1/release', { body: { name, holder, token } });
-  }
   if (names.includes(app.selectedLease?.name ?? '')) app.selectedLease = null;
+  for (let attempt = 0, rest = names; attempt < 60 && rest.length > 0; attempt++) {
+    await sleep(500);
+    const { leader, nodes } = app.current();
+    if (!leader || nodes.some((node) => node.presence === 'up' && (node.term !== leader.term || node.leader !== leader.id))) continue;
+    const released = await Promise.all(rest.map((name) => release(app, name)));
+    rest = rest.filter((_, i) => !released[i]);
+  }
+}
+
+/**
+ * Returns whether the scenario's clients are known not to hold a lease any more.
+ * @param {App} app
+ * @param {string} name
+ */
+async function release({ api }, name) {
+  /** @type {Result<Lease>} */
+  const lease = await api.requestLeader(`/v1/leases/${name}`);
+  if (!lease.ok) return lease.status === 401 || lease.status === 403;
+  const { holder = '', token } = lease.body;
+  return !['frank', 'grace', 'heidi'].includes(holder) || (await api.requestLeader('/v1/release', { body: { name, holder, token } })).ok;
 }

@@ -84,7 +84,7 @@ export function nodeMenu(app, node, corner, close) {
   function onkeydown(event) {
     const items = [.../** @type {HTMLElement} */ (event.currentTarget).querySelectorAll('button')];
     const position = items.findIndex((item) => item === event.target);
-    const next = new Map([['ArrowDown', position + 1], ['ArrowUp', position - 1], ['Home', 0], ['End', -1]]).get(event.key);
+    const next = new Map([['ArrowDown', position + 1], ['ArrowUp', Math.max(0, position) - 1], ['Home', 0], ['End', -1]]).get(event.key);
     if (next !== undefined) items.at(next % items.length)?.focus();
     else if (event.key === 'Escape' || event.key === 'Tab') close(true);
     else if (!event.key.startsWith('Arrow')) return;
@@ -99,7 +99,7 @@ export function nodeMenu(app, node, corner, close) {
     h('div.backdrop', { key: 'backdrop', onclick: () => close(false) }),
     h('div.menu', { key: node.id, style: { left: `${corner.x}px`, top: `${corner.y}px` }, tabindex: -1, onkeydown },
       h('p', null, h('b', null, userText(node.id)), h('span.dim', null, ` · ${figureOf(node, app.cluster).title} · ${node.address}`)),
-      h('div', { role: 'menu', 'aria-label': `Actions for ${node.id}` }, itemsOf(app, node).map((item) => h('button', {
+      h('div', { role: 'menu', tabindex: -1, 'aria-label': `Actions for ${node.id}` }, itemsOf(app, node).map((item) => h('button', {
         key: item.name, type: 'button', role: 'menuitem', class: item.icon === 'crash' && 'bad', 'aria-disabled': !item.send && !item.command, onclick: () => choose(item),
       }, icon(item.icon), h('span', null, h('b', null, item.name), h('small', null, item.detail), item.command && h('code', null, item.command)))))),
   ];

@@ -60,10 +60,11 @@ function drawNode({ cluster, arrangement: { places, radius, boxes }, narrow, fir
     event.preventDefault();
     choose?.(node.id);
   };
-  const actions = choose ? { role: 'button', 'aria-haspopup': 'menu', 'aria-expanded': open === node.id, onclick: () => choose(node.id), onkeydown } : { role: 'img' };
-  const name = `${node.id}: ${figure.title}${node.term ? `, term ${node.term}` : ''}`;
+  const actions = choose
+    ? { role: 'button', 'aria-haspopup': 'menu', 'aria-expanded': open === node.id, onclick: () => choose(node.id), onkeydown }
+    : { role: 'group' };
   return h('g', { key: node.id, class: termClass(node.term), transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` },
-    h('g.node', { 'data-node': node.id, 'aria-label': name, tabindex: 0, ...actions },
+    h('g.node', { 'data-node': node.id, 'aria-description': figure.title, tabindex: 0, ...actions },
       circle(0, 0, radius + 14, boxes.length > 0 ? 'fill-sunk' : 'fill-card'),
       h('g', { key: figure.title }, drawFigure(figure, radius)),
       circle(0, 0, radius + 15, 'halo no-fill', stroke(2))),

@@ -141,7 +141,7 @@ export class ClusterView {
     if (!place) this.#open = '';
     const choose = (/** @type {string} */ id) => {
       this.#open = id;
-      app.focus('.menu button');
+      app.focus('[role=menu]'); // not its first item, or a repeated Enter would crash the node
     };
     const close = (/** @type {boolean} */ refocus) => {
       if (refocus) app.focus(`.node[data-node="${CSS.escape(this.#open)}"]`);

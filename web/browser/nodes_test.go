@@ -1,0 +1,137 @@
+package browser_test
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+// act chooses an item from the menu of a node.
+func (p *page) act(n *node, item string) {
+	p.t.Helper()
+	p.clickOn(".node[data-node=" + n.id + "]")
+	p.clickElement(item, format(`[...document.querySelectorAll('.menu button')].find((e) => e.querySelector('b').textContent === %s)`, item))
+}
+
+// waitForNode waits until a node is drawn with a role, or with the reason for its silence.
+func (p *page) waitForNode(n *node, title string) {
+	p.t.Helper()
+	p.waitFor(`document.querySelector(%s).ariaDescription === %s`, ".node[data-node="+n.id+"]", title)
+}
+
+func waitForProcess(t *testing.T, c *cluster, n *node, state string) {
+	t.Helper()
+	eventually(t, func() error {
+		if table := c.script("status"); !regexp.MustCompile(n.address + ` +` + state).MatchString(table) {
+			return fmt.Errorf("%s is not %s:\n%s", n.id, state, table)
+		}
+		return nil
+	})
+}
+
+func TestNodeMenu_ActsOnRealProcesses(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	n := c.others(c.leader())[0]
+	p := open(t, n.url)
+	p.waitForText(".welcome", "Three real processes")
+	p.checkAccessibility("the welcome")
+
+	for _, step := range []struct{ item, process, drawn string }{
+		{"Crash", "dead", "Crashed"},
+		{"Restart", "running", "Follower"},
+		{"Pause", "paused", "Paused"},
+		{"Resume", "running", "Follower"},
+		{"Isolate", "running", "Pre-candidate"},
+		{"Reconnect", "running", "Follower"},
+		{"Make leader", "running", "Leader"},
+	} {
+		p.act(n, step.item)
+		waitForProcess(t, c, n, step.process)
+		p.waitForNode(n, step.drawn)
+		if step.item == "Isolate" {
+			p.waitForStatus(n.id + " cut off")
+		}
+	}
+	if leader := c.leader(); leader != n {
+		t.Errorf("%s is the leader, want %s", leader.id, n.id)
+	}
+}
+
+func TestSilentNode_IsCrashedOnlyIfTheProcessControlConfirmsIt(t *testing.T) {
+	for title, start := range map[string]func(testing.TB, int, ...string) *cluster{"Crashed": startScriptCluster, "Unreachable": startCluster} {
+		t.Run(title, func(t *testing.T) {
+			c := start(t, 3, steady...)
+			leader := c.leader()
+			victim := c.others(leader)[0]
+			p := open(t, leader.url)
+			p.waitForNode(victim, "Follower")
+			p.expectDown(victim)
+			victim.kill()
+			p.waitForNode(victim, title)
+			if title == "Unreachable" {
+				p.clickOn(".node[data-node=" + victim.id + "]")
+				p.waitForText(".menu", "scripts/cluster.sh start "+victim.id)
+			}
+		})
+	}
+}
+
+func TestClusterView_WorksByKeyboard(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	token := c.acquire("jobs/nightly", "<b>alice</b>")
+	for i := range 20 {
+		c.call("POST", "/v1/renew", map[string]any{"name": "jobs/nightly", "holder": "<b>alice</b>", "token": token, "value": fmt.Sprint(i)}, nil)
+	}
+	next := c.others(c.leader())[0]
+	p := open(t, next.url)
+	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+
+	node := ".node[data-node=" + next.id + "]"
+	p.tabTo(node)
+	p.press(kb.Enter)
+	p.waitFor(`document.activeElement.role === 'menu'`)
+	p.checkAccessibility("the menu of a node")
+	p.press(kb.ArrowUp, kb.Enter) // the last item is "Make leader"
+	p.waitForStatus("Leader: " + next.id)
+	p.waitFor(`document.activeElement.matches(%s)`, node)
+
+	p.tabTo("button.lease")
+	p.press(kb.Enter)
+	p.waitForText(".logs .foot", fmt.Sprintf("Entry %d, term", token)) // pinned, although it has scrolled away
+	p.waitForText(".logs .foot", "<b>alice</b> acquired jobs/nightly")
+
+	p.tabTo(".log-grid")
+	p.waitForText(".log-row[data-node=n1] .cell:last-of-type", "lead")
+	p.press(kb.ArrowLeft)
+	p.waitForText(".logs .foot", next.id+" now keeps the lease timers")
+	p.press(kb.Escape)
+
+	p.tabTo(".time .btn.main")
+	p.press(kb.Enter)
+	p.waitForText(".time", next.id+" requests votes")
+	p.tabTo(".scrubber")
+	p.press(kb.Home)
+	p.waitFor(`document.activeElement.ariaValueNow === '0'`)
+	p.press(kb.ArrowRight)
+	p.waitFor(`document.activeElement.ariaValueNow > 0 && document.querySelector('.flights > *') && !document.querySelector('.node[role=button]')`)
+	p.press(" ")
+	p.waitFor(`document.activeElement.ariaValueNow === '100'`)
+	p.press(kb.Escape)
+	p.waitFor(`document.activeElement.ariaValueText === 'Live'`)
+
+	p.press(kb.Home) // a minute ago, the nodes were not running
+	p.waitForStatus("Replay")
+	p.waitForNode(next, "No report")
+	p.press(kb.End)
+	p.waitForNode(next, "Leader")
+
+	p.resize(375, 800)
+	p.checkWidth("the Cluster view on a phone")
+	p.checkAccessibility("the Cluster view on a phone")
+	p.press("?")
+	p.waitForText("main", "How to read the pictures")
+	p.checkWidth("the help on a phone")
+	p.checkAccessibility("the help")
+}

@@ -1,0 +1,195 @@
+package browser_test
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+var linger = flag.Duration("linger", 0, "how long the user waits at each step of a guided scenario")
+
+// reachStep waits until a step of the running scenario waits for the user and its replay has paused.
+// It returns the text of the step.
+func (p *page) reachStep(step int) string {
+	p.t.Helper()
+	p.waitForText(".guide .where", fmt.Sprint(step, " of "))
+	p.waitFor(`document.querySelector('.guide .main').ariaDisabled === 'false'`)
+	p.waitForFrame()
+	p.waitFor(`!document.querySelector('.status .chip') ||
+	  ![...document.querySelectorAll('.time button')].some((b) => (b.ariaLabel ?? b.textContent) === 'Pause')`)
+	for end := time.Now().Add(*linger); time.Now().Before(end); {
+		p.do(chromedp.Sleep(time.Second))
+	}
+	return strings.Join(p.texts(".step-text > *"), ". ")
+}
+
+// startScenario clicks a scenario in the welcome or in the bar above the nodes.
+func (p *page) startScenario(name string) {
+	p.t.Helper()
+	p.waitForText(".pick, .welcome button", name)
+	p.clickElement(name, format(`[...document.querySelectorAll('.pick, .welcome button')].find((e) => e.textContent.includes(%s))`, name))
+}
+
+// checkHealthy waits until the scenario has ended, and all nodes are up, connected and without faults.
+func checkHealthy(t *testing.T, c *cluster, p *page) {
+	t.Helper()
+	p.waitFor(`!document.querySelector('.guide')`)
+	p.waitForStatus("Leader: ", fmt.Sprintf("%d of %[1]d nodes up", len(c.nodes)))
+	c.waitUntilReady()
+	for _, n := range c.nodes {
+		if status, err := n.status(); err != nil || len(status.Faults) > 0 {
+			t.Errorf("%s has the faults %v, error %v", n.id, status.Faults, err)
+		}
+	}
+	var listed struct{ Leases []struct{ Name string } }
+	c.call("GET", "/v1/leases?prefix=demo/", nil, &listed)
+	if len(listed.Leases) > 0 {
+		t.Errorf("the scenario has left the leases %v", listed.Leases)
+	}
+}
+
+// checkCells compares the cells of each node with that node's own log, and returns how many it compared.
+func checkCells(t *testing.T, p *page, nodes []*node) (compared int) {
+	t.Helper()
+	labels := map[string]string{"noop": "no-op", "configuration": "config"}
+	for _, n := range nodes {
+		log := n.raftLog()
+		cells := eval[[]struct {
+			Index int
+			Text  []string
+		}](p, `[...document.querySelectorAll(%s)].map((cell) => ({
+		  Index: Number(cell.dataset.index), Text: [...cell.querySelectorAll('text')].map((e) => e.textContent),
+		}))`, ".log-row[data-node="+n.id+"] .cell")
+		for _, cell := range cells {
+			entry := log[cell.Index-1]
+			want := []string{fmt.Sprint(entry.Term), entry.Kind}
+			if label, ok := labels[entry.Kind]; ok {
+				want[1] = label
+			}
+			if len(cell.Text) < 2 || !slices.Equal(cell.Text[:2], want) {
+				t.Errorf("entry %d of %s is drawn as %q, but its log has %q", cell.Index, n.id, cell.Text, want)
+			}
+			compared++
+		}
+	}
+	return compared
+}
+
+func match(t *testing.T, pattern, text string) []string {
+	t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		t.Fatalf("%q does not match %s", text, pattern)
+	}
+	return found
+}
+
+func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
+	c := startScriptCluster(t, 5, slices.Concat(steady, []string{"--log-level=debug"})...)
+	c.acquire("jobs/nightly", "alice")
+	old := c.leader()
+	p := open(t, old.url) // the scenario kills the node that served the page
+	p.waitForStatus("Leader: "+old.id, "5 of 5 nodes up")
+	p.startScenario("Crash the leader")
+	p.reachStep(1)
+	p.clickOn(".guide .main")
+
+	match(t, old.id+", the leader, has crashed", p.reachStep(2))
+	if _, err := old.status(); err == nil {
+		t.Fatalf("%s still responds", old.id)
+	}
+	p.waitForStatus("Replay", "No leader", "4 of 5 nodes up")
+	p.click("Next")
+	match(t, "pre-vote", p.reachStep(3))
+	p.click("Next")
+
+	step := match(t, `(n\d) needs one more vote to win term (\d+)\. It has its own vote and one from (n\d)\. The vote from (n\d) is in flight`, p.reachStep(4))
+	winner, term := c.node(step[1]), step[2]
+	log := winner.logFile()
+	match(t, "election won: term="+term+" tally=3", log)
+	for _, voter := range []string{winner.id, step[3], step[4]} {
+		match(t, fmt.Sprintf(`: vote granted: from=%s term=%s `, voter, term), log)
+		p.waitForText(".ballot [data-node="+voter+"]", "Voted for")
+	}
+	for _, n := range c.others(old, winner) {
+		verdict := p.texts(".ballot [data-node=" + n.id + "]")[0]
+		if strings.Contains(verdict, "still follows") {
+			match(t, "rejecting vote request since we have a leader: from="+winner.address, n.logFile())
+		}
+	}
+	p.waitForStatus(winner.id + " is a candidate in term " + term)
+	p.checkAccessibility("a replayed election")
+	p.click("Next")
+
+	p.reachStep(5)
+	p.waitForStatus("Leader: "+winner.id, "term "+term)
+	if compared := checkCells(t, p, c.others(old)); compared < 4*4 {
+		t.Errorf("only %d cells are drawn", compared)
+	}
+	p.click("Restart " + old.id)
+	checkHealthy(t, c, p)
+}
+
+func TestSplitScenario_ShowsEachNodesOwnEntries(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
+			c := startScriptCluster(t, size, steady...)
+			p := open(t, c.nodes[0].url)
+			p.waitForStatus("Leader: ", fmt.Sprintf("%d of %[1]d nodes up", size))
+			p.startScenario("Split the network")
+			match(t, "can no longer reach", p.reachStep(1))
+			p.click("Next")
+			match(t, "appends two requests", p.reachStep(2))
+			p.click("Next")
+
+			step := match(t, `(n\d) appended entries (\d+) and \d+ before stepping down\. The new leader, (n\d),`, p.reachStep(3))
+			old, index, leader := step[1], step[2], step[3]
+			if compared := checkCells(t, p, c.nodes); compared < 5*size {
+				t.Errorf("only %d cells are drawn", compared)
+			}
+			if got, want := len(p.texts(".cell.conflict.uncommitted")), 2*(size/2); got != want {
+				t.Errorf("%d cells conflict, want %d", got, want)
+			}
+			p.waitForText(".logs .foot", "Conflict at index "+index)
+			p.checkAccessibility("a partition")
+			cell := func(id string) string { return fmt.Sprintf(`.log-row[data-node=%s] .cell[data-index="%s"]`, id, index) }
+			p.clickOn(cell(old))
+			p.waitForText(".logs .foot", "frank asks for demo/late. It conflicts")
+			p.clickOn(cell(leader))
+			p.waitForText(".logs .foot", "A no-op")
+			p.click("Heal the network")
+
+			match(t, "overwrites entries "+index, p.reachStep(4))
+			p.waitFor(`!document.querySelector('.cell.conflict')`)
+			checkCells(t, p, c.nodes)
+			p.click("Finish")
+			checkHealthy(t, c, p)
+		})
+	}
+}
+
+func TestScenarios_RestoreTheClusterWhenEndedEarly(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	p := open(t, c.nodes[0].url)
+	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+	p.expectStatus(http.StatusServiceUnavailable, "/v1/") // the cleanup may overlap an election
+
+	p.startScenario("Split the network")
+	p.waitForStatus("cut off")
+	p.click("End scenario")
+	checkHealthy(t, c, p)
+
+	p.startScenario("Crash the leader")
+	p.reachStep(1)
+	p.clickOn(".guide .main")
+	p.waitForStatus("2 of 3 nodes up")
+	p.click("End scenario")
+	checkHealthy(t, c, p)
+}
