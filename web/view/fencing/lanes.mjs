@@ -71,7 +71,10 @@ export function lanes(story, frame) {
  * @param {number} from
  */
 function shownActors({ actors, incident, live }, from) {
-  const active = actors.filter(({ moment, spans }) => (moment && moment.state !== 'stopped') || spans.some((span) => span.to >= from));
+  // Beside the clients of this tab, another holder gets a lane only once it has held the lease.
+  const hasClients = actors.some(({ diary }) => diary);
+  const active = actors.filter(({ diary, moment, spans }) => (moment && moment.state !== 'stopped')
+    || spans.some(({ to, token }) => to >= from && (diary || token > 0 || !hasClients)));
   const ranked = new Set([...active.filter(({ diary }) => diary), incident?.grant.actor, live?.actor, incident?.successor?.actor, ...active.toReversed()]);
   const candidates = new Set(active);
   const chosen = [...ranked].filter((actor) => actor && candidates.has(actor)).slice(0, maxLanes);
@@ -206,7 +209,7 @@ function spanBar({ kind, from, to, token }, actor, { grants }, { x }, y) {
   const [start, end] = [x(from), x(to)];
   if (end - start < 8) return null;
   if (kind === 'waiting') return [bar(start, end, y, 'fill-sunk'), fit(['Waiting in the queue', 'Waiting'], start, end, y, 'fill-ink-3')];
-  if (kind === 'holding') return [bar(start, end, y, 'fill-tint'), fit(['“I hold the lease”', '“I hold it”'], start, end, y, 'semibold fill-deep')];
+  if (kind === 'holding') return [bar(start, end, y, 'fill-tint'), fit(['“I hold the lease”', '“I hold it”', 'Holds'], start, end, y, 'semibold fill-deep')];
   const outline = (/** @type {string} */ classes) => rect(start, y - barHeight / 2 + 1, end - start - 3, barHeight - 2, 6, classes, stroke(1.5, '5 4'));
   const length = seconds(to - from);
   if (kind === 'unknown') {
@@ -222,7 +225,7 @@ function spanBar({ kind, from, to, token }, actor, { grants }, { x }, y) {
     outline(`${token ? 'fill-tint' : 'fill-sunk'} stroke-solid`),
     snowflake && at(start + 10, y - 9, path(icons.freeze, 'no-fill round stroke-solid', stroke(1.6)), '', 0.9),
     fit(labels, start + (snowflake ? 22 : 0), lostAt, y, 'semibold fill-deep'),
-    fit(['Still: “I hold the lease”', '“I hold it”'], Math.max(lostAt, start + 22), end, y, 'semibold fill-deep'),
+    fit(['Still: “I hold the lease”', '“I hold it”', 'Holds'], Math.max(lostAt, start + 22), end, y, 'semibold fill-deep'),
   ];
 }
 

@@ -30,7 +30,7 @@ const lingering = 8000;
  * Formats an age that changes with every frame. Milliseconds would only flicker.
  * @param {number} ms
  */
-export const seconds = (ms) => (ms < 9950 ? `${(Math.max(0, ms) / 1000).toFixed(1)} s` : duration(ms));
+export const seconds = (ms) => (ms < 9950 ? `${(Math.max(0, ms) / 1000).toFixed(1)} s` : duration(ms)).replace(' ', '\u00a0');
 
 /**
  * @param {Story} story
