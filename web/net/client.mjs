@@ -175,7 +175,7 @@ export class Client {
       result = await send();
     }
     if (result.ok) this.diary.written = [...this.diary.written, result.body.index].slice(-maxRecords);
-    if (!await this.#rest(0)) return;
+    if (this.now.frozen || !this.#running) return; // it will wake up before its next write
     if (!result.ok && result.status === 412) this.#note({ state: 'idle', note: `The register rejected a write with token ${token}.` });
     this.after('write');
   }
