@@ -1,14 +1,16 @@
-// Package web embeds the web UI that a node serves to browsers. The UI consists of plain ES
-// modules, a style sheet and an SVG icon, with no build step and no external resources. The only Go
-// declaration is [Files]. Start reading at page.mjs, which connects the other modules:
+// Package web embeds the web UI that a node serves to browsers; docs/WEB.md describes it. The UI
+// consists of plain ES modules with JSDoc types. It has no build step and no external resources.
+// The only Go declaration is [Files].
 //
-//	feed.mjs ── messages from the nodes ──▶ state.mjs ── state ──▶ view.mjs and others ──▶ the DOM
+//	nodes ──▶ net/ ── reports ──▶ model/ ── the cluster at a time ──▶ view/ ──▶ the DOM
 //
-// state.mjs computes the state from the messages without using the DOM, so Node.js can test it. The
-// same is true of past.mjs and lanes.mjs, which track who held a lease and who believed that they
-// held it.
+// The modules in model/ have no clock, no network and no DOM, so Node.js can test them, and the
+// live view and a replay can share them. The modules in scenarios/ act on the cluster and choose
+// what the views show. app.mjs connects these parts, and main.mjs draws the frames.
 //
-// The UI connects to every member directly, so it keeps working when the node that served it goes
-// down. Lease names, holders and values are untrusted text: dom.mjs inserts them as text nodes,
-// never as HTML.
+// Start reading at model/history.mjs and model/cluster.mjs. Then model/recording.mjs shows how the
+// traces of several nodes become the replay of one election.
+//
+// Lease names, holders and values are untrusted text. view/dom.mjs inserts all strings as text
+// nodes, never as HTML.
 package web

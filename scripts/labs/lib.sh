@@ -230,7 +230,7 @@ result_json() {
 # lab_cluster NODES [FLAG...]: starts a cluster. It exports LEASEHOLD_SERVER, so that later commands
 # do not need --server.
 lab_cluster() {
-  local i exports panel
+  local i exports view
   export LEASEHOLD_SERVE_FLAGS=${*:2}
   LEASEHOLD_SERVER=
   for ((i = 1; i <= $1; i++)); do LEASEHOLD_SERVER+=${LEASEHOLD_SERVER:+,}127.0.0.1:$((LEASEHOLD_BASE_PORT + i)); done
@@ -241,8 +241,8 @@ lab_cluster() {
   show "$exports"
   must scripts/cluster.sh start "$1"
   find_leader
-  panel=$(grep -ohm 1 '#open=[a-z]*' "docs/labs/${lab%%-*}-"*.md) || panel= # the panel that the lab guide uses
-  say "Web UI: http://127.0.0.1:$((LEASEHOLD_BASE_PORT + 1))/$panel"
+  view=$(grep -ohm 1 '8001/#[a-z]*' "docs/labs/${lab%%-*}-"*.md) || view= # the view that the lab guide uses
+  say "Web UI: http://127.0.0.1:$((LEASEHOLD_BASE_PORT + 1))/${view#8001/}"
 }
 
 # find_leader: waits for a leader and stores its ID in $leader. On a busy machine, the leader can

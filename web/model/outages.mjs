@@ -18,6 +18,7 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  */
 
 const maxOutages = 256;
+const shortestOutage = 500;
 
 /**
  * Notes that a node fell silent between two times.
@@ -61,6 +62,9 @@ export function settleOutages(history, since) {
       if (outage.latest >= since) outage.from = Math.max(outage.from, lastSignOfLife(history, node, outage));
       if (outage.to >= since) outage.to = Math.min(outage.to, firstSignOfLife(node, outage));
     }
+    // If the trace continues without a break, only the browser had a problem.
+    const restarted = (/** @type {Outage} */ { to }) => node.boots.some(({ offset }) => Math.abs(offset - to) < shortestOutage);
+    node.outages = node.outages.filter((outage) => outage.state !== 'unreachable' || outage.to - outage.from > shortestOutage || restarted(outage));
   }
 }
 

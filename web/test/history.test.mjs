@@ -54,6 +54,7 @@ test('a node that only the browser could not reach was never down', () => {
   record(history, { type: 'silence', id: 'n3', at: 300 });
   pollAll(nodes, 5000, history);
   assert.equal(nodeAt(history, 'n3', 2500).presence, 'up');
+  assert.deepEqual(milestones(history, 5000), []);
 });
 
 test('a cut in both directions splits the cluster, and a one-way cut marks a link', () => {
