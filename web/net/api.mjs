@@ -19,6 +19,7 @@
  */
 
 const keyName = 'leasehold-key';
+const tick = 250;
 
 /**
  * Waits for a time, or until the signal aborts.
@@ -171,7 +172,9 @@ export class Api {
     if (!this.canReach(id)) return failure(503, 'out_of_reach', `The web UI cannot reach ${id} from this address, so nothing was sent.`);
     const request = new AbortController();
     const abort = () => request.abort();
-    const timer = setTimeout(abort, timeout);
+    // The timeout counts ticks, so that a stall of the browser does not make a node look silent.
+    let ticks = 0;
+    const timer = setInterval(() => ++ticks * tick >= timeout && abort(), tick);
     options.signal?.addEventListener('abort', abort);
     if (options.signal?.aborted) abort();
     try {
@@ -183,7 +186,7 @@ export class Api {
     } catch {
       return failure(0, 'no_response', `${id || 'The node'} did not respond, so the request may or may not have been applied.`);
     } finally {
-      clearTimeout(timer);
+      clearInterval(timer);
       options.signal?.removeEventListener('abort', abort);
     }
   }
