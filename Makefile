@@ -89,7 +89,7 @@ check-others:
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -count=1 -timeout 20m -v .
+	go -C web/browser test -count=1 -timeout 30m -v .
 
 apidiff: ## check that the Go API is compatible with the releases
 	scripts/apidiff.sh

@@ -1,10 +1,15 @@
 package browser_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/debugger"
+	"github.com/chromedp/chromedp"
 )
 
 // inBothModes runs a test with and without --lab. The UI takes the roles of the nodes from their
@@ -153,6 +158,38 @@ func TestUI_ForgetsAWipedCluster(t *testing.T) {
 		checkLeases(p, c, "new-")
 		checkForgotten(p, "old-")
 	})
+}
+
+// An idle cluster has the same term and indexes after a wipe as before.
+func TestUI_ReadsTheLogAgainAfterAWipe(t *testing.T) {
+	const row = "n1 1 config 2 no-op 2 lead" // each cell has its term and its kind
+	c := startCluster(t, 1)
+	n := c.leader()
+	p := open(t, n.url)
+	p.waitForText("main", row)
+
+	p.expectDown(n)
+	n.kill()
+	p.waitForStatus("No node responds")
+	if err := os.RemoveAll(n.data); err != nil {
+		t.Fatal(err)
+	}
+	// The UI is suspended until the election is over, so that it sees no intermediate state.
+	p.whileSuspended(c.start)
+	p.waitForStatus("Leader: n1")
+	p.waitForText("main", row)
+}
+
+// whileSuspended stops the page's JavaScript while f runs.
+func (p *page) whileSuspended(f func()) {
+	p.t.Helper()
+	_, enableErr := chromedp.Call(p.ctx, debugger.Enable, debugger.EnableParams{})
+	_, pauseErr := chromedp.Call(p.ctx, debugger.Pause, cdp.Empty{})
+	f()
+	_, disableErr := chromedp.Call(p.ctx, debugger.Disable, cdp.Empty{})
+	if err := errors.Join(enableErr, pauseErr, disableErr); err != nil {
+		p.t.Fatal(err)
+	}
 }
 
 // A restored cluster keeps its ID, but its leases have ended and it has only one member.
