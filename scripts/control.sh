@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The command that a node runs for POST /v1/control. Sourced by cluster.sh, after flags.sh. The
 # environment of the node names the cluster directory; see launch.
-# shellcheck disable=SC2154 # nodes, started and the saved_ variables come from the other files
+# shellcheck disable=SC2154 # nodes, dir, started and the saved_ variables come from the other files
 
 # command_control ACTION NODE [SECONDS]: performs the action, and then prints the state of the node's
 # process as the last line. It needs no leader and no API key.
@@ -9,6 +9,7 @@ command_control() {
   [[ $1 =~ ^(kill|pause|resume|start|status)$ ]] ||
     usage_error "invalid action \"$1\": expected kill, pause, resume, start or status"
   [[ $1 == pause || $# == 2 ]] || usage_error "too many arguments after \"control $1\""
+  need_own_caller
   [[ $1 == status ]] || lock_directory # several nodes may run this command concurrently
   need_cluster
   need_node "$2"
@@ -17,6 +18,15 @@ command_control() {
     kill | pause | resume) "command_$1" "${@:2}" ;;
   esac
   state_of "$2"
+}
+
+# need_own_caller: exits with an error if a node of another cluster has run this command. Such a node
+# means its own n2, but its environment or the default may name this directory.
+need_own_caller() {
+  local pid=${LEASEHOLD_CALLER_PID:-}
+  unset LEASEHOLD_CALLER_PID # a started node must not inherit it
+  [[ ! $pid || $(arguments_of "$pid") == *" serve --id "*" --data $dir/n"[1-9]" --cluster "* ]] ||
+    die "nothing happened, because the node that received the request does not belong to the cluster in $dir. This script controls only the nodes that it has started."
 }
 
 # start_again NODE: starts the node with the binary and the flags of its last process, and waits

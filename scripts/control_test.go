@@ -168,6 +168,22 @@ func TestControl_ReportsANodeThatFailsToStart(t *testing.T) {
 	c.do(t, "control", "wipe", "n1").expect(t, 2, "invalid action")
 }
 
+// Every cluster has a node n2, and the environment of a node may name any cluster directory.
+func TestControl_RefusesANodeOfAnotherCluster(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	other := anotherCluster(t)
+	misled := c.executable(t, filepath.Join(t.TempDir(), "misled"), `#!/usr/bin/env bash
+LEASEHOLD_CLUSTER_DIR='`+c.folder+`' LEASEHOLD_BASE_PORT=`+c.port+` exec '`+program+`' "$@"
+`)
+	other.run(t, "env", "LEASEHOLD="+misled, "./cluster.sh", "start").expect(t, 0)
+
+	for _, action := range []string{"kill", "pause", "resume", "start", "status"} {
+		other.control(t, "n1", action, "n2").expect(t, 409, "control_failed", "does not belong to the cluster in")
+	}
+	c.control(t, "n1", "status", "n2").expect(t, 200, `"state":"running"`)
+}
+
 // The cluster is started with relative paths that contain spaces, and with API keys.
 func TestControl_WorksWithKeysAndRefusesInvalidRequests(t *testing.T) {
 	c := newCluster(t)

@@ -106,6 +106,12 @@ func newCluster(t *testing.T) *cluster {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("SKIPPED: the scripts are not tested, for there is no bash here")
 	}
+	return anotherCluster(t)
+}
+
+// anotherCluster is newCluster for a test that already has a cluster.
+func anotherCluster(t *testing.T) *cluster {
+	t.Helper()
 	c := &cluster{folder: filepath.Join(t.TempDir(), "cluster"), port: freePort(t)}
 	c.env = []string{
 		"LEASEHOLD=" + program, "LEASEHOLD_CLUSTER_DIR=" + c.folder, "LEASEHOLD_BASE_PORT=" + c.port,

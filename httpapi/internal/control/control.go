@@ -4,7 +4,9 @@
 //	SCRIPT control ACTION NODE [SECONDS]
 //
 // where SECONDS limits a pause. On success, the script exits with 0, and the last line of its output
-// is the state of the node's process. scripts/control.sh implements this interface.
+// is the state of the node's process. The variable LEASEHOLD_CALLER_PID identifies the process that
+// runs the script, because node IDs repeat between clusters. scripts/control.sh implements this
+// interface.
 package control
 
 import (
@@ -142,6 +144,7 @@ func (s *Script) run(args []string) (string, error) {
 		return "", err
 	}
 	cmd := exec.Command(s.path, args...)
+	cmd.Env = append(os.Environ(), "LEASEHOLD_CALLER_PID="+strconv.Itoa(os.Getpid()))
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, ownSession()
 	if err := cmd.Start(); err != nil {
 		return "", err
