@@ -8,7 +8,6 @@
 # shellcheck disable=SC2154 # nodes, dir, repo and binary come from nodes.sh and lib.sh
 
 # load_flags NODE: sets the saved_ variables, or fails if nothing is saved for the node.
-# shellcheck disable=SC2034 # control.sh uses saved_binary
 load_flags() {
   {
     IFS= read -r -d '' saved_directory && IFS= read -r -d '' saved_binary &&
@@ -16,11 +15,35 @@ load_flags() {
   } 2>/dev/null <"$dir/$1.flags"
 }
 
+# save_flags NODE VALUE...: writes the node's file, and remembers its earlier content for
+# restore_flags. A variable cannot hold a zero byte, so the content is escaped for printf %b.
+declare -A earlier_flags=()
+save_flags() {
+  local value
+  earlier_flags[$1]=
+  if load_flags "$1"; then
+    for value in "$saved_directory" "$saved_binary" "$saved_failover" "$saved_flags"; do
+      earlier_flags[$1]+=${value//\\/'\0134'}'\0000'
+    done
+  fi
+  printf '%s\0' "${@:2}" >"$dir/$1.flags"
+}
+
+# restore_flags NODE: undoes save_flags after a failed start, so that the next start does not repeat
+# a mistake in LEASEHOLD_SERVE_FLAGS.
+restore_flags() {
+  if [[ ${earlier_flags[$1]} && -f $dir/$1.flags ]]; then # `stop` may have deleted the file
+    printf %b "${earlier_flags[$1]}" >"$dir/$1.flags"
+  else
+    rm -f -- "$dir/$1.flags"
+  fi
+}
+
 # load_shared_flags: loads the flags of the first node that another node can use too.
 load_shared_flags() {
   local node
   for node in $nodes; do
-    load_flags "$node" && [[ ! $(value_of_flag bind "$saved_flags") ]] && return
+    load_flags "$node" && [[ ! $(value_of_flag address "$saved_flags")$(value_of_flag bind "$saved_flags") ]] && return
   done
   return 1
 }
@@ -41,7 +64,7 @@ choose_flags() {
   done
   explicit=$(fast_failover_in "${given[*]-}")
   failover=${explicit:-${failover:-false}}
-  printf '%s\0' "$node_directory" "$binary" "$failover" "${own[*]-}" >"$dir/$1.flags"
+  save_flags "$1" "$node_directory" "$binary" "$failover" "${own[*]-}"
 
   # An older binary rejects the flags that its help does not list.
   help=$("$binary" serve --help 2>&1 </dev/null) || true
@@ -49,7 +72,7 @@ choose_flags() {
   if [[ ! $explicit && $help == *--fast-failover* ]]; then
     if [[ $failover == true ]]; then node_flags+=(--fast-failover); else node_flags+=(--fast-failover=false); fi
   fi
-  if [[ $help == *'--lab '* ]] && allows_lab "${given[*]-}"; then
+  if allows_lab "${given[*]-}"; then
     node_flags+=(--lab)
     if [[ $help == *--lab-control* && -x $repo/scripts/cluster.sh ]]; then
       node_flags+=(--lab-control "$repo/scripts/cluster.sh")

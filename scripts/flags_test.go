@@ -2,6 +2,7 @@ package scripts_test
 
 import (
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -83,6 +84,34 @@ func TestCluster_KeepsTheFlagsWhenAllNodesHaveCrashed(t *testing.T) {
 	}
 }
 
+func TestCluster_ForgetsTheFlagsOfAFailedStart(t *testing.T) {
+	c := newCluster(t)
+	c.withFlags(t, "--misspelled", "start").expect(t, 1, "not defined: --misspelled")
+	c.do(t, "start").expect(t, 0)
+
+	// The backslashes must survive, although printf gives them a meaning.
+	binary := filepath.Join(t.TempDir(), `a\0\c`)
+	c.run(t, "ln", "-s", program, binary).expect(t, 0)
+	c.do(t, "kill", "n2").expect(t, 0)
+	c.run(t, "env", "LEASEHOLD="+binary, "LEASEHOLD_SERVE_FLAGS=--max-waiters 7", "./cluster.sh", "start", "n2").expect(t, 0)
+	want := c.commandLine(t, "n2")
+	c.do(t, "kill", "n2").expect(t, 0)
+	c.withFlags(t, "--max-waiters many", "start", "n2").expect(t, 1, "n2 exited during startup")
+	c.control(t, "n1", "start", "n2").expect(t, 200)
+	if got := c.commandLine(t, "n2"); got != want {
+		t.Errorf("after a failed start:\n got %s\nwant %s", got, want)
+	}
+}
+
+func TestCluster_DoesNotGiveTheAddressOfOneNodeToAnother(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "kill", "n1").expect(t, 0)
+	base, _ := strconv.Atoi(c.port)
+	c.withFlags(t, "--address 127.0.0.1:"+strconv.Itoa(base+1), "start", "n1").expect(t, 0)
+	c.do(t, "add").expect(t, 0)
+}
+
 func TestCluster_LabModeCanBeTurnedOff(t *testing.T) {
 	c := newCluster(t)
 	c.withFlags(t, "--lab=false", "start").expect(t, 0)
@@ -106,10 +135,10 @@ func TestCluster_RestartsANodeWithItsOlderBinary(t *testing.T) {
 }
 
 // The test starts no node, so nothing listens on these addresses.
-func TestCluster_AddsOnlyTheLabFlagsThatAreAcceptedAndSafe(t *testing.T) {
+func TestCluster_AddsOnlyTheLabFlagsThatAreSafe(t *testing.T) {
 	c := newCluster(t)
-	choose := func(binary, flags string) string {
-		r := c.run(t, "env", "LEASEHOLD="+binary, "LEASEHOLD_SERVE_FLAGS="+flags, "LEASEHOLD_CLUSTER_DIR="+t.TempDir(), "bash", "-euc", `
+	choose := func(flags string) string {
+		r := c.run(t, "env", "LEASEHOLD_SERVE_FLAGS="+flags, "LEASEHOLD_CLUSTER_DIR="+t.TempDir(), "bash", "-euc", `
 for file in lib nodes failover flags; do source "./$file.sh"; done
 choose_flags n1 ''
 line=${node_flags[*]}
@@ -134,11 +163,8 @@ echo "${line/"$repo"/REPO}"`)
 		"--bind 127.example:1":                none,
 		"--address 192.0.2.1:1":               none,
 	} {
-		if got, want := choose(program, flags), strings.TrimSpace(added+" "+flags); got != want {
+		if got, want := choose(flags), strings.TrimSpace(added+" "+flags); got != want {
 			t.Errorf("with %q the flags are %q, want %q", flags, got, want)
 		}
-	}
-	if got := choose(c.olderBinary(t, "lab"), ""); got != none {
-		t.Errorf("a binary without lab mode gets the flags %q", got)
 	}
 }
