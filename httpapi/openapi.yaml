@@ -2095,7 +2095,7 @@ components:
         log_index: {$ref: '#/components/schemas/Index', description: 'The entry that a request refers to, or the first entry of a write.'}
         log_term: {$ref: '#/components/schemas/Index', description: 'The term of the entry at `log_index`.'}
         entries: {$ref: '#/components/schemas/Count', description: The number of entries in a request or a write.}
-        transfer: {type: boolean, description: True if a vote request is part of a leadership transfer.}
+        transfer: {type: boolean, description: True if a vote request is part of a leadership transfer or a fast failover.}
         request: {$ref: '#/components/schemas/Index', description: 'The `seq` of the `sent` record that a response belongs to.'}
         response_term: {$ref: '#/components/schemas/Index'}
         success: {type: boolean, description: 'True if the request was accepted, the vote was granted, or the action succeeded.'}

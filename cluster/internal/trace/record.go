@@ -38,7 +38,7 @@ type Record struct {
 	LogIndex, LogTerm uint64
 	Entries           uint32 // number of entries in a request or a write
 
-	Transfer bool // the vote request is part of a leadership transfer
+	Transfer bool // the vote request is part of a leadership transfer or a fast failover
 	Success  bool // Response, Control
 	Error    bool // Response: the call failed
 
