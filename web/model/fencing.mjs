@@ -2,6 +2,8 @@
 // what each client believed. The first two come only from the nodes. A client in the web UI reports its
 // own belief. For any other holder, the log proves a belief only where the holder uses its token.
 
+import { ends, revealsHolder } from './watch.mjs';
+
 /** @import { Timed, Watch } from './watch.mjs' */
 
 /**
@@ -12,7 +14,7 @@
  * @property {boolean} frozen
  * @property {number} token The token of its latest grant, or 0.
  * @property {number} confirmedAt When the cluster last confirmed that grant.
- * @property {string} note Why it lost the lease, or why its latest request failed.
+ * @property {string} note How it learned that it had lost the lease.
  */
 
 /**
@@ -48,7 +50,7 @@
  * @property {number} to Infinity while the grant is live.
  * @property {Timed | null} start Null if the event is no longer available.
  * @property {Timed | null} end
- * @property {number} timerAt When its TTL last started.
+ * @property {number} timerAt When its TTL last started, or NaN if the stream has not reported that.
  * @property {number} usedAt When its token was last used while it was live.
  * @property {Timed[]} lateUses The renewals and writes with its token after it was lost.
  */
@@ -86,8 +88,6 @@
  * @property {Incident | null} incident The latest one.
  */
 
-const ends = new Set(['released', 'expired', 'revoked', 'reclaimed']);
-
 /**
  * Reports whether a grant ended against the will of its holder.
  * @param {Grant} grant
@@ -107,10 +107,12 @@ export function storyAt({ watch, diaries }, t) {
   const actors = diaries.map((diary) => clientAt(diary, t)).filter((actor) => actor.moment);
   const authorOf = authorFinder(actors);
   const grants = grantsOf(events, authorOf);
+  const live = grants.find(({ to }) => to === Infinity) ?? null;
+  if (live) addRenewal(live, watch, t);
   const writes = writesOf(events, grants, actors);
   addWaits(events, authorOf, t);
   addProvenBeliefs(grants, t);
-  return { t, events, actors, grants, live: grants.find(({ to }) => to === Infinity) ?? null, writes, incident: incidentOf(grants, writes) };
+  return { t, events, actors, grants, live, writes, incident: incidentOf(grants, writes) };
 }
 
 /**
@@ -165,10 +167,10 @@ function grantsOf(events, authorOf) {
   for (const event of events) {
     const { kind, token = 0, t } = event;
     if (kind === 'leader' && latest?.to === Infinity) latest.timerAt = t;
-    if (!grants.has(token) && (kind === 'granted' || kind === 'renewed' || ends.has(kind))) {
+    if (!grants.has(token) && revealsHolder(event)) {
       if (latest) latest.to = Math.min(latest.to, t); // its end may be in a gap of the stream
       const start = kind === 'granted' ? event : null;
-      latest = { token, actor: authorOf(event), from: t, to: Infinity, start, end: null, timerAt: t, usedAt: t, lateUses: [] };
+      latest = { token, actor: authorOf(event), from: t, to: Infinity, start, end: null, timerAt: event.term ? t : NaN, usedAt: t, lateUses: [] };
       grants.set(token, latest);
     }
     const grant = grants.get(token);
@@ -188,6 +190,18 @@ function applyEvent(grant, event) {
   if (kind === 'renewed') grant.timerAt = t;
   if (kind === 'renewed' || kind === 'released' || (event.register && grant.to === Infinity)) grant.usedAt = t;
   else if (wasLost(grant) && (event.register || refusedHolder)) grant.lateUses.push(event);
+}
+
+/**
+ * Adds the renewal that the latest read reported, because its event may no longer be available.
+ * @param {Grant} live
+ * @param {Watch} watch
+ * @param {number} t
+ */
+function addRenewal(live, { timer }, t) {
+  if (timer?.token !== live.token || timer.renewedAt > t) return;
+  live.usedAt = Math.max(live.usedAt, timer.renewedAt);
+  live.timerAt = Math.max(live.timerAt, timer.renewedAt); // NaN stays, since a later election may be missing too
 }
 
 /**
@@ -306,15 +320,21 @@ export function windowOf({ t, events, actors, live, incident }) {
 export const notableWrite = ({ writes }, since) => writes.findLast((write) => write.t >= since && (!write.accepted || write.stale)) ?? writes.at(-1);
 
 /**
- * Returns the milliseconds that are left of the live grant, and its TTL. Both are NaN if they are unknown.
+ * Returns the milliseconds that are left of the live grant, and its TTL. Each is NaN if it is unknown.
  * @param {Story} story
  * @param {Watch} watch
  */
 export function timeLeft({ live, t }, { timer }) {
   const read = timer?.token === live?.token ? timer : null;
   const ttl = live?.actor.diary?.ttl ?? read?.ttl ?? NaN;
-  if (!live) return { ttl, left: NaN };
-  // The renewals of an old grant may be older than the known events.
-  const expiresAt = Math.max(live.timerAt + ttl, (!live.actor.diary && read?.expiresAt) || -Infinity);
-  return { ttl, left: Math.min(ttl, Math.max(0, expiresAt - t)) };
+  // The events may not reach back to the start of the timer, and the read may be older than its restart.
+  const deadlines = [(live?.timerAt ?? NaN) + ttl, live?.actor.diary ? NaN : read?.expiresAt ?? NaN].filter(Number.isFinite);
+  return { ttl, left: deadlines.length > 0 ? Math.min(ttl, Math.max(0, Math.max(...deadlines) - t)) : NaN };
 }
+
+/**
+ * Reports whether the log proves that the grant of a token has ended. A later grant proves it too.
+ * @param {Story} story
+ * @param {number} token
+ */
+export const hasEnded = ({ grants }, token) => grants.some((grant) => grant.token > token || (grant.token === token && grant.to !== Infinity));

@@ -13,14 +13,26 @@
 /**
  * @typedef {object} Watch
  * @property {Subject} subject
- * @property {number} since Events up to this index are ignored.
+ * @property {number} since Events up to this index are ignored, except for a grant that is still live.
  * @property {Timed[]} events In log order. The array is replaced, never modified.
  * @property {number} offset Added to the leader's wall clock, it gives the time on the browser's clock.
- * @property {{token: number, ttl: number, expiresAt: number} | null} timer From the latest read of the lease.
+ * @property {boolean} leaseRead Whether the lease has been read. Until then, a lack of events does not mean that it is free.
+ * @property {{token: number, ttl: number, renewedAt: number, expiresAt: number} | null} timer From the latest read of the
+ *   lease. Only the leader reports the time that is left, so `expiresAt` may be NaN.
  * @property {string | null} content The value from the latest read of the register.
  */
 
 export const maxEvents = 2000;
+const trimmedAtOnce = 200;
+
+/** The kinds of event that end a grant. */
+export const ends = new Set(['released', 'expired', 'revoked', 'reclaimed']);
+
+/**
+ * Reports whether an event proves who holds the lease, or that nobody does.
+ * @param {LeaseEvent} event
+ */
+export const revealsHolder = ({ kind }) => kind === 'granted' || kind === 'renewed' || ends.has(kind);
 
 /**
  * Reports whether the API accepts a name. Only such a name may become part of a URL.
@@ -34,7 +46,7 @@ export const isName = (name) => name.length <= 255 && name.split('/').every((par
  * @param {number} since
  * @returns {Watch}
  */
-export const newWatch = (subject, offset, since = 0) => ({ subject, since, events: [], offset, timer: null, content: null });
+export const newWatch = (subject, offset, since = 0) => ({ subject, since, events: [], offset, leaseRead: false, timer: null, content: null });
 
 /**
  * Adds the events that concern the subject. A new leader concerns every lease, because it restarts the TTL.
@@ -53,7 +65,21 @@ export function addEvents(watch, received) {
     previous = Math.max(previous, event.late ? Math.min(event.arrivedAt, Date.parse(event.at) + watch.offset) : event.arrivedAt);
     return { ...event, t: previous };
   });
-  watch.events = watch.events.concat(timed).slice(-maxEvents);
+  watch.events = trimmed(watch.events.concat(timed));
+}
+
+/**
+ * Drops the oldest events if there are too many. Those that tell the holder and the start of its TTL
+ * are kept, or a flood of writes would make a held lease look free.
+ * @param {Timed[]} events
+ */
+function trimmed(events) {
+  if (events.length <= maxEvents) return events;
+  const cut = events.length - maxEvents + trimmedAtOnce;
+  const old = events.slice(0, cut);
+  const [holder, leader] = [old.findLast(revealsHolder), old.findLast(({ kind }) => kind === 'leader')];
+  const isNeeded = (/** @type {Timed} */ event) => event === holder || event === leader || (event.kind === 'granted' && event.token === holder?.token);
+  return old.filter(isNeeded).concat(events.slice(cut));
 }
 
 /**
@@ -64,8 +90,7 @@ export function addEvents(watch, received) {
  */
 function reconstruct(watch, event, covered) {
   const { events } = watch;
-  if (event.index <= watch.since || !(event.index <= covered)) return;
-  if (events.some(({ index, kind }) => index === event.index && kind === event.kind)) return;
+  if (event.index > covered || events.some(({ index, kind }) => index === event.index && kind === event.kind)) return;
   // Within one entry, the end of a grant precedes the next grant.
   const position = events.findLastIndex(({ index }) => index < event.index || (index === event.index && event.kind === 'granted')) + 1;
   const estimate = Math.max(Date.parse(event.at) + watch.offset, events[position - 1]?.t ?? -Infinity);
@@ -81,10 +106,12 @@ function reconstruct(watch, event, covered) {
  */
 export function addLease(watch, lease, covered, sentAt) {
   const { name, holder, token, last } = lease;
-  if (last) reconstruct(watch, { ...last, name, kind: last.how }, covered);
+  watch.leaseRead = true;
+  if (last && last.index > watch.since) reconstruct(watch, { ...last, name, kind: last.how }, covered);
   if (lease.state !== 'held' || !token || !lease.granted_at) return;
   reconstruct(watch, { index: token, kind: 'granted', name, holder, token, at: lease.granted_at, why: '' }, covered);
-  watch.timer = { token, ttl: lease.ttl_ms ?? NaN, expiresAt: sentAt + (lease.remaining_ms ?? NaN) };
+  const renewedAt = Math.min(sentAt, Date.parse(lease.renewed_at ?? lease.granted_at) + watch.offset);
+  watch.timer = { token, ttl: lease.ttl_ms ?? NaN, renewedAt, expiresAt: sentAt + (lease.remaining_ms ?? NaN) };
 }
 
 /**
@@ -95,7 +122,8 @@ export function addLease(watch, lease, covered, sentAt) {
  */
 export function addRegister(watch, { name, value, writes }, covered) {
   for (const { index, token, verdict, at } of writes ?? []) {
-    reconstruct(watch, { index, kind: verdict === 'accepted' ? 'written' : 'refused', register: name, token, at, why: '' }, covered);
+    const kind = verdict === 'accepted' ? 'written' : 'refused';
+    if (index > watch.since) reconstruct(watch, { index, kind, register: name, token, at, why: '' }, covered);
   }
   watch.content = value;
 }

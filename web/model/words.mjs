@@ -39,3 +39,9 @@ export function clip(text, length) {
   const characters = [...text];
   return characters.length <= length ? text : `${characters.slice(0, Math.max(1, length - 1)).join('')}…`;
 }
+
+/**
+ * Turns a problem into a sentence. The server's messages start in lower case and have no full stop.
+ * @param {{detail: string}} problem
+ */
+export const failureText = ({ detail }) => (detail.endsWith('.') ? detail : `The request failed: ${detail}.`);

@@ -15,6 +15,7 @@
 // Stopping can race with a grant: the client may disconnect after the cluster has granted its request.
 // It therefore looks up its latest request and releases whatever grant it finds.
 
+import { failureText } from '../model/words.mjs';
 import { sleep } from './api.mjs';
 
 /** @import { Diary, Moment } from '../model/fencing.mjs' */
@@ -45,6 +46,9 @@ export class Client {
    */
   after = () => {};
 
+  /** The message with which the cluster refused an acquire and so stopped the client, or ''. */
+  refusal = '';
+
   #environment;
   #stopping = new AbortController();
   #thawed = Promise.resolve();
@@ -72,10 +76,11 @@ export class Client {
 
   get #running() { return !this.#stopping.signal.aborted; }
 
+  /** Resolves when the client has stopped. */
   start() {
-    if (!this.#running) return;
     this.#note({});
     this.#finished = this.#run();
+    return this.#finished;
   }
 
   freeze() {
@@ -144,9 +149,12 @@ export class Client {
     } else if (result.status >= 400 && result.status < 500) {
       this.#request = '';
       // Only an ended wait is worth another attempt. Any other refusal, such as a missing role, would repeat.
-      const ended = result.body.code === 'wait_timeout' || result.body.code === 'request_ended';
-      this.#note(ended ? { state: 'idle' } : { state: 'stopped', note: result.body.detail });
-      if (!ended) this.#stopping.abort();
+      if (result.body.code === 'wait_timeout' || result.body.code === 'request_ended') {
+        this.#note({ state: 'idle' });
+      } else {
+        this.refusal = failureText(result.body);
+        this.stop();
+      }
     }
     return result.ok;
   }

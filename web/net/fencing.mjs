@@ -57,6 +57,13 @@ export class Fencing {
     events.subscribe((notice) => this.#receive(notice));
   }
 
+  /** Says why no client can start at this address, or is ''. */
+  get obstacle() {
+    const leader = this.api.leader();
+    if (!leader || this.api.canReach(leader)) return '';
+    return `The web UI cannot reach the leader, ${leader}, from this address. Open the web UI on the leader.`;
+  }
+
   get running() { return this.clients.filter((client) => client.now.state !== 'stopped'); }
 
   /** @returns {Recording} */
@@ -123,7 +130,8 @@ export class Fencing {
   #follow(subject, since) {
     this.clients = [];
     this.watch = newWatch(subject, performance.now() - Date.now(), since);
-    addEvents(this.watch, this.events.recent.all());
+    const gapEnd = this.events.gaps.at(-1)?.upTo ?? 0;
+    addEvents(this.watch, this.events.recent.all().filter(({ index }) => index > gapEnd));
   }
 
   /** @param {Notice} notice */
@@ -135,25 +143,26 @@ export class Fencing {
       this.watch = newWatch(this.watch.subject, this.watch.offset, this.watch.since);
     } else {
       for (const client of this.clients) client.discard();
+      this.playback = null;
       this.#follow({ lease: '', register: '' }, 0);
     }
   }
 
-  /** Reads the lease and the register if an event has changed them. */
+  /** Reads the lease and the register if an event has changed them. Stale reads work at any node, and without a leader. */
   async #read() {
     const { api, events, watch } = this;
-    if (this.#reading || this.#eventsAtRead === watch.events || !events.node || api.locked || !api.canReach(api.leader() ?? '?')) return;
+    if (this.#reading || this.#eventsAtRead === watch.events || !events.node) return;
     this.#reading = true;
     const { lease, register } = watch.subject;
-    const [before, sentAt] = [watch.events, performance.now()];
+    const [node, before, sentAt] = [events.node, watch.events, performance.now()];
     /** @type {Result<Lease> | null} */
-    const leaseRead = lease ? await api.requestLeader(`/v1/leases/${lease}`) : null;
+    const leaseRead = lease ? await api.request(node, `/v1/leases/${lease}?consistency=stale`) : null;
     /** @type {Result<Register> | null} */
-    const registerRead = register ? await api.requestLeader(`/v1/registers/${register}`) : null;
+    const registerRead = register ? await api.request(node, `/v1/registers/${register}?consistency=stale`) : null;
     const unchanged = watch.events === before;
     if (leaseRead?.ok) addLease(watch, leaseRead.body, events.index, sentAt);
     if (registerRead?.ok) addRegister(watch, registerRead.body, events.index);
-    const complete = [leaseRead, registerRead].every((read) => !read || (read.ok ? (read.body.index ?? 0) <= events.index : read.status === 403));
+    const complete = [leaseRead, registerRead].every((read) => !read || (read.ok && (read.body.index ?? 0) <= events.index));
     if (unchanged && complete) this.#eventsAtRead = watch.events;
     this.#reading = false;
   }

@@ -43,11 +43,7 @@ export const freeze = {
     ['The lease passes to Bob', 'When the TTL runs out, one entry expires Alice’s lease and grants it to Bob. After his first write, the register requires his token or a higher one.'],
     ['Alice wakes up, and her write is rejected', 'She does not know that her lease has expired. Only the fencing token stops her from overwriting Bob’s data.'],
   ],
-  obstacle(app) {
-    const { leader } = app.cluster;
-    if (!leader || app.api.canReach(leader.id)) return '';
-    return `The web UI cannot reach the leader, ${leader.id}, from this address. Open the web UI on the leader.`;
-  },
+  obstacle: (app) => app.fencing.obstacle,
   async play(app, run) {
     const { fencing } = app;
     const { sendsTokens } = fencing;
@@ -135,7 +131,7 @@ async function begin(app, run, sendsTokens) {
     direct(app, run, take);
     alice.start();
     const outcome = await run.until('Alice’s lease', () => {
-      if (alice.now.state === 'stopped' && alice.now.note) throw new ScenarioError(alice.now.note);
+      if (alice.refusal) throw new ScenarioError(alice.refusal);
       return fencing.watch.events.find((event) => event.request_id?.startsWith(alice.diary.id));
     });
     playback.origin = outcome.t;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { minSpan, notableWrite, storyAt, timeLeft, windowOf } from '../model/fencing.mjs';
+import { hasEnded, minSpan, notableWrite, storyAt, timeLeft, windowOf } from '../model/fencing.mjs';
 
 const lease = (t, index, kind, holder, token, rest) => ({ t, index, term: 2, kind, name: 'jobs', holder, token, request_id: `${holder}-1`, ...rest });
 const write = (t, index, token, kind = 'written') => ({ t, index, term: 2, kind, register: 'data', token });
@@ -95,6 +95,21 @@ test('the TTL of an outside holder comes from a read of the same grant', () => {
   const story = storyAt(recording(pause), 10_500);
   assert.deepEqual(timeLeft(story, { timer: { token: 8, ttl: 2000, expiresAt: 10_000 } }), { ttl: 2000, left: 1500 });
   assert.deepEqual(timeLeft(story, { timer: { token: 4, ttl: 2000, expiresAt: 10_000 } }), { ttl: NaN, left: NaN });
+});
+
+test('a read supplies a renewal whose event is missing, but only the leader knows the time left of an old grant', () => {
+  const timer = { token: 4, ttl: 5000, renewedAt: 60_000, expiresAt: NaN };
+  const storyOf = (grant) => storyAt(recording([grant], [], timer), 61_000);
+  const [streamed, reconstructed] = [storyOf(pause[0]), storyOf({ ...pause[0], term: 0 })];
+  assert.deepEqual(spansOf(streamed, 'alice'), [['holding', 0, 60_000], ['unknown', 60_000, 61_000]]);
+  assert.equal(timeLeft(streamed, { timer }).left, 4000);
+  assert.equal(timeLeft(reconstructed, { timer }).left, NaN);
+  assert.equal(timeLeft(reconstructed, { timer: { ...timer, expiresAt: 65_500 } }).left, 4500);
+});
+
+test('a later grant proves that a token has ended, even if the events of that token are gone', () => {
+  const story = storyAt(recording(pause.slice(-2), clients()), 10_500);
+  assert.deepEqual([hasEnded(story, 4), hasEnded(story, 8)], [true, false]);
 });
 
 test('the axis and the verdict stay with an incident for a while, and then return to the present', () => {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EventStream } from '../net/events.mjs';
+import { Fencing } from '../net/fencing.mjs';
 import { LeaseFeed } from '../net/leases.mjs';
 import { held } from './leasefixtures.mjs';
 
@@ -32,7 +33,7 @@ async function start(t) {
   world.api = {
     leader: () => world.leader,
     canReach: () => true,
-    request: (id, path) => new Promise((resolve) => world.requests.push({ path, respond: (body) => resolve({ ok: true, body }) })),
+    request: (id, path) => new Promise((resolve) => world.requests.push({ id, path, respond: (body) => resolve({ ok: true, body }) })),
     async open(id, path, { signal }) {
       let controller;
       const body = new ReadableStream({ start: (given) => { controller = given; } });
@@ -141,4 +142,34 @@ test('the backlog of a young cluster proves that it had no lease before the firs
   world.last.send('granted', { index: 6, name: 'a' });
   await world.advance(50);
   assert.deepEqual([0, 5, 6].map((index) => feed.past.at(index)?.total), [0, 0, undefined]);
+});
+
+test('the Fencing view reads at a follower if the leader is out of reach, and no client can start there', async (t) => {
+  const world = await start(t);
+  world.api.canReach = (id) => id === 'n2';
+  await world.advance(300);
+  const fencing = new Fencing(world.api, world.stream);
+  world.last.send('heartbeat', { index: 10, since: 10, cluster_id: 'c' });
+  await world.advance(50);
+  fencing.refresh({ lease: 'a' });
+  assert.deepEqual([world.requests[0].id, world.requests[0].path, fencing.watch.leaseRead], ['n2', '/v1/leases/a?consistency=stale', false]);
+  world.requests[0].respond(held('a', 4, { granted_at: new Date().toISOString(), index: 10 }));
+  await world.advance(50);
+  assert.deepEqual([fencing.watch.events.map(({ token }) => token), fencing.watch.leaseRead], [[4], true]);
+  assert.match(fencing.obstacle, /cannot reach the leader, n1/);
+});
+
+test('the Fencing view shows neither the events before a gap nor a picture of a wiped cluster', async (t) => {
+  const world = await start(t);
+  const fencing = new Fencing(world.api, world.stream);
+  world.last.send('granted', { index: 11, name: 'a', token: 11 });
+  world.history.nodes.get('n1').status.applied_index = 900;
+  world.last.send('compacted', {});
+  await world.advance(300);
+  fencing.refresh({ lease: 'a' });
+  assert.deepEqual([world.stream.recent.all().length, fencing.watch.events], [1, []]);
+  fencing.playback = { recording: fencing.snapshot() };
+  world.history.life = 'd';
+  await world.advance(300);
+  assert.equal(fencing.playback, null);
 });

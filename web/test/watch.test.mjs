@@ -17,10 +17,24 @@ test('a watch keeps the events about its subject, and new leaders', () => {
   assert.deepEqual(summary(watch), ['2 leader', '5 renewed', '6 written']);
 });
 
-test('a watch is bounded', () => {
+test('a watch is bounded, but a flood of writes does not displace the holder and the start of its TTL', () => {
   const watch = newWatch(subject, 0);
-  addEvents(watch, Array.from({ length: maxEvents + 5 }, (_, i) => event(i + 1, 'renewed', { name: 'jobs' })));
-  assert.deepEqual([watch.events.length, watch.events[0].index], [maxEvents, 6]);
+  const about = (token) => ({ name: 'jobs', token });
+  addEvents(watch, [
+    event(1, 'granted', about(1)), event(2, 'released', about(1)), event(3, 'granted', about(3)),
+    event(4, 'renewed', about(3)), event(5, 'renewed', about(3)), event(6, 'leader'),
+  ]);
+  for (let index = 7; index < 3 * maxEvents; index++) addEvents(watch, [event(index, 'written', { register: 'data' })]);
+  assert.ok(watch.events.length <= maxEvents);
+  assert.deepEqual(summary(watch).filter((line) => !line.endsWith('written')), ['3 granted', '5 renewed', '6 leader']);
+});
+
+test('a watch ignores the past before its start, except for a grant that is still live', () => {
+  const watch = newWatch(subject, 0, 9);
+  const last = { token: 4, holder: 'alice', how: 'expired', index: 7, at: at(7000) };
+  addLease(watch, { name: 'jobs', state: 'held', holder: 'bob', token: 7, granted_at: at(7000), last }, 9, 10_000);
+  addRegister(watch, { name: 'data', value: 'x', writes: [{ index: 8, verdict: 'accepted', at: at(8000) }] }, 9);
+  assert.deepEqual(summary(watch), ['7 granted']);
 });
 
 test('a late event is dated by the leader’s clock, whatever the browser’s clock says', () => {
@@ -43,7 +57,7 @@ test('reads add what is older than the known events, once and in log order', () 
     addRegister(watch, { name: 'data', value: 'x', writes }, 9);
   }
   assert.deepEqual(summary(watch), ['5 written', '7 expired', '7 granted', '8 refused', '9 written'], 'the stream is yet to deliver entry 10');
-  assert.deepEqual([watch.timer, watch.content], [{ token: 7, ttl: 5000, expiresAt: 12_000 }, 'x']);
+  assert.deepEqual([watch.timer, watch.content], [{ token: 7, ttl: 5000, renewedAt: 7000, expiresAt: 12_000 }, 'x']);
 });
 
 test('a missing name is found through the tokens', () => {

@@ -1,6 +1,6 @@
 // The card that puts the belief of one holder beside the truth of the committed log.
 
-import { timeLeft, wasLost } from '../../model/fencing.mjs';
+import { hasEnded, timeLeft, wasLost } from '../../model/fencing.mjs';
 import { duration } from '../../model/words.mjs';
 import { cardHead, ttlBar, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
@@ -95,8 +95,6 @@ function beliefOf(story, since) {
   if (actor?.moment) return clientBelief(actor, actor.moment, story);
   if (incident && !victim?.diary && incident.grant.to >= since && victim !== live?.actor) return provenBelief(incident.grant, story);
   if (live && !live.actor.diary) return provenBelief(live, story);
-  const refusal = actors.find(({ moment }) => moment?.note && moment.token === 0)?.moment?.note;
-  if (refusal) return { headline: 'The client was refused.', detail: refusal };
   return {
     headline: 'No client is running.',
     detail: 'Add two clients, then freeze the one that holds the lease. They run in this tab and send real requests to your cluster.',
@@ -109,7 +107,8 @@ function beliefOf(story, since) {
  * @param {Story} story
  * @returns {Claim}
  */
-function clientBelief(actor, { state, frozen, token, confirmedAt, note }, { t, live, grants }) {
+function clientBelief(actor, { state, frozen, token, confirmedAt, note }, story) {
+  const { t, live } = story;
   const { subject, possessive } = pronouns(actor);
   const [she, her] = [capitalize(subject), capitalize(possessive)];
   const [ttl, age] = [actor.diary?.ttl ?? 0, t - confirmedAt];
@@ -120,9 +119,8 @@ function clientBelief(actor, { state, frozen, token, confirmedAt, note }, { t, l
     const detail = frozen ? `${she} is frozen, so ${subject} cannot notice when the cluster grants the lease.` : `${note} ${activity}`;
     return { subtitle, headline, detail, relation: frozen && live?.actor === actor ? 'unequal' : 'equal' };
   }
-  const ended = grants.some((grant) => grant.token === token && grant.to !== Infinity);
   /** @type {Claim} */
-  const belief = { subtitle, headline: holds, detail: '', actor, token, relation: ended ? 'unequal' : 'equal' };
+  const belief = { subtitle, headline: holds, detail: '', actor, token, relation: hasEnded(story, token) ? 'unequal' : 'equal' };
   if (frozen) return { ...belief, detail: `${she} is frozen, so ${possessive} belief cannot change. ${her} last renewal was ${seconds(age)} ago.` };
   if (age <= ttl) return { ...belief, detail: `The cluster confirmed ${possessive} lease ${seconds(age)} ago. ${she} renews it every second.` };
   return {
@@ -165,9 +163,10 @@ const ending = ({ end, actor }) => `${end?.kind === 'reclaimed' ? 'ended' : end?
  * @param {Watch} watch
  * @returns {Claim}
  */
-function truthOf({ live, grants, t }, { subject }) {
+function truthOf({ live, grants, t }, { subject, leaseRead }) {
   const last = grants.at(-1);
   if (!subject.lease) return { headline: 'No lease to watch yet.', detail: 'A lease appears here as soon as any client writes to a register with its token.' };
+  if (!last && !leaseRead) return { headline: 'Not known yet.', detail: 'The web UI is waiting for a node to report the lease.' };
   if (!live) {
     const detail = last?.end ? `Entry ${last.end.index} ${ending(last)} ${seconds(t - last.to)} ago.` : 'The next holder will receive a new token.';
     return { headline: 'Nobody holds the lease.', detail };

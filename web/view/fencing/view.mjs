@@ -103,17 +103,26 @@ function clientButtons(app, frozen) {
     return clientButton(app, `${wakes ? 'Wake' : 'Freeze'} ${capitalize(holder)}`, () => (wakes ? client.wake() : client.freeze()),
       { key: holder, icon: wakes ? 'play' : 'freeze' });
   };
-  const add = () => {
-    if (fencing.running.length === 0) {
-      app.navigate('fencing');
-      fencing.prepare(demoName);
-    }
-    fencing.addClient().start();
-  };
   return [
     clients.map(freezeButton),
-    clients.length < clientNames.length && clientButton(app, 'Add client', add, { key: 'add', icon: 'plus' }),
+    clients.length < clientNames.length && clientButton(app, 'Add client', () => runClient(app), { key: 'add', icon: 'plus' }),
   ];
+}
+
+/** @param {App} app */
+async function runClient(app) {
+  const { fencing } = app;
+  if (fencing.obstacle) {
+    app.notify(fencing.obstacle, { bad: true });
+    return;
+  }
+  if (fencing.running.length === 0) {
+    app.navigate('fencing');
+    fencing.prepare(demoName);
+  }
+  const client = fencing.addClient();
+  await client.start();
+  if (client.refusal) app.notify(client.refusal, { bad: true });
 }
 
 /** @param {App} app */

@@ -1,6 +1,6 @@
 // The actions on leases: acquire, renew, release and revoke.
 
-import { count } from '../../model/words.mjs';
+import { count, failureText } from '../../model/words.mjs';
 import { longestWait, maxWaits } from '../../net/leaseclient.mjs';
 import { userText } from '../controls.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
@@ -14,9 +14,6 @@ import { inSentence } from './parts.mjs';
 
 /** @param {string | undefined} seconds */
 const toMillis = (seconds) => Math.round(Number(seconds ?? 0) * 1000);
-
-/** @param {string} detail The server's messages start in lower case and have no full stop. */
-const sentence = (detail) => (detail.endsWith('.') ? detail : `The request failed: ${detail}.`);
 
 /**
  * The fields that every acquire needs.
@@ -65,7 +62,7 @@ export async function acquire(app, fields, onAcquired) {
         app.redraw();
         return resolve();
       }
-      const message = result ? sentence(result.body.detail) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
+      const message = result ? failureText(result.body) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
       if (queued) app.notify(message, { bad: Boolean(result) });
       return resolve(message);
     });
@@ -109,7 +106,7 @@ export function askToAcquire(app, onAcquired, name) {
 export async function actAsHolder(app, action, { name, holder, token }) {
   const result = await app.api.requestLeader(`/v1/${action}`, { body: { name, holder, token } });
   if (result.ok) app.notify(`${inSentence(holder)} ${action === 'renew' ? 'renewed' : 'released'} ${inSentence(name)}.`);
-  else app.notify(sentence(result.body.detail), { bad: true });
+  else app.notify(failureText(result.body), { bad: true });
 }
 
 /**
@@ -129,7 +126,7 @@ export function askToRevoke(app, { name, holder, token }) {
     danger: true,
     submit: async ({ reason }) => {
       const result = await app.api.requestLeader('/v1/revoke', { body: { name, token, reason } });
-      return result.ok ? app.notify(`Token ${token} of ${inSentence(name)} was revoked.`) : sentence(result.body.detail);
+      return result.ok ? app.notify(`Token ${token} of ${inSentence(name)} was revoked.`) : failureText(result.body);
     },
   });
 }
