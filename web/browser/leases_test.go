@@ -2,6 +2,7 @@ package browser_test
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -95,6 +96,50 @@ func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
 	p.waitForText(".activity", "Revoked: alice hangs")
 	if got := c.readLease("db/primary"); got.Holder != "carol" || got.Waiters != 0 || got.Last.Reason != "alice hangs" {
 		t.Errorf("the cluster has %+v, want a grant to carol after the revoke", got)
+	}
+}
+
+func TestLeases_DoubleClickOnReleaseSparesTheNextGrant(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	p := open(t, c.leader().url+"/#leases")
+	p.click("Acquire")
+	p.submitDialog("Acquire", fields{"Lease name": "db/primary", "Holder": "alice", "Time to live": "600"})
+	p.click("Join the queue")
+	p.submitDialog("Acquire", fields{"Holder": "bob", "Time to live": "600", "If it is held": "600"})
+	p.waitForText(".waiters li", "bob")
+
+	p.clickIn(".details", "Release")
+	p.waitForText(".details dd", "bob")
+	p.waitFor(`[...document.querySelectorAll('.actions .btn')].find((e) => e.textContent === 'Release').dispatchEvent(new MouseEvent('click', {detail: 2}))`)
+	p.clickIn(".details", "Renew")
+	p.waitForText(".activity", "bob renewed")
+	if got := c.readLease("db/primary"); got.Holder != "bob" {
+		t.Errorf("the cluster has %+v, want the grant to bob", got)
+	}
+}
+
+func TestLeases_RevokeSparesTheSameTokenInARecreatedCluster(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	only := c.leader()
+	token := c.acquire("db/primary", "alice")
+	p := open(t, only.url+"/#leases")
+	p.selectLease("db/primary")
+	p.click("Revoke")
+
+	p.expectDown(only)
+	only.kill()
+	if err := os.RemoveAll(only.data); err != nil {
+		t.Fatal(err)
+	}
+	only.start()
+	if again := c.acquire("db/primary", "bob"); again != token {
+		t.Fatalf("the new cluster issued token %d, but the test needs token %d again", again, token)
+	}
+	p.waitForText(leaseRows, "bob")
+	p.submitDialog("Revoke", fields{"Reason": "alice hangs"})
+	p.waitForText("dialog [role=alert]", "nothing was revoked")
+	if got := c.readLease("db/primary"); got.Holder != "bob" {
+		t.Errorf("the cluster has %+v, want the grant to bob", got)
 	}
 }
 

@@ -16,7 +16,6 @@
  * @property {number} since The index of the entry that granted the lease or began the lock delay.
  * @property {number} ttl The length of the timer, which is the lock delay while cooling. NaN if unknown.
  * @property {number} startedAt When the timer last started. NaN if unknown.
- * @property {boolean} estimated Whether the timer started earlier than that, because its event was late.
  * @property {number} lockDelay
  * @property {string | null} value Null if unknown. Values are large, so those in a list are not kept.
  * @property {string} grantedAt
@@ -42,7 +41,7 @@ const recentKept = 64;
 
 /** @type {Omit<LeaseState, 'name'>} */
 const free = {
-  state: 'free', holder: '', requestID: '', token: 0, since: 0, ttl: NaN, startedAt: NaN, estimated: false,
+  state: 'free', holder: '', requestID: '', token: 0, since: 0, ttl: NaN, startedAt: NaN,
   lockDelay: 0, value: null, grantedAt: '', renewedAt: '', renewals: 0, waiters: 0, queue: [],
 };
 
@@ -60,8 +59,8 @@ export const remaining = ({ ttl, startedAt }, t) => Math.min(ttl, Math.max(0, st
  */
 export const timersRun = (leader, term) => leader !== null && (term === 0 || leader.term <= term);
 
-/** @param {Received} event */
-const restart = (event) => ({ startedAt: event.arrivedAt, estimated: event.late });
+/** @param {Received} event A late event may be minutes old, so its arrival says nothing about the timer. */
+const restart = (event) => ({ startedAt: event.late ? NaN : event.arrivedAt });
 
 /**
  * Returns the state of a lease after an event, or undefined if the event does not reveal that state.
@@ -111,7 +110,6 @@ function fromWire(lease, { at, single }) {
     since: (held ? lease.token : lease.cooling_since) ?? 0,
     ttl,
     startedAt: at + (lease.remaining_ms ?? NaN) - ttl,
-    estimated: false,
     lockDelay: lease.lock_delay_ms ?? 0,
     value: single ? lease.value ?? '' : null,
     grantedAt: lease.granted_at ?? '',
@@ -133,7 +131,7 @@ function completed(lease, known) {
   if (known?.since !== lease.since) return lease;
   return {
     ...lease,
-    startedAt: Number.isNaN(lease.startedAt) && !known.estimated ? known.startedAt : lease.startedAt,
+    startedAt: Number.isNaN(lease.startedAt) ? known.startedAt : lease.startedAt,
     value: lease.value ?? known.value,
     queue: known.queue.length > lease.queue.length && known.waiters === lease.waiters ? known.queue : lease.queue,
   };
@@ -191,11 +189,11 @@ export class LeaseTable {
    * Replaces the leases that a read covers. The table must have reached the index of the read. It may
    * be further, so the later events are applied to the result of the read first.
    * @param {Read} read
-   * @param {Received[]} journal The events since the read was requested.
+   * @param {Received[]} overlap The events since the read was requested.
    */
-  applyRead(read, journal) {
+  applyRead(read, overlap) {
     const fresh = new Map(read.leases.map((lease) => [lease.name, fromWire(lease, read)]));
-    for (const event of journal.filter(({ index }) => index > read.index)) {
+    for (const event of overlap.filter(({ index }) => index > read.index)) {
       if (event.kind === 'leader') fresh.forEach((lease, name) => fresh.set(name, { ...lease, ...restart(event) }));
       const lease = event.name && read.covers(event.name) && afterEvent(fresh.get(event.name), event);
       if (lease) fresh.set(lease.name, lease);

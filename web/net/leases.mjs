@@ -5,7 +5,7 @@
 //
 // One loop sends one read at a time, while entries keep arriving. These are the races:
 // - The response is ahead of the stream. The loop waits until the stream has reached its index.
-// - The stream is ahead of the response. The events since the request are kept in a journal, and the
+// - The stream is ahead of the response. The events since the request are kept as the overlap, and the
 //   table applies them to the response.
 // - A gap, a reset or another prefix replaces the table. A response for the old table is dropped.
 
@@ -52,7 +52,7 @@ export class LeaseFeed {
   #interest = { prefix: '', selected: '', visible: [], queues: false };
 
   /** @type {Received[] | null} */
-  #journal = null;
+  #overlap = null;
 
   /** The pass through the pages: the last name so far, the leases so far, and when the last page was read. */
   #sweep = { after: '', listed: 0, at: -Infinity };
@@ -107,7 +107,7 @@ export class LeaseFeed {
     if (notice.type === 'entry') {
       if (!this.ready && this.events.isComplete) this.#rememberBeginning(notice.index, notice.events);
       this.table.applyEntry(notice.events);
-      this.#journal?.push(...notice.events);
+      this.#overlap?.push(...notice.events);
       this.#outdated = true;
       this.#remember();
     } else if (notice.type === 'gap') {
@@ -151,7 +151,7 @@ export class LeaseFeed {
    * @param {boolean} atLeader
    */
   #lacksTimer(lease, atLeader) {
-    return Number.isNaN(lease.ttl) || lease.estimated || (atLeader && Number.isNaN(lease.startedAt));
+    return Number.isNaN(lease.ttl) || (atLeader && Number.isNaN(lease.startedAt));
   }
 
   /** Returns the name of a lease on the screen that needs to be read. */
@@ -164,7 +164,8 @@ export class LeaseFeed {
       const [lease, last] = [this.table.leases.get(name), this.#reads.get(name)];
       if (last && last.lease?.since === lease?.since && performance.now() - last.at < rereadPeriod) return false;
       if (!lease) return name === selected && (this.table.truncated || !name.startsWith(this.table.prefix));
-      if (name === selected && lease.renewals !== last?.lease?.renewals) return true; // a renewal may change the value
+      // Lists have no values, and a renewal may change the value.
+      if (name === selected && (lease.value === null || lease.renewals !== last?.lease?.renewals)) return true;
       return this.#lacksTimer(lease, atLeader) || ((queues || name === selected) && lease.queue.length < Math.min(lease.waiters, maxQueue));
     });
   }
@@ -222,21 +223,21 @@ export class LeaseFeed {
     const { table, events } = this;
     const [from, deadline] = [events.index, performance.now() + readTimeout];
     /** @type {Received[]} */
-    const journal = [];
-    this.#journal = journal;
+    const overlap = [];
+    this.#overlap = overlap;
     /** @type {import('./api.mjs').Result<T>} */
     const result = await this.api.request(events.node, path, { timeout: readTimeout });
     const at = performance.now();
     const index = result.ok ? result.body.index ?? 0 : NaN;
     while (events.index < index && table === this.table && performance.now() < deadline) await sleep(10);
-    this.#journal = null;
+    this.#overlap = null;
     if (table !== this.table) return null;
-    // A node that the stream has just moved to may be behind it, and the journal does not reach back that far.
+    // A node that the stream has just moved to may be behind it, and the overlap does not reach back that far.
     if (!result.ok || index < from || index > events.index) {
       await sleep(result.ok ? checkPeriod : retryPeriod);
       return null;
     }
-    table.applyRead({ ...toRead(result.body), index, at }, journal);
+    table.applyRead({ ...toRead(result.body), index, at }, overlap);
     return result.body;
   }
 }

@@ -24,6 +24,12 @@ test('a renewal and a new leader restart the TTL', () => {
   assert.deepEqual(left(999_000), [0, 0]);
 });
 
+test('a late event, as after a tab was hidden, leaves the time left unknown', () => {
+  const table = tableOf(10, held('a', 4));
+  table.applyEntry([event(20, 'renewed', 'a', { late: true })]);
+  assert.equal(remaining(table.leases.get('a'), 21_000), NaN);
+});
+
 test('timers run only once the current leader has committed its lead entry', () => {
   assert.deepEqual([timersRun(null, 2), timersRun({ term: 3 }, 2), timersRun({ term: 3 }, 3), timersRun({ term: 3 }, 0)], [false, false, true, true]);
 });
@@ -52,9 +58,9 @@ test('a waiter behind unknown waiters is counted but not named', () => {
 
 test('a read that the stream has overtaken neither revives nor drops a lease', () => {
   const table = new LeaseTable();
-  const journal = [event(10, 'renewed', 'kept'), event(11, 'released', 'gone'), granted(12, 'new'), event(13, 'renewed', 'kept')];
-  journal.forEach((one) => table.applyEntry([one]));
-  table.applyRead(listed(10, [held('gone', 4), held('kept', 5, { renewals: 1 })]), journal);
+  const overlap = [event(10, 'renewed', 'kept'), event(11, 'released', 'gone'), granted(12, 'new'), event(13, 'renewed', 'kept')];
+  overlap.forEach((one) => table.applyEntry([one]));
+  table.applyRead(listed(10, [held('gone', 4), held('kept', 5, { renewals: 1 })]), overlap);
   assert.deepEqual([...table.leases.keys()].sort(), ['kept', 'new']);
   assert.equal(table.leases.get('kept').renewals, 2);
   assert.equal(remaining(table.leases.get('kept'), 13_000), 60_000);

@@ -173,3 +173,22 @@ test('the Fencing view shows neither the events before a gap nor a picture of a 
   await world.advance(300);
   assert.equal(fencing.playback, null);
 });
+
+test('the feed reads the value of a selected lease whose new grant it has seen in a list', async (t) => {
+  const world = await start(t);
+  const feed = new LeaseFeed(world.api, world.stream);
+  feed.show({ prefix: '', selected: 'a', visible: [], queues: false });
+  feed.run();
+  const respond = async (body, ms) => {
+    world.requests.shift().respond(body);
+    await world.advance(ms);
+  };
+  world.last.send('heartbeat', { index: 10, since: 10, cluster_id: 'c' });
+  await respond({ leases: [held('a', 4)], next: '', index: 10 }, 200);
+  world.last.send('granted', { index: 11, name: 'b' });
+  await respond(held('a', 4, { value: 'old', index: 10 }), 400); // until the next list is requested
+  world.last.send('granted', { index: 12, name: 'a' });
+  await respond({ leases: [held('a', 12), held('b', 11)], next: '', index: 12 }, 200);
+  await respond(held('a', 12, { value: 'new', index: 12 }), 200);
+  assert.equal(feed.table.leases.get('a').value, 'new');
+});

@@ -111,10 +111,12 @@ export async function actAsHolder(app, action, { name, holder, token }) {
 
 /**
  * Shows the Revoke dialog. It names the token, so it cannot end a grant that is made while it is open.
+ * Only a recreated or restored cluster can issue that token again.
  * @param {App} app
  * @param {LeaseState} lease
  */
 export function askToRevoke(app, { name, holder, token }) {
+  const { life } = app.history;
   return showDialog({
     title: 'Revoke a lease',
     body: [
@@ -125,6 +127,7 @@ export function askToRevoke(app, { name, holder, token }) {
     confirm: 'Revoke',
     danger: true,
     submit: async ({ reason }) => {
+      if (app.history.life !== life) return 'The cluster has been recreated or restored since this dialog was opened, so nothing was revoked.';
       const result = await app.api.requestLeader('/v1/revoke', { body: { name, token, reason } });
       return result.ok ? app.notify(`Token ${token} of ${inSentence(name)} was revoked.`) : failureText(result.body);
     },

@@ -155,6 +155,19 @@ function activity(lease, events) {
 }
 
 /**
+ * A release can pass the lease to another request of this tab within milliseconds. To spare that grant,
+ * each grant has its own buttons, and they ignore the second half of a double click.
+ * @param {App} app
+ * @param {string} label
+ * @param {'renew' | 'release'} action
+ * @param {LeaseState} lease
+ */
+function holderButton(app, label, action, lease) {
+  const onclick = (/** @type {MouseEvent} */ event) => event.detail < 2 && actAsHolder(app, action, lease);
+  return h('button.btn', { key: `${action} ${lease.token}`, type: 'button', onclick }, label);
+}
+
+/**
  * @param {App} app
  * @param {string} name
  * @param {LeaseState | undefined} lease
@@ -162,10 +175,7 @@ function activity(lease, events) {
 function actions(app, name, lease) {
   const own = lease && app.leaseClient.owns(lease);
   return h('div.row.actions', null,
-    own && [
-      button('Renew', () => actAsHolder(app, 'renew', lease), { key: 'renew' }),
-      button('Release', () => actAsHolder(app, 'release', lease), { key: 'release' }),
-    ],
+    own && [holderButton(app, 'Renew', 'renew', lease), holderButton(app, 'Release', 'release', lease)],
     h('a.btn', { href: formatRoute('events', { filter: name }) }, own ? 'Events' : 'Show all events'),
     lease?.state === 'held' && button('Revoke…', () => askToRevoke(app, lease), { key: 'revoke', class: 'danger push' }),
     !lease && button('Acquire…', () => askToAcquire(app, () => {}, name), { key: 'acquire', class: 'push' }));
