@@ -16,15 +16,6 @@ import { lowFraction, remaining } from './leases.mjs';
  */
 
 /**
- * Reports whether a name can start with the text. The server refuses to list any other prefix.
- * @param {string} text
- */
-export function isValidPrefix(text) {
-  const isSegment = (/** @type {string} */ segment) => /^[\w.:@=+-]+$/.test(segment) && segment !== '.' && segment !== '..';
-  return [text, `${text}x`].some((name) => name.length <= 255 && name.split('/').every(isSegment));
-}
-
-/**
  * @param {Iterable<LeaseState>} leases
  * @param {Query} query
  * @param {{t: number, running: boolean}} clock

@@ -35,12 +35,6 @@ export const ends = new Set(['released', 'expired', 'revoked', 'reclaimed']);
 export const revealsHolder = ({ kind }) => kind === 'granted' || kind === 'renewed' || ends.has(kind);
 
 /**
- * Reports whether the API accepts a name. Only such a name may become part of a URL.
- * @param {string} name
- */
-export const isName = (name) => name.length <= 255 && name.split('/').every((part) => /^[\w.:@=+-]+$/.test(part) && !/^\.\.?$/.test(part));
-
-/**
  * @param {Subject} subject
  * @param {number} offset A first estimate, which is used until an event arrives on time.
  * @param {number} since

@@ -31,9 +31,9 @@ import { sleep } from './api.mjs';
 
 /** @typedef {{type: 'gap', after: number, upTo: number, arrivedAt: number}} Gap */
 
-// The stream starts this far in the past. A node keeps twice as many events.
+// The stream starts at most this many entries and events in the past. A node keeps at least 10,000 events.
 const [backlogEntries, backlogEvents] = [1000, 5000];
-const sampledEntries = 16;
+const sampledEntries = 16; // read from the log to estimate the number of events per entry
 
 const checkPeriod = 100;
 const silenceTimeout = 3000; // a node sends a heartbeat every second

@@ -2,7 +2,7 @@
 // register that are being watched. It outlives the view, so the clients keep running in other views.
 
 import { addEvents, addLease, addRegister, chooseSubject, newWatch } from '../model/watch.mjs';
-import { Client } from './client.mjs';
+import { Client } from './fencingclient.mjs';
 
 /** @import { Recording } from '../model/fencing.mjs' */
 /** @import { Subject } from '../model/watch.mjs' */

@@ -4,15 +4,15 @@
 import { storyAt } from '../model/fencing.mjs';
 import { duration } from '../model/words.mjs';
 import { sleep } from '../net/api.mjs';
-import { clientTTL } from '../net/client.mjs';
 import { demoName } from '../net/fencing.mjs';
+import { clientTTL } from '../net/fencingclient.mjs';
 import { must, ScenarioError } from './guide.mjs';
 
 /** @import { App } from '../app.mjs' */
 /** @import { Write } from '../model/fencing.mjs' */
 /** @import { Lease } from '../model/wire.mjs' */
 /** @import { Result } from '../net/api.mjs' */
-/** @import { Client } from '../net/client.mjs' */
+/** @import { Client } from '../net/fencingclient.mjs' */
 /** @import { Fencing, Playback } from '../net/fencing.mjs' */
 /** @import { Run, Scenario } from './guide.mjs' */
 

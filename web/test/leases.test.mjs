@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { isValidPrefix, listLeases } from '../model/leaselist.mjs';
+import { listLeases } from '../model/leaselist.mjs';
 import { cardRows, LeasePast, maxMoments, summarize } from '../model/leasepast.mjs';
 import { LeaseTable, maxLeases, remaining, timersRun } from '../model/leases.mjs';
+import { isValidPrefix } from '../model/names.mjs';
 import { event, granted, held, listed } from './leasefixtures.mjs';
 
 function tableOf(index, ...leases) {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { addEvents, addLease, addRegister, chooseSubject, isName, maxEvents, newWatch } from '../model/watch.mjs';
+import { isName } from '../model/names.mjs';
+import { addEvents, addLease, addRegister, chooseSubject, maxEvents, newWatch } from '../model/watch.mjs';
 
 const subject = { lease: 'jobs', register: 'data' };
 const nothing = { lease: '', register: '' };

@@ -3,7 +3,7 @@
 import { wasLost } from '../../model/fencing.mjs';
 import { h } from '../dom.mjs';
 import { at, circle, drawing, icons, line, path, rect, stroke, text, textWidth } from '../shapes.mjs';
-import { capitalize, nameOf, pronouns, toneOf } from './names.mjs';
+import { capitalize, nameOf, pronouns, toneOf } from './holders.mjs';
 import { verdictMark } from './register.mjs';
 import { seconds } from './versus.mjs';
 

@@ -4,7 +4,7 @@ import { notableWrite } from '../../model/fencing.mjs';
 import { cardHead, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { at, circle, cross, drawing, icon, stroke, text, tick } from '../shapes.mjs';
-import { isolate, nameOf, toneOf } from './names.mjs';
+import { isolate, nameOf, toneOf } from './holders.mjs';
 
 /** @import { Story, Write } from '../../model/fencing.mjs' */
 /** @import { Watch } from '../../model/watch.mjs' */

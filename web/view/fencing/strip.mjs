@@ -4,7 +4,7 @@ import { versionAt } from '../../model/log.mjs';
 import { cardHead } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { commitMark, drawing, logCell, pill, text, textWidth } from '../shapes.mjs';
-import { isolate } from './names.mjs';
+import { isolate } from './holders.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Story } from '../../model/fencing.mjs' */

@@ -5,7 +5,7 @@ import { duration } from '../../model/words.mjs';
 import { cardHead, ttlBar, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import { icon } from '../shapes.mjs';
-import { capitalize, nameOf, pronouns, toneOf } from './names.mjs';
+import { capitalize, nameOf, pronouns, toneOf } from './holders.mjs';
 
 /** @import { Actor, Grant, Moment, Story } from '../../model/fencing.mjs' */
 /** @import { Watch } from '../../model/watch.mjs' */

@@ -1,21 +1,21 @@
 // The Fencing view: what clients believe, beside what the committed log says and what the register accepts.
 
 import { minSpan, storyAt, windowOf } from '../../model/fencing.mjs';
-import { isName } from '../../model/watch.mjs';
+import { isName, nameRule } from '../../model/names.mjs';
 import { clientNames, demoName } from '../../net/fencing.mjs';
 import { button, cardHead, toggle, userText } from '../controls.mjs';
 import { formField, showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { guideBar } from '../guide.mjs';
+import { capitalize } from './holders.mjs';
 import { lanes } from './lanes.mjs';
-import { capitalize } from './names.mjs';
 import { registerCard } from './register.mjs';
 import { logStrip } from './strip.mjs';
 import { versusCard } from './versus.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Subject } from '../../model/watch.mjs' */
-/** @import { Client } from '../../net/client.mjs' */
+/** @import { Client } from '../../net/fencingclient.mjs' */
 
 // A playback that is behind its stop catches up at this multiple of real time.
 const playbackSpeed = 3;
@@ -174,9 +174,7 @@ function askForSubject(app) {
     confirm: 'Watch',
     async submit(fields) {
       const [lease, register] = [fields.lease.trim(), fields.register.trim()];
-      if ([lease, register].some((name) => name && !isName(name))) {
-        return 'A name consists of letters, digits and . _ : @ = + -, in segments that are joined by single slashes. It has at most 255 characters.';
-      }
+      if ([lease, register].some((name) => name && !isName(name))) return nameRule;
       await app.fencing.stopClients();
       app.fencing.playback = null;
       app.navigate('fencing', { lease, register });

@@ -1,8 +1,9 @@
 // The Leases view: counts that act as filters, the table of all leases, and the details of one.
 
 import { clusterAt, isUp } from '../../model/cluster.mjs';
-import { isValidPrefix, listLeases } from '../../model/leaselist.mjs';
+import { listLeases } from '../../model/leaselist.mjs';
 import { maxLeases, timersRun } from '../../model/leases.mjs';
+import { isValidPrefix, nameRule } from '../../model/names.mjs';
 import { count, number } from '../../model/words.mjs';
 import { button, searchField, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
@@ -230,9 +231,7 @@ export class LeasesView {
   /** @param {Listing} listing */
   #emptyNote({ counts }) {
     const note = (/** @type {string} */ title, /** @type {string} */ text) => [h('b', null, title), h('p', null, text)];
-    if (!isValidPrefix(this.#prefix)) {
-      return note('No name can start like that', 'A name consists of letters, digits and . _ : @ = + -, in segments that are joined by single slashes.');
-    }
+    if (!isValidPrefix(this.#prefix)) return note('No name can start like that', nameRule);
     if (!this.app.leases.ready) return note('Loading the leases…', this.app.events.node ? '' : 'The web UI is waiting for a node to respond.');
     if (counts.all > 0) return note('No lease is in this state', 'Select the first count above to see the others.');
     if (this.#prefix) return note('No lease has this prefix', 'The filter matches the beginning of a name, and is case-sensitive.');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Client } from '../net/client.mjs';
+import { Client } from '../net/fencingclient.mjs';
 
 /** Starts a client whose requests stay in flight until the test responds to them. Timers are simulated. */
 function startClient(t) {

@@ -1,4 +1,4 @@
-// A client of the lease service that runs in the web UI. It acquires a lease, renews it, and writes to
+// A client of the Fencing view, such as Alice. It acquires a lease, renews it, and writes to
 // a register with its token. It knows only the responses to its own requests.
 //
 // One loop owns the client, which is in one of these states:

@@ -1,0 +1,15 @@
+// The API's rules for the names of leases and registers.
+
+export const nameRule = 'A name consists of at most 255 letters, digits and . _ : @ = + -, in segments that are joined by single slashes.';
+
+/**
+ * Reports whether the API accepts a name. Only such a name may become part of a URL.
+ * @param {string} name
+ */
+export const isName = (name) => name.length <= 255 && name.split('/').every((part) => /^[\w.:@=+-]+$/.test(part) && !/^\.\.?$/.test(part));
+
+/**
+ * Reports whether a name can start with the text. The server refuses to list any other prefix.
+ * @param {string} text
+ */
+export const isValidPrefix = (text) => isName(text) || isName(`${text}x`);
