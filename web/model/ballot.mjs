@@ -47,15 +47,38 @@ export function roundsOf(messages) {
 export const grantsOf = ({ messages }) => messages.filter(({ success }) => success).sort((a, b) => a.returned - b.returned);
 
 /**
+ * Returns the ballots with which a node won a term. After a transfer or a fast failover there is no pre-vote.
+ * @param {Ballot[]} ballots
+ * @param {{node: string, term: number} | null} election
+ */
+export function winningBallots(ballots, election) {
+  const own = ballots.filter(({ candidate, term }) => candidate === election?.node && term === election.term);
+  const vote = own.findLast((ballot) => !ballot.preVote);
+  return { vote, preVote: vote?.messages[0].request.transfer ? undefined : own.findLast((ballot) => ballot.preVote) };
+}
+
+/**
+ * Reports whether a majority granted a pre-vote while the candidate was still waiting for that round.
+ * @param {Ballot} ballot
+ * @param {(t: number) => Cluster} clusterThen
+ */
+export const passes = (ballot, clusterThen) => grantsOf(ballot).some(({ returned, request }) => {
+  const { nodes, majority } = clusterThen(returned);
+  const round = nodes.find(({ id }) => id === ballot.candidate)?.round;
+  return round?.rpc === 'pre_vote' && round.seq <= request.seq && round.granted.length + 1 >= majority;
+});
+
+/**
  * Returns the ballot that matters most at the time of the cluster: the latest vote of a node that is
- * still a candidate, or else the latest pre-vote.
+ * still a candidate in that term, or else the latest pre-vote.
  * @param {Ballot[]} ballots
  * @param {Cluster} cluster
  */
 export function currentBallot(ballots, { t, nodes }) {
   const open = ballots.filter((ballot) => {
-    const role = nodes.find(({ id }) => id === ballot.candidate)?.role;
-    return ballot.began <= t && (role === 'candidate' || role === 'pre-candidate');
+    const node = nodes.find(({ id, presence }) => id === ballot.candidate && presence === 'up');
+    const wanted = node?.role === 'candidate' ? node.term : node?.role === 'pre-candidate' ? node.term + 1 : NaN;
+    return ballot.began <= t && ballot.term === wanted;
   });
   if (nodes.some((node) => node.role === 'leader' && open.some((ballot) => ballot.term <= node.term))) return undefined;
   return open.findLast((ballot) => !ballot.preVote) ?? open.at(-1);
@@ -80,12 +103,12 @@ export function compareLogs({ request, receipt }) {
 export function refusalReason(message, voter) {
   const { from, to, request, receipt } = message;
   if (!receipt?.record) return '';
-  const { leader, role, term } = receipt.record;
+  const { leader, term } = receipt.record;
   const wanted = request.request_term ?? 0;
-  if (leader && leader !== from && role !== 'candidate' && !request.transfer) return leader === to ? 'is still the leader' : `still follows ${leader}`;
+  if (leader && leader !== from && !request.transfer) return leader === to ? 'is still the leader' : `still follows ${leader}`;
   if (term > wanted) return `is already in term ${term}`;
-  if (voter?.term === wanted && voter.vote === to) return 'is a candidate itself';
-  if (message.rpc === 'request_vote' && voter?.term === wanted && voter.vote && voter.vote !== from) return `has already voted for ${voter.vote}`;
+  const vote = message.rpc === 'request_vote' && voter?.term === wanted ? voter.vote : '';
+  if (vote && vote !== from) return `has already voted for ${vote === to ? 'itself' : vote}`;
   return compareLogs(message) > 0 ? 'has a more recent log' : '';
 }
 
@@ -105,10 +128,12 @@ export function verdictOf({ candidate, preVote, messages }, node, t, clusterThen
     return { result: 'granted', text: preVote ? 'Asks for pre-votes' : 'Voted for itself', detail: `last entry: index ${index}, term ${term}` };
   }
   const message = messages.find(({ to }) => to === node.id);
-  if (node.presence !== 'up') return pending(node.lastIndex > 0 ? 'No response. Its last known log is shown.' : 'No response.');
   if (!node.voter) return pending('Not a voter.');
+  if (node.presence !== 'up' && !(message && message.returned > message.sent)) {
+    return pending(node.lastIndex > 0 ? 'No response. Its last known log is shown.' : 'No response.');
+  }
   if (!message || t < message.sent) return pending('Not asked yet.');
-  if (Number.isNaN(message.arrived)) return pending('The request did not arrive.');
+  if (Number.isNaN(message.arrived)) return pending('The request has not arrived.');
   if (t < message.arrived) return pending('The request is in flight.');
   if (Number.isNaN(message.returned)) return pending('The candidate recorded no response.');
   if (t < message.replied) return pending(message.success ? 'Saving its vote to disk.' : 'Processing the request.');

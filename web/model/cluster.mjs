@@ -1,8 +1,8 @@
 // Derives the state of the cluster at any time from the history.
 
-import { lifeOf } from './history.mjs';
+import { allNodes, lifeOf } from './history.mjs';
 import { outageAt } from './outages.mjs';
-import { initialState, stepIndex } from './steps.mjs';
+import { initialState, stateAt, stepIndex } from './steps.mjs';
 
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
 /** @import { Silence } from './outages.mjs' */
@@ -34,7 +34,7 @@ import { initialState, stepIndex } from './steps.mjs';
  * @property {NodeView | null} leader The running leader with the highest term.
  * @property {number} term The highest term of any node.
  * @property {number} majority
- * @property {NodeView[][]} groups The nodes that can reach each other. The largest group is last.
+ * @property {NodeView[][]} groups The nodes that can reach each other. The group with the most voters is last.
  * @property {(from: string, to: string) => boolean} blocked Whether messages cannot pass.
  * @property {FaultSpan[]} faults The active faults.
  * @property {boolean} lab Whether any node runs with --lab.
@@ -54,7 +54,11 @@ export const isUp = (node) => node.presence === 'up' || node.presence === 'indir
  * @returns {Cluster}
  */
 export function clusterAt(history, t) {
-  const nodes = [...history.nodes.values()].map((node) => nodeAt(history, node, t));
+  const members = (history.memberships.findLast(({ from }) => from <= t) ?? history.memberships[0])?.members;
+  const nodes = allNodes(history).flatMap((node) => {
+    const suffrage = members ? members.find(({ id }) => id === node.id)?.suffrage : 'voter';
+    return suffrage ? [{ ...nodeAt(history, node, t), voter: suffrage === 'voter' }] : [];
+  });
   const statuses = nodes.flatMap((node) => node.status ?? []);
   const leaders = nodes.filter((node) => isUp(node) && node.role === 'leader').sort((a, b) => b.term - a.term);
   const hasProcess = (/** @type {string} */ id) => nodes.some((node) => node.id === id && node.presence !== 'crashed' && node.presence !== 'stopped');
@@ -80,10 +84,10 @@ export function clusterAt(history, t) {
  * @param {History} history
  * @param {NodeHistory} node
  * @param {number} t
- * @returns {NodeView}
+ * @returns {Omit<NodeView, 'voter'>}
  */
 function nodeAt(history, node, t) {
-  const facts = { id: node.id, address: node.address, voter: node.voter, status: node.status, sinceContact: NaN };
+  const facts = { id: node.id, address: node.address, status: node.status, sinceContact: NaN };
   if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
   if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
 
@@ -110,14 +114,13 @@ function nodeAt(history, node, t) {
 function hearsay(history, node, t) {
   const outage = outageAt(node, t);
   if (outage && outage.state !== 'unreachable') return { ...initialState, presence: outage.state };
-  const witnesses = [...history.nodes.values()]
-    .filter((other) => other.responds && (!history.only || history.only === other.id))
-    .flatMap((other) => other.status ?? []);
-  const witness = witnesses.find((status) => status.peers?.some((peer) => peer.id === node.id && peer.reachable));
+  const reaches = (/** @type {NodeHistory} */ { id, status }) => status?.peers?.some((peer) => peer.id === node.id) &&
+    !history.lostLinks.some((link) => link.node === id && link.peer === node.id && link.from <= t && t < link.to);
+  const witness = [...history.nodes.values()].find((other) => other.responds && (!history.only || history.only === other.id) && reaches(other));
   if (!witness) return { ...initialState, presence: outage || history.only ? 'unreachable' : 'unknown' };
   if (!outage && !history.only) return { ...initialState, presence: 'unknown' }; // its first poll is in flight
-  const leads = witness.leader?.id === node.id;
-  return { ...initialState, presence: 'indirect', ...(leads && { role: 'leader', term: witness.term }) };
+  const { leader, term } = stateAt(witness, t);
+  return { ...initialState, presence: 'indirect', ...(leader === node.id && { role: 'leader', term }) };
 }
 
 /**
@@ -159,7 +162,8 @@ function groupsOf(nodes, blocked) {
     const joined = groups.filter((group) => group.some((other) => linked(node, other)));
     groups = [...groups.filter((group) => !joined.includes(group)), [...joined.flat(), node]];
   }
-  groups.sort((a, b) => a.length - b.length);
+  const voters = (/** @type {NodeView[]} */ group) => group.filter((node) => node.voter).length;
+  groups.sort((a, b) => voters(a) - voters(b));
   // A silent node connects no groups. It is drawn in the largest group from which it is not cut off.
   for (const node of nodes.filter((one) => !isUp(one))) {
     const group = groups.findLast((members) => members.some((other) => linked(node, other)));

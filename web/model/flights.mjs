@@ -82,7 +82,8 @@ export function liveFlights(history, { t, nodes, blocked }) {
       if (sampled.has(sample)) continue;
       sampled.add(sample);
       const progress = (t - boot.offset - ms) / flightTime;
-      const answer = response?.record?.error ? null : response?.record;
+      // A cut or a pause holds a request back, so its response may come long after the time that is shown.
+      const answer = response && !response.record?.error && response.ms + boot.offset <= t ? response.record : null;
       const silent = nodes.find(({ id }) => id === to)?.presence !== 'up';
       if (progress < 1) {
         flights.push({ from, to, ...requestSymbol(record), term: record.term, progress, lost: !answer && (silent || blocked(from, to)) });

@@ -4,7 +4,7 @@
 //
 // All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
 
-import { addEntries, addStored, forgetEntries } from './log.mjs';
+import { addCompacted, addEntries, addStored, forgetEntries } from './log.mjs';
 import { addOutage, addRunning, settleOutages } from './outages.mjs';
 import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
 
@@ -17,7 +17,6 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @typedef {object} NodeHistory
  * @property {string} id
  * @property {string} address
- * @property {boolean} voter
  * @property {Status | null} status The latest status.
  * @property {number} statusAt When it was requested.
  * @property {boolean} responds Whether the latest poll succeeded.
@@ -30,11 +29,14 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
 
 /** @typedef {{node: string, peer: string, from: number, to: number}} LostLink A node could not reach a peer. */
 
+/** @typedef {{from: number, members: Member[]}} Membership The cluster's configuration from a time on. */
+
 /**
  * @typedef {object} History
  * @property {string} life Identifies the cluster. It changes when the cluster is recreated or restored.
- * @property {Map<string, NodeHistory>} nodes In order of their IDs.
- * @property {boolean} knowsMembers Whether the nodes come from the cluster's configuration.
+ * @property {Map<string, NodeHistory>} nodes The current members, in order of their IDs.
+ * @property {Map<string, NodeHistory>} removed The nodes that only an earlier membership contains.
+ * @property {Membership[]} memberships Oldest first. While it is empty, the nodes come from the peers in a status.
  * @property {string} only The only node that the browser can poll, or '' if it can poll all nodes.
  * @property {FaultSpan[]} faults
  * @property {LostLink[]} lostLinks
@@ -44,8 +46,9 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @typedef {{type: 'poll', sentAt: number, status: Status, only: boolean, trace: TracePage | null}
  *   | {type: 'silence', id: string, at: number}
  *   | {type: 'process', id: string, state: string, commanded: boolean, sentAt: number, at: number}
- *   | {type: 'members', members: Member[]}
+ *   | {type: 'members', members: Member[], at: number}
  *   | {type: 'log', id: string, entries: LogEntry[], commit: number, at: number}
+ *   | {type: 'compacted', id: string, indexes: number[], at: number}
  *   | {type: 'tick', at: number}} Report
  */
 
@@ -63,7 +66,16 @@ const maxSpans = 1024;
 const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'paused', stopped: 'stopped' };
 
 /** @returns {History} */
-export const newHistory = () => ({ life: '', nodes: new Map(), knowsMembers: false, only: '', faults: [], lostLinks: [] });
+export const newHistory = () => ({ life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [] });
+
+/** @param {NodeHistory[]} nodes */
+const byID = (nodes) => new Map(nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true })).map((node) => [node.id, node]));
+
+/**
+ * Returns the current and the removed members, in order of their IDs.
+ * @param {History} history
+ */
+export const allNodes = ({ nodes, removed }) => [...(removed.size > 0 ? byID([...nodes.values(), ...removed.values()]) : nodes).values()];
 
 /** @param {Status | null} status */
 export const lifeOf = (status) => status?.life_id || status?.cluster_id || '';
@@ -75,11 +87,12 @@ export const lifeOf = (status) => status?.life_id || status?.cluster_id || '';
  */
 export function record(history, report) {
   if (report.type === 'poll') return addPoll(history, report);
-  if (report.type === 'members') return setMembers(history, report.members);
+  if (report.type === 'members') return setMembers(history, report.members, report.at);
   if (report.type === 'tick') return forget(history, report.at);
   const node = history.nodes.get(report.id);
   if (!node) return;
   if (report.type === 'log') return addEntries(node.log, report.entries, report.commit, report.at);
+  if (report.type === 'compacted') return addCompacted(node.log, report.indexes, report.at);
   const heard = node.status ? Math.min(node.statusAt, report.at) : report.at;
   if (report.type === 'silence') {
     node.responds = false;
@@ -92,7 +105,7 @@ export function record(history, report) {
 }
 
 /**
- * Returns a copy that keeps its past while the original forgets it.
+ * Returns a copy that keeps its past while the original forgets it. Its nodes include the removed ones.
  * @param {History} history
  * @returns {History}
  */
@@ -103,8 +116,18 @@ export function snapshot(history) {
     outages: node.outages.map((outage) => ({ ...outage })),
     log: new Map(node.log),
   });
-  const nodes = new Map([...history.nodes].map(([id, node]) => [id, copy(node)]));
-  return { ...history, nodes, faults: [...history.faults], lostLinks: [...history.lostLinks] };
+  const nodes = byID(allNodes(history).map(copy));
+  return { ...history, nodes, removed: new Map(), faults: [...history.faults], lostLinks: [...history.lostLinks] };
+}
+
+/**
+ * Limits a snapshot to the given members, at all times.
+ * @param {History} history
+ * @param {Member[]} members
+ */
+export function limitTo(history, members) {
+  setMembers(history, members, -Infinity);
+  history.memberships = [{ from: -Infinity, members }];
 }
 
 /**
@@ -114,8 +137,9 @@ export function snapshot(history) {
 function ensureNode(history, { id, address }) {
   let node = history.nodes.get(id);
   if (!node) {
-    node = { id, address, voter: true, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], log: new Map() };
-    history.nodes = new Map([...history.nodes.set(id, node)].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true })));
+    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], log: new Map() };
+    history.removed.delete(id);
+    history.nodes = byID([...history.nodes.values(), node]);
   }
   return node;
 }
@@ -123,16 +147,18 @@ function ensureNode(history, { id, address }) {
 /**
  * @param {History} history
  * @param {Member[]} members
+ * @param {number} at
  */
-function setMembers(history, members) {
+function setMembers(history, members, at) {
   if (members.length === 0) return;
-  history.knowsMembers = true;
-  for (const id of history.nodes.keys()) {
-    if (!members.some((member) => member.id === id)) history.nodes.delete(id);
+  const summary = (/** @type {Member[]} */ list) => list.map(({ id, suffrage }) => `${id} ${suffrage}`).join();
+  if (summary(members) !== summary(history.memberships.at(-1)?.members ?? [])) history.memberships = [...history.memberships, { from: at, members }];
+  for (const [id, node] of history.nodes) {
+    if (members.some((member) => member.id === id)) continue;
+    history.nodes.delete(id);
+    history.removed.set(id, { ...node, responds: false });
   }
-  for (const member of members) {
-    Object.assign(ensureNode(history, member), { address: member.address, voter: member.suffrage === 'voter' });
-  }
+  for (const member of members) ensureNode(history, member).address = member.address;
 }
 
 /**
@@ -141,12 +167,13 @@ function setMembers(history, members) {
  */
 function addPoll(history, { sentAt, status, only, trace }) {
   history.only = only ? status.id : '';
-  if (history.knowsMembers && !history.nodes.has(status.id) && lifeOf(status) === history.life) return;
+  const knowsMembers = history.memberships.length > 0;
+  if (knowsMembers && !history.nodes.has(status.id) && lifeOf(status) === history.life) return;
   const previousAt = ensureNode(history, status).statusAt;
   Object.assign(ensureNode(history, status), { status, statusAt: sentAt, responds: true });
   followLife(history);
   if (lifeOf(status) && lifeOf(status) !== history.life) return;
-  if (!history.knowsMembers) status.peers?.forEach((peer) => ensureNode(history, peer));
+  if (!knowsMembers) status.peers?.forEach((peer) => ensureNode(history, peer));
 
   const node = ensureNode(history, status);
   followFaults(history, status, previousAt, sentAt);
@@ -154,7 +181,8 @@ function addPoll(history, { sentAt, status, only, trace }) {
   let since = sentAt;
   if (trace) {
     since = addTracePage(history, node, trace) ?? sentAt;
-  } else if (!node.boots.at(-1)?.id || status.uptime_ms < (node.boots.at(-1)?.knownUntil ?? 0) - 1000) {
+  } else if (!status.lab || !node.boots.at(-1)?.id) {
+    // Without a trace, a node has restarted if its uptime has gone back, or if it had a trace before.
     const last = node.boots.at(-1);
     const boot = last && status.uptime_ms >= last.knownUntil - 1 && !last.id ? last : addBoot(node, '', sentAt - status.uptime_ms);
     boot.offset = Math.max(boot.offset, sentAt - status.uptime_ms);
@@ -219,14 +247,16 @@ function followLife(history) {
  * @param {number} previousAt When the previous status was requested.
  * @param {number} at
  */
-function followFaults(history, { id: node, faults = [] }, previousAt, at) {
+function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, previousAt, at) {
+  const restarted = at - uptime > previousAt;
   const active = history.faults.filter((span) => span.node === node && span.to > previousAt);
   for (const span of active) {
-    if (!faults.some(({ id }) => id === span.fault.id)) span.to = Math.min(span.to, Math.max(previousAt, span.from + 1));
+    const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
+    if (endedEarly) span.to = Math.min(span.to, Math.max(previousAt, span.from + 1));
   }
   for (const fault of faults) {
     const to = at + fault.remaining_ms;
-    const span = active.find((known) => known.fault.id === fault.id);
+    const span = !restarted && active.find((known) => known.fault.id === fault.id);
     if (span) span.to = to;
     else history.faults = [...history.faults, { node, fault, from: to - fault.duration_ms, to }].slice(-maxSpans);
   }
@@ -257,4 +287,8 @@ function forget(history, now) {
     forgetSteps(boot, Math.max(now - retention, oldest || -Infinity));
   }
   for (const node of history.nodes.values()) forgetEntries(node.log);
+  history.memberships = history.memberships.filter((_, i, all) => (all[i + 1]?.from ?? now) > now - retention);
+  for (const id of history.removed.keys()) {
+    if (!history.memberships.some(({ members }) => members.some((member) => member.id === id))) history.removed.delete(id);
+  }
 }

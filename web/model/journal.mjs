@@ -149,8 +149,9 @@ function describeMilestone(milestone) {
       return { title: milestone.state === 'paused' ? 'Resumed' : 'Reachable', parts: [node, ' responds again.'] };
     }
     case 'split': {
-      const { cutOff, rest } = milestone;
-      return { title: 'Partition', parts: [{ name: list(cutOff) }, ` ${cutOff.length === 1 ? 'was' : 'were'} cut off from ${list(rest)}.`], bad: true };
+      const { cutOff, rest, healing } = milestone;
+      const [one, many] = healing ? ['is still', 'are still'] : ['was', 'were'];
+      return { title: 'Partition', parts: [{ name: list(cutOff) }, ` ${cutOff.length === 1 ? one : many} cut off from ${list(rest)}.`], bad: true };
     }
     case 'rejoined': return { title: 'Healed', parts: ['The partition has ended.'] };
     case 'fault': case 'healed': {

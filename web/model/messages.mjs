@@ -2,8 +2,9 @@
 // with an equal received request whose time is consistent with everything else (see clocks.mjs).
 
 import { Clocks } from './clocks.mjs';
+import { gapsOf } from './lanes.mjs';
 import { settleOutages } from './outages.mjs';
-import { stepsBetween } from './steps.mjs';
+import { isVote, stepsBetween } from './steps.mjs';
 
 /** @import { History } from './history.mjs' */
 /** @import { Boot, Step } from './steps.mjs' */
@@ -50,7 +51,7 @@ export function alignMessages(history, from, to) {
     for (const outage of node.outages) if (from <= outage.earliest && outage.earliest <= to) outage.from = outage.earliest;
   }
   settleOutages(history, from);
-  return pairs.map(messageOf).sort((a, b) => a.sent - b.sent);
+  return pairs.map((pair) => messageOf(pair, to)).sort((a, b) => a.sent - b.sent);
 }
 
 /**
@@ -91,7 +92,20 @@ function pairRecords(history, from, to) {
     return { sender, receiver: receiver ?? null };
   });
   clocks.align();
-  return pairs.concat([...receivers.values()].flat().map((receiver) => ({ sender: null, receiver })));
+  const unpaired = [...receivers.values()].flat().filter((receiver) => !isSenderTraced(history, receiver));
+  return pairs.concat(unpaired.map((receiver) => ({ sender: null, receiver })));
+}
+
+/**
+ * Reports whether the sender's trace covers the arrival of a request. If it does and yet has no such
+ * request, then the request was sent before the period, for example into a cut that has now ended.
+ * @param {History} history
+ * @param {Sighting} receiver
+ */
+function isSenderTraced(history, receiver) {
+  const [sender, t] = [history.nodes.get(receiver.record.peer ?? ''), timeOf(receiver)];
+  if (!sender?.boots.some(({ id, offset, knownUntil }) => id && offset <= t && t <= offset + knownUntil)) return false;
+  return isVote(receiver.record) || gapsOf(sender, t - assumedFlight, t).length === 0; // a gap keeps its votes
 }
 
 /**
@@ -103,12 +117,15 @@ const keyOf = (from, to, record) => [from, to, record.rpc, record.request_term, 
 
 /**
  * @param {Pair} pair
+ * @param {number} end The end of the period.
  * @returns {Message}
  */
-function messageOf({ sender, receiver }) {
+function messageOf({ sender, receiver }, end) {
   const { record: request } = sender ?? receiver;
-  const response = sender && responseOf(sender);
-  const returned = response ? response.ms + sender.boot.offset : NaN;
+  const outcome = sender && responseOf(sender);
+  // A cut or a pause holds a request back, so a response after the period does not prove an arrival within it.
+  const response = outcome && (receiver || outcome.ms + sender.boot.offset <= end) ? outcome : null;
+  const returned = response && sender ? response.ms + sender.boot.offset : NaN;
   const sent = sender ? timeOf(sender) : timeOf(receiver) - assumedFlight;
   const arrived = receiver ? timeOf(receiver) : (sent + returned) / 2;
   const requestTerm = request.request_term ?? 0;
@@ -134,7 +151,9 @@ function messageOf({ sender, receiver }) {
  * @param {number} returned
  */
 function lastWrite(receiver, returned) {
-  if (receiver.record.rpc === 'heartbeat') return null;
-  const write = stepsBetween(receiver.boot, timeOf(receiver), returned - minFlight).findLast((step) => step.record?.type === 'stored');
+  const { rpc, peer, request_term: term, log_index: previous = 0, entries = 0 } = receiver.record;
+  const write = stepsBetween(receiver.boot, timeOf(receiver), returned - minFlight).findLast(({ record }) => (rpc === 'request_vote'
+    ? record?.stored_term === term && (record?.stored === 'term' || record?.peer === peer)
+    : entries > 0 && record?.stored === 'append' && (record.log_index ?? 0) <= previous + entries));
   return write ? write.ms + receiver.boot.offset : null;
 }

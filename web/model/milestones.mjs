@@ -2,10 +2,12 @@
 // and the Events view lists them.
 
 import { clusterAt } from './cluster.mjs';
-import { stepsBetween } from './steps.mjs';
+import { allNodes } from './history.mjs';
+import { stepIndex, stepsBetween } from './steps.mjs';
 
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
 /** @import { Silence } from './outages.mjs' */
+/** @import { Boot } from './steps.mjs' */
 
 /**
  * @typedef {object} Election
@@ -15,7 +17,8 @@ import { stepsBetween } from './steps.mjs';
  * @property {number} term
  * @property {boolean} replayable Whether the winner's trace contains the election.
  * @property {string[]} voters The other nodes whose votes it had when it won.
- * @property {number} lostAt When the previous leader fell silent or stepped down. NaN if that is unknown.
+ * @property {string} predecessor The last leader that the winner knew, or ''.
+ * @property {number} lostAt When that leader fell silent or stepped down. NaN if that is unknown.
  */
 
 /**
@@ -23,11 +26,12 @@ import { stepsBetween } from './steps.mjs';
  *   | {kind: 'stepped-down', t: number, node: string, term: number, alone: boolean}
  *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean}
  *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean}
- *   | {kind: 'split', t: number, cutOff: string[], rest: string[]}
+ *   | {kind: 'split', t: number, cutOff: string[], rest: string[], healing: boolean}
  *   | {kind: 'rejoined', t: number}
  *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan}} Milestone
  *
  * A leader that steps down `alone` has not learned of a higher term: it has lost its majority.
+ * A split is `healing` if it is what remains of a larger one.
  */
 
 // The cuts of one partition begin and end on several nodes within this time.
@@ -40,20 +44,20 @@ const sameMoment = 400;
  * @returns {Milestone[]}
  */
 export function milestones(history, now) {
-  const nodes = [...history.nodes.values()];
+  const nodes = allNodes(history);
   const all = [...nodes.flatMap(ofRoles), ...nodes.flatMap(ofOutages), ...ofFaults(history)]
     .filter(({ t }) => t <= now)
     .sort((a, b) => a.t - b.t);
-  let lostAt = NaN;
-  let leader = '';
+  /** @type {Map<string, number>} When each leader was lost, since the last election. */
+  const losses = new Map();
   for (const milestone of all) {
     if (milestone.kind === 'elected') {
-      milestone.lostAt = lostAt;
-      [leader, lostAt] = [milestone.node, NaN];
-    } else if ((milestone.kind === 'stepped-down' || milestone.kind === 'silent') && milestone.node === leader) {
-      [leader, lostAt] = ['', milestone.t];
-    } else if (milestone.kind === 'silent' && milestone.wasLeader && Number.isNaN(lostAt) && !leader) {
-      lostAt = milestone.t;
+      milestone.lostAt = losses.get(milestone.predecessor) ?? NaN;
+      losses.clear();
+    } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader)) {
+      if (!losses.has(milestone.node)) losses.set(milestone.node, milestone.t);
+    } else if (milestone.kind === 'returned' && !milestone.restarted) {
+      losses.delete(milestone.node); // A leader can survive a short pause.
     }
   }
   return all;
@@ -76,14 +80,29 @@ function ofRoles({ id: node, boots }) {
     if (!before) return [];
     if (state.role === 'leader' && (before.role !== 'leader' || !boot.id)) {
       const round = stepsBetween(boot, boot.changes[i - 1].ms + boot.offset - 0.001, t).findLast((step) => step.state.round)?.state.round;
-      return [{ kind: 'elected', t, node, term: state.term, replayable: Boolean(round), voters: round?.granted ?? [], lostAt: NaN }];
+      const predecessor = leaderBefore(boot, t);
+      return [{ kind: 'elected', t, node, term: state.term, replayable: Boolean(round), voters: round?.granted ?? [], predecessor, lostAt: NaN }];
     }
     if (before.role !== 'leader' || state.role === 'leader') return [];
-    // Raft changes its role before it stores a new term, so the term may follow a moment later.
-    const next = boot.changes[i + 1];
-    const deposed = state.term > before.term || (next?.state.term > before.term && next.ms - ms < 100);
+    // Raft changes its role as soon as it sees a higher term, and stores that term later.
+    const deposed = stepsBetween(boot, t - 100, t + 100).some(({ state: { term }, record }) =>
+      Math.max(term, record?.rpc === 'pre_vote' ? 0 : Math.max(record?.request_term ?? 0, record?.response_term ?? 0)) > before.term);
     return [{ kind: 'stepped-down', t, node, term: before.term, alone: !deposed && state.role === 'follower' }];
   }));
+}
+
+/**
+ * Returns the last leader that a node knew before it won an election at a time, or ''.
+ * @param {Boot} boot
+ * @param {number} t
+ */
+function leaderBefore(boot, t) {
+  const won = stepIndex(boot, t);
+  for (let i = won; i >= 0; i--) {
+    const { leader, term } = boot.steps[i].state;
+    if (leader && term < boot.steps[won].state.term) return leader;
+  }
+  return '';
 }
 
 /**
@@ -122,7 +141,7 @@ function ofFaults(history) {
     const [before, after] = [cutOffAt(t - 0.01), cutOffAt(together[together.length - 1].t + 0.01)];
     if (String(before.at(-1)) === String(after.at(-1))) found.push(...together);
     else if (after.length === 1) found.push({ kind: 'rejoined', t });
-    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1] });
+    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing: kind === 'healed' });
   }
   return found;
 }

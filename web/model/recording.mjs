@@ -1,9 +1,9 @@
 // A recording is a short period that is replayed message by message. Its axis gives every message
 // room and compresses idle time, because an election is a second of waiting and milliseconds of work.
 
-import { roundsOf } from './ballot.mjs';
+import { roundsOf, winningBallots } from './ballot.mjs';
 import { clusterAt } from './cluster.mjs';
-import { snapshot } from './history.mjs';
+import { limitTo, snapshot } from './history.mjs';
 import { alignMessages } from './messages.mjs';
 import { milestones } from './milestones.mjs';
 import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
@@ -12,6 +12,7 @@ import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 /** @import { History } from './history.mjs' */
 /** @import { Message } from './messages.mjs' */
 /** @import { Election, Milestone } from './milestones.mjs' */
+/** @import { Member } from './wire.mjs' */
 
 /** @typedef {{t: number, x: number}} Knot A time, and its position on the axis from 0 to 1. */
 
@@ -31,7 +32,7 @@ import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 export const idleGap = 25;
 
 const longestPrelude = 5000;
-const mostRounds = 5;
+const mostOtherRounds = 3;
 const mostMessages = 24;
 
 /** @param {Pick<Message, 'rpc' | 'request'>} message */
@@ -57,13 +58,33 @@ export function recordElection(source, wanted) {
   const election = /** @type {Election} */ (milestones(history, Infinity).find(isWanted) ?? wanted);
 
   const relevant = roundsOf(all).filter((round) => round.began <= election.t && round.term <= election.term);
-  const ballots = relevant.slice(-mostRounds);
+  const { vote, preVote } = winningBallots(relevant, election);
+  const others = relevant.filter((round) => round !== vote && round !== preVote).slice(-mostOtherRounds);
+  const ballots = relevant.filter((round) => round === vote || round === preVote || others.includes(round));
+  limitTo(history, membersOf(history, election, vote));
   const firstVote = ballots[0]?.began ?? election.t;
   const prelude = ballots.length < relevant.length ? [] : all.filter((message) => message.term < election.term && message.arrived < firstVote);
   const heartbeats = perLink(prelude.filter((message) => message.rpc === 'heartbeat').reverse(), 2);
   const appends = perLink(all.filter((message) => message.term === election.term && message.request.entries), 2);
   const messages = [...heartbeats, ...prelude.filter(({ rpc }) => rpc === 'timeout_now'), ...ballots.flatMap((round) => round.messages), ...appends];
   return recordingOf(history, messages.sort((a, b) => a.sent - b.sent), ballots, election);
+}
+
+/**
+ * Returns the members at the time of an election. If that was before the web UI first read the
+ * members, the voters are the winner and the nodes that it asked.
+ * @param {History} history
+ * @param {Election} election
+ * @param {Ballot | undefined} vote
+ * @returns {Member[]}
+ */
+function membersOf(history, { node: winner, t }, vote) {
+  const known = history.memberships.findLast(({ from }) => from <= t);
+  if (known) return known.members;
+  const voters = [winner, ...vote?.messages.map(({ to }) => to) ?? []];
+  const running = [...history.nodes.values()].filter(({ boots }) => boots[0]?.offset <= t).map(({ id }) => id);
+  return [...new Set([...voters, ...running])].map((id) =>
+    ({ id, address: history.nodes.get(id)?.address ?? '', suffrage: voters.includes(id) ? 'voter' : 'nonvoter' }));
 }
 
 /**

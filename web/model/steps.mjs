@@ -91,6 +91,16 @@ export function lastAtMost(sorted, key, limit) {
 export const stepIndex = (boot, t) => lastAtMost(boot.steps, (step) => step.ms + boot.offset, t);
 
 /**
+ * Returns the last state that a node has reported at or before a time of the browser.
+ * @param {{boots: Boot[]}} node
+ * @param {number} t
+ */
+export function stateAt({ boots }, t) {
+  const boot = boots.findLast((one) => stepIndex(one, t) >= 0);
+  return boot?.steps[stepIndex(boot, t)].state ?? initialState;
+}
+
+/**
  * Returns the steps after one time of the browser, up to and including another.
  * @param {Boot} boot
  * @param {number} from
@@ -155,9 +165,11 @@ export function addTrace(boot, trace) {
 export function addStatus(boot, status) {
   const previous = boot.steps.at(-1)?.state;
   const ms = Math.max(status.uptime_ms, boot.knownUntil);
-  const sameTerm = previous?.term === status.term && previous.role !== 'candidate';
+  // A status says "candidate" in both phases. Only a node that has just raised its term is collecting real votes.
+  const raisedAt = previous && previous.term < status.term ? ms : previous?.role === 'candidate' ? boot.changes.at(-1)?.ms : undefined;
+  const collectsVotes = raisedAt !== undefined && ms - raisedAt < (status.heartbeat_timeout_ms ?? 500);
   const state = update(previous ?? initialState, {
-    role: status.role === 'candidate' && sameTerm ? 'pre-candidate' : /** @type {Role} */ (status.role),
+    role: status.role === 'candidate' && !collectsVotes ? 'pre-candidate' : /** @type {Role} */ (status.role),
     term: status.term,
     leader: status.leader?.id ?? '',
     commit: status.commit_index,

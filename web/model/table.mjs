@@ -47,7 +47,8 @@ export function cellFinder(histories, { leader }, t) {
   return (node, index) => {
     const own = find(node, index);
     if (!own) return null;
-    const leaders = leader && find(leader, index)?.term;
+    // A leader that has missed an election is no authority for the nodes of a later term.
+    const leaders = leader && leader.term >= node.term && find(leader, index)?.term;
     const conflicts = Boolean(own.term && leaders && leaders !== own.term);
     return { index, term: own.term, kind: own.kind, entry: own.entry, uncommitted: index > node.commit, conflicts };
   };
@@ -70,10 +71,10 @@ export function visibleIndexes({ nodes }, columns, pinned) {
  * @param {Cluster} cluster
  * @param {CellFinder} cellOf
  */
-export function firstConflict({ nodes }, cellOf) {
+export function firstConflict({ nodes, leader }, cellOf) {
   const found = nodes.filter((node) => node.presence === 'up').flatMap((node) => {
-    let index = node.lastIndex;
-    while (index > node.commit && index > node.lastIndex - 256 && cellOf(node, index - 1)?.conflicts) index--;
+    let index = Math.min(node.lastIndex, leader?.lastIndex ?? 0);
+    while (index > node.commit && cellOf(node, index - 1)?.conflicts) index--;
     return cellOf(node, index)?.conflicts ? [index] : [];
   });
   return found.length > 0 ? Math.min(...found) : 0;

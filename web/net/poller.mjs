@@ -17,6 +17,8 @@ const retryPeriod = 2000;
 const membersPeriod = 1000;
 const processPeriod = 5000;
 const tailLength = 32;
+// The rings of a node fit into nine pages.
+const mostPages = 12;
 
 export class Poller {
   /**
@@ -134,8 +136,8 @@ export class Poller {
     // A peer counts a node as reachable for up to a second after it has gone down.
     const seen = others.some((node) => node.statusAt > silent.polled + 1000 && node.status?.peers?.some((peer) => peer.id === id && peer.reachable));
     // A node that is running but partitioned is seen by nobody, so it must be polled to find out.
-    const state = this.history.nodes.get(id)?.outages.at(-1)?.state ?? 'unreachable';
-    const unexplained = state === 'unreachable' || !this.operatorFor(id);
+    const outage = this.history.nodes.get(id)?.outages.at(-1);
+    const unexplained = !outage || outage.state === 'unreachable' || outage.revoked !== undefined || !this.operatorFor(id);
     return seen || (unexplained && performance.now() - silent.polled > retryPeriod);
   }
 
@@ -185,18 +187,28 @@ export class Poller {
   }
 
   /**
+   * Reads the trace up to its end and joins the pages. If each page were reported on its own, a web UI
+   * that has just been opened would show the node's past as its present.
    * @param {string} id
-   * @param {boolean} restarted
    * @returns {Promise<TracePage | null>}
    */
-  async #readTrace(id, restarted = false) {
-    const boot = restarted ? undefined : this.history.nodes.get(id)?.boots.at(-1);
-    const sentAt = performance.now();
-    /** @type {import('./api.mjs').Result<Trace>} */
-    const result = await this.api.request(id, `/v1/trace?after=${boot?.seq ?? 0}`, { timeout: pollTimeout });
-    if (!result.ok || result.body.node !== id) return null;
-    if (boot?.seq && boot.id !== result.body.boot_id) return this.#readTrace(id, true);
-    return { body: result.body, sentAt, at: performance.now() };
+  async #readTrace(id) {
+    let { id: bootID, seq } = this.history.nodes.get(id)?.boots.at(-1) ?? { id: '', seq: 0 };
+    let read = /** @type {TracePage | null} */ (null);
+    for (let page = 0; page < mostPages && (!read || read.body.more); page++) {
+      const sentAt = performance.now();
+      /** @type {import('./api.mjs').Result<Trace>} */
+      const result = await this.api.request(id, `/v1/trace?after=${seq}`, { timeout: pollTimeout });
+      if (!result.ok || result.body.node !== id) break;
+      const { body } = result;
+      if (seq > 0 && body.boot_id !== bootID) {
+        [seq, read] = [0, null]; // The node has restarted.
+        continue;
+      }
+      read = { body: { ...body, records: [...read?.body.records ?? [], ...body.records] }, sentAt, at: performance.now() };
+      [bootID, seq] = [body.boot_id, body.records.at(-1)?.seq ?? seq];
+    }
+    return read;
   }
 
   /**
@@ -218,7 +230,10 @@ export class Poller {
       /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
       const result = await this.api.request(node.id, path, { timeout: pollTimeout });
       if (!result.ok || result.node !== node.id) return;
-      record(this.history, { type: 'log', id: node.id, entries: result.body.entries, commit, at: performance.now() });
+      const { entries } = result.body;
+      record(this.history, { type: 'log', id: node.id, entries, commit, at: performance.now() });
+      const indexes = run.filter((index) => index <= commit && index < (entries[0]?.index ?? Infinity));
+      record(this.history, { type: 'compacted', id: node.id, indexes, at: performance.now() });
     }
     this.#fruitless.set(node.id, attempt);
   }
@@ -228,11 +243,14 @@ export class Poller {
     const { history } = this;
     const { life } = history;
     const members = this.#responding().filter((node) => life && lifeOf(node.status) === life);
-    const source = members.find((node) => node.id === this.api.leader()) ?? (history.knowsMembers && !history.only ? undefined : members[0]);
-    if (!source) return history.knowsMembers;
+    const known = history.memberships.length > 0;
+    const source = members.find((node) => node.id === this.api.leader()) ?? (known && !history.only ? undefined : members[0]);
+    if (!source) return known;
     /** @type {Promise<import('./api.mjs').Result<{members: Member[]}>>} */
     const request = this.api.request(source.id, '/v1/cluster', { timeout: pollTimeout });
-    request.then((result) => result.ok && life === history.life && record(history, { type: 'members', members: result.body.members }));
+    request.then((result) => {
+      if (result.ok && life === history.life) record(history, { type: 'members', members: result.body.members, at: performance.now() });
+    });
     return true;
   }
 }

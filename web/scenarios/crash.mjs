@@ -1,12 +1,12 @@
 // "Crash the leader": kills the leader's process, records the election, and replays it in four parts.
 
-import { grantsOf, refusalReason } from '../model/ballot.mjs';
+import { grantsOf, passes, refusalReason, winningBallots } from '../model/ballot.mjs';
 import { clusterAt } from '../model/cluster.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { halfway, recordElection } from '../model/recording.mjs';
 import { duration, list } from '../model/words.mjs';
 import { must, ScenarioError } from './guide.mjs';
-import { awaitTraces, raftObstacle, stableLeader } from './raft.mjs';
+import { awaitTraces, nextLeader, raftObstacle, stableLeader } from './raft.mjs';
 
 /** @import { Ballot } from '../model/ballot.mjs' */
 /** @import { Election } from '../model/milestones.mjs' */
@@ -47,10 +47,7 @@ export const crash = {
       const result = await poller.control(old.id, 'start');
       if (!result.ok) app.notify(result.body.detail, { bad: true });
     });
-    const leader = await run.until('a new leader', () => {
-      const found = app.current().leader;
-      return found && found.term > old.term && found.commit >= old.lastIndex + 2 && found.commit === found.lastIndex && found;
-    });
+    const leader = await nextLeader(app, run, old.term);
     await awaitTraces(app, run, performance.now() + 300);
     const election = milestones(history, Infinity).filter((one) => one.kind === 'elected').find(({ term }) => term === leader.term);
     if (!election?.replayable) throw new ScenarioError('The traces do not contain the election. Start the scenario again.');
@@ -76,22 +73,22 @@ export function chaptersOf(recording, old) {
   const { ballots, history, to } = recording;
   const { node: winner, term, t: wonAt, lostAt } = /** @type {Election} */ (recording.election);
   const { majority, nodes } = clusterAt(history, wonAt);
-  const vote = ballots.findLast((ballot) => !ballot.preVote && ballot.candidate === winner);
-  const preVote = ballots.findLast((ballot) => ballot.preVote && ballot.candidate === winner);
+  const { vote, preVote } = winningBallots(ballots, recording.election);
   const deciding = (/** @type {Ballot | undefined} */ ballot) => ballot && grantsOf(ballot)[majority - 2];
   const inFlight = (/** @type {Ballot | undefined} */ ballot, /** @type {number} */ otherwise) => {
     const message = deciding(ballot);
     return message ? halfway(recording, message.replied, message.returned) : otherwise;
   };
   const boots = [...history.nodes.values()].flatMap((node) => node.boots);
-  const timeouts = boots.flatMap((boot) => boot.changes.map(({ ms }) => ms + boot.offset)).filter((t) => t > lostAt && t > recording.from);
-  const firstMove = Math.min(wonAt, ...timeouts);
+  const moves = boots.flatMap((boot) => boot.changes.map(({ ms }) => ms + boot.offset)).filter((t) => t > (lostAt || recording.from));
+  const firstMove = Math.min(wonAt, ...moves);
+  const firstTimeout = Number.isNaN(lostAt) ? '' : ` The first timeout comes after ${duration(firstMove - lostAt)}.`;
 
-  const failed = ballots.filter((ballot) => ballot.preVote && !deciding(ballot) && ballot.began < (preVote?.began ?? 0));
+  const failed = ballots.filter((ballot) => ballot.preVote && ballot.began < (preVote?.began ?? 0) && !passes(ballot, (t) => clusterAt(history, t)));
   const failures = [...new Set(failed.map(({ candidate }) => candidate))];
   const loyal = failed.some((ballot) => ballot.messages.some((message) => !message.success && message.receipt?.record?.leader === old));
   const attempts = failures.length === 0
-    ? `${winner} collects a majority of pre-votes at its first attempt.`
+    ? `${winner} collects a majority of pre-votes.`
     : `${list(failures)} ${failures.length > 1 ? 'fail' : 'fails'} at first${loyal ? `, because nodes that still follow ${old} refuse` : ''}. Then ${winner} succeeds.`;
 
   const voteMoment = inFlight(vote, wonAt);
@@ -100,12 +97,14 @@ export function chaptersOf(recording, old) {
     const reason = refusalReason(message, nodes.find(({ id }) => id === message.to));
     return ` ${message.to} refuses${reason && ` because it ${reason}`}.`;
   });
-  const votes = `It has its own vote${earlier.length > 0 ? ` and ${earlier.length > 1 ? 'those' : 'one'} from ${list(earlier)}` : ''}.`;
+  const saved = clusterAt(history, voteMoment).nodes.find(({ id }) => id === winner)?.vote === winner;
+  const others = earlier.length > 0 ? ` and ${saved ? '' : 'has '}${earlier.length > 1 ? 'votes' : 'one'} from ${list(earlier)}` : '';
+  const votes = `It ${saved ? 'has' : 'is saving'} its own vote${others}.`;
 
   return [{
     title: `${old}, the leader, has crashed`,
     text: preVote
-      ? `Followers cannot tell a crashed leader from a slow one, so they wait. The first timeout comes after ${duration(firstMove - lostAt || 0)}.`
+      ? `Followers cannot tell a crashed leader from a slow one, so they wait.${firstTimeout}`
       : 'With fast failover, the followers notice that its port is closed, and do not wait for a timeout.',
     until: firstMove - 0.01,
   }, {

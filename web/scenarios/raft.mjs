@@ -1,5 +1,7 @@
 // What the two scenarios about Raft share.
 
+import { versionAt } from '../model/log.mjs';
+
 /** @import { App } from '../app.mjs' */
 /** @import { Cluster } from '../model/cluster.mjs' */
 /** @import { Run } from './guide.mjs' */
@@ -30,6 +32,19 @@ export const stableLeader = (app, run) => run.until('all nodes to follow one lea
   const cluster = app.current();
   const { leader, nodes } = cluster;
   return isWhole(cluster) && leader && nodes.every((node) => node.term === leader.term && node.leader === leader.id) && leader;
+});
+
+/**
+ * Waits until the leader of a later term has committed more than its no-op, and returns that leader.
+ * @param {App} app
+ * @param {Run} run
+ * @param {number} term
+ */
+export const nextLeader = (app, run, term) => run.until('a new leader', () => {
+  const { leader } = app.current();
+  const log = leader && leader.term > term && app.history.nodes.get(leader.id)?.log;
+  const committed = log && versionAt(log, leader.commit, Infinity);
+  return committed && committed.term === leader.term && committed.kind !== 'noop' ? leader : null;
 });
 
 /**

@@ -7,7 +7,7 @@ import { count, duration, list } from '../model/words.mjs';
 import { sleep } from '../net/api.mjs';
 import { cut, heal } from '../net/faults.mjs';
 import { must, ScenarioError } from './guide.mjs';
-import { awaitTraces, raftObstacle, stableLeader } from './raft.mjs';
+import { awaitTraces, nextLeader, raftObstacle, stableLeader } from './raft.mjs';
 
 /** @import { App } from '../app.mjs' */
 /** @import { NodeView } from '../model/cluster.mjs' */
@@ -58,15 +58,12 @@ export const split = {
     run.defer(() => heal(api, cuts.splice(0)));
     const { old, minority, majority, splitAt } = await strandLeader(app, run, names, cuts);
 
-    const leader = await run.until('the majority to elect a leader', () => {
-      const found = app.current().leader;
-      return found && found.term > old.term && found.commit >= old.lastIndex + 2 && found;
-    });
+    const leader = await nextLeader(app, run, old.term);
     const token = must(await acquire(app, leader.id, [[names[0], 'grace']])).results[0].acquire?.token;
     const end = Math.max(performance.now() + 700, splitAt + 3500);
     await awaitTraces(app, run, end);
 
-    const { entries, appendedAt, requests } = divergenceOf(app, old.id);
+    const { entries, overlap, appendedAt, requests } = divergenceOf(app, old.id);
     const steppedDown = milestones(history, end).findLast((mark) => mark.kind === 'stepped-down' && mark.node === old.id)?.t ?? end;
     const past = snapshot(history);
     const replay = (/** @type {number} */ from, /** @type {number} */ to) => {
@@ -86,7 +83,7 @@ export const split = {
     if (token) app.selectedLease = { name: names[0], token };
     replay(steppedDown + 1, end);
     await run.show(3, split.steps[2][0], `${old.id} appended ${entries} before stepping down. ` +
-      `The new leader, ${leader.id}, committed different entries at those indexes.`, 'Heal the network');
+      `The new leader, ${leader.id}, committed different entries ${overlap}.`, 'Heal the network');
 
     player.goLive();
     run.working(4, 'Healing the network', 'The links are restored.');
@@ -160,7 +157,8 @@ function divergenceOf(app, id) {
   if (!node || !version) throw new ScenarioError('The logs no longer conflict, because the network has healed.');
   const n = node.lastIndex - first + 1;
   const entries = n === 1 ? `entry ${first}` : `entries ${first} ${n === 2 ? 'and' : 'to'} ${node.lastIndex}`;
-  return { entries, requests: n === 2 ? 'two requests' : count(n, 'request'), appendedAt: version.from };
+  const overlap = node.lastIndex <= (cluster.leader?.commit ?? 0) ? 'at those indexes' : `from index ${first} on`;
+  return { entries, overlap, requests: n === 2 ? 'two requests' : count(n, 'request'), appendedAt: version.from };
 }
 
 /**

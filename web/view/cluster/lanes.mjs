@@ -165,7 +165,7 @@ export function milestoneLabel(milestone) {
       return { texts: [`${milestone.node} ${verb}`], bad: true, before: true };
     }
     case 'returned': return { texts: [`${milestone.node} ${milestone.restarted ? 'restarts' : milestone.state === 'paused' ? 'resumes' : 'returns'}`] };
-    case 'split': return { texts: ['Network splits'], bad: true, before: true };
+    case 'split': return milestone.healing ? { texts: ['Network heals in part'] } : { texts: ['Network splits'], bad: true, before: true };
     case 'rejoined': return { texts: ['Network heals'] };
     case 'fault': return { texts: [`${milestone.span.node}: ${milestone.span.fault.fault}`], bad: true };
     case 'healed': return { texts: [`${milestone.span.node}: ${milestone.span.fault.fault} ends`] };

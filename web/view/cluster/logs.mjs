@@ -250,8 +250,11 @@ function footnote({ cluster, cellOf, lease, cell }, ballot, conflict) {
   const node = nodes.find(({ id }) => id === cell?.node);
   if (cell && node) return describeCell(cellOf, node, cell.index);
   if (ballot) {
-    const ahead = ballot.messages.filter((message) => compareLogs(message) > 0).map(({ to }) => to);
-    const outcome = ahead.length > 0 ? `${ballot.candidate} is behind ${list(ahead)}.` : `${ballot.candidate}’s log qualifies.`;
+    const received = ballot.messages.filter(({ arrived }) => arrived <= cluster.t);
+    const ahead = received.filter((message) => compareLogs(message) > 0).map(({ to }) => to);
+    const supporters = 1 + received.filter((message) => compareLogs(message) <= 0).length;
+    const qualifies = supporters >= cluster.majority ? `${ballot.candidate}’s log qualifies.` : '';
+    const outcome = ahead.length > 0 ? `${ballot.candidate} is behind ${list(ahead)}.` : qualifies;
     return [h('b', null, 'Election restriction (§5.4.1):'), ` a node votes only for a candidate whose log is at least as up to date as its own. ${outcome}`];
   }
   const theirs = leader && conflict && cellOf(leader, conflict);
@@ -259,8 +262,10 @@ function footnote({ cluster, cellOf, lease, cell }, ballot, conflict) {
     const cells = nodes.flatMap((one) => ({ id: one.id, own: cellOf(one, conflict) })).filter(({ own }) => own?.conflicts);
     const own = cells[0].own ?? theirs;
     const holders = cells.filter((other) => other.own?.term === own.term).map(({ id }) => id);
+    // Until the leader's entry is committed, another election can still let either entry win.
+    const [did, will] = theirs.uncommitted ? ['appended', 'may'] : ['committed', 'will'];
     return [h('b', null, `Conflict at index ${conflict}:`), ` ${list(holders)} ${holders.length > 1 ? 'hold' : 'holds'} `, userText(nameEntry(own)),
-      ` (term ${own.term}). The ${kindLabel(theirs.kind)} that ${leader.id} ${theirs.uncommitted ? 'appended' : 'committed'} (term ${theirs.term}) will replace it.`];
+      ` (term ${own.term}). The ${kindLabel(theirs.kind)} that ${leader.id} ${did} (term ${theirs.term}) ${will} replace it.`];
   }
   const granting = lease && nodes.map((one) => cellOf(one, lease.token)).find((one) => one?.entry && !one.uncommitted);
   if (lease && granting?.entry) {

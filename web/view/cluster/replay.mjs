@@ -1,6 +1,7 @@
 // Draws a recording as a space-time diagram: one lane per node, and one arrow per message.
 
-import { grantsOf } from '../../model/ballot.mjs';
+import { passes, winningBallots } from '../../model/ballot.mjs';
+import { clusterAt } from '../../model/cluster.mjs';
 import { indexRange } from '../../model/flights.mjs';
 import { appendTime, idleGap, isHeartbeat, positionOf, showsResponse } from '../../model/recording.mjs';
 import { isVote } from '../../model/steps.mjs';
@@ -33,7 +34,8 @@ export function replayClock(recording, t) {
 /** @param {Recording} recording */
 export function replaySummary({ election, ballots }) {
   const idle = 'Idle time is hatched and compressed.';
-  const began = ballots.findLast((ballot) => ballot.candidate === election?.node && ballot.preVote)?.began ?? ballots.at(-1)?.began;
+  const { preVote, vote } = winningBallots(ballots, election);
+  const began = (preVote ?? vote)?.began;
   if (!election || began === undefined) return `Every arrow is a real message. ${idle}`;
   if (!(election.lostAt < began)) return `The election took ${duration(election.t - began)}. ${idle}`;
   return `The failover took ${duration(began - election.lostAt)} of waiting and ${duration(election.t - began)} of voting. ${idle}`;
@@ -133,7 +135,6 @@ function arrow(x1, y1, x2, y2, classes, width, shortfall) {
  */
 function phasesOf(recording) {
   const { history, election, ballots, messages, milestones } = recording;
-  const majority = Math.floor([...history.nodes.values()].filter(({ voter }) => voter).length / 2) + 1;
   const [append] = appendsOf(recording);
   const first = (/** @type {(message: Message) => boolean} */ test, /** @type {string} */ label) =>
     messages.filter(test).slice(0, 1).map(({ sent }) => ({ t: sent, texts: [label] }));
@@ -143,7 +144,9 @@ function phasesOf(recording) {
     ...ballots.toReversed().map((ballot) => {
       const { candidate, began: t } = ballot;
       if (!ballot.preVote) return { t, texts: [`${candidate} requests votes`, `${candidate}: vote`] };
-      return { t, texts: [`${candidate}: pre-vote ${grantsOf(ballot).length + 1 >= majority ? 'succeeds' : 'fails'}`, `${candidate}: pre-vote`] };
+      const name = `${candidate}: pre-vote`;
+      if (ballot.messages[0].request.type !== 'sent') return { t, texts: [name] }; // only the candidate's own trace has the responses
+      return { t, texts: [`${name} ${passes(ballot, (then) => clusterAt(history, then)) ? 'succeeds' : 'fails'}`, name] };
     }),
     ...first((message) => message.rpc === 'timeout_now', 'TimeoutNow'),
     ...first(isHeartbeat, 'Heartbeats'),
