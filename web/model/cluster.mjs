@@ -98,10 +98,12 @@ function nodeAt(history, node, t) {
   if (!boot) return { ...facts, ...initialState, presence: outage?.state ?? (forming ? 'up' : 'unknown') };
   const step = boot.steps[stepIndex(boot, t)];
   // The timer advances only as far as the trace proves that no heartbeat has arrived.
-  const observed = step.record ? Math.min(t - boot.offset, boot.knownUntil) : step.ms;
+  const ms = t - boot.offset;
+  const observed = step.record ? Math.min(ms, boot.knownUntil) : step.ms;
+  const inGap = boot.gaps.some(({ from, to }) => from < ms && ms < to);
   const restarting = node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
   const state = restarting ? { ...step.state, role: initialState.role } : step.state;
-  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: observed - step.contact };
+  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact };
 }
 
 /**

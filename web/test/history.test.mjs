@@ -115,6 +115,7 @@ test('records that the node has overwritten are a gap', () => {
   record(history, report);
   const [gap, ...others] = gapsOf(history.nodes.get('n2'), 0, 3000);
   assert.ok(gap.to - gap.from > 15 * 50 && others.length === 0);
+  assert.equal(nodeAt(history, 'n2', gap.to - 1).sinceContact, NaN);
 });
 
 test('the history stays bounded under load', () => {
