@@ -16,7 +16,7 @@ import { awaitTraces, nextLeader, raftObstacle, stableLeader } from './raft.mjs'
 /** @import { Result } from '../net/api.mjs' */
 /** @import { Run } from './guide.mjs' */
 
-/** @typedef {{results: {acquire?: {token: number}, problem?: {code: string}}[]}} Batch */
+/** @typedef {{results: {acquire?: {token: number}}[]}} Batch */
 /** @typedef {Pick<FaultSpan, 'node' | 'fault'>[]} Cuts */
 
 // The lease outlasts the longest cut, so that it does not expire while the user reads.
@@ -56,14 +56,11 @@ export const split = {
     const cuts = [];
     run.defer(() => releaseAll(app, names));
     run.defer(() => heal(api, cuts.splice(0)));
-    const { old, minority, majority, splitAt } = await strandLeader(app, run, names, cuts);
-
-    const leader = await nextLeader(app, run, old.term);
+    const { old, leader, minority, majority, splitAt, entries, overlap, appendedAt, requests } = await strandLeader(app, run, names, cuts);
     const token = must(await acquire(app, leader.id, [[names[0], 'grace']])).results[0].acquire?.token;
     const end = Math.max(performance.now() + 700, splitAt + 3500);
     await awaitTraces(app, run, end);
 
-    const { entries, overlap, appendedAt, requests } = divergenceOf(app, old.id);
     const steppedDown = milestones(history, end).findLast((mark) => mark.kind === 'stepped-down' && mark.node === old.id)?.t ?? end;
     const past = snapshot(history);
     const replay = (/** @type {number} */ from, /** @type {number} */ to) => {
@@ -77,7 +74,7 @@ export const split = {
     await run.show(1, split.steps[0][0], `All ${size} nodes keep running, but ${list(minority)} can no longer reach ${list(majority)}. ${old.id} does not know that yet.`);
 
     replay(appendedAt - 0.05, steppedDown + 1);
-    await run.show(2, split.steps[1][0], `${old.id} appends ${requests}, but only ${minority.length} of ${size} nodes can store them. ` +
+    await run.show(2, split.steps[1][0], `${old.id} appends ${requests}, but only ${minority.length} of ${size} nodes can store ${requests === 'a request' ? 'it' : 'them'}. ` +
       `After ${duration(steppedDown - splitAt)} without a majority, it steps down.`);
 
     if (token) app.selectedLease = { name: names[0], token };
@@ -97,8 +94,9 @@ export const split = {
 };
 
 /**
- * Cuts the leader off, and sends it requests that it cannot commit. The requests must reach it before
- * it steps down. On a busy machine they may be too late, and then this function starts over.
+ * Cuts the leader off, sends it requests that it cannot commit, and waits for its successor. If other
+ * clients are writing, the leader may append their requests instead. On a busy machine it may step
+ * down before it has appended any, and then this function starts over.
  * @param {App} app
  * @param {Run} run
  * @param {string[]} names
@@ -112,8 +110,11 @@ async function strandLeader(app, run, names, cuts) {
     const results = await Promise.all(minority.map((id) => cut(app.api, id, majority)));
     results.forEach((result, i) => result.ok && cuts.push({ node: minority[i], fault: result.body }));
     results.forEach(must);
-    const batch = await acquire(app, old.id, [[names[0], 'frank'], [names[1], 'heidi']]);
-    if (batch.ok && batch.body.results.some(({ problem }) => problem?.code === 'outcome_unknown')) return { old, minority, majority, splitAt };
+    await acquire(app, old.id, [[names[0], 'frank'], [names[1], 'heidi']]);
+    const leader = await nextLeader(app, run, old.term);
+    await awaitTraces(app, run, performance.now());
+    const divergence = divergenceOf(app, old.id);
+    if (divergence) return { old, leader, minority, majority, splitAt, ...divergence };
     must(await heal(app.api, cuts.splice(0)));
     await awaitTraces(app, run, performance.now() + 1000);
   }
@@ -145,7 +146,7 @@ const acquire = ({ api }, id, leases) =>
   api.request(id, '/v1/batch?via=page', { body: { calls: leases.map(([name, holder]) => ({ acquire: { name, holder, ttl_ms: ttl } })) } });
 
 /**
- * Describes the entries with which the old leader's log conflicts.
+ * Describes the entries with which the old leader's log conflicts, or returns null if there are none.
  * @param {App} app
  * @param {string} id
  */
@@ -154,11 +155,11 @@ function divergenceOf(app, id) {
   const node = cluster.nodes.find((one) => one.id === id);
   const first = firstConflict(cluster, cellFinder([app.history], cluster, cluster.t));
   const version = app.history.nodes.get(id)?.log.get(first)?.at(-1);
-  if (!node || !version) throw new ScenarioError('The logs no longer conflict, because the network has healed.');
+  if (!node || !version) return null;
   const n = node.lastIndex - first + 1;
   const entries = n === 1 ? `entry ${first}` : `entries ${first} ${n === 2 ? 'and' : 'to'} ${node.lastIndex}`;
   const overlap = node.lastIndex <= (cluster.leader?.commit ?? 0) ? 'at those indexes' : `from index ${first} on`;
-  return { entries, overlap, requests: n === 2 ? 'two requests' : count(n, 'request'), appendedAt: version.from };
+  return { entries, overlap, requests: ['a request', 'two requests'][n - 1] ?? count(n, 'request'), appendedAt: version.from };
 }
 
 /**
