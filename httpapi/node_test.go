@@ -77,9 +77,9 @@ func TestServer_Page(t *testing.T) {
 	if got := w.Header().Get("Content-Security-Policy"); got != "frame-ancestors 'none'" {
 		t.Errorf("other sites may frame the page: its policy header is %q", got)
 	}
-	parts := regexp.MustCompile(`(?:src|href)="([^"]+)"`).FindAllStringSubmatch(w.Body.String(), -1)
+	parts := regexp.MustCompile(`(?:src|href)="([^":]+)"`).FindAllStringSubmatch(w.Body.String(), -1)
 	if len(parts) < 3 {
-		t.Errorf("the page names %d parts, want a style, a script and an icon", len(parts))
+		t.Errorf("the page names %d parts, want style sheets and a script", len(parts))
 	}
 	for _, part := range parts {
 		if strings.HasPrefix(part[1], "/") {

@@ -94,12 +94,12 @@ export class App {
   }
 
   /**
-   * Reports the outcome of an action. An error stays until it is dismissed.
+   * Reports the outcome of an action. An error stays longer.
    * @param {string} text
    * @param {{bad?: boolean}} options
    */
   notify(text, { bad = false } = {}) {
-    this.toast = { text, bad, until: bad ? Infinity : performance.now() + 5000 };
+    this.toast = { text, bad, until: performance.now() + (bad ? 15_000 : 5000) };
     this.redraw();
   }
 

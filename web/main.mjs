@@ -25,7 +25,7 @@ import { LeasesView } from './view/leases/view.mjs';
 
 // The design is drawn for this window. A larger window scales it up, as on a projector.
 const [designWidth, designHeight] = [1440, 900];
-const minZoom = 0.7;
+const minZoom = 0.62;
 const headerHeight = 56;
 
 const app = new App();
@@ -42,9 +42,10 @@ const views = {
 
 function resize() {
   const narrow = innerWidth < designWidth * minZoom;
-  const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / designWidth, innerHeight / designHeight));
+  const noticesHeight = /** @type {HTMLElement | null} */ (root.querySelector('.notices'))?.offsetHeight ?? 0;
+  const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / designWidth, innerHeight / (designHeight + noticesHeight)));
   const width = Math.floor(Math.max(320, Math.min(document.documentElement.clientWidth / zoom, 1920))) - (narrow ? 24 : 32);
-  const height = Math.floor(Math.max(innerHeight / zoom, designHeight)) - headerHeight - 24;
+  const height = Math.floor(Math.max(innerHeight / zoom - noticesHeight, designHeight)) - headerHeight - 24;
   app.layout = { narrow, width, height };
   document.body.classList.toggle('narrow-layout', narrow);
   document.body.style.zoom = String(zoom);

@@ -4,5 +4,5 @@ import "embed"
 
 // Files contains the files of the web UI. The entry point is index.html.
 //
-//go:embed index.html icon.svg main.mjs app.mjs model net scenarios style view
+//go:embed index.html main.mjs app.mjs model net scenarios style view
 var Files embed.FS

@@ -64,12 +64,15 @@ func TestFreezeScenarioReplaysARealRun(t *testing.T) {
 	}
 	p.waitForText(".truth", "Alice holds the lease.")
 
+	p.linger()
 	p.click("Next")
 	p.waitForText(".belief", "She is frozen")
 	p.waitForText(".truth", "Alice holds the lease.")
+	p.linger()
 	p.click("Next")
 	p.waitForText(".guide", fmt.Sprintf("entry %d expires Alice’s lease", bob))
 	p.waitForText(".verdict", fmt.Sprint("Write accepted: token ", bob))
+	p.linger()
 	p.click("Next")
 	p.waitForText(".verdict", fmt.Sprintf("Write rejected: %d < %d", alice, bob))
 	p.waitForText(".write", fmt.Sprintf("Entry %d alice token %d 412 stale_token", rejected, alice))
@@ -78,11 +81,13 @@ func TestFreezeScenarioReplaysARealRun(t *testing.T) {
 	p.waitForText(".strip text", "alice → bob")
 	p.checkAccessibility("the rejected write")
 
+	p.linger()
 	p.click("Repeat without tokens")
 	p.waitForText(".guide", "stale write is accepted")
 	p.waitForText(".verdict", "overwrote Bob’s data")
 	p.resize(375, 800)
 	p.checkWidth("the accepted stale write")
+	p.linger()
 	p.click("Finish")
 	p.waitForText(".belief", "No client is running.")
 	if lease := waitForDemoLease(c, "", 0); lease.Last.How != "released" {

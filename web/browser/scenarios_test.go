@@ -15,6 +15,13 @@ import (
 
 var linger = flag.Duration("linger", 0, "how long the user waits at each step of a guided scenario")
 
+// linger plays a user who reads slowly, if the flag asks for that.
+func (p *page) linger() {
+	for end := time.Now().Add(*linger); time.Now().Before(end); {
+		p.do(chromedp.Sleep(time.Second))
+	}
+}
+
 // reachStep waits until a step of the running scenario waits for the user and its replay has paused.
 // It returns the text of the step.
 func (p *page) reachStep(step int) string {
@@ -24,9 +31,7 @@ func (p *page) reachStep(step int) string {
 	p.waitForFrame()
 	p.waitFor(`!document.querySelector('.status .chip') ||
 	  ![...document.querySelectorAll('.time button')].some((b) => (b.ariaLabel ?? b.textContent) === 'Pause')`)
-	for end := time.Now().Add(*linger); time.Now().Before(end); {
-		p.do(chromedp.Sleep(time.Second))
-	}
+	p.linger()
 	return strings.Join(p.texts(".step-text > *"), ". ")
 }
 

@@ -125,7 +125,7 @@ export function verdictOf({ candidate, preVote, messages }, node, t, clusterThen
   if (node.id === candidate) {
     if (!preVote && node.vote !== candidate) return pending('Saving its own vote to disk.');
     const { log_index: index = 0, log_term: term = 0 } = messages[0].request;
-    return { result: 'granted', text: preVote ? 'Asks for pre-votes' : 'Voted for itself', detail: `last entry: index ${index}, term ${term}` };
+    return { result: 'granted', text: preVote ? 'Asks the others' : 'Voted for itself', detail: `last entry: index ${index}, term ${term}` };
   }
   const message = messages.find(({ to }) => to === node.id);
   if (!node.voter) return pending('Not a voter.');

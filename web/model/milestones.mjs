@@ -18,7 +18,7 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  * @property {boolean} replayable Whether the winner's trace contains the election.
  * @property {string[]} voters The other nodes whose votes it had when it won.
  * @property {string} predecessor The last leader that the winner knew, or ''.
- * @property {number} lostAt When that leader fell silent or stepped down. NaN if that is unknown.
+ * @property {number} lostAt When that leader fell silent, was cut off or stepped down. NaN if that is unknown.
  */
 
 /**
@@ -56,6 +56,10 @@ export function milestones(history, now) {
       losses.clear();
     } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader)) {
       if (!losses.has(milestone.node)) losses.set(milestone.node, milestone.t);
+    } else if (milestone.kind === 'split') {
+      for (const node of milestone.cutOff) if (!losses.has(node)) losses.set(node, milestone.t);
+    } else if (milestone.kind === 'rejoined') {
+      losses.clear();
     } else if (milestone.kind === 'returned' && !milestone.restarted) {
       losses.delete(milestone.node); // A leader can survive a short pause.
     }

@@ -32,7 +32,7 @@ import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 export const idleGap = 25;
 
 const longestPrelude = 5000;
-const mostOtherRounds = 3;
+const mostOtherRounds = 5;
 const mostMessages = 24;
 
 /** @param {Pick<Message, 'rpc' | 'request'>} message */
@@ -59,11 +59,12 @@ export function recordElection(source, wanted) {
 
   const relevant = roundsOf(all).filter((round) => round.began <= election.t && round.term <= election.term);
   const { vote, preVote } = winningBallots(relevant, election);
-  const others = relevant.filter((round) => round !== vote && round !== preVote).slice(-mostOtherRounds);
+  // Of many attempts, the first one and the last ones are enough.
+  const others = relevant.filter((round) => round !== vote && round !== preVote).filter((_, i, rounds) => i === 0 || i > rounds.length - mostOtherRounds);
   const ballots = relevant.filter((round) => round === vote || round === preVote || others.includes(round));
   limitTo(history, membersOf(history, election, vote));
   const firstVote = ballots[0]?.began ?? election.t;
-  const prelude = ballots.length < relevant.length ? [] : all.filter((message) => message.term < election.term && message.arrived < firstVote);
+  const prelude = all.filter((message) => message.term < election.term && message.arrived < firstVote);
   const heartbeats = perLink(prelude.filter((message) => message.rpc === 'heartbeat').reverse(), 2);
   const appends = perLink(all.filter((message) => message.term === election.term && message.request.entries), 2);
   const messages = [...heartbeats, ...prelude.filter(({ rpc }) => rpc === 'timeout_now'), ...ballots.flatMap((round) => round.messages), ...appends];

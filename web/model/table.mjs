@@ -1,7 +1,7 @@
 // Lays the nodes' logs side by side, and describes their entries.
 
 import { versionAt } from './log.mjs';
-import { count, list } from './words.mjs';
+import { clip, count, list } from './words.mjs';
 
 /** @import { Cluster, NodeView } from './cluster.mjs' */
 /** @import { History } from './history.mjs' */
@@ -22,6 +22,9 @@ import { count, list } from './words.mjs';
 
 // A replay corrects the clocks, but the versions of a log keep their times. They differ by less than this.
 const clockCorrection = 50;
+
+// A name must leave room for the rest of a sentence.
+const longestName = 48;
 
 /**
  * @param {History[]} histories The history that is shown. Entries that it lacks are looked up in the next one.
@@ -84,7 +87,9 @@ export function firstConflict({ nodes, leader }, cellOf) {
  * Says what an entry asks for. The log does not say whether the state machine grants the request.
  * @param {LogEntry} entry
  */
-export function describeEntry({ kind, name, holder, token, register, node, members = [], renewalCount = 0, wait_ms: wait }) {
+export function describeEntry(entry) {
+  const { kind, token, node, members = [], renewalCount = 0, wait_ms: wait } = entry;
+  const [name, holder, register] = [entry.name, entry.holder, entry.register].map((text) => clip(text ?? '', longestName));
   switch (kind) {
     case 'configuration': return `The members are ${list(members.map(({ id }) => id))}.`;
     case 'noop': return 'A no-op, the first entry of every new leader. Committing it also commits all earlier entries.';
@@ -107,7 +112,7 @@ export function describeEntry({ kind, name, holder, token, register, node, membe
  * @param {Cell} cell
  */
 export function nameEntry({ kind, entry }) {
-  if (kind === 'acquire' && entry) return `${entry.holder}’s request for ${entry.name}`;
+  if (kind === 'acquire' && entry) return `${clip(entry.holder ?? '', longestName)}’s request for ${clip(entry.name ?? '', longestName)}`;
   if (kind === 'noop') return 'a no-op';
   return `${/^[aeiou]/.test(kind) ? 'an' : 'a'} ${kind} entry`;
 }

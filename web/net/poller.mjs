@@ -12,7 +12,7 @@ import { isOpenedAt, leaveLocalhost, sleep } from './api.mjs';
 /** @import { Api } from './api.mjs' */
 
 const period = 200;
-const pollTimeout = 2000;
+const pollTimeout = 1500;
 const retryPeriod = 2000;
 const membersPeriod = 1000;
 const processPeriod = 5000;
@@ -170,6 +170,7 @@ export class Poller {
     this.#silent.delete(id);
     if (id === api.home) api.home = status.id;
     const trace = status.lab && status.heartbeat_timeout_ms ? await this.#readTrace(status.id) : null;
+    if (this.#silent.has(status.id)) return false;
     const only = status.id === api.home ? !isOpenedAt(status.address) : false;
     if (only) leaveLocalhost(status.address);
     record(history, { type: 'poll', sentAt, status, only, trace });
@@ -199,6 +200,7 @@ export class Poller {
       const sentAt = performance.now();
       /** @type {import('./api.mjs').Result<Trace>} */
       const result = await this.api.request(id, `/v1/trace?after=${seq}`, { timeout: pollTimeout });
+      if (result.status === 0 && this.api.canReach(id)) this.#lose(id);
       if (!result.ok || result.body.node !== id) break;
       const { body } = result;
       if (seq > 0 && body.boot_id !== bootID) {
@@ -229,6 +231,7 @@ export class Poller {
       const path = `/v1/log?from=${run[0]}&limit=${run[run.length - 1] - run[0] + 1}`;
       /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
       const result = await this.api.request(node.id, path, { timeout: pollTimeout });
+      if (result.status === 0 && this.api.canReach(node.id)) this.#lose(node.id);
       if (!result.ok || result.node !== node.id) return;
       const { entries } = result.body;
       record(this.history, { type: 'log', id: node.id, entries, commit, at: performance.now() });

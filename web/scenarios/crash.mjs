@@ -4,9 +4,9 @@ import { grantsOf, passes, refusalReason, winningBallots } from '../model/ballot
 import { clusterAt } from '../model/cluster.mjs';
 import { milestones } from '../model/milestones.mjs';
 import { halfway, recordElection } from '../model/recording.mjs';
-import { duration, list } from '../model/words.mjs';
+import { duration, failureText, list } from '../model/words.mjs';
 import { must, ScenarioError } from './guide.mjs';
-import { awaitTraces, nextLeader, raftObstacle, stableLeader } from './raft.mjs';
+import { awaitTraces, labAdvice, nextLeader, raftObstacle, stableLeader } from './raft.mjs';
 
 /** @import { Ballot } from '../model/ballot.mjs' */
 /** @import { Election } from '../model/milestones.mjs' */
@@ -26,12 +26,12 @@ export const crash = {
     ['The leader crashes', 'Followers cannot tell a crashed leader from a slow one. They can only wait for a timeout.'],
     ['Followers ask for pre-votes', 'A pre-vote tests for support without raising the term. Nodes that still follow the old leader refuse, so the first attempts often fail.'],
     ['A candidate collects votes', 'It raises the term, votes for itself and asks the others. Each node has one vote per term, and a majority wins.'],
-    ['The new leader takes over', 'It commits a no-op and a lead entry. Every lease keeps its holder and token, and its TTL restarts.'],
+    ['The new leader takes over', 'It commits a no-op and a lead entry. A failover ends no lease: holders and tokens stay, and every TTL restarts.'],
   ],
 
   obstacle(app) {
-    const control = 'This scenario kills a real process, so the nodes must run with --lab-control. scripts/cluster.sh starts its nodes with that flag.';
-    return raftObstacle(app) || (app.cluster.control ? '' : control);
+    const control = 'This scenario kills a real process, so the nodes must run with --lab-control.';
+    return raftObstacle(app) || (app.cluster.control ? '' : `${control} ${labAdvice}`);
   },
 
   async play(app, run) {
@@ -45,7 +45,7 @@ export const crash = {
     must(await poller.control(old.id, 'kill'));
     run.defer(async () => {
       const result = await poller.control(old.id, 'start');
-      if (!result.ok) app.notify(result.body.detail, { bad: true });
+      if (!result.ok) app.notify(failureText(result.body), { bad: true });
     });
     const leader = await nextLeader(app, run, old.term);
     await awaitTraces(app, run, performance.now() + 300);
@@ -77,7 +77,10 @@ export function chaptersOf(recording, old) {
   const deciding = (/** @type {Ballot | undefined} */ ballot) => ballot && grantsOf(ballot)[majority - 2];
   const inFlight = (/** @type {Ballot | undefined} */ ballot, /** @type {number} */ otherwise) => {
     const message = deciding(ballot);
-    return message ? halfway(recording, message.replied, message.returned) : otherwise;
+    if (!ballot || !message) return otherwise;
+    // The picture is taken when the earlier votes have arrived, and only the deciding vote is missing.
+    const earlier = grantsOf(ballot).slice(0, majority - 2).map(({ returned }) => returned);
+    return halfway(recording, Math.max(message.replied, ...earlier), message.returned);
   };
   const boots = [...history.nodes.values()].flatMap((node) => node.boots);
   const moves = boots.flatMap((boot) => boot.changes.map(({ ms }) => ms + boot.offset)).filter((t) => t > (lostAt || recording.from));
@@ -112,12 +115,12 @@ export function chaptersOf(recording, old) {
     text: preVote ? `A pre-vote tests for support without raising the term. ${attempts}` : 'It knows that the leader is gone, so it skips the pre-vote.',
     until: inFlight(preVote, vote?.began ?? wonAt),
   }, {
-    title: `${winner} needs one more vote to win term ${term}`,
+    title: `${winner} needs one more ${saved ? '' : 'node’s '}vote to win term ${term}`,
     text: `${votes} The vote from ${deciding(vote)?.to ?? 'another node'} is in flight.${refusals[0] ?? ''}`,
     until: voteMoment,
   }, {
     title: 'The new leader takes over',
-    text: `${winner} commits a no-op and a lead entry. Every lease keeps its holder and token, and its TTL restarts.`,
+    text: `${winner} commits a no-op and a lead entry. A failover ends no lease: holders and tokens stay, and every TTL restarts.`,
     until: to,
   }];
 }

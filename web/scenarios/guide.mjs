@@ -1,6 +1,7 @@
 // Runs a guided scenario. A scenario is an async function that acts on the real cluster and then
 // describes what happened. Each step waits for the user, and no timer runs across a step.
 
+import { failureText } from '../model/words.mjs';
 import { sleep } from '../net/api.mjs';
 
 /** @import { App } from '../app.mjs' */
@@ -29,7 +30,7 @@ export class ScenarioError extends Error {}
  * @param {Result<T>} result
  */
 export function must(result) {
-  if (!result.ok) throw new ScenarioError(result.body.detail);
+  if (!result.ok) throw new ScenarioError(failureText(result.body));
   return result.body;
 }
 

@@ -6,6 +6,8 @@ import { versionAt } from '../model/log.mjs';
 /** @import { Cluster } from '../model/cluster.mjs' */
 /** @import { Run } from './guide.mjs' */
 
+export const labAdvice = 'To restart a local cluster that way, run “scripts/cluster.sh restart” without --lab=false in LEASEHOLD_SERVE_FLAGS.';
+
 /** @param {Cluster} cluster */
 const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presence === 'up') && groups.length === 1;
 
@@ -16,7 +18,7 @@ const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presence === '
 export function raftObstacle({ cluster, history }) {
   if (history.only) return `This scenario needs all nodes, but at this address the browser can reach only ${history.only}.`;
   if (!cluster.lab || cluster.nodes.some((node) => node.status && !node.status.lab)) {
-    return 'This scenario injects a fault and replays real messages, so all nodes must run with --lab. scripts/cluster.sh starts its nodes with that flag.';
+    return `This scenario injects a fault and replays real messages, so all nodes must run with --lab. ${labAdvice}`;
   }
   if (cluster.nodes.filter((node) => node.voter).length < 3) return 'This scenario needs at least three voting nodes, so that a majority remains.';
   if (!isWhole(cluster)) return 'This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes by clicking them.';

@@ -62,12 +62,7 @@ export const split = {
     await awaitTraces(app, run, end);
 
     const steppedDown = milestones(history, end).findLast((mark) => mark.kind === 'stepped-down' && mark.node === old.id)?.t ?? end;
-    const past = snapshot(history);
-    const replay = (/** @type {number} */ from, /** @type {number} */ to) => {
-      player.span = end - splitAt < 6000 ? 6000 : 60_000;
-      player.rewind(past, end);
-      player.play(from, to);
-    };
+    const replay = recordUntil(app, splitAt, end);
     const size = minority.length + majority.length;
 
     replay(splitAt - 1000, appendedAt - 0.05);
@@ -83,15 +78,34 @@ export const split = {
       `The new leader, ${leader.id}, committed different entries ${overlap}.`, 'Heal the network');
 
     player.goLive();
-    run.working(4, 'Healing the network', 'The links are restored.');
+    run.working(4, 'Healing the network', 'The links are restored. This, too, is recorded first and then replayed.');
+    const healedAt = performance.now();
     must(await heal(api, cuts.splice(0)));
     const healed = await stableLeader(app, run);
     await run.until('the logs to agree', () => app.current().nodes.every((node) => node.commit >= leader.commit));
+    const agreedAt = performance.now() + 700;
+    await awaitTraces(app, run, agreedAt);
+    recordUntil(app, healedAt, agreedAt)(healedAt - 1500, agreedAt);
     const learns = minority.length > 1 ? `${list(minority)} learn` : `${old.id} learns`;
     await run.show(4, split.steps[3][0], `${learns} of term ${healed.term}, and ${healed.id} overwrites ${entries}. ` +
       'No client was told that those requests had succeeded.', 'Finish');
   },
 };
+
+/**
+ * Keeps the history of a period, and returns a function that plays a part of it.
+ * @param {App} app
+ * @param {number} start
+ * @param {number} end
+ */
+function recordUntil({ history, player }, start, end) {
+  const past = snapshot(history);
+  return (/** @type {number} */ from, /** @type {number} */ to) => {
+    player.span = end - start < 6000 ? 6000 : 60_000;
+    player.rewind(past, end);
+    player.play(from, to);
+  };
+}
 
 /**
  * Cuts the leader off, sends it requests that it cannot commit, and waits for its successor. If other

@@ -102,3 +102,12 @@ test('stepping shows every message in flight, and playing ends', () => {
   for (let now = 0; now <= 21_000; now += 30) player.advance(now);
   assert.deepEqual([player.playing, player.t], [false, player.recording.to]);
 });
+
+test('the crash scenario pauses when only the deciding vote is missing', () => {
+  const recording = recordingOf(failoverHistory());
+  // Both voters reply at almost the same time, so both responses are in flight together.
+  const [first, second] = recording.ballots.at(-1).messages.filter(({ success }) => success);
+  second.replied = first.replied - 1;
+  const { until } = chaptersOf(recording, 'n1')[2];
+  assert.ok(first.returned < until && until < second.returned);
+});

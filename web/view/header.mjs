@@ -37,7 +37,7 @@ export function headline({ nodes, leader, groups, majority, faults }, replaying 
     leader ? { text: `Leader: ${leader.id}` } : { text: hasQuorum ? 'No leader' : 'No quorum', bad: true },
     leader ? { text: `term ${leader.term}` } : candidate && { text: `${candidate.id} is a candidate in term ${candidate.term}` },
     !awaited && { text: `${up.length} of ${count(nodes.length, 'node')} up` },
-    cutOff.length > 0 && { text: `${list(cutOff)} cut off`, bad: true },
+    cutOff.length > 0 && { text: groups.length > 2 ? `split into ${groups.length} groups` : `${list(cutOff)} cut off`, bad: true },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
   ].flatMap((part) => part || []);
 }
@@ -86,18 +86,23 @@ function switchTheme() {
  * Explains limits and problems that the drawings do not show.
  * @param {App} app
  */
-export function notices({ cluster, history, api }) {
+export function notices({ cluster, history, api, run, route }) {
   const linkTo = (/** @type {string} */ address) => h('a', { href: `${location.protocol}//${address}/${location.hash}` }, address);
   const up = cluster.nodes.filter((node) => node.presence === 'up');
   const statuses = up.flatMap((node) => node.status ?? []);
   const home = statuses.find((status) => status.id === api.home);
   const diverged = statuses.find((a) => statuses.some((b) => a.applied_index === b.applied_index && a.cluster_id === b.cluster_id && a.state_hash !== b.state_hash));
-  const elsewhere = cluster.nodes.find((node) => !isOpenedAt(node.address));
+  const elsewhere = cluster.nodes.find((node) => !isOpenedAt(node.address) && node.presence === 'unreachable');
+  const allSilent = !api.locked && !history.only && up.length === 0 && cluster.nodes.some((node) => node.presence !== 'unknown');
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open `, linkTo(home.address), '.'],
-    !api.locked && up.length === 0 && elsewhere && !history.only && cluster.nodes.some((node) => node.presence !== 'unknown') &&
-      ['If the cluster is running, the node that served this page may no longer be a member. Open ', linkTo(elsewhere.address), ' instead.'],
+    allSilent && [
+      'No node responds. To start a local cluster again, run ', h('code', null, 'scripts/cluster.sh start'), '.',
+      elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
+    ],
+    run && route.view !== run.scenario.view &&
+      [`The scenario “${run.scenario.name}” is still running. `, h('a', { href: formatRoute(run.scenario.view) }, 'Return to it'), '.'],
     diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,
     home?.warning,
     ...statuses.map((status) => status.waiting && status.uptime_ms > 3000 && `${status.id} is not ready: ${status.waiting}`),

@@ -1,7 +1,11 @@
 // The symbols that all drawings share. Colour identifies a term and red means trouble, but a shape
 // or a text always says the same. style/base.css explains the classes.
 
+import { clip } from '../model/words.mjs';
 import { h } from './dom.mjs';
+import { textWidth } from './measure.mjs';
+
+export { textWidth };
 
 /** @import { Child, Props } from './dom.mjs' */
 
@@ -33,11 +37,20 @@ export const drawing = (width, height, content, props = { 'aria-hidden': true })
 export const text = (x, y, content, classes = '', size = 13) => h('text', { x: round(x), y: round(y), class: classes, 'font-size': size }, content);
 
 /**
- * Estimates the width of a text. The estimate is generous, because the font varies between systems.
+ * Draws a text that is no wider than a limit. It first reduces the size a little, and then shortens the text.
+ * @param {number} x
+ * @param {number} y
  * @param {string} content
+ * @param {string} classes
  * @param {number} size
+ * @param {number} limit
  */
-export const textWidth = (content, size = 13) => content.length * size * 0.56;
+export function fittedText(x, y, content, classes, size, limit) {
+  const reduced = Math.max(0.8 * size, Math.min(size, (size * limit) / (textWidth(content, size) + 0.5)));
+  let fitting = content;
+  for (let length = Math.min(content.length, 64); length > 1 && textWidth(fitting, reduced) > limit; length--) fitting = clip(content, length);
+  return text(x, y, fitting, classes, Math.floor(reduced * 10) / 10);
+}
 
 /**
  * @param {number} x
@@ -180,7 +193,7 @@ export const conflictMark = (x, y) => at(x, y, [circle(0, 0, 8.5, 'fill-bad stro
  * @param {number} size
  */
 export const pill = (x, y, width, label, size = 13) =>
-  [rect(x - width / 2, y - 10.5, width, 21, 5, 'fill-ink'), text(x, y, label, 'middle bold fill-card', size)];
+  [rect(x - width / 2, y - 10.5, width, 21, 5, 'fill-ink'), fittedText(x, y, label, 'middle bold fill-card', size, width - 6)];
 
 /**
  * @param {number} x
@@ -211,6 +224,6 @@ export function logCell({ x, y, width, height }, { term, kind, uncommitted, high
       ? rect(1, 1, width - 2, height - 2, 5, 'fill-card stroke-solid', stroke(1.6, '4 3'))
       : rect(0, 0, width, height, 5, highlighted ? 'fill-solid' : 'fill-tint'),
     text(width / 2, height * (labelled ? 0.32 : 0.5), term, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45)) : 14),
-    labelled && text(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 ? 13 : width < 52 ? 11.5 : 12),
+    labelled && fittedText(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 ? 13 : 12, width - 5),
   ], termClass(term));
 }

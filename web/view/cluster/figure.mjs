@@ -2,7 +2,7 @@
 
 import { isUp } from '../../model/cluster.mjs';
 import { clip, count, duration } from '../../model/words.mjs';
-import { at, circle, cross, crown, path, stroke, text } from '../shapes.mjs';
+import { at, circle, cross, crown, fittedText, path, stroke, text } from '../shapes.mjs';
 
 /** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
 /** @import { Child } from '../dom.mjs' */
@@ -54,12 +54,13 @@ export function figureOf(node, cluster) {
  * @param {NodeView} node
  * @param {boolean} warns Whether to use the longer text for an expired timer. The box of a group has no room for it.
  */
-function followerNote({ vote, leader, sinceContact }, warns) {
+function followerNote({ id, vote, leader, sinceContact }, warns) {
   if (Number.isNaN(sinceContact)) return '';
   // Two digits are enough, and they flicker less.
   const since = duration(sinceContact < 10 ? Math.round(sinceContact) : Math.round(sinceContact / 10) * 10);
   if (warns) return `no heartbeat for ${since}`;
-  return vote && !leader ? `voted for ${clip(vote, 12)}` : `heard ${since} ago`;
+  if (leader) return `heard ${since} ago`;
+  return vote && vote !== id ? `voted for ${clip(vote, 12)}` : 'knows no leader';
 }
 
 /**
@@ -120,6 +121,6 @@ export function drawLabel({ title, note, timer = 0 }, radius, side, size) {
   const anchor = side === 'right' ? '' : 'middle';
   return [
     text(x, y, title, `bold ${anchor} ${title === 'Crashed' ? 'fill-bad' : ''}`, size),
-    text(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - (note.length > 20 ? 3.5 : 2.5)),
+    fittedText(x, y + 18, note, `${anchor} ${timer >= 1 ? 'fill-bad semibold' : 'fill-ink-2'}`, size - 2.5, radius * 4),
   ];
 }

@@ -65,7 +65,7 @@ export function roleBands(history, frame, { from, to, x }, obstacles, stranded =
     const isFree = (/** @type {number} */ at, /** @type {number} */ width) =>
       at + width < end && !blockers.some((obstacle) => obstacle.to > at && obstacle.from < at + width);
     const [label] = bandLabels(band, band.to > to - 1 && stranded.includes(node.id), frame.narrow).flatMap((content) =>
-      starts.filter((at) => isFree(at, textWidth(content, 12) + 6)).map((at) => ({ at, content })));
+      starts.filter((at) => isFree(at, textWidth(content, 12) + 11)).map((at) => ({ at, content })));
     const ink = { leader: 'fill-on', crashed: 'fill-bad', unreachable: 'fill-bad' }[/** @type {string} */ (band.state)] ?? 'fill-deep';
     return h('g', { class: termClass(band.term) },
       bandShape(band.state, start, Math.max(1, end - start - 1.5), y),
@@ -136,11 +136,11 @@ export function labelLine(labels, y, width, classes, size) {
     for (const label of labels) {
       const old = placed.findIndex((one) => one.label === label);
       const options = (longest ? label.texts : label.texts.slice(-1)).flatMap((content) => [Boolean(label.before), !label.before].map((before) => {
-        const length = textWidth(content, size) * 0.95;
+        const length = textWidth(content, size);
         return { label, content, before, from: before ? label.x - length : label.x, to: before ? label.x : label.x + length };
       }));
       const option = options.find(({ from, to }) =>
-        from >= 0 && to <= width && placed.every((other, i) => i === old || to <= other.from - 5 || from >= other.to + 5));
+        from >= 0 && to <= width && placed.every((other, i) => i === old || to <= other.from - 6 || from >= other.to + 6));
       if (option) placed[old < 0 ? placed.length : old] = option;
     }
   }

@@ -1,13 +1,14 @@
 // The Replicated log card: one row per node, as in the figures of the Raft paper.
 
 import { compareLogs, currentBallot, verdictOf } from '../../model/ballot.mjs';
-import { clusterAt } from '../../model/cluster.mjs';
+import { clusterAt, isUp } from '../../model/cluster.mjs';
 import { describeEntry, firstConflict, nameEntry, visibleIndexes } from '../../model/table.mjs';
 import { clip, list } from '../../model/words.mjs';
 import { userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
 import {
-  at, commitMark, conflictMark, cross, crown, drawing, glyph, icons, kindLabel, line, logCell, path, pill, rect, stroke, termClass, text, textWidth,
+  at, commitMark, conflictMark, cross, crown, drawing, fittedText, glyph, icons, kindLabel, line, logCell, path, pill, rect, stroke, termClass, text,
+  textWidth,
 } from '../shapes.mjs';
 
 /** @import { Ballot } from '../../model/ballot.mjs' */
@@ -43,6 +44,9 @@ import {
  */
 
 const ballotWidth = 372;
+
+/** In a narrower card, the votes replace the cells. */
+const ballotBeside = 560;
 
 /**
  * Returns the card, and the indexes that it shows.
@@ -96,7 +100,7 @@ function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
   const left = (narrow ? 23 : 31) + longestID * 9.5;
   const right = narrow ? width : width - Math.max(50, digits * 11 + 8);
   const pitch = tutorial ? 74 : Math.max(narrow ? 54 : 62, digits * 9 + 8);
-  const room = right - left + 6 - (ballot ? (narrow ? right - left : ballotWidth) : 0);
+  const room = right - left + 6 - (ballot ? (width < ballotBeside ? right - left : ballotWidth) : 0);
   let indexes = visibleIndexes(cluster, tutorial ? 4 : Math.floor(room / pitch), pinned);
   // The pinned column is set apart by an ellipsis, which may displace another column.
   const ellipsis = indexes[1] > indexes[0] + 1 ? 17 : 0;
@@ -150,7 +154,7 @@ function logRow(logs, grid, node, row, tutorial) {
   const reported = node.lastIndex > 0;
   return h('g.log-row', { key: node.id, 'data-node': node.id },
     text(0, middle, clip(node.id, narrow ? 5 : 12), `bold ${down ? 'fill-bad' : ''}`, 16),
-    h('g', null, down ? at(badgeX, middle, cross('stroke-bad')) : node.role === 'leader' && at(badgeX, middle, crown('fill-ink'), '', narrow ? 0.8 : 1)),
+    h('g', null, down ? at(badgeX, middle, cross('stroke-bad')) : isUp(node) && node.role === 'leader' && at(badgeX, middle, crown('fill-ink'), '', narrow ? 0.8 : 1)),
     h('g', { opacity: node.presence === 'up' ? null : 0.45 },
       indexes.map((index) => drawCell(logs, node, index, { x: x(index), y, width: cellWidth, height: cellHeight })),
       indexes.includes(node.commit) && commitMark(x(node.commit) + cellWidth + 3, y, cellHeight),
@@ -202,7 +206,8 @@ function moveSelection({ cell, select }, { rows }, event) {
  * @param {Recording} recording
  * @param {Ballot} ballot
  */
-function ballotColumn({ cluster, narrow }, { rows, left, right, y, cellHeight }, { history }, ballot) {
+function ballotColumn({ cluster, width }, { rows, left, right, y, cellHeight }, { history }, ballot) {
+  const narrow = width < ballotBeside;
   const x = narrow ? left : right - ballotWidth + 12;
   const size = narrow ? 12.5 : 14.5;
   const title = ballot.preVote ? `Pre-votes for ${ballot.candidate}` : `Votes in term ${ballot.term}`;
@@ -213,7 +218,9 @@ function ballotColumn({ cluster, narrow }, { rows, left, right, y, cellHeight },
       ? [
         at(x + 22, middle, glyph(result), termClass(ballot.preVote ? ballot.term - 1 : ballot.term), 0.85),
         text(x + 42, middle - (narrow && detail ? 8 : 0), verdict, `semibold ${result === 'refused' ? 'fill-bad' : ''}`, size),
-        narrow ? text(x + 42, middle + 8, detail, 'fill-ink-2', 12) : text(right - 16, middle, detail, 'end fill-ink-2', 13.5),
+        narrow
+          ? text(x + 42, middle + 8, detail, 'fill-ink-2', 12)
+          : fittedText(right - 16, middle, detail, 'end fill-ink-2', 13.5, right - x - 64 - textWidth(verdict, size)),
       ]
       : text(x + 13, middle, verdict, 'fill-ink-3', size - 1));
   })];
@@ -267,14 +274,15 @@ function footnote({ cluster, cellOf, lease, cell }, ballot, conflict) {
     return [h('b', null, `Conflict at index ${conflict}:`), ` ${list(holders)} ${holders.length > 1 ? 'hold' : 'holds'} `, userText(nameEntry(own)),
       ` (term ${own.term}). The ${kindLabel(theirs.kind)} that ${leader.id} ${did} (term ${theirs.term}) ${will} replace it.`];
   }
+  if (cluster.groups.length > 1) return 'Only a group with a majority of the voters can commit. Entries that a minority stores remain uncommitted.';
   const granting = lease && nodes.map((one) => cellOf(one, lease.token)).find((one) => one?.entry && !one.uncommitted);
   if (lease && granting?.entry) {
     const what = granting.kind === 'acquire' && granting.entry.name === lease.name
-      ? [userText(granting.entry.holder ?? ''), ' acquired ', userText(lease.name), '.']
-      : [userText(lease.name), ' passed to the first client in its queue.'];
+      ? [userText(clip(granting.entry.holder ?? '', 40)), ' acquired ', userText(clip(lease.name, 40)), '.']
+      : [userText(clip(lease.name, 40)), ' passed to the first client in its queue.'];
     return [h('b', null, `Entry ${lease.token}, term ${granting.term}:`), ' ', what, ' The index of this entry is the fencing token.'];
   }
-  return 'Every node stores the same entries in the same order. The leader commits a new entry once a majority has stored it.';
+  return 'All nodes commit the same entries in the same order. The leader commits a new entry once a majority has stored it.';
 }
 
 /**

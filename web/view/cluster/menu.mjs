@@ -1,5 +1,6 @@
 // The menu of a node: crash, pause, isolate or promote it, and undo that.
 
+import { failureText } from '../../model/words.mjs';
 import { cut, heal } from '../../net/faults.mjs';
 import { userText } from '../controls.mjs';
 import { copy } from '../dialogs.mjs';
@@ -34,10 +35,12 @@ function itemsOf(app, node) {
   const { id, presence } = node;
   /** @type {(icon: Icon, name: string, detail: string, action: 'kill' | 'pause' | 'resume' | 'start') => Item} */
   const control = (symbol, name, detail, action) => {
-    if (poller.operatorFor(id)) return { icon: symbol, name, detail, send: () => poller.control(id, action) };
+    // The last running node could crash itself, but then the web UI could neither confirm nor undo that.
+    const operator = poller.operatorFor(id);
+    if (operator && operator !== id) return { icon: symbol, name, detail, send: () => poller.control(id, action) };
     const fromScript = /^n\d$/.test(id) && node.address.startsWith('127.0.0.1:');
     if (fromScript) return { icon: symbol, name, detail: 'Click to copy the command', command: `scripts/cluster.sh ${action} ${id}` };
-    return { icon: symbol, name, detail: 'Requires --lab-control' };
+    return { icon: symbol, name, detail: operator ? 'Requires another running node' : 'Requires --lab-control' };
   };
   const crash = control('crash', 'Crash', 'Kill the process (SIGKILL)', 'kill');
   const resume = control('play', 'Resume', 'Continue the process (SIGCONT)', 'resume');
@@ -56,7 +59,7 @@ function itemsOf(app, node) {
 
   /** @type {Item[]} */
   const items = [crash, control('pause', 'Pause', 'Freeze the process (SIGSTOP)', 'pause'), links];
-  if (cluster.leader && cluster.leader.id !== id && node.voter) {
+  if (cluster.leader && cluster.leader.id !== id && node.voter && !cluster.blocked(cluster.leader.id, id)) {
     const send = () => api.requestLeader('/v1/transfer', { body: { to: id } });
     items.push({ icon: 'crown', name: 'Make leader', detail: `Transfer leadership from ${cluster.leader.id}`, send });
   }
@@ -70,7 +73,7 @@ function itemsOf(app, node) {
 async function perform(app, { send, command }) {
   if (command && await copy(command)) app.notify(`Copied: ${command}`);
   const result = await send?.();
-  if (result && !result.ok) app.notify(result.body.detail, { bad: true });
+  if (result && !result.ok) app.notify(failureText(result.body), { bad: true });
 }
 
 /**

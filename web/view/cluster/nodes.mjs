@@ -11,6 +11,8 @@ import { drawFigure, drawLabel, figureOf } from './figure.mjs';
 /** @import { Glyph } from '../shapes.mjs' */
 /** @import { Arrangement, Box, Place } from './places.mjs' */
 
+/** @typedef {Flight & {x: number, y: number, angle: number, travelled: number}} PlacedFlight */
+
 /**
  * @typedef {object} Diagram
  * @property {Cluster} cluster
@@ -31,13 +33,13 @@ import { drawFigure, drawLabel, figureOf } from './figure.mjs';
 export function nodesCard(diagram, menu) {
   const { cluster, flights, arrangement, width, height, narrow, choose } = diagram;
   const hint = choose && (narrow ? 'Tap a node' : 'Click a node for actions');
-  const captioned = captionedFlights(diagram);
+  const placed = flights.flatMap((flight) => placeFlight(diagram, flight) ?? []);
   return h('section.card.map', { 'aria-label': 'Nodes' },
     h('div.head', null, h('h2', null, 'Nodes'), h('span.dim.subtitle.push', null, hint)),
     drawing(width, height, [
       h('g', { 'aria-hidden': true }, arrangement.boxes.map((box, i) => groupBox(cluster, i, box, arrangement.boxes[i + 1]))),
       h('g', { 'aria-hidden': true }, links(diagram)),
-      h('g.flights', { 'aria-hidden': true }, flights.map((flight) => drawFlight(diagram, flight, captioned.includes(flight)))),
+      h('g.flights', { 'aria-hidden': true }, placed.map((flight) => drawFlight(flight, narrow)), captions(diagram, placed)),
       cluster.nodes.map((node) => drawNode(diagram, node)),
     ], { role: 'group', 'aria-label': 'Diagram of the cluster' }),
     legend(diagram),
@@ -132,49 +134,74 @@ function cutLink(from, to, bothWays) {
 }
 
 /**
- * Chooses the flights that get a caption: one of each text, so that the captions do not cover each other.
- * @param {Diagram} diagram
- */
-function captionedFlights({ flights, narrow, first }) {
-  if (narrow) return [];
-  if (first) return flights.slice(0, 1);
-  return flights.filter((flight, i) => flight.caption && flights.findIndex(({ caption }) => caption === flight.caption) === i);
-}
-
-/**
- * Draws a message. A bold line covers the distance that it has travelled, and an arrowhead leads.
  * @param {Diagram} diagram
  * @param {Flight} flight
- * @param {boolean} captioned
+ * @returns {PlacedFlight | null}
  */
-function drawFlight({ arrangement: { places, radius, boxes }, narrow, width }, flight, captioned) {
+function placeFlight({ arrangement: { places, radius, boxes } }, flight) {
   const [from, to] = [places.get(flight.from), places.get(flight.to)];
   if (!from || !to) return null;
-  const [dx, dy] = [to.x - from.x, to.y - from.y];
-  const length = Math.hypot(dx, dy) || 1;
+  const angle = Math.atan2(to.y - from.y, to.x - from.x);
+  const length = Math.hypot(to.x - from.x, to.y - from.y);
   const start = radius + 22;
   // A lost message stops at the edge of its sender's group, or shortly before a silent node.
   const home = boxes.find((box) => box.x <= from.x && from.x <= box.x + box.width);
-  const edge = home && Math.abs(dx) > 1 ? ((dx > 0 ? home.x + home.width : home.x) - from.x) * (length / dx) : Infinity;
+  const edge = home && Math.abs(to.x - from.x) > 1 ? ((to.x > from.x ? home.x + home.width : home.x) - from.x) / Math.cos(angle) : Infinity;
   const end = flight.lost ? Math.min(edge, length * 0.58) : length - start - 8;
   const travelled = start + (Math.max(start, end) - start) * flight.progress;
-  const [x, y] = [from.x + (dx * travelled) / length, from.y + (dy * travelled) / length];
+  return { ...flight, angle, travelled, x: from.x + travelled * Math.cos(angle), y: from.y + travelled * Math.sin(angle) };
+}
 
+/** @param {Flight} flight */
+const classOf = ({ glyph: kind, term }) => (kind === 'refused' ? 'red' : termClass(term));
+
+/**
+ * Draws a message. A bold line covers the distance that it has travelled, and an arrowhead leads.
+ * @param {PlacedFlight} flight
+ * @param {boolean} narrow
+ */
+function drawFlight(flight, narrow) {
+  const { x, y, angle, travelled, label, lost } = flight;
   const small = flight.glyph === 'heartbeat' || flight.glyph === 'stored';
   const scale = narrow ? 1 : 1.2;
-  const nose = scale * (small ? 8.5 : flight.glyph === 'append' ? 17 + (Math.max(0, textWidth(flight.label) - 18) * Math.abs(dx)) / (2 * length) : 13);
-  const caption = flight.caption || glyphNames[flight.glyph];
-  const toRight = x + textWidth(caption, 13.5) + 20 < width;
-  const beside = Math.abs(dy) > 0.5 * Math.abs(dx);
+  const overhang = (Math.max(0, textWidth(label) - 18) / 2) * Math.abs(Math.cos(angle));
+  const nose = scale * (small ? 8.5 : flight.glyph === 'append' ? 17 + overhang : 13);
   return at(x, y, [
-    h('g', { transform: `rotate(${((Math.atan2(dy, dx) * 180) / Math.PI).toFixed(1)})` },
+    h('g', { transform: `rotate(${((angle * 180) / Math.PI).toFixed(1)})` },
       line(-travelled, 0, 0, 0, 'stroke-solid round', stroke(small ? 2 : 3)),
-      !flight.lost && path(`M${(nose - 1).toFixed(1)} -5l13 5-13 5 3-5z`, 'fill-solid stroke-solid round')),
-    at(0, 0, glyph(flight.glyph, flight.label), '', scale),
-    captioned && (beside
-      ? text(toRight ? 19 : -19, 0, caption, `caption semibold fill-deep ${toRight ? '' : 'end'}`, 13.5)
-      : text(0, -27, caption, 'caption middle semibold fill-deep', 13.5)),
-  ], flight.glyph === 'refused' ? 'red' : termClass(flight.term));
+      !lost && path(`M${(nose - 1).toFixed(1)} -5l13 5-13 5 3-5z`, 'fill-solid stroke-solid round')),
+    at(0, 0, glyph(flight.glyph, label), '', scale),
+  ], classOf(flight));
+}
+
+/**
+ * Names each kind of response once, beside a message that has room for the text.
+ * @param {Diagram} diagram
+ * @param {PlacedFlight[]} flights
+ */
+function captions({ arrangement: { places, radius, boxes }, width, narrow, first }, flights) {
+  if (narrow) return [];
+  /** @type {{x: number, y: number, rx: number, ry: number}[]} Centres and half sizes. */
+  const taken = [
+    ...[...places.values()].map(({ x, y }) => ({ x, y, rx: radius + 12, ry: radius + 12 })),
+    ...flights.map(({ x, y }) => ({ x, y, rx: 14, ry: 14 })),
+  ];
+  const written = new Set();
+  return flights.map((flight) => {
+    const { x, y, angle } = flight;
+    const caption = first ? glyphNames[flight.glyph] : flight.caption;
+    if (!caption || written.has(caption)) return null;
+    const [rx, ry] = [textWidth(caption, 13.5) / 2, 8];
+    const within = boxes.find((box) => box.x <= x && x <= box.x + box.width) ?? { x: 4, width: width - 8 };
+    const [beside, above] = [[{ x: x + rx + 19, y }, { x: x - rx - 19, y }], [{ x, y: y - 27 }]];
+    const spot = (Math.abs(Math.tan(angle)) > 0.5 ? beside : [...above, ...beside]).find((one) =>
+      one.x - rx > within.x && one.x + rx < within.x + within.width &&
+      taken.every((other) => Math.abs(other.x - one.x) > other.rx + rx || Math.abs(other.y - one.y) > other.ry + ry));
+    if (!spot) return null;
+    written.add(caption);
+    taken.push({ ...spot, rx, ry });
+    return text(spot.x, spot.y, caption, `caption middle semibold fill-deep ${classOf(flight)}`, 13.5);
+  });
 }
 
 /**

@@ -22,7 +22,7 @@ const top = 44;
  * @returns {Arrangement}
  */
 export function arrange({ nodes, groups, leader }, width, height) {
-  const small = width < 400 || nodes.length > 6 || groups.length > 3;
+  const small = width < 500 || nodes.length > 6 || groups.length > 3;
   const radius = width < 400 && (groups.length > 2 || nodes.length > 5 || (groups.length > 1 && groups.some((group) => group.length > 4))) ? 22 : small ? 27 : 35;
   if (groups.length < 2) {
     const margin = radius + (width < 400 ? 31 : 39);

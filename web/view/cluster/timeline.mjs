@@ -7,6 +7,7 @@ import { lastElection, milestones } from '../../model/milestones.mjs';
 import { slowdowns } from '../../model/player.mjs';
 import { positionOf, timeAt } from '../../model/recording.mjs';
 import { duration, number } from '../../model/words.mjs';
+import { labAdvice } from '../../scenarios/raft.mjs';
 import { button, cardHead, iconButton, segments } from '../controls.mjs';
 import { showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
@@ -25,8 +26,6 @@ const spans = [[6000, '6 s'], [60_000, '60 s'], [300_000, '5 min']];
 
 /** The marks of the timeline get their labels in this order, and the latest first. */
 const importance = { elected: 0, silent: 0, split: 0, rejoined: 1, returned: 1, 'stepped-down': 2, fault: 2, healed: 3 };
-
-export const labHint = 'This requires the trace of Raft messages, which nodes record only with --lab. scripts/cluster.sh starts its nodes with that flag.';
 
 /**
  * @param {App} app
@@ -51,7 +50,9 @@ function liveControls(app) {
   const { player, cluster } = app;
   const replay = () => {
     const election = lastElection(milestones(app.history, performance.now()));
-    const obstacle = cluster.lab ? 'The traces contain no election. Crash the leader, or make another node the leader.' : labHint;
+    const obstacle = cluster.lab
+      ? 'The traces contain no election. Crash the leader, or make another node the leader.'
+      : `A replay needs the messages of Raft, which nodes record only with --lab. ${labAdvice}`;
     if (!election) return showDialog({ title: 'Replay last election', body: h('p', null, obstacle) });
     player.replayElection(election);
     return app.focus('.play');
@@ -134,7 +135,7 @@ function liveLanes({ shown: history, span, end: to }, frame) {
 }
 
 /**
- * Returns the bursts whose boxes do not overlap.
+ * Returns the bursts that get a box. If there are many, the boxes leave room for the label of their band.
  * @template {{x: number, label: string, leader: string}} T
  * @param {T[]} bursts
  * @param {number} right
@@ -142,11 +143,12 @@ function liveLanes({ shown: history, span, end: to }, frame) {
 function withRoom(bursts, right) {
   /** @type {T[]} */
   const kept = [];
+  const gap = bursts.length > 16 ? 100 : 1;
   for (const burst of bursts) {
     const previous = kept.findLast(({ leader }) => leader === burst.leader);
     const half = entryBoxWidth(burst.label) / 2;
     if (burst.x + half > right + 20) continue;
-    if (!previous || burst.x - half > previous.x + entryBoxWidth(previous.label) / 2 + 1) kept.push(burst);
+    if (!previous || burst.x - half > previous.x + entryBoxWidth(previous.label) / 2 + gap) kept.push(burst);
   }
   return kept;
 }

@@ -86,7 +86,7 @@ export class ClusterView {
   onKey(event) {
     const { player, cluster } = this.app;
     const onControl = event.target instanceof Element && event.target.closest('button, a');
-    if (event.key === 'Escape' && !this.app.run) player.goLive();
+    if (event.key === 'Escape') player.goLive();
     else if (!cluster.lab) return;
     else if (event.key === ' ' && !onControl) player.toggle();
     else if (event.key === 'ArrowLeft' || event.key === 'ArrowRight') player.step(event.key === 'ArrowLeft' ? -1 : 1);

@@ -2,7 +2,7 @@
 
 import { wasLost } from '../../model/fencing.mjs';
 import { h } from '../dom.mjs';
-import { at, circle, drawing, icons, line, path, rect, stroke, text, textWidth } from '../shapes.mjs';
+import { at, circle, drawing, fittedText, icons, line, path, rect, stroke, text, textWidth } from '../shapes.mjs';
 import { capitalize, nameOf, pronouns, toneOf } from './holders.mjs';
 import { verdictMark } from './register.mjs';
 import { seconds } from './versus.mjs';
@@ -89,7 +89,7 @@ function shownActors({ actors, incident, live }, from) {
  */
 const title = (name, explanation, y, narrow) => (narrow
   ? text(0, y - 26, [h('tspan.bold', null, name), h('tspan.fill-ink-3', { dx: 6 }, explanation)], 'halo')
-  : [text(0, y - 8, name, 'bold', 15), text(0, y + 10, explanation, 'fill-ink-3', 12.5)]);
+  : [fittedText(0, y - 8, name, 'bold', 15, 130), text(0, y + 10, explanation, 'fill-ink-3', 12.5)]);
 
 /**
  * @param {Scale} scale

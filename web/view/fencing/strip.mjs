@@ -3,7 +3,7 @@
 import { versionAt } from '../../model/log.mjs';
 import { cardHead } from '../controls.mjs';
 import { h } from '../dom.mjs';
-import { commitMark, drawing, logCell, pill, text, textWidth } from '../shapes.mjs';
+import { commitMark, drawing, fittedText, logCell, pill, text, textWidth } from '../shapes.mjs';
 import { isolate } from './holders.mjs';
 
 /** @import { App } from '../../app.mjs' */
@@ -90,5 +90,5 @@ function drawCell({ index, term, kind, caption, grants, bad }, x, width) {
   return h('g', { key: index },
     grants ? pill(middle, 11, width, label) : text(middle, 12, index, 'middle semibold fill-ink-2', 14),
     logCell({ x, y: 27, width, height: 46 }, { term, kind, highlighted: grants }),
-    text(middle, 89, caption, `middle ${bad ? 'bold fill-bad' : grants ? 'semibold' : 'fill-ink-2'}`, width < 84 ? 11.5 : 13));
+    fittedText(middle, 89, caption, `middle ${bad ? 'bold fill-bad' : grants ? 'semibold' : 'fill-ink-2'}`, 13, width + 3));
 }
