@@ -8,6 +8,7 @@ import { h, interactions, render } from './view/dom.mjs';
 import { EventsView } from './view/events/view.mjs';
 import { fencingView } from './view/fencing/view.mjs';
 import { header, headline, notices, restoreTheme } from './view/header.mjs';
+import { startMeasuring } from './view/measure.mjs';
 import { referenceView } from './view/reference.mjs';
 import { LeasesView } from './view/leases/view.mjs';
 
@@ -100,7 +101,6 @@ function onKey(event) {
 }
 
 restoreTheme();
-resize();
 new ResizeObserver(resize).observe(document.documentElement);
 addEventListener('resize', resize);
 addEventListener('keydown', onKey);
@@ -109,6 +109,10 @@ addEventListener('hashchange', () => {
   app.redraw();
 });
 interactions.addEventListener('change', () => app.redraw());
-frame();
+setTimeout(() => {
+  startMeasuring();
+  resize();
+  requestAnimationFrame(frame);
+});
 // In a frame, another site could trick the user into clicking.
 if (window.top === window) app.start();

@@ -27,7 +27,7 @@ export const flightTime = 300;
 
 // Of the messages of one kind on one link, only the first in each period of this length is drawn.
 const heartbeatSample = 500;
-const appendSample = 200;
+const appendSample = 2 * flightTime;
 
 /**
  * @param {TraceRecord} request
@@ -75,7 +75,7 @@ export function liveFlights(history, { t, nodes, blocked }) {
     const boot = boots.findLast(({ offset }) => offset <= t);
     if (!boot) continue;
     const sampled = new Set();
-    for (const { ms, record, response } of stepsBetween(boot, t - 2 * flightTime - heartbeatSample, t)) {
+    for (const { ms, record, response } of stepsBetween(boot, t - 2 * flightTime - appendSample, t)) {
       if (record?.type !== 'sent' || (record.rpc === 'append_entries' && !record.entries)) continue;
       const to = record.peer ?? '';
       const sample = `${to} ${record.rpc} ${Math.floor(ms / (record.rpc === 'heartbeat' ? heartbeatSample : appendSample))}`;

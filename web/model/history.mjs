@@ -68,8 +68,14 @@ const silences = { kill: 'crashed', dead: 'crashed', pause: 'paused', paused: 'p
 /** @returns {History} */
 export const newHistory = () => ({ life: '', nodes: new Map(), removed: new Map(), memberships: [], only: '', faults: [], lostLinks: [] });
 
+/**
+ * Pads the numbers in an ID, so that n9 comes before n10.
+ * @param {string} id
+ */
+const sortKey = (id) => id.replace(/\d+/g, (digits) => digits.padStart(10, '0'));
+
 /** @param {NodeHistory[]} nodes */
-const byID = (nodes) => new Map(nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true })).map((node) => [node.id, node]));
+const byID = (nodes) => new Map(nodes.sort((a, b) => (sortKey(a.id) < sortKey(b.id) ? -1 : 1)).map((node) => [node.id, node]));
 
 /**
  * Returns the current and the removed members, in order of their IDs.
@@ -201,8 +207,9 @@ function addTracePage(history, node, { body, sentAt, at }) {
   const boot = node.boots.find(({ id }) => id === body.boot_id) ?? addBoot(node, body.boot_id, 0);
   estimateOffset(boot, body.now_us / 1000, sentAt, at);
   const steps = addTrace(boot, body);
+  const lastIndex = steps.at(-1)?.state.lastIndex ?? 0;
   for (const { ms, record: traced } of steps) {
-    if (traced?.stored === 'append' || traced?.stored === 'delete') addStored(node.log, traced, ms + boot.offset);
+    if (traced?.stored === 'append' || traced?.stored === 'delete') addStored(node.log, traced, ms + boot.offset, lastIndex);
     if (traced?.type !== 'control' || !traced.success) continue;
     const [target, state] = [history.nodes.get(traced.peer ?? ''), silences[traced.action ?? '']];
     const earliest = (traced.began_us ?? 0) / 1000 + boot.offset;

@@ -71,9 +71,12 @@ export function burstsOf(history, from, to, resolution, all) {
   for (const { id: leader, boots, log } of history.nodes.values()) {
     const terms = new Set(boots.flatMap((boot) => boot.changes).filter(({ state }) => state.role === 'leader').map(({ state }) => state.term));
     if (terms.size === 0) continue;
-    const appended = [...log].flatMap(([index, versions]) => versions
-      .filter(({ from: t, traced, term, kind }) => traced && terms.has(term) && from <= t && t <= to && (all || (kind !== 'noop' && kind !== 'lead')))
-      .map(({ from: t, term }) => ({ index, t, term })));
+    const appended = [];
+    for (const [index, versions] of log) {
+      for (const { from: t, traced, term, kind } of versions) {
+        if (traced && terms.has(term) && from <= t && t <= to && (all || (kind !== 'noop' && kind !== 'lead'))) appended.push({ index, t, term });
+      }
+    }
     for (const { index, t, term } of appended.sort((a, b) => a.t - b.t || a.index - b.index)) {
       const burst = bursts.at(-1);
       if (burst?.term === term && t - burst.t < resolution) burst.last = index;

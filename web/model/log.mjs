@@ -23,15 +23,16 @@ const maxIndexes = 4096;
  * @param {Log} log
  * @param {TraceRecord} record
  * @param {number} t
+ * @param {number} lastIndex The end of the log after all new records. Entries far before it would be forgotten immediately.
  */
-export function addStored(log, record, t) {
+export function addStored(log, record, t, lastIndex) {
   const { log_index: first = 0, entries: count = 0, log_term: term = 0, kind = '' } = record;
-  for (let index = Math.max(first, first + count - maxIndexes); index < first + count; index++) {
-    const versions = log.get(index) ?? [];
+  for (let index = Math.max(first, Math.max(lastIndex, first + count) - maxIndexes); index < first + count; index++) {
+    const versions = log.get(index);
     // A read of the log may have overtaken the trace.
-    const read = versions.find((version) => !version.traced && version.term === term);
+    const read = versions?.find((version) => !version.traced && version.term === term);
     const version = { from: t, term: record.stored === 'append' ? term : 0, kind, traced: true, confirmed: false, entry: read?.entry ?? null };
-    log.set(index, [...versions.filter((other) => other !== read), version].sort((a, b) => a.from - b.from));
+    log.set(index, versions ? [...versions.filter((other) => other !== read), version].sort((a, b) => a.from - b.from) : [version]);
   }
 }
 

@@ -169,6 +169,7 @@ export function addStatus(boot, status) {
   const raisedAt = previous && previous.term < status.term ? ms : previous?.role === 'candidate' ? boot.changes.at(-1)?.ms : undefined;
   const collectsVotes = raisedAt !== undefined && ms - raisedAt < (status.heartbeat_timeout_ms ?? 500);
   const state = update(previous ?? initialState, {
+    ...initialState,
     role: status.role === 'candidate' && !collectsVotes ? 'pre-candidate' : /** @type {Role} */ (status.role),
     term: status.term,
     leader: status.leader?.id ?? '',
@@ -268,13 +269,14 @@ function roundAfter(round, record, raisesTerm) {
 }
 
 /**
- * Returns the same object if nothing changes, so that most steps share their state.
- * @param {RaftState} state
- * @param {Partial<RaftState>} fields
+ * Returns the old state if the new one is equal, so that most steps share their state.
+ * @param {RaftState} a
+ * @param {RaftState} b
  */
-function update(state, fields) {
-  const keys = /** @type {(keyof RaftState)[]} */ (Object.keys(fields));
-  return keys.every((key) => state[key] === fields[key]) ? state : { ...state, ...fields };
+function update(a, b) {
+  const equal = a.role === b.role && a.term === b.term && a.leader === b.leader && a.vote === b.vote && a.round === b.round &&
+    a.commit === b.commit && a.lastIndex === b.lastIndex;
+  return equal ? a : b;
 }
 
 const maxRareSteps = 2048;

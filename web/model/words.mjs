@@ -1,7 +1,10 @@
 // Formats numbers, durations and lists for sentences.
 
-/** @param {number} n */
-export const number = (n) => n.toLocaleString('en');
+/**
+ * Groups the digits of an integer. The first use of Intl would block the page for tens of milliseconds.
+ * @param {number} n
+ */
+export const number = (n) => String(n).replace(/\B(?=(\d{3})+$)/g, ',');
 
 /**
  * Returns, for example, "1 node" or "3 nodes".

@@ -92,7 +92,7 @@ export function notices({ cluster, history, api, run, route }) {
   const statuses = up.flatMap((node) => node.status ?? []);
   const home = statuses.find((status) => status.id === api.home);
   const diverged = statuses.find((a) => statuses.some((b) => a.applied_index === b.applied_index && a.cluster_id === b.cluster_id && a.state_hash !== b.state_hash));
-  const elsewhere = cluster.nodes.find((node) => !isOpenedAt(node.address) && node.presence === 'unreachable');
+  const elsewhere = cluster.nodes.find((node) => node.presence === 'unreachable' && !isOpenedAt(node.address));
   const allSilent = !api.locked && !history.only && up.length === 0 && cluster.nodes.some((node) => node.presence !== 'unknown');
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',

@@ -5,9 +5,15 @@ const maxCached = 2000;
 /** @type {Map<string, number>} The widths at a size of one pixel. */
 const widths = new Map();
 
-/** @type {CanvasRenderingContext2D | null} It is null without a DOM, as in the unit tests. */
-const context = globalThis.document?.createElement('canvas').getContext('2d') ?? null;
-if (context) context.font = `600 13px ${getComputedStyle(document.body).fontFamily}`;
+/** @type {CanvasRenderingContext2D | null} Without it, as in the unit tests, widths are estimated. */
+let context = null;
+
+/** Loads the font, which takes long enough to deserve a task of its own. */
+export function startMeasuring() {
+  context = document.createElement('canvas').getContext('2d');
+  if (context) context.font = `600 13px ${getComputedStyle(document.body).fontFamily}`;
+  textWidth('leasehold');
+}
 
 /**
  * Returns the width of a semibold text.
