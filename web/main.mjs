@@ -18,7 +18,7 @@ import { LeasesView } from './view/leases/view.mjs';
 
 /**
  * @typedef {object} View
- * @property {() => Child} draw Returns the cards of the view.
+ * @property {(frame: number) => Child} draw Returns the cards. The frames count from 0 whenever the view opens.
  * @property {number} interval The milliseconds between two frames.
  * @property {(event: KeyboardEvent) => void} [onKey] Handles a key that was pressed outside a form.
  * @property {() => Cluster} [shown] Returns the cluster that the last frame showed, if not the live one.
@@ -55,12 +55,16 @@ function resize() {
   app.redraw();
 }
 
+/** The view that was drawn last, and the number of its frame. */
+let drawn = { view: '', frame: 0 };
+
 function draw() {
+  drawn = { view: app.route.view, frame: drawn.view === app.route.view ? drawn.frame + 1 : 0 };
   app.now = performance.now();
   app.cluster = app.current();
   if (app.toast && app.toast.until < app.now) app.toast = null;
   const view = views[app.route.view];
-  const cards = view?.draw();
+  const cards = view?.draw(drawn.frame);
   render(root, [
     header(app, view?.shown?.() ?? app.cluster),
     notices(app),

@@ -38,8 +38,9 @@ const animate = `window.frameCount = 0, (function step() {
   return requestAnimationFrame(step);
 })()`
 
-// BenchmarkPage measures each view with 10,000 leases and 2,000 events a second. The longest task
-// includes opening the view. Memory is the JavaScript heap of the one page that visits all views.
+// BenchmarkPage measures each view with 10,000 leases and 2,000 events a second: the longest task
+// while the view opens, and afterwards. Memory is the JavaScript heap of the one page that visits
+// all views.
 func BenchmarkPage(b *testing.B) {
 	c := startCluster(b, 3, append(steady, "--lab")...)
 	renewed := keepRenewing(c, acquireMany(c))
@@ -67,8 +68,9 @@ func BenchmarkPage(b *testing.B) {
 				frames, events = (eval[float64](p, "frameCount")-framesBefore)/seconds, float64(renewed.Load()-renewedBefore)/seconds
 			})
 			heap := p.heapSize()
-			b.ReportMetric(max(opening.wall, watching.wall), "ms-longest-task")
-			b.ReportMetric(max(opening.cpu, watching.cpu), "ms-longest-task-cpu")
+			b.ReportMetric(opening.wall, "ms-longest-opening-task")
+			b.ReportMetric(watching.wall, "ms-longest-task")
+			b.ReportMetric(max(opening.cpu, watching.cpu), "ms-longest-cpu")
 			b.ReportMetric(frames, "frames/s")
 			b.ReportMetric(events, "events/s")
 			b.ReportMetric(heap/1e6, "MB-heap")

@@ -94,7 +94,8 @@ export class ClusterView {
     event.preventDefault();
   }
 
-  draw() {
+  /** @param {number} frame */
+  draw(frame) {
     const { app } = this;
     const { player, layout } = app;
     player.advance(app.now);
@@ -107,14 +108,16 @@ export class ClusterView {
     const moment = [app.revision, player.recording ? player.t : Math.floor(app.now / 150)];
     const map = this.#nodes(cluster, sizes.map, first);
     const guide = first ? welcome(app) : guideBar(app);
+    // Building all cards in one frame would block the page for too long, so they appear one by one.
+    if (frame < 2) app.redraw();
     return h('div.cluster-grid', { style: { 'grid-template-rows': sizes.rows || undefined } },
       layout.narrow && !first && !app.run ? [map, guide] : [guide, map],
-      this.#cache.logs(moment, () => this.#logs(cluster, sizes.logs, first)),
-      this.#cache.leases(moment, () => leaseCard(app, {
+      frame > 0 && this.#cache.logs(moment, () => this.#logs(cluster, sizes.logs, first)),
+      frame > 1 && this.#cache.leases(moment, () => leaseCard(app, {
         cluster, live: player.live, first, selected: app.selectedLease?.name ?? '',
         select: (lease) => { [app.selectedLease, this.#cell] = [lease, null]; },
       })),
-      timelineCard(app, sizes.time[0], sizes.time[1], this.#cache.lanes));
+      frame > 1 && timelineCard(app, sizes.time[0], sizes.time[1], this.#cache.lanes));
   }
 
   /** An empty, healthy cluster shows the welcome, until anything happens to it. */
