@@ -115,19 +115,25 @@ func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
 	match(t, "pre-vote", p.reachStep(3))
 	p.click("Next")
 
-	step := match(t, `(n\d) needs one more vote to win term (\d+)\. It has its own vote and one from (n\d)\. The vote from (n\d) is in flight`, p.reachStep(4))
-	winner, term := c.node(step[1]), step[2]
+	step := match(t, `(n\d) needs one more .*vote to win term (\d+)\. .* one from (n\d)\. The vote from (n\d) is in flight`, p.reachStep(4))
+	winner, term, voters := c.node(step[1]), step[2], step[3:]
 	log := winner.logFile()
 	match(t, "election won: term="+term+" tally=3", log)
-	for _, voter := range []string{winner.id, step[3], step[4]} {
-		match(t, fmt.Sprintf(`: vote granted: from=%s term=%s `, voter, term), log)
-		p.waitForText(".ballot [data-node="+voter+"]", "Voted for")
-	}
-	for _, n := range c.others(old, winner) {
-		verdict := p.texts(".ballot [data-node=" + n.id + "]")[0]
-		if strings.Contains(verdict, "still follows") {
-			match(t, "rejecting vote request since we have a leader: from="+winner.address, n.logFile())
+	counted := func(id string) bool { return strings.Contains(log, ": vote granted: from="+id+" term="+term+" ") }
+	// Raft stops counting at a majority, so the vote of the third node may have overtaken one of these.
+	third := c.others(old, winner, c.node(voters[0]), c.node(voters[1]))[0]
+	for _, voter := range voters {
+		p.waitForText(".ballot [data-node="+voter+"]", "Voted for "+winner.id)
+		if !counted(voter) && !counted(third.id) {
+			t.Errorf("the replay shows a vote from %s, which is not in the log of %s", voter, winner.id)
 		}
+	}
+	verdict := p.texts(".ballot [data-node=" + third.id + "]")[0]
+	if strings.Contains(verdict, "Refused") && counted(third.id) {
+		t.Errorf("the replay shows %q for %s, whose vote %s has counted", verdict, third.id, winner.id)
+	}
+	if strings.Contains(verdict, "still follows") {
+		match(t, "rejecting vote request since we have a leader: from="+winner.address, third.logFile())
 	}
 	p.waitForStatus(winner.id + " is a candidate in term " + term)
 	p.checkAccessibility("a replayed election")

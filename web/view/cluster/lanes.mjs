@@ -23,7 +23,14 @@ import { capitalize } from './figure.mjs';
 
 /** @typedef {{node: string, from: number, to: number}} Obstacle A part of a lane that a label must not cover. */
 
-/** @typedef {{x: number, texts: string[], bad?: boolean, before?: boolean}} Label The texts are alternatives, longest first. */
+/**
+ * @typedef {object} Label
+ * @property {number} x
+ * @property {string[]} texts Alternatives, longest first.
+ * @property {boolean} [bad]
+ * @property {boolean} [before] Whether the text should rather end at x than begin there.
+ * @property {boolean} [fixed] Whether the text must begin at x.
+ */
 
 /**
  * @param {string[]} ids
@@ -135,7 +142,7 @@ export function labelLine(labels, y, width, classes, size) {
   for (const longest of [false, true]) {
     for (const label of labels) {
       const old = placed.findIndex((one) => one.label === label);
-      const options = (longest ? label.texts : label.texts.slice(-1)).flatMap((content) => [Boolean(label.before), !label.before].map((before) => {
+      const options = (longest ? label.texts : label.texts.slice(-1)).flatMap((content) => (label.fixed ? [false] : [Boolean(label.before), !label.before]).map((before) => {
         const length = textWidth(content, size);
         return { label, content, before, from: before ? label.x - length : label.x, to: before ? label.x : label.x + length };
       }));

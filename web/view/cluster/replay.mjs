@@ -72,7 +72,7 @@ export function replayLanes(recording, frame) {
     roleBands(history, frame, { from, to, x }, obstacles),
     h('g.arrows', null, delivered.map((message) => arrowsOf(message, x, y, scale))),
     symbols.map((symbol) => at(symbol.x, y(symbol.node), symbol.shape, symbol.classes)),
-    labelLine(phasesOf(recording).map((phase) => ({ ...phase, x: Math.max(left, x(phase.t) - 8) })), 8, width, 'semibold', narrow ? 12 : 13),
+    labelLine(phasesOf(recording).map((phase) => ({ ...phase, fixed: true, x: Math.max(left, x(phase.t) - 8) })), 8, width, 'semibold', narrow ? 12 : 13),
   ];
 }
 
