@@ -50,7 +50,7 @@ export function cellFinder(histories, { leader }, t) {
   return (node, index) => {
     const own = find(node, index);
     if (!own) return null;
-    // A leader that has missed an election is no authority for the nodes of a later term.
+    // A leader that has missed an election says nothing about the logs of nodes in a later term.
     const leaders = leader && leader.term >= node.term && find(leader, index)?.term;
     const conflicts = Boolean(own.term && leaders && leaders !== own.term);
     return { index, term: own.term, kind: own.kind, entry: own.entry, uncommitted: index > node.commit, conflicts };

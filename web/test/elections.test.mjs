@@ -115,7 +115,7 @@ test('a request that a cut holds back does not arrive while the cut lasts', () =
   assert.ok(liveFlights(history, clusterAt(history, 1900)).every(({ from }) => from !== 'n1'));
 });
 
-test('a request that was sent long before an election is no ballot of that election', () => {
+test('a request that was sent long before an election is not a ballot of that election', () => {
   const nodes = fakeNodes(3);
   nodes[2].call(nodes[1], request('pre_vote', 3), [1000, 9990, 9991], false);
   win(nodes[1], [nodes[2]], 10_000, 3);
