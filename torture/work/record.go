@@ -119,10 +119,12 @@ func traceConn(ctx context.Context) (context.Context, *usedConn) {
 	}}), conn
 }
 
-// again is the request with its body unread.
+// again returns a copy of the request with its body unread. An empty body becomes http.NoBody,
+// because net/http probes any other empty body on a goroutine that races with a retry.
 func again(req *http.Request, ctx context.Context, body []byte) *http.Request {
 	req = req.Clone(ctx)
-	if body != nil {
+	req.Body, req.GetBody = http.NoBody, nil
+	if len(body) > 0 {
 		req.Body = io.NopCloser(bytes.NewReader(body))
 		req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 	}

@@ -200,3 +200,13 @@ func TestRecorder_Notes(t *testing.T) {
 		t.Errorf("got %+v", ops)
 	}
 }
+
+func TestAgain_KeepsAnEmptyBodyRecognizable(t *testing.T) {
+	req, err := http.NewRequest("GET", "http://n1/v1/status", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := again(req, t.Context(), []byte{}).Body; got != http.NoBody {
+		t.Errorf("got a body of type %T, want http.NoBody", got)
+	}
+}
