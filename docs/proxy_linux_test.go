@@ -160,7 +160,7 @@ func checkBrowser(t *testing.T, d *deployment, proxy string) {
 	}
 	for _, base := range []string{proxy + "/", proxy + "/leasehold/"} {
 		page := d.send(t.Context(), "GET", base, "", "Accept", "text/html").expect(t, 200, "<script")
-		for _, part := range regexp.MustCompile(`(?:src|href)="([^"]+)"`).FindAllStringSubmatch(page.body, -1) {
+		for _, part := range regexp.MustCompile(`(?:src|href)="([^":]+)"`).FindAllStringSubmatch(page.body, -1) {
 			d.send(t.Context(), "GET", base+part[1], "").expect(t, 200, "")
 		}
 		for origin, status := range map[string]int{"https://leases.example": 200, "https://other.example": 403} {

@@ -101,15 +101,22 @@ func TestRead_CountsOverwrittenRecords(t *testing.T) {
 func TestRecorder_HeartbeatsCannotEvictAnElection(t *testing.T) {
 	trace := newRecorder()
 	election := []Record{
-		{Type: Sent, RPC: TimeoutNow}, {Type: Received, RPC: PreVote}, {Type: Stored, Stored: WriteTerm},
-		{Type: Stored, Stored: WriteVote}, {Type: Response, RPC: RequestVote}, {Type: Control},
+		{Type: Sent, RPC: TimeoutNow},
+		{Type: Received, RPC: PreVote},
+		{Type: Stored, Stored: WriteTerm},
+		{Type: Stored, Stored: WriteVote},
+		{Type: Response, RPC: RequestVote},
+		{Type: Control},
 	}
 	for i := range election {
 		trace.add(&election[i])
 	}
 	for _, r := range []Record{
-		{Type: Sent, RPC: Heartbeat}, {Type: Response, RPC: AppendEntries}, {Type: Received, RPC: InstallSnapshot},
-		{Type: Stored, Stored: WriteAppend}, {Type: Stored, Stored: WriteDelete},
+		{Type: Sent, RPC: Heartbeat},
+		{Type: Response, RPC: AppendEntries},
+		{Type: Received, RPC: InstallSnapshot},
+		{Type: Stored, Stored: WriteAppend},
+		{Type: Stored, Stored: WriteDelete},
 	} {
 		for range largeRing {
 			trace.add(&r)
