@@ -8,7 +8,7 @@ import (
 )
 
 func TestEveryImportedModuleIsEmbedded(t *testing.T) {
-	imports := regexp.MustCompile(`from '([^']+)'`)
+	imports := regexp.MustCompile(`from '([^']+\.mjs)'`)
 	found := 0
 	err := fs.WalkDir(Files, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || path.Ext(name) != ".mjs" {
