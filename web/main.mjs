@@ -43,7 +43,9 @@ const views = {
 
 function resize() {
   const narrow = innerWidth < designWidth * minZoom;
-  const noticesHeight = /** @type {HTMLElement | null} */ (root.querySelector('.notices'))?.offsetHeight ?? 0;
+  // The real height of the notices depends on the zoom through line wrapping, so using it could oscillate.
+  const noticeCount = root.querySelectorAll('.notices p').length;
+  const noticesHeight = noticeCount && 17 + 19 * noticeCount;
   const zoom = narrow ? 1 : Math.max(minZoom, Math.min(innerWidth / designWidth, innerHeight / (designHeight + noticesHeight)));
   const width = Math.floor(Math.max(320, Math.min(document.documentElement.clientWidth / zoom, 1920))) - (narrow ? 24 : 32);
   const height = Math.floor(Math.max(innerHeight / zoom - noticesHeight, designHeight)) - headerHeight - 24;

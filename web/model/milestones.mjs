@@ -50,16 +50,20 @@ export function milestones(history, now) {
     .sort((a, b) => a.t - b.t);
   /** @type {Map<string, number>} When each leader was lost, since the last election. */
   const losses = new Map();
+  /** @type {Map<string, number>} Since when each node has been cut off. */
+  let cuts = new Map();
   for (const milestone of all) {
     if (milestone.kind === 'elected') {
-      milestone.lostAt = losses.get(milestone.predecessor) ?? NaN;
+      const times = [cuts, losses].flatMap((map) => map.get(milestone.predecessor) ?? []);
+      milestone.lostAt = times.length > 0 ? Math.min(...times) : NaN;
+      cuts.clear();
       losses.clear();
     } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader)) {
       if (!losses.has(milestone.node)) losses.set(milestone.node, milestone.t);
     } else if (milestone.kind === 'split') {
-      for (const node of milestone.cutOff) if (!losses.has(node)) losses.set(node, milestone.t);
+      cuts = new Map(milestone.cutOff.map((node) => [node, cuts.get(node) ?? milestone.t]));
     } else if (milestone.kind === 'rejoined') {
-      losses.clear();
+      cuts.clear();
     } else if (milestone.kind === 'returned' && !milestone.restarted) {
       losses.delete(milestone.node); // A leader can survive a short pause.
     }

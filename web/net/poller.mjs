@@ -200,7 +200,8 @@ export class Poller {
       const sentAt = performance.now();
       /** @type {import('./api.mjs').Result<Trace>} */
       const result = await this.api.request(id, `/v1/trace?after=${seq}`, { timeout: pollTimeout });
-      if (result.status === 0 && this.api.canReach(id)) this.#lose(id);
+      // A node that has sent a page is not silent, and the next poll continues after that page.
+      if (result.status === 0 && !read && this.api.canReach(id)) this.#lose(id);
       if (!result.ok || result.body.node !== id) break;
       const { body } = result;
       if (seq > 0 && body.boot_id !== bootID) {

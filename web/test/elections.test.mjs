@@ -195,3 +195,17 @@ test('a log conflicts although it is longer than the leader’s, but not with an
   const conflict = (t) => firstConflict(clusterAt(history, t), cellFinder([history], clusterAt(history, t), t));
   assert.deepEqual([conflict(1500), conflict(2500)], [4, 0]);
 });
+
+test('a failover is timed from a cut only if the old leader was still cut off', () => {
+  const lostAt = (cuts) => {
+    const nodes = fakeNodes(5);
+    nodes[0].become(30_000, 'follower');
+    win(nodes[1], [nodes[2], nodes[3]], 31_000, 3);
+    const history = pollAll(nodes, 32_000);
+    history.faults = cuts.map(([node, from, to]) => ({ node, from, to, fault: { id: node, fault: 'cut' } }));
+    return Math.round(marksOf(history, 'elected').at(-1).lostAt);
+  };
+  assert.equal(lostAt([['n1', 29_500, 99_000]]), 29_500);
+  assert.equal(lostAt([['n5', 500, 99_000], ['n1', 2000, 2200]]), 30_000);
+  assert.equal(lostAt([['n5', 500, 30_500]]), 30_000);
+});

@@ -25,6 +25,7 @@ function start(t, nodes) {
     if (node.paused) return { ok: false, status: 0 };
     const { status, trace } = node.poll(now, []);
     const { pathname, searchParams } = new URL(path, 'http://node');
+    if (pathname === '/v1/trace' && node.dropsPage?.()) return { ok: false, status: 0 };
     const unread = trace.body.records.slice(Number(searchParams.get('after')));
     const bodies = {
       '/v1/status': { ...status, control: true },
@@ -73,4 +74,14 @@ test('an entry that a snapshot has replaced does not look committed', async (t) 
   Object.assign(n1.state, { term: 3, commit_index: 20, last_index: 20 });
   n1.become(10_600, 'follower');
   assert.equal(termOfEntry(await advance(1000)), 0);
+});
+
+test('a node whose later trace pages time out still catches up', async (t) => {
+  const [n1, n2] = fakeNodes(2);
+  heartbeats(n1, [n2], 0, 9000);
+  let pages = 0;
+  n1.dropsPage = () => ++pages % 2 === 0;
+  const { history, advance } = start(t, [n1, n2]);
+  await advance(5000);
+  assert.equal(history.nodes.get('n1').boots[0]?.seq, n1.records.length);
 });
