@@ -204,3 +204,18 @@ func TestScenarios_RestoreTheClusterWhenEndedEarly(t *testing.T) {
 	p.click("End scenario")
 	checkHealthy(t, c, p)
 }
+
+func TestSplitScenario_SparesTheGrantOfAnotherClient(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	token := c.acquire("demo/other", "heidi") // the scenario uses the same names
+	p := open(t, c.nodes[0].url)
+	p.expectStatus(http.StatusServiceUnavailable, "/v1/")
+	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+	p.startScenario("Split the network")
+	p.waitForStatus("cut off")
+	p.click("End scenario")
+	p.waitFor(`!document.querySelector('.guide')`)
+	if lease := c.readLease("demo/other"); lease.Token != token {
+		t.Errorf("the lease is %+v, want it still held with token %d", lease, token)
+	}
+}

@@ -22,6 +22,10 @@ import { awaitTraces, nextLeader, raftObstacle, stableLeader } from './raft.mjs'
 // The lease outlasts the longest cut, so that it does not expire while the user reads.
 const ttl = 600_000;
 
+// The request IDs of this tab begin with this prefix, so the cleanup never releases another client's grant.
+const requestPrefix = `split-${Math.random().toString(36).slice(2)}-`;
+let requestCount = 0;
+
 /** @type {import('./guide.mjs').Scenario} */
 export const split = {
   name: 'Split the network',
@@ -156,8 +160,10 @@ function sidesOf(app, leader) {
  * @param {[name: string, holder: string][]} leases
  * @returns {Promise<Result<Batch>>}
  */
-const acquire = ({ api }, id, leases) =>
-  api.request(id, '/v1/batch?via=page', { body: { calls: leases.map(([name, holder]) => ({ acquire: { name, holder, ttl_ms: ttl } })) } });
+const acquire = ({ api }, id, leases) => {
+  const calls = leases.map(([name, holder]) => ({ acquire: { name, holder, ttl_ms: ttl, request_id: requestPrefix + ++requestCount } }));
+  return api.request(id, '/v1/batch?via=page', { body: { calls } });
+};
 
 /**
  * Describes the entries with which the old leader's log conflicts, or returns null if there are none.
@@ -202,6 +208,6 @@ async function release({ api }, name) {
   /** @type {Result<Lease>} */
   const lease = await api.requestLeader(`/v1/leases/${name}`);
   if (!lease.ok) return lease.status === 401 || lease.status === 403;
-  const { holder = '', token } = lease.body;
-  return !['frank', 'grace', 'heidi'].includes(holder) || (await api.requestLeader('/v1/release', { body: { name, holder, token } })).ok;
+  const { holder, token, request_id: requestID } = lease.body;
+  return !requestID?.startsWith(requestPrefix) || (await api.requestLeader('/v1/release', { body: { name, holder, token } })).ok;
 }
