@@ -66,7 +66,7 @@ func TestClient_Durations_AreRoundedUp(t *testing.T) {
 		if err := l.Refresh(t.Context(), 2*time.Second/3); err != nil || sent.TTLMillis != 667 || l.TTL() != 667*time.Millisecond {
 			t.Errorf("Refresh returned %v and sent %d ms, and the lease counts %v", err, sent.TTLMillis, l.TTL())
 		}
-		if longest := roundUp(math.MaxInt64); longest < maxRequestWait {
+		if longest := roundUp(math.MaxInt64); longest < maxWaitPerID {
 			t.Errorf("the longest duration is rounded to %v", longest)
 		}
 	})

@@ -66,8 +66,7 @@ func validWait(a wire.AcquireRequest) time.Duration {
 
 // acquire sends one acquire request, with retries. wait is how long the caller is willing to wait
 // in total. It extends the timeout of the call even if this request does not join the queue, as in
-// step 1 of [API.reclaim]. wait may be longer than [lease.MaxWait], the limit for one HTTP request;
-// see longwait.go.
+// step 1 of [API.reclaim]. wait may be longer than the limit for one HTTP request; see longwait.go.
 func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Duration, state *waitState) (wire.Grant, error) {
 	r, err := post("/v1/acquire", a, a.Name, a.Holder, a.RequestID, a.Value)
 	if err != nil {
@@ -82,7 +81,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		r.waitState = state
 		r.waitBody = func(left time.Duration) []byte { // attempts may call this concurrently
 			again := a
-			again.WaitMillis = waitMillis(left)
+			again.WaitMillis = waitMillis(min(left, api.maxRequestWait))
 			body, _ := json.Marshal(again) // cannot fail, since post has encoded the same request
 			return body
 		}

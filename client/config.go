@@ -50,6 +50,10 @@ type Config struct {
 	// TryTimeout limits one attempt at one server, so that a server that accepts a request and
 	// never responds does not use up the whole Timeout. 0 means [DefaultTryTimeout].
 	TryTimeout time.Duration
+	// MaxRequestWait limits how long one HTTP request waits in the queue of a lease. A longer wait
+	// continues on a new connection and keeps its position. Set it if a proxy ends idle requests. It
+	// must be from 4 s to the servers' limit of 10 minutes, which is the default.
+	MaxRequestWait time.Duration
 	// Holder is the name under which a [Client] holds its leases. If it is empty, [NewHolder]
 	// provides the name. Two processes must not share a holder, unless the second is a restart of
 	// the first, which then replaces the old grants with [AcquireOptions.Reclaim].
@@ -86,6 +90,9 @@ func (c Config) Validate() error {
 	}
 	if c.TryTimeout < 0 {
 		return fmt.Errorf("try timeout %v is negative", c.TryTimeout)
+	}
+	if c.MaxRequestWait != 0 && (c.MaxRequestWait < minRequestWait || c.MaxRequestWait > lease.MaxWait) {
+		return fmt.Errorf("invalid MaxRequestWait %v: must be from %v to %v", c.MaxRequestWait, minRequestWait, lease.MaxWait)
 	}
 	if c.TLS != nil && c.HTTPClient != nil {
 		return errors.New("TLS and HTTPClient cannot both be set: configure TLS in the transport of HTTPClient")

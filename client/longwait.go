@@ -11,12 +11,12 @@ import (
 	"leasehold/lease"
 )
 
-// A server lets a connection wait for at most [lease.MaxWait]. But it keeps a request in the queue
-// until the latest deadline of all connections with that request ID. So a longer wait keeps its
-// queue position by sending the same request on a second connection before the first wait ends:
+// A connection waits for at most Config.MaxRequestWait, the limit. But a server keeps a request in
+// the queue until the latest deadline of all connections with that request ID. So a longer wait
+// keeps its position by sending the same request on a second connection before the first wait ends:
 //
-//	first   ├────────────── MaxWait ──────────────┤ closed by the client
-//	second                              ├─overlap─┼───────── MaxWait ── …
+//	first   ├─────────────── limit ───────────────┤ closed by the client
+//	second                              ├─overlap─┼────────── limit ─── …
 //
 // One call of exchangeOverlapping waits at one server, and is called an exchange. It has two
 // states:
@@ -39,16 +39,19 @@ import (
 //   - The first connection fails. The second connection takes over.
 //   - The leader changes. Both connections fail, and the exchange returns the later failure. The
 //     call retries at the next leader with the same request ID and the remaining wait, up to
-//     MaxWait, like any other retry.
+//     the limit, like any other retry.
 //   - The caller's context ends. Both connections are closed, and the exchange waits for their
 //     goroutines, so no request begins after the call has returned. A grant on either connection is
 //     withdrawn by its request ID; see [API.Withdraw].
 //   - The process is paused for the whole overlap. The position is lost, as if the second
 //     connection had failed.
 
-// overlap is how long both connections are open. A leader needs at most 2 s to queue a request or
-// to refuse it.
-const overlap = 5 * time.Second
+// Both connections are open for the overlap, or for half of the limit if that is shorter. A leader
+// needs at most 2 s to queue a request or to refuse it, which determines the lowest limit.
+const (
+	overlap        = 5 * time.Second
+	minRequestWait = 4 * time.Second
+)
 
 // waitState is the state of a wait under one request ID, shared by all its connections.
 type waitState struct {
@@ -68,8 +71,8 @@ func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWa
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
 	var o outcome
-	if r.waitLeft() > lease.MaxWait {
-		o = exchangeOverlapping(ctx, r, func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) })
+	if r.waitLeft() > api.maxRequestWait {
+		o = exchangeOverlapping(ctx, r, api.maxRequestWait, func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) })
 	} else {
 		o = api.exchange(ctx, server, target, r)
 	}
@@ -91,7 +94,8 @@ type waitConn struct {
 }
 
 // exchangeOverlapping keeps a request in the queue by overlapping calls of send.
-func exchangeOverlapping(ctx context.Context, r request, send func(context.Context) outcome) outcome {
+func exchangeOverlapping(ctx context.Context, r request, limit time.Duration, send func(context.Context) outcome) outcome {
+	bothOpen := min(overlap, limit/2)
 	var conns sync.WaitGroup
 	defer conns.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -99,8 +103,8 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 	open := func() waitConn {
 		ctx, cancel := context.WithCancel(ctx)
 		c := waitConn{outcome: make(chan outcome, 1), close: cancel}
-		if r.waitLeft() > lease.MaxWait {
-			c.extendAt = time.Now().Add(lease.MaxWait - overlap)
+		if r.waitLeft() > limit {
+			c.extendAt = time.Now().Add(limit - bothOpen)
 		}
 		conns.Go(func() {
 			defer cancel()
@@ -134,7 +138,7 @@ func exchangeOverlapping(ctx context.Context, r request, send func(context.Conte
 			}
 			first.extendAt = time.Now().Add(backoff(failures))
 			failures++
-		case <-time.After(overlap):
+		case <-time.After(bothOpen):
 			first.close()
 			first, failures = second, 0
 		}

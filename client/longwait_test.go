@@ -102,6 +102,41 @@ func TestClient_Acquire_LongWait_Races(t *testing.T) {
 	}
 }
 
+func TestClient_Acquire_MaxRequestWait_LimitsEachRequest(t *testing.T) {
+	for limit, want := range map[time.Duration][]int64{
+		4 * time.Second: {4000, 4000, 4000, 3000},
+		time.Minute:     {9000},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &waitServer{respond: func(_ int, a wire.AcquireRequest) (any, time.Duration) {
+				return waitTimeout, time.Duration(a.WaitMillis) * time.Millisecond
+			}}
+			c := holding(t, map[string]endpoint{"a:1": s.serve}, "a:1")
+			defer c.Close()
+			c.api.maxRequestWait = limit
+			begun := time.Now()
+			if _, err := c.Acquire(t.Context(), "x", AcquireOptions{Wait: 9 * time.Second}); !errors.Is(err, ErrWaitTimeout) || time.Since(begun) != 9*time.Second {
+				t.Errorf("limit %v: after %v: %v", limit, time.Since(begun), err)
+			}
+			var waits []int64
+			for _, a := range s.requests {
+				waits = append(waits, a.WaitMillis)
+			}
+			if !slices.Equal(waits, want) {
+				t.Errorf("limit %v: the requests waited for %v ms, want %v", limit, waits, want)
+			}
+		})
+	}
+}
+
+func TestConfig_MaxRequestWait_IsBounded(t *testing.T) {
+	for limit, valid := range map[time.Duration]bool{0: true, -1: false, time.Second: false, minRequestWait: true, lease.MaxWait: true, lease.MaxWait + 1: false} {
+		if err := (Config{Servers: []string{"n1:1"}, MaxRequestWait: limit}).Validate(); (err == nil) != valid {
+			t.Errorf("MaxRequestWait %v: got %v", limit, err)
+		}
+	}
+}
+
 func TestClient_Acquire_LongWait_EndsOnTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &waitServer{respond: func(_ int, a wire.AcquireRequest) (any, time.Duration) {
