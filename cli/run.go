@@ -105,6 +105,7 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 			p.faultCommand(),
 			p.benchCommand(),
 			p.tortureCommand(),
+			p.conformanceCommand(),
 			p.gradeCommand(),
 			p.holdCommand(),
 			p.timelineCommand(),

@@ -19,7 +19,7 @@ import (
 // The graph has no cycles, so you can read the packages in order, starting at lease.
 var arrows = map[string][]string{
 	"main":         {"cli"},
-	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
+	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/conformance", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
 	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
@@ -33,6 +33,10 @@ var arrows = map[string][]string{
 
 	// Tests of the client against real nodes. The package contains nothing else.
 	"client/internal/integration": {},
+
+	// The conformance suite for clients, and the driver that connects the Go client to it.
+	"cli/internal/conformance": {"client"},
+	"client/internal/driver":   {"client"},
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},

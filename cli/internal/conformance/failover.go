@@ -1,0 +1,179 @@
+package conformance
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// This file has the scenarios in which nodes fail, or responses are lost or wrong.
+
+func holdThroughFailover(fail func(*cluster, *node)) func(*trial) {
+	return func(t *trial) {
+		const ttl = 8 * time.Second
+		d := t.startDriver(command{})
+		g := d.hold(job, ttl)
+		fail(t.cluster, t.cluster.leader())
+		t.story.notef("cluster", "%s is the new leader", t.cluster.leader().id)
+		g.mustLast(ttl+time.Second, "When a node does not respond, or responds with 503 or 504, send the request to the other nodes until the deadline. Limit each attempt, because a paused node never responds.")
+		g.release()
+	}
+}
+
+// loseResponse drops the next successful response to an operation.
+func loseResponse(d *driver, op string) {
+	d.network.inject("the response to the next "+op+" will be lost", once(func(r request) bool { return r.succeeded(op) }, fate{drop: true}))
+}
+
+func lostAcquireResponse(t *trial) {
+	d := t.startDriver(command{})
+	loseResponse(d, "acquire")
+	id := d.acquire(job, longTTL, 0)
+	t.awaitFault(d.network, "acquire")
+	r := d.next(id)
+	mustKeepRequestID(d)
+	if r.Type != "acquired" {
+		t.failf("The cluster granted %s, the response was lost, and the driver wrote %s. After a broken connection, send the same request again.", job, r.line)
+	}
+	g := d.confirm(r)
+	g.release()
+
+	d.hold(job, longTTL) // fails with request_ended if a new call reuses the ID
+}
+
+// mustKeepRequestID checks that all acquires so far have had the same request ID.
+func mustKeepRequestID(d *driver) {
+	sent := d.network.sent("acquire")
+	for _, r := range sent {
+		switch {
+		case r.requestID == "":
+			d.t.failf("The client sent an acquire without a request_id. Send a random ID, so that the server can recognize a retry and return the grant that it has already made.")
+		case r.requestID != sent[0].requestID:
+			d.t.failf("The client retried an acquire with a new request ID (first %q, then %q), so the server treated the retry as another request. Choose the request_id once per call, and keep it for every retry.",
+				oneLine(sent[0].requestID), oneLine(r.requestID))
+		}
+	}
+}
+
+func lostRenewalResponse(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	loseResponse(d, "renew")
+	t.awaitFault(d.network, "renewal")
+	g.mustLast(shortTTL+time.Second, "A renewal without a response is not a loss. Retry it until the deadline.")
+	g.release()
+}
+
+func lostReleaseResponse(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, longTTL)
+	// Losing the request first shows a client that does not retry, even if it hides the error.
+	loseRequest := once(func(r request) bool { return r.op == "release" }, fate{drop: true})
+	loseResult := once(func(r request) bool { return r.succeeded("release") }, fate{drop: true})
+	d.network.inject("the next release will be lost, and then the response to its retry", func(r request) fate {
+		if r.status == 0 {
+			return loseRequest(r)
+		}
+		return loseResult(r)
+	})
+	g.release()
+}
+
+func hangingRenewal(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	d.network.inject("the next renewal will hang", once(func(r request) bool { return r.op == "renew" }, fate{swallow: true}))
+	t.awaitFault(d.network, "renewal")
+	g.mustLast(shortTTL+time.Second, "Do not let one renewal use up the time until the deadline. Give it a shorter timeout, or send another renewal while it is in flight.")
+}
+
+// replayedGrant lets the client learn of its grant from a retry, and lets no renewal through. A
+// correct client either counts from its first attempt, or does not report the grant at all.
+func replayedGrant(t *trial) {
+	d := t.startDriver(command{})
+	loseGrant := once(func(r request) bool { return r.succeeded("acquire") }, fate{delay: slowResponse, drop: true})
+	d.network.inject("the response to the next acquire will be lost after a delay, and all renewals are lost", func(r request) fate {
+		if r.op == "renew" {
+			return fate{swallow: true}
+		}
+		return loseGrant(r)
+	})
+	id := d.acquire(job, shortTTL, 0)
+	t.awaitFault(d.network, "acquire")
+	rival := t.rivalWaits(job)
+	if r := d.next(id); r.Type == "acquired" {
+		g := d.grantOf(r)
+		g.mustBeLost(g.state(), rival.Token, "The response had \"replayed\":true, so the TTL began with an earlier attempt. Count from before the first attempt, or renew the grant before you return it.")
+	}
+}
+
+// shortTimeout is the timeout of a call in the scenarios that wait for a call to fail.
+var shortTimeout = command{TimeoutMillis: 2000}
+
+func noServer(t *trial) {
+	d := t.startDriver(shortTimeout)
+	for _, n := range t.cluster.nodes {
+		t.cluster.kill(n)
+	}
+	d.expectError(d.acquire(job, shortTTL, 0), "Unavailable", "every connection was refused, so nothing was sent")
+}
+
+func giveUp(t *trial) {
+	d := t.startDriver(shortTimeout)
+	d.network.inject("all acquires are lost", func(r request) fate { return fate{swallow: r.op == "acquire"} })
+	d.expectError(d.acquire(job, longTTL, 0), "OutcomeUnknown", "the request was sent and no response came within timeout_ms")
+	t.sleep(500 * time.Millisecond) // for requests that were sent just before the call returned
+	returned := time.Now()
+	d.network.heal()
+	t.sleep(4 * time.Second)
+	if late := d.network.sentSince("acquire", returned); len(late) > 0 {
+		t.failf("The client sent an acquire after the call had failed. Nobody would use or release its grant, so stop all retries before you return.")
+	}
+}
+
+func falseGrant(t *trial) {
+	d := t.startDriver(shortTimeout)
+	for _, forge := range []func(request) string{
+		func(request) string { return "" },
+		func(request) string { return "<html>Welcome</html>" },
+		func(request) string { return `{"status":"ok"}` },
+		func(r request) string { return forgedGrant("another/lease", r.holder, 7) },
+		func(r request) string { return forgedGrant(r.name, "another-holder", 7) },
+	} {
+		d.network.inject("another server responds to acquires and renewals", func(r request) fate {
+			if r.op != "acquire" && r.op != "renew" {
+				return fate{}
+			}
+			return fate{status: http.StatusOK, body: forge(r)}
+		})
+		if r := d.next(d.acquire(job, shortTTL, 0)); r.Type != "error" {
+			t.failf("The cluster never received the acquire, but the driver wrote %s. %s", r.line, ruleFitsRequest)
+		}
+		t.awaitFault(d.network, "acquire")
+	}
+	d.network.heal()
+	d.hold(job, shortTTL)
+}
+
+func falseRenewal(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	count := 0
+	d.network.inject("another server responds to renewals", func(r request) fate {
+		if r.op != "renew" {
+			return fate{}
+		}
+		if count++; count%2 == 0 {
+			return fate{status: http.StatusOK, body: `{"status":"ok"}`}
+		}
+		return fate{status: http.StatusOK, body: forgedGrant(r.name, r.holder, r.token+1)}
+	})
+	t.awaitFault(d.network, "renewal")
+	g.mustBeLostBeforeRival(ruleFitsRequest)
+}
+
+// forgedGrant returns a body that has the form of a response to acquire, renew and renew-many.
+func forgedGrant(name, holder string, token uint64) string {
+	fields := fmt.Sprintf(`"name":%q,"holder":%q,"token":%d,"ttl_ms":%d,"remaining_ms":%[4]d`, name, holder, token, shortTTL.Milliseconds())
+	return fmt.Sprintf(`{%s,"results":[{%[1]s,"renewed":true}],"term":2,"index":%d}`, fields, token)
+}

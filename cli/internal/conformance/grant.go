@@ -1,0 +1,129 @@
+package conformance
+
+import (
+	"slices"
+	"time"
+)
+
+// grant is a lease that a driver has reported as acquired.
+type grant struct {
+	d     *driver
+	id    int // of the acquire command
+	name  string
+	token uint64
+}
+
+// acquire sends an acquire command and returns its ID.
+func (d *driver) acquire(name string, ttl, wait time.Duration) int {
+	return d.send(command{Op: "acquire", Name: name, TTLMillis: ttl.Milliseconds(), WaitMillis: new(wait.Milliseconds())})
+}
+
+// hold acquires a lease that is free.
+func (d *driver) hold(name string, ttl time.Duration) grant {
+	return d.granted(d.acquire(name, ttl, 0))
+}
+
+// granted waits until an acquire has succeeded, and checks that the cluster agrees.
+func (d *driver) granted(id int) grant {
+	return d.confirm(d.expect(id, "acquired"))
+}
+
+// confirm checks a reply of the type "acquired" against the cluster.
+func (d *driver) confirm(r reply) grant {
+	g := d.grantOf(r)
+	if l := d.t.lease(g.name); l.Token == 0 || l.Token != r.Token || l.Holder != r.Holder {
+		d.t.failf("The driver reported token %d and holder %q for %s, but in the cluster the lease is %s.", r.Token, r.Holder, g.name, describeLease(l))
+	}
+	return g
+}
+
+func (d *driver) grantOf(r reply) grant {
+	return grant{d: d, id: r.ID, name: d.sent[r.ID-1].Name, token: r.Token}
+}
+
+// state asks the driver for the state of the grant.
+func (g grant) state() string { return g.stateFrom(g.d.send(command{Op: "state", Of: g.id})) }
+
+// stateFrom returns the state that is the reply to a command.
+func (g grant) stateFrom(id int) string {
+	d := g.d
+	r, before := d.expect(id, "state"), d.states[g.id]
+	if r.State != before {
+		d.t.story.notef(d.name, "says that %s (token %d) is %s", g.name, g.token, r.State)
+	}
+	d.states[g.id] = r.State
+	switch {
+	case !slices.Contains([]string{held, uncertain, lost, released}, r.State):
+		d.t.failf("The driver wrote %s, but a state must be held, uncertain, lost or released.", r.line)
+	case before == lost && believesHeld(r.State):
+		d.t.failf("The client said that %s was lost, and later that it is %s. A loss is final, because the program has already stopped its work.", g.name, r.State)
+	}
+	return r.State
+}
+
+// release releases the grant, and checks that the log records the release.
+func (g grant) release() {
+	g.d.expect(g.d.send(command{Op: "release", Of: g.id}), "done")
+	g.mustBeReleased("The driver reported that the release was done")
+	if state := g.state(); state != released {
+		g.d.t.failf("After a release, the state of %s must be released, but the client says %s.", g.name, state)
+	}
+}
+
+// mustBeReleased checks that a release has ended the grant. when begins the explanation.
+func (g grant) mustBeReleased(when string) {
+	t := g.d.t
+	for _, e := range t.events(g.name, 0) {
+		if e.Kind == "released" && e.Token == g.token {
+			return
+		}
+	}
+	t.failf("%s, but the log has no release of token %d, and %s is %s.", when, g.token, g.name, describeLease(t.lease(g.name)))
+}
+
+// mustLast checks that both the client and the cluster keep the grant for a duration. rule explains
+// what the client must do to achieve that.
+func (g grant) mustLast(duration time.Duration, rule string) {
+	t := g.d.t
+	for end := time.Now().Add(duration); ; t.sleep(200 * time.Millisecond) {
+		l := t.lease(g.name)
+		switch state := g.state(); {
+		case !believesHeld(state):
+			t.failf("The client says that %s is %s, although it could have kept the lease. %s", g.name, state, rule)
+		case l.Token != g.token:
+			t.failf("The client says that %s is %s with token %d, but in the cluster the lease is %s. %s", g.name, state, g.token, describeLease(l), rule)
+		case state == held && time.Now().After(end):
+			return
+		case time.Since(end) > patience:
+			t.failf("The client keeps saying that %s is uncertain. A confirmed renewal makes a lease held again.", g.name)
+		}
+	}
+}
+
+// mustBeLostBeforeRival waits until the grant has expired and a rival has the lease. By then, the
+// client must have given it up. rule explains the mistake that the scenario looks for.
+func (g grant) mustBeLostBeforeRival(rule string) {
+	rival := g.d.t.rivalWaits(g.name)
+	g.mustBeLost(g.state(), rival.Token, rule)
+}
+
+// mustBeLost checks a state that the driver reported after a rival had received rivalToken.
+func (g grant) mustBeLost(state string, rivalToken uint64, rule string) {
+	if believesHeld(state) {
+		g.d.t.failf("Two holders: the cluster had granted %s to a rival (token %d), and afterwards the client still said that its token %d is %s. %s",
+			g.name, rivalToken, g.token, state, rule)
+	}
+	if state != lost {
+		g.d.t.failf("The grant of %s has ended without a release, so its state must be lost, but the client says %s.", g.name, state)
+	}
+}
+
+// expectLoss waits until the driver reports, without being asked, that the grant is lost.
+func (g grant) expectLoss() reply {
+	r, ok := g.d.await(patience, g.id)
+	if !ok || r.Type != "lost" {
+		g.d.t.failf("The grant of %s has ended, but the driver did not write a reply of the type \"lost\" for %s. A client must tell the program about a loss, so that the program can stop its work.",
+			g.name, g.d.describe(g.id))
+	}
+	return r
+}

@@ -1,0 +1,177 @@
+package conformance
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+// This file has the scenarios in which the cluster is healthy and the client does not wait.
+
+func hold(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	if l := t.lease(job); l.TTLMillis != shortTTL.Milliseconds() {
+		t.failf("The command asked for a TTL of %v, but the grant has ttl_ms %d.", shortTTL, l.TTLMillis)
+	}
+	g.mustLast(3*shortTTL, ruleRenew)
+	// A correct client sends about nine renewals, and perhaps copies of them to each node.
+	if n := len(d.network.sent("renew")); n > 100 {
+		t.failf("The client sent %d renewals in three TTLs. %s", n, ruleRenew)
+	}
+	g.release()
+}
+
+func refusals(t *trial) {
+	t.rivalHolds("taken")
+	cooling := t.rivalAcquires(wire.AcquireRequest{Name: "cooling", LockDelayMillis: time.Minute.Milliseconds()})
+	t.revoke(cooling.Name, cooling.Token)
+	d := t.startDriver(command{})
+
+	r := d.expectError(d.acquire("taken", shortTTL, 0), "NotAcquired", "a rival holds the lease")
+	if r.Code != "held" || r.Holder != rivalHolder {
+		t.failf("The error must have the code \"held\" and the holder %q from the server's response, but the driver wrote %s.", rivalHolder, r.line)
+	}
+	r = d.expectError(d.acquire("cooling", shortTTL, 0), "NotAcquired", "the lease is in its lock delay")
+	if r.Code != "cooling" {
+		t.failf("The error must have the code \"cooling\" from the server's response, but the driver wrote %s.", r.line)
+	}
+	d.expectError(d.acquire("not a name", shortTTL, 0), "InvalidArgument", "a name must not contain spaces")
+
+	t.sleep(time.Second)
+	refused := make(map[string]bool)
+	for _, r := range d.network.sent("acquire") {
+		if r.status != http.StatusConflict && r.status != http.StatusBadRequest {
+			continue
+		}
+		if refused[r.name] {
+			t.failf("The client repeated the acquire of %q after the status %d. A refusal is the result of the call, so do not retry it.", r.name, r.status)
+		}
+		refused[r.name] = true
+	}
+}
+
+// revoke holds several leases, so that it also covers clients that renew them in one request.
+func revoke(t *trial) {
+	d := t.startDriver(command{})
+	var grants []grant
+	for i := range 5 {
+		grants = append(grants, d.hold(fmt.Sprintf("jobs/%d", i), shortTTL))
+	}
+	victim := grants[2]
+	t.revoke(victim.name, victim.token)
+	if r := victim.expectLoss(); !strings.Contains(r.Message, revokeReason) {
+		t.failf("The message of the loss must contain the operator's reason, %q, but the driver wrote %s. When a renewal is refused with 410, the lease is lost immediately, and the \"detail\" of the response says why.", revokeReason, r.line)
+	}
+	victim.mustBeLostBeforeRival("A lease is lost as soon as the server refuses to renew it.")
+	duration := shortTTL
+	for _, g := range grants {
+		if g != victim {
+			g.mustLast(duration, "The loss of one lease must not affect the others.")
+			duration = 0
+		}
+	}
+}
+
+func cutOff(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	d.network.cutOff()
+	t.sleep(shortTTL / 2)
+	if g.state() == held {
+		t.failf("The client says that %s is held, although no renewal has been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
+	}
+	g.mustBeLostBeforeRival("A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
+	g.expectLoss()
+	d.network.heal()
+	t.sleep(time.Second)
+	g.state() // fails if the loss was not final
+}
+
+// slowResponse is longer than the margin of a correct client plus the time that the suite needs to
+// notice an expiry, so a client that counts from the response is caught.
+const slowResponse = 1200 * time.Millisecond
+
+func slowAcquire(t *trial) {
+	d := t.startDriver(command{})
+	d.network.inject("successful responses are slow", func(r request) fate {
+		if r.succeeded("acquire") || r.succeeded("renew") {
+			return fate{delay: slowResponse}
+		}
+		return fate{}
+	})
+	r := d.expect(d.acquire(job, shortTTL, 0), "acquired")
+	d.network.cutOff()
+	d.confirm(r).mustBeLostBeforeRival(ruleCountFromSend)
+}
+
+func slowRenewal(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	renewed := false
+	d.network.inject("the response to the next renewal is slow, and then the client is cut off", func(r request) fate {
+		switch {
+		case renewed:
+			return fate{swallow: true}
+		case r.succeeded("renew"):
+			renewed = true
+			return fate{delay: slowResponse}
+		}
+		return fate{}
+	})
+	t.awaitFault(d.network, "renewal")
+	g.mustBeLostBeforeRival(ruleCountFromSend)
+}
+
+func pausedClient(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	d.network.cutOff()
+	t.story.notef("fault", "the client's process is paused")
+	d.process.pause()
+	rival := t.rivalWaits(job)
+	// The command is in the pipe when the process resumes, so it races with the client's timers.
+	id := d.send(command{Op: "state", Of: g.id})
+	t.story.notef("fault", "the client's process resumes")
+	d.process.resume()
+	g.mustBeLost(g.stateFrom(id), rival.Token, "Compare the deadline with a monotonic clock whenever the state is read, because a timer may not have fired yet.")
+	g.expectLoss()
+}
+
+func blocked(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	const duration = shortTTL + 2*time.Second
+	id := d.send(command{Op: "block", Of: g.id, ForMillis: duration.Milliseconds()})
+	state := g.stateFrom(id)
+	switch {
+	case d.renewsWhileBlocked:
+		g.mustLast(0, "The driver declared renews_while_blocked, so renewals must not depend on the program's thread or event loop.")
+	case believesHeld(state):
+		t.failf("The program was blocked for longer than the TTL, and the client then said that %s is %s. Timers do not fire in a blocked event loop, so read the clock whenever the state is read. If the client renews on another thread, declare renews_while_blocked.", job, state)
+	default:
+		g.expectLoss()
+		g.mustBeLostBeforeRival("A loss is final.")
+	}
+}
+
+func closeClient(t *trial) {
+	d := t.startDriver(command{})
+	grants := []grant{d.hold("jobs/a", longTTL), d.hold("jobs/b", longTTL)}
+	d.expect(d.send(command{Op: "close"}), "done")
+	for _, g := range grants {
+		g.mustBeReleased("The driver reported that the client was closed")
+	}
+	d.expectExit()
+}
+
+func exitWithoutClose(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	g.mustLast(shortTTL/2, ruleRenew)
+	d.expectExit()
+	t.rivalWaits(job)
+}

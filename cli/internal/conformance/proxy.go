@@ -1,0 +1,171 @@
+package conformance
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"log"
+	"maps"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// proxy stands for one node in a network. Only the trial's goroutine opens and closes it.
+type proxy struct {
+	network  *network
+	node     *node
+	address  string
+	listener net.Listener
+	server   *http.Server
+}
+
+func (p *proxy) serve() {
+	p.server = &http.Server{Handler: p, ErrorLog: log.New(io.Discard, "", 0)}
+	go p.server.Serve(p.listener) // ends with close
+}
+
+// close closes the port and all connections, which also ends their requests at the node.
+func (p *proxy) close() {
+	if p.server != nil {
+		p.server.Close()
+	}
+	p.listener.Close()
+}
+
+func (p *proxy) reopen() error {
+	l, err := net.Listen("tcp", p.address)
+	if err != nil {
+		return err
+	}
+	p.listener = l
+	p.serve()
+	return nil
+}
+
+// maxBody is more than a node accepts, so the node still reports a body that is too large.
+const maxBody = 128 << 10
+
+func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
+	body, err := io.ReadAll(io.LimitReader(in.Body, maxBody))
+	if err != nil {
+		return
+	}
+	r := &request{at: time.Now(), node: p.node, method: in.Method, uri: in.RequestURI, header: in.Header.Clone(), body: body}
+	r.parse(in.URL.Path)
+	// The story omits health checks and other reads, which would hide the requests that matter.
+	notef := func(string, ...any) {}
+	if r.op != "" {
+		subject := r.String()
+		notef = func(format string, args ...any) {
+			p.network.story.notef("http", "%s: "+format, append([]any{subject}, args...)...)
+		}
+	}
+	ctx := in.Context()
+	if _, passes := p.applyRule(ctx, w, r, 0, notef); !passes {
+		return
+	}
+	if r.wait > 0 {
+		notef("sent")
+	}
+	res, err := p.network.forward(ctx, r)
+	if err != nil {
+		notef("the connection is closed without a response")
+		disconnect(w)
+		return
+	}
+	defer res.Body.Close()
+	f, passes := p.applyRule(ctx, w, r, res.StatusCode, notef)
+	if !passes {
+		return
+	}
+	notef("%s", res.Status)
+	if !p.relay(w, res, f.cutEntry) {
+		notef("the connection is closed")
+		disconnect(w)
+	}
+}
+
+// applyRule carries out the fate of a request (if status is 0) or of its response. If it does not
+// pass, the exchange is over.
+func (p *proxy) applyRule(ctx context.Context, w http.ResponseWriter, r *request, status int, notef func(string, ...any)) (_ fate, passes bool) {
+	f, healed := p.network.decide(r, status)
+	what := "the request"
+	if status != 0 {
+		what = "the node responds \"" + http.StatusText(status) + "\", but the response"
+	}
+	if f.delay > 0 {
+		notef("%s is delayed by %v", what, f.delay)
+		select {
+		case <-time.After(f.delay):
+		case <-ctx.Done():
+			notef("the client has closed the connection")
+			return f, false
+		}
+	}
+	switch {
+	case f.swallow:
+		notef("%s is lost", what)
+		select {
+		case <-healed:
+		case <-ctx.Done():
+		}
+		disconnect(w)
+	case f.drop:
+		notef("%s is lost and the connection is closed", what)
+		disconnect(w)
+	case f.status != 0:
+		notef("another server responds %d %s", f.status, f.body)
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(f.status)
+		_, _ = io.WriteString(w, f.body) // the client may be gone
+	default:
+		return f, true
+	}
+	return f, false
+}
+
+// forward sends a request to its node. It is also used to deliver a late copy of a request.
+func (n *network) forward(ctx context.Context, r *request) (*http.Response, error) {
+	out, err := http.NewRequestWithContext(ctx, r.method, "http://"+r.node.address+r.uri, bytes.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	out.Header = r.header.Clone()
+	out.Header.Del("Accept-Encoding") // the proxy must be able to read the response
+	out.Header.Del("Connection")
+	return n.upstream.RoundTrip(out)
+}
+
+// relay copies a response to the client line by line, and reports whether the copy is complete. The
+// addresses of nodes and proxies have the same length, so Content-Length stays correct.
+func (p *proxy) relay(w http.ResponseWriter, res *http.Response, cutEntry bool) bool {
+	maps.Copy(w.Header(), res.Header)
+	if location := res.Header.Get("Location"); location != "" {
+		w.Header().Set("Location", p.network.rewrite.Replace(location))
+	}
+	w.WriteHeader(res.StatusCode)
+	isStream := strings.HasPrefix(res.Header.Get("Content-Type"), "text/event-stream")
+	lines, inEntry := bufio.NewReader(res.Body), false
+	for {
+		line, err := lines.ReadString('\n')
+		if _, writeErr := p.network.rewrite.WriteString(w, line); writeErr != nil || err != nil {
+			return writeErr == nil && err == io.EOF
+		}
+		inEntry = inEntry || strings.Contains(line, `"more":true`)
+		if isStream && line == "\n" { // the end of an event
+			if http.NewResponseController(w).Flush() != nil || cutEntry && inEntry {
+				return false
+			}
+		}
+	}
+}
+
+// disconnect closes the client's connection without completing the response.
+func disconnect(w http.ResponseWriter) {
+	if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+		conn.Close()
+	}
+}

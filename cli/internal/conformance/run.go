@@ -1,0 +1,75 @@
+package conformance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"time"
+)
+
+// Config configures [Run].
+type Config struct {
+	// Program is the path of the leasehold binary that runs the nodes.
+	Program string
+	// Driver is the command line of the driver.
+	Driver []string
+	// Parallel is the number of scenarios that run at the same time.
+	Parallel int
+}
+
+// Result is the outcome of one scenario.
+type Result struct {
+	Scenario Scenario
+	// Failure explains which rule the client has broken. It is empty if the client has passed.
+	Failure string
+	// Timeline lists the commands, replies, HTTP requests and faults in order.
+	Timeline []string
+	// Stderr is the end of what the drivers wrote to standard error.
+	Stderr []string
+	Took   time.Duration
+
+	err error // set if the suite could not run the scenario
+}
+
+// Run runs the scenarios and passes their results to report, in the order of the scenarios. It
+// returns an error only if it could not run a scenario. All its processes have ended by then.
+func Run(ctx context.Context, config Config, scenarios []Scenario, report func(Result)) error {
+	if !canPauseProcesses {
+		return errors.New("the conformance suite pauses processes, which needs a Unix system such as Linux or macOS")
+	}
+	if _, err := exec.LookPath(config.Driver[0]); err != nil {
+		return fmt.Errorf("start the driver: %w", err)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
+	// One goroutine starts the trials in order. Each result has a channel that receives one value.
+	results := make([]chan Result, len(scenarios))
+	for i := range results {
+		results[i] = make(chan Result, 1)
+	}
+	go func() {
+		slots := make(chan struct{}, config.Parallel)
+		for i, s := range scenarios {
+			slots <- struct{}{}
+			go func() {
+				defer func() { <-slots }()
+				var r Result
+				if ctx.Err() == nil {
+					r = runTrial(ctx, config, s)
+				}
+				if r.err != nil {
+					cancel(fmt.Errorf("scenario %s: %w", s.Name, r.err))
+				}
+				results[i] <- r
+			}()
+		}
+	}()
+	for _, result := range results {
+		if r := <-result; ctx.Err() == nil {
+			report(r)
+		}
+	}
+	return context.Cause(ctx)
+}
