@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -52,26 +53,28 @@ func elect(t *trial) {
 func observe(t *trial) {
 	d := t.startDriver(command{})
 	id := d.send(command{Op: "observe", Name: job})
-	var last reply
+	var highest, otherToken uint64
 	// sees waits until the observer reports the true state. It may report earlier states first.
 	sees := func() {
 		want := t.lease(job)
-		for {
-			r := d.expect(id, "leader")
-			if r.Token != 0 && r.Token < last.Token {
-				t.failf("The observer reported token %d after token %d.", r.Token, last.Token)
+		for end := time.Now().Add(patience); ; {
+			r, ok := d.await(time.Until(end), id)
+			switch {
+			case !ok || r.Type != "leader":
+				t.failf("%s is %s and has the value %q, but the observer did not report that. It wrote %s.", job, describeLease(want), want.Value, cmp.Or(r.line, "nothing more"))
+			case r.Token != 0 && r.Token < highest:
+				t.failf("The observer reported token %d after token %d.", r.Token, highest)
+			case r.Token != 0 && r.Token == otherToken:
+				t.failf("The observer of %s reported the holder of another lease, whose name has the same prefix.", job)
 			}
-			if r.Token != 0 {
-				last = r
-			}
+			highest = max(highest, r.Token)
 			if r.Token == want.Token && r.Holder == want.Holder && r.Value == want.Value {
 				return
 			}
-			t.story.notef("suite", "waits for token %d, holder %q and value %q", want.Token, want.Holder, want.Value)
 		}
 	}
 	sees()
-	t.rivalHolds(job + "-other") // its name has the observed name as a prefix
+	otherToken = t.rivalHolds(job + "-other").Token
 	rival := t.rivalAcquires(wire.AcquireRequest{Name: job, Value: "10.0.0.1:9000"})
 	sees()
 	t.story.notef("suite", "the rival changes its value")
@@ -147,13 +150,13 @@ func watch(t *trial) {
 	seen := 0
 	seesAll := func() {
 		for _, want := range leaseEvents(t.events(prefix, since))[seen:] {
-			got := d.expect(id, "event")
-			for got.Name == "" { // for example a change of leader, which a client may omit
-				got = d.expect(id, "event")
+			got, ok := d.await(patience, id)
+			for ok && got.Type == "event" && got.Name == "" { // such as a change of leader, which a client may omit
+				got, ok = d.await(patience, id)
 			}
-			if got.Index != want.Index || got.Kind != want.Kind || got.Name != want.Name {
-				t.failf("The next event is %q for %s at index %d, but the driver wrote %s. Deliver the events of an entry only when its last event (without \"more\") has arrived, and resume after the last complete entry.",
-					want.Kind, want.Name, want.Index, got.line)
+			if got.Type != "event" || got.Index != want.Index || got.Kind != want.Kind || got.Name != want.Name {
+				t.failf("The next event is %q for %s at index %d, but the driver wrote %s. Deliver the events of an entry only when its last event (without \"more\") has arrived. When a stream ends or is silent for 3 s, resume after the last complete entry at another node.",
+					want.Kind, want.Name, want.Index, cmp.Or(got.line, "nothing"))
 			}
 			seen++
 		}

@@ -90,7 +90,6 @@ func staleWaitedGrant(t *trial) {
 func mustKeepPosition(d *driver, rival wire.Grant, id int, position wire.Waiter, duration time.Duration, rule string) {
 	t := d.t
 	for end := time.Now().Add(duration); time.Now().Before(end); t.sleep(200 * time.Millisecond) {
-		mustKeepRequestID(d)
 		if r, ok := d.take(id); ok {
 			t.failf("The client should still be waiting, but the driver wrote %s. %s", r.line, rule)
 		}
