@@ -39,8 +39,8 @@ var pages = map[string]string{
 
 // imported are the packages that a block may use without an import.
 var imported = []string{
-	"context", "database/sql", "errors", "log", "net/http", "os", "os/signal", "syscall", "time",
-	"leasehold/client", "leasehold/fence", "leasehold/fence/sqlfence", "leasehold/httpapi/wire",
+	"context", "database/sql", "errors", "log", "net/http", "os", "os/signal", "syscall", "testing", "testing/synctest", "time",
+	"leasehold/client", "leasehold/client/clienttest", "leasehold/fence", "leasehold/fence/sqlfence", "leasehold/httpapi/wire",
 }
 
 var block = regexp.MustCompile("(?ms)^```go\n(.*?)^```")
@@ -70,6 +70,28 @@ func TestPages_CodeCompiles(t *testing.T) {
 				t.Errorf("%s:%d: %v", page, strings.Count(string(text[:b[2]]), "\n"), err)
 			}
 		}
+	}
+}
+
+// The test that CLIENT.md and the package comment of clienttest show is the one that the package runs.
+func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	_, example, _ := strings.Cut(read("../client/clienttest/example_test.go"), "\n\n") // without the package clause
+	if !strings.Contains(example, "func Test") {
+		t.Fatal("example_test.go contains no test")
+	}
+	if !strings.Contains(read("CLIENT.md"), example+"```") {
+		t.Error("CLIENT.md differs from client/clienttest/example_test.go")
+	}
+	comment := regexp.MustCompile(`(?m)^//\t?`).ReplaceAllString(read("../client/clienttest/doc.go"), "")
+	if !strings.Contains(comment, example) {
+		t.Error("client/clienttest/doc.go differs from example_test.go")
 	}
 }
 

@@ -31,6 +31,9 @@ var arrows = map[string][]string{
 	"lease":        {},
 	"client":       {"httpapi/wire", "lease", "strictjson"},
 
+	// The in-memory server for the tests of programs that use the client.
+	"client/clienttest": {"client"},
+
 	// Tests of the client against real nodes. The package contains nothing else.
 	"client/internal/integration": {},
 
@@ -125,7 +128,7 @@ var arrows = map[string][]string{
 // libraries are the packages that users import into their own programs. These packages and their
 // dependencies may use only the standard library, so that no program has to compile Raft in order
 // to hold a lease.
-var libraries = []string{"client", "fence", "fence/sqlfence"}
+var libraries = []string{"client", "client/clienttest", "fence", "fence/sqlfence"}
 
 // exceptions names the only third-party import that a library package may have. The state machine
 // must behave identically on all nodes, which is a further reason to allow lease no other import.

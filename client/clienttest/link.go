@@ -1,0 +1,161 @@
+package clienttest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"leasehold/httpapi/wire"
+	"leasehold/lease"
+)
+
+// maxBody is the largest request body that a real server accepts, in bytes.
+const maxBody = 64 << 10
+
+var (
+	errStopped = errors.New("the clienttest server has stopped because its test has ended")
+	// errDisconnected ends a request that gets no response, because its context has ended or the
+	// server has stopped.
+	errDisconnected = errors.New("the connection is closed")
+)
+
+// link is the network between the clients of one holder and the node. It executes each request in
+// the goroutine of its caller, so there are no connections that could outlive a test.
+type link struct {
+	node   *node
+	holder string
+}
+
+// call is a request whose body has been read.
+type call struct {
+	*http.Request
+	from link
+	body []byte
+	name string // the rest of the path, if the route ends with a slash
+}
+
+// routes are the endpoints that the server has. A handler runs with the node's mutex held, and
+// returns a body to encode as JSON, or an *eventStream.
+var routes = map[string]func(*node, call) (any, error){
+	"POST /v1/acquire":    withBody((*node).acquire),
+	"POST /v1/renew":      withBody((*node).renew),
+	"POST /v1/renew-many": withBody((*node).renewMany),
+	"POST /v1/release":    withBody((*node).release),
+	"POST /v1/batch":      withBody((*node).batch),
+	"POST /v1/revoke":     withBody((*node).revoke),
+	"PUT /v1/registers/":  withBody((*node).putRegister),
+	"GET /v1/registers/":  (*node).getRegister,
+	"GET /v1/leases/":     (*node).getLease,
+	"GET /v1/leases":      (*node).listLeases,
+	"GET /v1/requests/":   (*node).lookUpRequest,
+	"GET /v1/events":      (*node).watch,
+	"GET /v1/status":      (*node).status,
+	"GET /livez":          func(*node, call) (any, error) { return wire.Live{Live: true}, nil },
+}
+
+// withBody adapts a handler that takes the decoded body of its request.
+func withBody[Body any](handle func(*node, call, Body) (any, error)) func(*node, call) (any, error) {
+	return func(n *node, c call) (any, error) {
+		if len(c.body) > maxBody {
+			return nil, newProblem(http.StatusRequestEntityTooLarge, "body_too_large", "the body is too large: the limit is %d bytes", maxBody)
+		}
+		var body Body
+		d := json.NewDecoder(bytes.NewReader(c.body))
+		d.DisallowUnknownFields()
+		if err := d.Decode(&body); err != nil {
+			return nil, &lease.FieldError{Field: "body", Detail: "is invalid: " + err.Error()}
+		}
+		return handle(n, c, body)
+	}
+}
+
+// RoundTrip implements [http.RoundTripper]. A silence blocks the request, and also the response if
+// the silence begins while the request waits in a queue.
+func (l link) RoundTrip(r *http.Request) (*http.Response, error) {
+	c := call{Request: r, from: l}
+	if r.Body != nil {
+		defer r.Body.Close()
+		var err error
+		if c.body, err = io.ReadAll(io.LimitReader(r.Body, maxBody+1)); err != nil {
+			return nil, err
+		}
+	}
+	if err := l.awaitConnection(r.Context()); err != nil {
+		return nil, err
+	}
+	body, refusal := l.node.serve(c)
+	if err := l.awaitConnection(r.Context()); err != nil {
+		return nil, err // always the case after errDisconnected
+	}
+	if refusal != nil {
+		p := problemOf(refusal)
+		return jsonResponse(r, p.Status, "application/problem+json", p)
+	}
+	if stream, ok := body.(*eventStream); ok {
+		return response(r, http.StatusOK, "text/event-stream", stream), nil
+	}
+	return jsonResponse(r, http.StatusOK, "application/json", body)
+}
+
+// awaitConnection blocks during a silence. It fails if ctx has ended or the server has stopped.
+func (l link) awaitConnection(ctx context.Context) error {
+	n := l.node
+	for {
+		n.lock()
+		silenced, resumed := l.isSilenced(), n.resumed
+		n.unlock()
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case n.isStopped():
+			return errStopped
+		case !silenced:
+			return nil
+		}
+		select {
+		case <-resumed:
+		case <-ctx.Done():
+		case <-n.stopped:
+		}
+	}
+}
+
+// isSilenced reports whether the link is cut. The caller must hold the node's mutex.
+func (l link) isSilenced() bool { return l.node.allSilenced || l.node.silenced[l.holder] }
+
+func (n *node) serve(c call) (any, error) {
+	route := c.Method + " " + c.URL.Path
+	if parts := strings.SplitAfterN(route, "/", 4); len(parts) == 4 { // "GET /", "v1/", "leases/", name
+		route, c.name = strings.Join(parts[:3], ""), parts[3]
+	}
+	handle := routes[route]
+	if handle == nil {
+		return nil, newProblem(http.StatusNotFound, wire.CodeNotFound,
+			"clienttest does not serve %s %s; it has leases, registers and events, so use real nodes to test other calls", c.Method, c.URL.Path)
+	}
+	n.lock()
+	defer n.unlock()
+	return handle(n, c)
+}
+
+func jsonResponse(r *http.Request, status int, contentType string, body any) (*http.Response, error) {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	return response(r, status, contentType, io.NopCloser(bytes.NewReader(text))), nil
+}
+
+func response(r *http.Request, status int, contentType string, body io.ReadCloser) *http.Response {
+	return &http.Response{
+		Status: fmt.Sprintf("%d %s", status, http.StatusText(status)), StatusCode: status,
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
+		Header: http.Header{"Content-Type": {contentType}, "X-Leasehold-Cluster": {clusterID}},
+		Body:   body, ContentLength: -1, Request: r,
+	}
+}
