@@ -33,14 +33,14 @@ func (n *node) applyAcquire(c call, cmd lease.Acquire) (any, error) {
 	if err := cmd.Check(); err != nil {
 		return nil, err
 	}
-	r := n.apply(n.table.ResolveReclaim(cmd))
+	r := n.apply(cmd)
 	if r.Waiter == nil {
 		return n.grantOrRefusal(r)
 	}
 	if cmd.Wait == 0 {
 		// An earlier attempt of this request is in the queue. A real server needs a second entry
 		// for this case, and so does this one, so that both issue the same tokens.
-		r = n.apply(n.table.ResolveReclaim(cmd))
+		r = n.apply(cmd)
 		if len(n.waits[keyOf(r.Waiter)].conns) > 0 {
 			if r.Err = lease.ErrHeld; r.Lease.State() == lease.Cooling {
 				r.Err = lease.ErrCooling
