@@ -1,0 +1,63 @@
+"""A client for the leasehold lease server.
+
+    with leasehold.Client() as client, client.lease("jobs/nightly", wait=60) as lease:
+        lease.check()
+        write(row, token=lease.token)
+
+There is one implementation, in asyncio, which runs on a background thread. To learn how it works,
+read the modules in this order:
+
+    lease      the deadline and the states of a grant
+    renewer    renewals
+    acquire    acquiring, waiting in the queue, and cleaning up after a failure
+    cluster    choosing a cluster, finding its leader, and retrying
+    transport  HTTP connections
+    watch      reads and events
+    session    releasing, changing a value, and closing
+    engine     the background thread, and fork
+    sync, aio  the two public fronts
+
+Only the names that this module exports are public.
+"""
+
+from .aio import AsyncClient, AsyncLease, AsyncStream
+from .config import FOREVER, AcquireOptions
+from .errors import (
+    Cancelled,
+    Closed,
+    Compacted,
+    Denied,
+    InvalidArgument,
+    LeaseholdError,
+    LeaseLost,
+    NotAcquired,
+    OutcomeUnknown,
+    Unavailable,
+)
+from .lease import State
+from .sync import Client, Lease, Stream
+from .watch import Event, LeaseInfo
+
+__all__ = [
+    "FOREVER",
+    "AcquireOptions",
+    "AsyncClient",
+    "AsyncLease",
+    "AsyncStream",
+    "Cancelled",
+    "Client",
+    "Closed",
+    "Compacted",
+    "Denied",
+    "Event",
+    "InvalidArgument",
+    "Lease",
+    "LeaseInfo",
+    "LeaseLost",
+    "LeaseholdError",
+    "NotAcquired",
+    "OutcomeUnknown",
+    "State",
+    "Stream",
+    "Unavailable",
+]

@@ -1,0 +1,250 @@
+"""Acquiring a lease, waiting in its queue, and cleaning up after a failure.
+
+An `Acquisition` has one request ID, which it keeps through all retries, so that it causes at most
+one grant and keeps its position in the queue. It passes through these steps:
+
+    request --> (renew, if the grant may be old) --> keep
+        |               |
+        |               +-- fails or is cancelled: release the token
+        +-- fails or is cancelled: look the request ID up, and release its grant if there is one
+
+A cancellation can race with the grant. Closing the connection gives up the position in the queue,
+but never a grant, which is why the lookup is needed. The cleanup never sends the acquire again.
+"""
+
+import asyncio
+import itertools
+import math
+import secrets
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+import httpx
+
+from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
+from .config import FOREVER, Options, millis, origin
+from .errors import LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable, field
+from .lease import End, Grant, State, cancel_on_loss
+from .session import Session
+from .tasks import backoff, discard, first_of, now
+from .transport import Failure
+
+OVERLAP = 5.0  # how long both connections of a long wait are open
+LIMIT_CODES = ("too_many_waiters", "too_many_leases", "quota_exceeded")
+
+# The pauses before each lookup of a failed acquire. A closing client makes only the first lookups.
+# Together, the pauses outlast the 5 s for which a new leader keeps the position of a waiter.
+FIRST_LOOKUPS = (0.15, 0.15)
+LATER_LOOKUPS = (0.5, 2.0, 3.0)
+
+
+async def acquire_all(session: Session, names: Sequence[str], options: Options) -> list[Grant]:
+    """Acquire all leases or none. Acquiring in order of name keeps two callers from deadlocking."""
+    until = now() + options.wait
+    grants: dict[str, Grant] = {}
+    try:
+        for name in sorted(set(names)):
+            with cancel_on_loss(list(grants.values())):
+                grants[name] = await acquire(session, name, options, until)
+        for grant in grants.values():
+            grant.check()
+    except BaseException as error:
+        session.start_release(list(grants.values()))
+        if isinstance(error, LeaseholdError):
+            await session.release(list(grants.values()))
+        raise
+    return [grants[name] for name in names]
+
+
+async def acquire(session: Session, name: str, options: Options, until: float) -> Grant:
+    """Acquire a lease, and wait in its queue until the given time."""
+    report_at = now()
+    for failures in itertools.count():
+        try:
+            return await Acquisition(session, name, options, until).run()
+        except LeaseholdError as error:
+            # The grant ended before it could be returned, or the wait was not extended in time.
+            interrupted = isinstance(error, LeaseLost | Unavailable | OutcomeUnknown) or error.code == "wait_timeout"
+            if not ((interrupted and now() < until - 1) or (error.code in LIMIT_CODES and until == FOREVER)):
+                raise
+            if now() >= report_at:
+                report_at = now() + REPORT_INTERVAL
+                session.warn(f"still waiting for {name}: {error}")
+        await asyncio.sleep(backoff(failures))
+    raise AssertionError("unreachable")
+
+
+class Acquisition:
+    """An effort to acquire a lease under one request ID."""
+
+    def __init__(self, session: Session, name: str, options: Options, until: float) -> None:
+        self._session = session
+        self._cluster = session.cluster
+        self._name = name
+        self._options = options
+        self._until = until
+        self._id = secrets.token_hex(16)
+        self._body: dict[str, Any] = {
+            "name": name,
+            "holder": session.holder,
+            "request_id": self._id,
+            "ttl_ms": options.ttl_ms,
+            "value": options.value,
+            "lock_delay_ms": options.lock_delay_ms,
+        }
+        self._request = Request("/v1/acquire", self._body, self._fits)
+
+    def _fits(self, body: Any) -> bool:
+        return (
+            field(body, "token", 0) > 0
+            and field(body, "ttl_ms", 0) > 0
+            and all(body.get(key) == self._body[key] for key in ("name", "holder", "request_id"))
+        )
+
+    async def run(self) -> Grant:
+        begun = now()
+        response = None
+        try:
+            response = await self._negotiate()
+            granted = response.result()
+        except BaseException:
+            # Even an attempt that was answered with 503 may have left the request in the queue.
+            if self._request.unanswered or (self._request.sent and response is None):
+                self._session.abandoned.add(self._id)
+                self._session.cleanups.spawn(self._withdraw())
+            raise
+        try:
+            return await self._keep(granted, begun)
+        except BaseException:
+            self._session.cleanups.spawn(self._session.release_token(self._name, granted["token"]))
+            raise
+
+    async def _negotiate(self) -> Response:
+        """Send the acquire, and send it again if a grant of this same holder is in the way.
+
+        A reclaim first asks without waiting, to learn the token of the older grant. It then names that
+        token, so that a delayed copy of the request cannot end a newer grant.
+        """
+        waits = self._options.wait > 0
+        response = await self._send(queue=waits and not self._options.reclaim)
+        lease: dict[str, Any] = field(response.body, "lease", {})
+        token = field(lease, "token", 0)
+        if response.code == "held" and lease.get("holder") == self._session.holder:
+            if self._options.reclaim:
+                if (older := self._session.grants.get(self._name)) and older.token == token:
+                    older.end(End(State.LOST, "this client has reclaimed the lease"))
+                self._body.update(reclaim=True, reclaim_token=token)
+                return await self._send(queue=waits)
+            if field(lease, "request_id", "") in self._session.abandoned:
+                await self._session.release_token(self._name, token)
+                return await self._send(queue=waits)
+        if response.code in ("held", "cooling") and waits and self._options.reclaim:
+            return await self._send(queue=True)
+        return response
+
+    async def _send(self, queue: bool) -> Response:
+        exchange = self._wait_at if queue else None
+        return await self._cluster.retry(
+            self._request,
+            lambda server: self._cluster.attempt(server, self._request, exchange),
+            max(self._until, now()) + self._session.config.timeout,
+        )
+
+    async def _wait_at(self, url: httpx.URL, request: Request) -> Response:
+        """Wait in the queue at one server, for as long as that server passes its health checks.
+
+        A server limits the wait of one HTTP request, but keeps a position until the longest wait of all
+        connections with the request ID has ended. So a long wait overlaps its connections:
+
+            older  |------------ limit ------------| closed by the client
+            newer                        |-overlap-|---------- limit ---- ...
+
+        A grant is reported on both connections, and the first report counts. If the newer connection
+        fails, it is opened again. If the older connection fails, the newer one takes over.
+        """
+        limit = self._session.config.max_request_wait
+        overlap = min(OVERLAP, limit / 2)
+        connections: list[asyncio.Task[Response]] = []  # at most two, the older one first
+        open_at, close_at = now(), math.inf
+
+        async def connect() -> Response:
+            wait = min(self._until - now(), limit)
+            self._body["wait_ms"] = max(millis(wait), 1)  # 0 would not be a wait
+            return await self._cluster.exchange(url, request, max(wait, 0) + ATTEMPT_TIMEOUT)
+
+        try:
+            while True:
+                moment = now()
+                if moment >= close_at:
+                    discard(connections.pop(0))
+                    close_at = math.inf
+                if moment >= open_at:
+                    connections.append(self._cluster.tasks.spawn(connect()))
+                    open_at = moment + (limit - overlap) if self._until - moment > limit else math.inf
+                    close_at = moment + overlap if len(connections) == 2 else math.inf
+                probe = self._cluster.next_probe(origin(url))
+                await first_of([probe, *connections], min(open_at, close_at))
+                for connection in [c for c in connections if c.done()]:
+                    if len(connections) == 1 or (not connection.exception() and connection.result().status == 200):
+                        return connection.result()
+                    if connection is connections[-1]:
+                        open_at = now() + backoff(4)
+                    connections.remove(connection)
+                    close_at = math.inf
+                if probe.done() and not probe.result():
+                    raise Failure("the server has stopped responding")
+        finally:
+            for connection in connections:
+                discard(connection)
+
+    async def _keep(self, granted: Any, sent_at: float) -> Grant:
+        """Turn a successful response into a grant with a deadline that is safe and useful.
+
+        The TTL of a waited or replayed grant began at an unknown time. Counting from before the first
+        attempt is always safe, but may leave little or no time. In that case the grant is renewed.
+        """
+        ttl = min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
+        if now() - sent_at > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
+            response = await self._cluster.call(self._session.renewal(self._name, granted["token"]))
+            granted, sent_at = response.result(), response.sent_at
+            ttl = min(ttl, granted["ttl_ms"] / 1000)
+        clock = asyncio.get_running_loop().time
+        grant = Grant(self._name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
+        self._session.keep(grant)
+        return grant
+
+    async def _withdraw(self) -> None:
+        """Release the grant of a failed acquire, if the lookups find one."""
+        failure = None
+        try:
+            for number, pause in enumerate(FIRST_LOOKUPS + LATER_LOOKUPS):
+                if number < len(FIRST_LOOKUPS):
+                    await asyncio.sleep(pause)
+                else:
+                    with suppress(TimeoutError):
+                        async with asyncio.timeout(pause):
+                            await self._session.closing.wait()
+                            break
+                try:
+                    if await self._release_if_granted():
+                        return
+                    failure = None
+                except LeaseholdError as error:
+                    failure = error
+            if failure:
+                self._session.warn(f"a failed acquire may have left {self._name} held until its TTL ends: {failure}")
+        finally:
+            self._session.abandoned.discard(self._id)
+
+    async def _release_if_granted(self) -> bool:
+        """Look the request up, and report whether it is settled. A request makes at most one grant."""
+        path = f"/v1/requests/{self._id}?{httpx.QueryParams(name=self._name)}"
+        deadline = now() + min(self._session.config.timeout, 5)
+        response = await self._cluster.call(Request(path, None, lambda body: isinstance(body, list)), deadline)
+        for known in response.result():
+            if field(known, "holder", "") == self._session.holder and field(known, "token", 0):
+                if known.get("state") != "ended":
+                    await self._session.release_token(self._name, known["token"])
+                return True
+        return False

@@ -1,0 +1,212 @@
+"""Validation of the configuration and of arguments, so that mistakes fail before anything is sent."""
+
+import math
+import os
+import re
+import ssl
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import Any, Final, TypedDict
+
+import httpx
+
+from .errors import InvalidArgument
+
+FOREVER: Final = math.inf
+"""A wait without limit. It continues through outages and while the queue is full."""
+
+DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003"
+MAX_SECONDS = 10 * 365 * 24 * 3600
+
+Duration = float | timedelta
+
+
+class AcquireOptions(TypedDict, total=False):
+    """The keyword arguments of every call that acquires a lease. Times are seconds or `timedelta`."""
+
+    ttl: Duration
+    """How long the grant lasts if this process stops renewing it. The default is 10 s."""
+    wait: Duration
+    """How long to wait in the queue, or `FOREVER`. The default is not to wait."""
+    value: str
+    """Text of at most 4,096 bytes that is published with the lease, such as an address."""
+    lock_delay: Duration
+    """How long nobody gets the lease after this grant has expired or was revoked."""
+    reclaim: bool
+    """Replace a live grant of the same holder. This is for a restarted process with a fixed `holder`."""
+
+
+class Options:
+    """Validated `AcquireOptions`."""
+
+    def __init__(
+        self,
+        *,
+        ttl: Duration = 10,
+        wait: Duration = 0,
+        value: str = "",
+        lock_delay: Duration = 0,
+        reclaim: bool = False,
+    ) -> None:
+        self.ttl_ms = millis(seconds("ttl", ttl, least=0.025))  # the margin would consume a shorter TTL
+        self.wait = FOREVER if wait == FOREVER else seconds("wait", wait)
+        self.value = text("value", value, 4096)
+        self.lock_delay_ms = millis(seconds("lock_delay", lock_delay))
+        if not isinstance(reclaim, bool):
+            raise InvalidArgument(f"reclaim must be True or False, not {type(reclaim).__name__}")
+        self.reclaim = reclaim
+
+
+@dataclass(frozen=True)
+class Config:
+    """The validated arguments of a client."""
+
+    servers: tuple[str, ...]  # base URLs
+    holder: str | None
+    key: str = field(repr=False)
+    tls: ssl.SSLContext
+    timeout: float
+    max_request_wait: float
+
+
+def configure(
+    servers: str | Iterable[str] | None = None,
+    holder: str | None = None,
+    key: str | None = None,
+    ca: str | os.PathLike[str] | None = None,
+    ssl_context: ssl.SSLContext | None = None,
+    timeout: Duration = 10,
+    max_request_wait: Duration = 600,
+) -> Config:
+    """Validate the arguments of a client, and take the missing arguments from the environment."""
+    if ssl_context is not None and (ca is not None or not isinstance(ssl_context, ssl.SSLContext)):
+        raise InvalidArgument("ssl_context must be an ssl.SSLContext, and cannot be combined with ca")
+    if ssl_context is None and ca is None:
+        ca = os.environ.get("LEASEHOLD_CA") or None
+    if servers is None:
+        servers = os.environ.get("LEASEHOLD_SERVER") or DEFAULT_SERVERS
+    urls = _server_urls(servers, "http" if ca is None and ssl_context is None else "https")
+    if holder is not None and not (text("holder", holder, 255) and holder.isprintable()):
+        raise InvalidArgument("holder must be printable text, and must not be empty")
+    return Config(
+        servers=urls,
+        holder=holder,
+        key=_key(os.environ.get("LEASEHOLD_KEY", "") if key is None else key),
+        tls=ssl_context or _tls_context(ca, urls),
+        timeout=seconds("timeout", timeout, least=0.001),
+        max_request_wait=seconds("max_request_wait", max_request_wait, least=4, most=600),
+    )
+
+
+_SERVER = re.compile(r"(?:(https?)://)?(\[[0-9a-f:.]+\]|[\w.-]+)(?::([0-9]{1,5}))?/?", re.ASCII)
+
+
+def _server_urls(servers: str | Iterable[str], default_scheme: str) -> tuple[str, ...]:
+    items = list(servers) if isinstance(servers, Iterable) and not isinstance(servers, str) else [servers]
+    if not items or not all(isinstance(item, str) for item in items):
+        raise InvalidArgument("servers must be a string or a list of strings, and must not be empty")
+    urls = []
+    for address in ",".join(items).split(","):
+        url = parse_server(address.strip(), default_scheme)
+        if url is None:
+            shown = address.rpartition("@")[2]  # never show a password
+            raise InvalidArgument(f"invalid server {shown!r}: use host:port, http://host:port or https://host:port")
+        urls.append(url)
+    return tuple(dict.fromkeys(urls))
+
+
+def parse_server(address: str, default_scheme: str = "http") -> str | None:
+    """Return the base URL for an address, or None if the address is invalid."""
+    match = _SERVER.fullmatch(address.lower())
+    if not match or not (match[1] or match[3]) or not 0 < int(match[3] or 1) < 65536:
+        return None
+    try:
+        url = httpx.URL(match[0] if match[1] else f"{default_scheme}://{match[0]}")
+        return origin(url) if url.host else None
+    except (httpx.InvalidURL, ValueError):
+        return None
+
+
+def origin(url: httpx.URL) -> str:
+    """Return the scheme, host and port of a URL."""
+    return f"{url.scheme}://{url.netloc.decode()}"
+
+
+def _key(key: str) -> str:
+    if isinstance(key, str):
+        key = key.removeprefix("\ufeff").strip()  # the key may be the contents of a file
+        if re.fullmatch(r"[!-~]*", key):
+            return key
+    raise InvalidArgument("the API key must be a string of printable ASCII characters without spaces")
+
+
+def _tls_context(ca: str | os.PathLike[str] | None, urls: tuple[str, ...]) -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    if ca is not None:
+        try:
+            context.load_verify_locations(ca)
+        except (OSError, TypeError, ValueError) as error:
+            raise InvalidArgument(f"cannot read the CA certificate {ca!r}: {error}") from None
+    elif any(url.startswith("https:") for url in urls):
+        context.load_default_certs()
+    return context
+
+
+def seconds(what: str, value: Duration, least: float = 0, most: float = MAX_SECONDS) -> float:
+    """Validate a duration, and return it in seconds."""
+    number = value.total_seconds() if isinstance(value, timedelta) else value
+    if isinstance(number, bool) or not isinstance(number, int | float):
+        raise InvalidArgument(f"{what} must be a number of seconds or a timedelta, not {type(value).__name__}")
+    if not least <= number <= most:  # NaN fails every comparison
+        raise InvalidArgument(f"{what} must be from {least} to {most} seconds, not {number}")
+    return float(number)
+
+
+def millis(duration: float) -> int:
+    """Round seconds up to whole milliseconds, ignoring the error of floating-point arithmetic."""
+    return math.ceil(round(duration * 1000, 3))
+
+
+def text(what: str, value: str, max_bytes: int) -> str:
+    """Validate text that is sent to a server."""
+    if not isinstance(value, str):
+        raise InvalidArgument(f"{what} must be a string, not {type(value).__name__}")
+    try:
+        size = len(value.encode())
+    except UnicodeEncodeError:
+        raise InvalidArgument(f"{what} is not valid Unicode: it contains a lone surrogate") from None
+    if size > max_bytes:
+        raise InvalidArgument(f"{what} has {size} bytes, but may have at most {max_bytes}")
+    return value
+
+
+def lease_name(name: str) -> str:
+    """Validate the name of a lease. A valid name can be part of a URL without escaping."""
+    for segment in text("name", name, 255).split("/"):
+        if segment in (".", "..") or not re.fullmatch(r"[A-Za-z0-9._:@=+-]+", segment):
+            raise InvalidArgument(
+                f"invalid name {name!r}: use segments of A-Z a-z 0-9 . _ : @ = + - that are joined by single "
+                "slashes, and no segment . or .."
+            )
+    return name
+
+
+def lease_names(names: Iterable[str]) -> list[str]:
+    """Validate the names for `lease_all`."""
+    if isinstance(names, str) or not isinstance(names, Iterable) or not (valid := list(map(lease_name, names))):
+        raise InvalidArgument("names must be a list of at least one name")
+    return valid
+
+
+def log_index(since: int | None) -> int | None:
+    """Validate the start of a watch."""
+    if since is not None and (type(since) is not int or not 0 <= since < 2**64):
+        raise InvalidArgument(f"since must be a log index or None, not {since!r}")
+    return since
+
+
+def function(what: str, value: Any) -> None:
+    """Validate a callback."""
+    if not callable(value):
+        raise InvalidArgument(f"{what} must be a function, not {type(value).__name__}")

@@ -1,0 +1,164 @@
+"""The state of one client in one process: its grants, their release, and closing.
+
+A session has three sets of tasks, which `close` ends in this order:
+
+    calls     run for a caller. They are cancelled first, and may start cleanups as they end.
+    cleanups  release grants. They continue if their caller is cancelled, and `close` waits for them.
+    helpers   are renewals, probes and single connections. They are cancelled last.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from .cluster import Cluster, Request, Response
+from .config import Config
+from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
+from .lease import CLOSED, RELEASED, End, Grant, State, cancel_on_loss, post
+from .renewer import Renewer
+from .tasks import Tasks, now
+from .transport import Failure, Transport
+
+MAX_CONCURRENT_RELEASES = 32
+
+
+class Session:
+    """Only the background thread uses this class. `warn` logs a message without blocking."""
+
+    def __init__(self, config: Config, holder: str, transport: Transport, warn: Callable[[str], None]) -> None:
+        self.config = config
+        self.holder = holder
+        self.transport = transport
+        self.warn = warn
+        self.calls, self.cleanups, self.helpers = Tasks(), Tasks(), Tasks()
+        self.cluster = Cluster(config, transport, self.helpers, warn)
+        self.closing = asyncio.Event()
+        self.grants: dict[str, Grant] = {}  # by name; neither lost, nor is their release in flight
+        self.abandoned: set[str] = set()  # IDs of failed acquires that are still being looked up
+        self._renewer = Renewer(self.cluster, holder)
+        self._release_slots = asyncio.Semaphore(MAX_CONCURRENT_RELEASES)
+
+    def keep(self, grant: Grant) -> None:
+        """Renew a new grant from now on. Raise LeaseLost if it has already ended."""
+        if other := self.grants.get(grant.name):  # a lease has one live token, which is the higher one
+            older, newer = sorted([grant, other], key=lambda g: g.token)
+            older.end(End(State.LOST, f"the lease was granted again, with token {newer.token}"))
+        grant.check()
+        self.grants[grant.name] = grant
+        self._renewer.add(grant)
+        grant.listen(partial(post, asyncio.get_running_loop(), partial(self._on_end, grant)))
+
+    def _on_end(self, grant: Grant) -> None:
+        if (end := grant.ended()) and end.state is State.LOST:
+            self._forget(grant)
+            self.warn(str(grant.error(end)))
+
+    def _forget(self, grant: Grant) -> None:
+        if self.grants.get(grant.name) is grant:
+            del self.grants[grant.name]
+
+    def renewal(self, grant_name: str, token: int, **changes: Any) -> Request:
+        """Return a request that renews one grant."""
+        identity = {"name": grant_name, "holder": self.holder, "token": token}
+        return Request(
+            "/v1/renew",
+            identity | changes,
+            lambda body: field(body, "ttl_ms", 0) > 0 and all(body.get(k) == v for k, v in identity.items()),
+        )
+
+    async def set_value(self, grant: Grant, value: str) -> None:
+        """Change the value of a grant.
+
+        Each attempt names the latest renewal that the client knows, and the server refuses it if
+        there has been a later one. So a delayed copy cannot bring this value back after the next change.
+        """
+        request = self.renewal(grant.name, grant.token, value=value)
+        latest = 0
+
+        async def attempt(server: str) -> Response:
+            nonlocal latest
+            request.headers["X-Leasehold-Unrenewed-Since"] = str(max(latest, grant.index))
+            response = await self.cluster.attempt(server, request)
+            if response.code == "renewed":
+                latest = field(response.body, "index", 0)
+                raise Failure("another renewal was applied first")
+            return response
+
+        with cancel_on_loss([grant]):
+            async with grant.changing:
+                grant.check()
+                response = await self.cluster.retry(request, attempt)
+        why = field(response.body, "detail", response.code)
+        if response.status == 200:
+            grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))
+        elif response.code in LOSS_CODES:
+            grant.end(End(State.LOST, why, response.code))
+        elif request.unanswered:
+            raise OutcomeUnknown(f"an earlier attempt may have set the value, but a retry was refused: {why}")
+        grant.check()
+        response.result()
+
+    def start_release(self, grants: Sequence[Grant]) -> None:
+        """End grants locally, and release them in the background. Each is released only once."""
+        for grant in grants:
+            grant.end(RELEASED)
+            self._forget(grant)
+            if grant.releasing is None:
+                grant.releasing = self.cleanups.spawn(self._release(grant))
+
+    def release(self, grants: Sequence[Grant]) -> Coroutine[Any, Any, None]:
+        """Start to release grants, even if the result is never awaited. The result waits for the releases."""
+        self.start_release(grants)
+
+        async def wait() -> None:
+            # After a loss the cluster is often unreachable, so the caller does not wait for it.
+            if tasks := [grant.releasing for grant in grants if grant.releasing and grant.state() is State.RELEASED]:
+                await asyncio.wait(tasks)
+
+        return wait()
+
+    async def _release(self, grant: Grant) -> None:
+        if (end := grant.ended()) and end.code:  # the server has already ended the grant
+            return
+        refused = await self.release_token(grant.name, grant.token)
+        # An expiry after the local deadline came after the work had ended, so it did no harm.
+        if refused and not (field(refused.body, "how", "") == "expired" and now() >= grant.deadline):
+            grant.lost_before_release(field(refused.body, "detail", refused.code), refused.code)
+
+    async def release_token(self, name: str, token: int) -> Response | None:
+        """Release a grant, and log a failure. Return the refusal if something else has ended the grant."""
+        request = Request(
+            "/v1/release",
+            {"name": name, "holder": self.holder, "token": token},
+            lambda body: (field(body, "name", ""), field(body, "token", 0)) == (name, token),
+        )
+        deadline = now() + self.config.timeout
+        try:
+            async with self._release_slots:
+                response = await self.cluster.call(request, deadline)
+            if response.code in LOSS_CODES:
+                # If an earlier attempt may have arrived, that attempt may be what ended the grant.
+                return None if request.unanswered else response
+            response.result()
+        except LeaseholdError as error:
+            self.warn(f"could not release {name} (token {token}), so it will end by its TTL: {error}")
+        return None
+
+    async def close(self) -> None:
+        """End all calls, release all grants, and close all connections, in little more than the timeout."""
+        self.closing.set()
+        self.calls.cancel()
+        await self.calls.wait()
+        grants = list(self.grants.values())
+        for grant in grants:
+            grant.end(CLOSED)
+        self.start_release(grants)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self.config.timeout + 0.1):  # lets a release log its own timeout
+                await self.cleanups.wait()
+        for tasks in (self.cleanups, self.helpers):
+            tasks.cancel()
+            await tasks.wait()
+        self.transport.close()

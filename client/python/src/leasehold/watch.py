@@ -1,0 +1,234 @@
+"""Reading leases, and following events."""
+
+import asyncio
+import itertools
+import math
+from collections import deque
+from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import dataclass, fields
+from typing import Any
+
+import httpx
+
+from .cluster import Cluster, Request, parse_json, read_json, time_limit
+from .errors import Compacted, field, refusal
+from .tasks import backoff, now
+from .transport import Failure
+
+HEARTBEAT_TIMEOUT = 3.0  # a server sends a heartbeat every second
+LEADER_TIMEOUT = 5.0  # a server that knows no leader for this long may be cut off from the others
+MAX_FRAME = 1 << 20
+MAX_ENTRY = 32 << 20  # bytes of all events of one log entry
+PAGE_SIZE = 200
+
+HOLDER_KINDS = frozenset({"granted", "renewed", "released", "expired", "reclaimed", "revoked"})
+KINDS = HOLDER_KINDS | {"leader", "queued", "abandoned", "cooling", "reopened", "written", "refused"}
+
+
+@dataclass(frozen=True)
+class LeaseInfo:
+    """A lease as of the log index `index`. It may have changed since. Times are in seconds."""
+
+    name: str
+    state: str  # "held", "cooling" or "free"
+    holder: str  # empty unless the lease is held
+    token: int  # 0 unless the lease is held
+    value: str
+    ttl: float
+    remaining: float  # what is left of the TTL or of the lock delay
+    waiters: int
+    index: int
+
+
+@dataclass(frozen=True)
+class Event:
+    """One effect of the log entry at `index`. Fields that do not apply to its `kind` are empty or 0."""
+
+    index: int = 0
+    term: int = 0
+    at: str = ""  # the wall-clock time, in RFC 3339 format
+    kind: str = ""
+    name: str = ""
+    holder: str = ""
+    token: int = 0
+    request_id: str = ""
+    register: str = ""
+    node: str = ""
+    reason: str = ""
+    by: str = ""
+    cause: str = ""
+    why: str = ""
+
+
+def _query(**parameters: str | int | None) -> httpx.QueryParams:
+    return httpx.QueryParams({name: value for name, value in parameters.items() if value not in ("", None)})
+
+
+def _event(data: Any) -> Event:
+    known: dict[str, Any] = {f.name: field(data, f.name, f.default) for f in fields(Event)}
+    return Event(**known)
+
+
+def _lease_info(lease: Any, index: int) -> LeaseInfo:
+    return LeaseInfo(
+        name=field(lease, "name", ""),
+        state=field(lease, "state", ""),
+        holder=field(lease, "holder", ""),
+        token=field(lease, "token", 0),
+        value=field(lease, "value", ""),
+        ttl=field(lease, "ttl_ms", 0) / 1000,
+        remaining=field(lease, "remaining_ms", 0) / 1000,
+        waiters=field(lease, "waiters", 0),
+        index=index,
+    )
+
+
+async def get(cluster: Cluster, name: str, deadline: float | None = None) -> LeaseInfo:
+    """Read one lease."""
+    request = Request(f"/v1/leases/{name}", None, lambda body: field(body, "name", "") == name and "state" in body)
+    lease = (await cluster.call(request, deadline)).result()
+    return _lease_info(lease, field(lease, "index", 0))
+
+
+async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
+    """Deliver the leases that are held or cooling, page by page."""
+    after = ""
+
+    def fits(body: Any) -> bool:
+        following = field(body, "next", "")
+        advances = following == "" or (following > after and following.isascii() and len(following) <= 255)
+        return isinstance(body, dict) and isinstance(body.get("leases"), list) and advances
+
+    while True:
+        query = _query(prefix=prefix, after=after, limit=PAGE_SIZE)
+        page = (await cluster.call(Request(f"/v1/leases?{query}", None, fits))).result()
+        for lease in page["leases"]:
+            await deliver(_lease_info(lease, field(page, "index", 0)))
+        if not (after := field(page, "next", "")):
+            return
+
+
+async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
+    """Deliver the current holder, and then each change. Events have no value, so each change is read."""
+    known = await get(cluster, name, math.inf)
+    await deliver(known)
+
+    async def read() -> None:
+        nonlocal known
+        before, known = known, await get(cluster, name, math.inf)
+        if (known.token, known.value) != (before.token, before.value):
+            await deliver(known)
+
+    async def on_event(event: Event) -> None:
+        if event.name == name and event.kind in HOLDER_KINDS and event.index > known.index:
+            await read()
+
+    for failures in itertools.count():
+        try:
+            await Watch(cluster, name, known.index, on_event).run()
+        except Compacted:
+            await asyncio.sleep(backoff(failures))
+            await read()
+
+
+class Watch:
+    """Delivers each event once and in order, and moves to another server when a stream fails.
+
+    A stream can resume only between log entries. So the events of an entry are held back until the
+    entry is complete, and `_since` is always the index of a complete entry.
+    """
+
+    def __init__(
+        self, cluster: Cluster, prefix: str, since: int | None, deliver: Callable[[Event], Awaitable[None]]
+    ) -> None:
+        self._cluster = cluster
+        self._prefix = prefix
+        self._since = since  # None until the first heartbeat says where "now" is
+        self._deliver = deliver
+        self._compacted: set[str] = set()  # servers that no longer have the events after _since
+
+    async def run(self) -> None:
+        """Run until the watch is cancelled or refused."""
+        await self._cluster.retry(Request("/v1/events", None, lambda _: False), self._attempt, math.inf)
+
+    async def _attempt(self, server: str) -> None:
+        try:
+            await self._follow(server)
+        except Compacted:
+            if server in self._compacted:  # every other server has had its turn, and none keeps more events
+                raise
+            self._compacted.add(server)
+            raise Failure("the events are no longer kept") from None
+        except Failure:
+            self._cluster.demote(server)
+            raise
+
+    async def _follow(self, server: str) -> None:
+        url = httpx.URL(f"{server}/v1/events?{_query(prefix=self._prefix, since=self._since)}")
+        request = Request(url.path, None, lambda _: False)
+        async with time_limit(HEARTBEAT_TIMEOUT) as timer, self._cluster.open(url, request) as incoming:
+            if incoming.status != 200:
+                problem = await read_json(incoming)
+                if incoming.status in (400, 401, 403, 410) and field(problem, "code", ""):
+                    raise refusal(incoming.status, problem)
+                raise Failure(field(problem, "detail", f"the response has the status {incoming.status}"))
+            frames = FrameReader(incoming.chunks)
+            entry: list[Event] = []
+            entry_bytes = 0
+            leader_at = now()
+            while True:
+                timer.reschedule(now() + HEARTBEAT_TIMEOUT)
+                kind, raw = await frames.next()
+                timer.reschedule(None)  # a slow consumer is not a silent server
+                data = parse_json(raw)
+                index = field(data, "index", 0)
+                if kind == "compacted":
+                    raise Compacted(field(data, "detail", "the events are no longer kept"), code=kind)
+                if kind == "heartbeat":
+                    if not entry and (since := field(data, "since", -1)) >= 0:
+                        self._advance(since)
+                    if field(data, "leader", {}):
+                        leader_at = now()
+                    elif now() - leader_at >= LEADER_TIMEOUT:
+                        raise Failure(f"the node has known no leader for {LEADER_TIMEOUT:g} s")
+                elif kind in KINDS and (not index or self._since is None or (entry and entry[0].index != index)):
+                    raise Failure("the stream has an event that is invalid or out of order")
+                elif self._since is not None and index > self._since:
+                    entry.append(_event(data))
+                    entry_bytes += len(raw) + 200  # also count the memory of the object
+                    if entry_bytes > MAX_ENTRY:
+                        raise Failure("a log entry has too many events")
+                    if not field(data, "more", False):
+                        for event in entry:
+                            if event.kind in KINDS:
+                                await self._deliver(event)
+                        self._advance(index)
+                        entry, entry_bytes = [], 0
+
+    def _advance(self, index: int) -> None:
+        if self._since is None or index > self._since:
+            self._since = index
+            self._compacted.clear()
+
+
+class FrameReader:
+    """Splits a stream into server-sent events, each of which is some lines followed by an empty line."""
+
+    def __init__(self, chunks: AsyncIterator[bytes]) -> None:
+        self._chunks = chunks
+        self._frames: deque[bytes] = deque()
+        self._rest = b""
+
+    async def next(self) -> tuple[str, bytes]:
+        """Return the name and the data of the next frame."""
+        while not self._frames:
+            chunk = await anext(self._chunks, None)
+            if chunk is None:
+                raise Failure("the server has ended the stream")
+            *frames, self._rest = (self._rest + chunk).replace(b"\r\n", b"\n").split(b"\n\n")
+            if len(self._rest) > MAX_FRAME:
+                raise Failure(f"an event is larger than {MAX_FRAME} bytes")
+            self._frames.extend(frames)
+        lines = [line.partition(b":") for line in self._frames.popleft().split(b"\n")]
+        kind = b"".join(value.strip() for name, _, value in lines if name == b"event")
+        return kind.decode(errors="replace"), b"\n".join(value for name, _, value in lines if name == b"data")

@@ -1,0 +1,168 @@
+"""Acquiring, waiting and cleaning up."""
+
+import asyncio
+import itertools
+
+import pytest
+from fake import on_fake_clock, problem, silence
+
+from leasehold import FOREVER, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown
+from leasehold.acquire import acquire_all
+from leasehold.config import Options
+from leasehold.tasks import now
+from leasehold.transport import Failure
+
+
+def held_by(holder, **lease):
+    return problem(409, "held", lease={"holder": holder, **lease}, retry_after_ms=1500)
+
+
+@on_fake_clock
+async def test_refusal_has_its_details_and_needs_no_cleanup(world):
+    world.script("/v1/acquire", held_by("bob"))
+    with pytest.raises(NotAcquired) as raised:
+        await world.acquire()
+    assert (raised.value.code, raised.value.holder, raised.value.retry_after) == ("held", "bob", 1.5)
+    await asyncio.sleep(60)
+    assert len(world.sent("/v1/")) == 1
+
+
+@on_fake_clock
+async def test_waited_grant_counts_from_a_renewal(world):
+    world.handlers["/v1/acquire"] = lambda _: asyncio.sleep(30)
+    grant = await world.acquire(wait=60)
+    assert grant.confirmed == world.sent("/v1/renew")[0].at == 30
+
+
+@on_fake_clock
+async def test_grant_that_cannot_be_renewed_is_released(world):
+    world.handlers = {"/v1/acquire": lambda _: asyncio.sleep(2), "/v1/renew": silence}
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire()
+    await asyncio.sleep(1)
+    assert len(world.sent("/v1/release")) == 1
+
+
+@on_fake_clock
+async def test_long_wait_always_has_an_open_connection_even_if_an_extension_fails(world):
+    async def queue(_request):
+        if len(world.sent("/v1/acquire")) == 2:
+            raise Failure("too many connections")
+        await silence()
+
+    world.handlers["/v1/acquire"] = queue
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(world.acquire(wait=FOREVER), 2000)
+    await asyncio.sleep(1)
+    requests = world.sent("/v1/acquire")
+    assert requests.pop(1).at == 595
+    assert len(requests) == 4
+    assert {(r.body["request_id"], r.body["wait_ms"]) for r in requests} == {(requests[0].body["request_id"], 600_000)}
+    assert all(older.closed_at == pytest.approx(newer.at + 5) for older, newer in itertools.pairwise(requests))
+
+
+@on_fake_clock
+async def test_waiters_share_a_probe_and_leave_a_silent_server_with_the_rest_of_their_wait(world):
+    async def silent_a(request):
+        if request.node == "a":
+            await silence()
+
+    await world.acquire("first")
+    world.requests.clear()
+    world.handlers = {"/v1/acquire": silent_a, "/livez": silent_a}
+    await asyncio.gather(*(world.acquire(f"job{i}", wait=60) for i in range(5)))
+    assert len(world.sent("/livez")) == 1
+    assert [(r.at, r.body["wait_ms"]) for r in world.sent("/v1/acquire") if r.node == "b"] == [(4, 56_000)] * 5
+
+
+@on_fake_clock
+async def test_unlimited_wait_survives_an_outage_and_a_full_queue_and_reports_both(world):
+    world.down = set("abc")
+    world.script("/v1/acquire", *[problem(429, "too_many_waiters")] * 3, problem(410, "request_ended"))
+    asyncio.get_running_loop().call_later(60, world.down.clear)
+    assert (await world.acquire(wait=FOREVER)).state() == "held"
+    assert 10 <= sum("connection refused" in warning for warning in world.warnings) <= 12
+    assert "too_many_waiters" in world.warnings[-1]
+    assert len({request.body["request_id"] for request in world.sent("/v1/acquire")}) == 5
+
+
+@on_fake_clock
+async def test_limited_wait_fails_if_the_queue_is_full(world):
+    world.script("/v1/acquire", problem(429, "too_many_waiters"))
+    with pytest.raises(LeaseholdError, match="too_many_waiters"):
+        await world.acquire(wait=60)
+
+
+@on_fake_clock
+async def test_grant_that_appears_after_a_cancellation_is_released(world):
+    world.handlers["/v1/acquire"] = silence
+    world.script("/v1/requests", *[(200, [])] * 4, (200, [{"holder": "me", "state": "granted", "token": 42}]))
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(world.acquire(wait=60), 1)
+    await asyncio.sleep(60)
+    assert [request.body["token"] for request in world.sent("/v1/release")] == [42]
+    assert len(world.sent("/v1/acquire")) == 1
+    assert not world.session.abandoned
+
+
+@on_fake_clock
+async def test_close_waits_only_for_the_first_lookups(world):
+    world.handlers["/v1/acquire"] = silence
+    world.session.calls.spawn(world.acquire(wait=60))
+    await asyncio.sleep(1)
+    await world.session.close()
+    assert len(world.sent("/v1/requests")) == 2
+    assert now() == pytest.approx(1.3)
+
+
+@on_fake_clock
+async def test_own_abandoned_grant_does_not_refuse_the_next_acquire(world):
+    world.handlers["/v1/acquire"] = silence
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire()
+    world.script("/v1/acquire", held_by("me", token=42, request_id=world.sent("/v1/acquire")[0].body["request_id"]))
+    await world.acquire()
+    assert [request.body["token"] for request in world.sent("/v1/release")] == [42]
+
+
+@on_fake_clock
+async def test_reclaim_names_the_token_and_ends_the_older_lease_even_if_it_fails(world):
+    older = await world.acquire()
+    world.script("/v1/acquire", held_by("me", token=older.token), problem(403, "forbidden"))
+    with pytest.raises(LeaseholdError):
+        await world.acquire(reclaim=True)
+    _, asks, reclaims = world.sent("/v1/acquire")
+    assert "reclaim" not in asks.body
+    assert (reclaims.body["reclaim"], reclaims.body["reclaim_token"]) == (True, older.token)
+    assert older.state() == "lost"
+
+
+@on_fake_clock
+async def test_reclaim_of_another_holders_lease_waits_as_usual(world):
+    world.script("/v1/acquire", held_by("bob", token=3))
+    await world.acquire(reclaim=True, wait=60)
+    assert [(r.body.get("wait_ms"), r.body.get("reclaim")) for r in world.sent("/v1/acquire")] == [
+        (None, None),
+        (60_000, None),
+    ]
+
+
+@on_fake_clock
+async def test_acquire_all_goes_in_order_of_name_and_releases_after_a_refusal(world):
+    world.script("/v1/acquire", None, None, held_by("bob"))
+    with pytest.raises(NotAcquired):
+        await acquire_all(world.session, ["c", "a", "b", "a"], Options())
+    assert [request.body["name"] for request in world.sent("/v1/acquire")] == ["a", "b", "c"]
+    assert [request.body["name"] for request in world.sent("/v1/release")] == ["a", "b"]
+
+
+@on_fake_clock
+async def test_acquire_all_stops_waiting_when_an_earlier_lease_is_lost(world):
+    async def b_is_taken(request):
+        if request.body["name"] == "b":
+            await silence()
+
+    world.handlers = {"/v1/acquire": b_is_taken, "/v1/renew-many": silence}
+    with pytest.raises(LeaseLost) as raised:
+        await acquire_all(world.session, ["a", "b"], Options(wait=FOREVER))
+    assert raised.value.name == "a"

@@ -1,0 +1,223 @@
+"""The two public interfaces, against a real node."""
+
+import asyncio
+import functools
+import gc
+import os
+import queue
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import httpx
+import pytest
+from conftest import PATIENCE, eventually
+
+import leasehold
+from leasehold.cluster import read_json
+from leasehold.config import configure
+from leasehold.transport import Loop, Transport
+
+TTL = 4  # a revoked lease is lost at its next renewal, so tests of a loss take a third of this
+
+
+def revoke(lease):
+    body = {"name": lease.name, "token": lease.token, "reason": "a test"}
+    url = f"http://{os.environ['LEASEHOLD_SERVER']}/v1/revoke"
+    httpx.post(url, json=body, trust_env=False, timeout=PATIENCE).raise_for_status()
+
+
+def in_asyncio(test):
+    @functools.wraps(test)
+    def run(**arguments):
+        asyncio.run(asyncio.wait_for(test(**arguments), PATIENCE))
+
+    return run
+
+
+def test_lease_is_exclusive_until_it_is_released(client, name):
+    with client.lease(name, value="é") as lease:
+        assert client.try_acquire(name) is None
+        info = client.get(name)
+        assert (info.holder, info.token, info.value, info.ttl) == (client.holder, lease.token, "é", 10)
+        assert lease.cluster_id
+        assert not lease.wait_lost(0)
+    lease.release()
+    assert lease.state == "released"
+    assert client.try_acquire(name).token > lease.token
+
+
+def test_loss_reaches_every_observer_of_the_lease(client, name):
+    errors = queue.SimpleQueue()
+    with pytest.raises(leasehold.LeaseLost, match="a test"), client.lease(name, ttl=TTL) as lease:
+        lease.on_lost(lambda _: 1 / 0)
+        lease.on_lost(errors.put)
+        revoke(lease)
+        assert lease.wait_lost(PATIENCE)
+    assert errors.get(timeout=PATIENCE).token == lease.token
+    lease.on_lost(errors.put)
+    assert errors.get_nowait().code == "lease_lost"
+
+
+def test_loss_that_only_the_release_discovers_is_raised(client, name):
+    with pytest.raises(leasehold.LeaseLost, match="a test"), client.lease(name, ttl=600) as lease:
+        revoke(lease)
+
+
+def test_loss_does_not_hide_another_exception(client, name):
+    with pytest.raises(KeyError), client.lease(name, ttl=600) as lease:
+        revoke(lease)
+        raise KeyError
+
+
+def test_reclaim_replaces_the_older_lease(client, name):
+    older = client.acquire(name)
+    assert client.acquire(name, reclaim=True).token > older.token
+    with pytest.raises(leasehold.LeaseLost):
+        older.release()
+
+
+def test_lease_all_keeps_the_given_order_and_list_reads_every_page(client, name):
+    names = [f"{name}/{i}" for i in range(250)]
+    with client.lease_all(names, ttl=600) as leases:
+        assert [lease.name for lease in leases] == names
+        assert [info.name for info in client.list(name)] == sorted(names)
+    assert list(client.list(name)) == []
+
+
+def test_elect_campaigns_again_after_a_loss_and_a_step_down(client, name):
+    cancel = threading.Event()
+    tokens = []
+
+    def lead(lease):
+        tokens.append(lease.token)
+        if len(tokens) == 1:
+            revoke(lease)
+            lease.set_value("raises LeaseLost")
+        elif len(tokens) == 3:
+            cancel.set()
+
+    client.elect(name, lead, cancel=cancel)
+    assert len(set(tokens)) == 3
+    assert client.get(name).state == "free"
+
+
+def test_loss_of_another_lease_ends_elect(client, name):
+    other = client.acquire(name + "/other")
+    other.release()
+    with pytest.raises(leasehold.LeaseLost, match="/other"):
+        client.elect(name, lambda _: other.check())
+
+
+def test_another_thread_can_close_an_iterator(client, name):
+    changes = client.observe(name)
+    assert next(changes).state == "free"
+    with ThreadPoolExecutor() as pool:
+        rest = pool.submit(list, changes)
+        eventually(rest.running)
+        changes.close()
+        assert rest.result(PATIENCE) == []
+
+
+def test_closed_client_ends_its_blocks_and_refuses_calls(client, name):
+    changes = client.observe(name)
+    with pytest.raises(leasehold.LeaseLost, match="closed"), client.lease(name):
+        client.close()
+    for call in (lambda: client.get(name), lambda: client.watch(), lambda: next(changes)):
+        with pytest.raises(leasehold.Closed):
+            call()
+
+
+@in_asyncio
+async def test_async_with_turns_a_loss_into_lease_lost(client, name):
+    async with leasehold.AsyncClient() as async_client:
+        with pytest.raises(leasehold.LeaseLost, match="a test"):
+            async with async_client.lease(name + "/outer") as outer, async_client.lease(name, ttl=TTL) as lease:
+                revoke(lease)
+                await asyncio.Event().wait()
+        assert asyncio.current_task().cancelling() == 0
+        assert (outer.state, lease.state) == ("released", "lost")
+        assert await lease.wait_lost()
+
+
+@in_asyncio
+async def test_async_with_lets_an_outside_cancellation_pass_and_releases(client, name):
+    inside = asyncio.Event()
+
+    async def work():
+        async with async_client.lease(name, ttl=600):
+            inside.set()
+            await asyncio.Event().wait()
+
+    async with leasehold.AsyncClient() as async_client:
+        task = asyncio.create_task(work())
+        await inside.wait()
+        task.cancel("from outside")
+        with pytest.raises(asyncio.CancelledError, match="from outside"):
+            await task
+        assert client.get(name).state == "free"
+
+
+@in_asyncio
+async def test_release_inside_async_with_does_not_cancel_the_block(client, name):
+    async with leasehold.AsyncClient() as async_client, async_client.lease(name) as lease:
+        await lease.release()
+        assert [info async for info in async_client.list(name)] == []
+
+
+@in_asyncio
+async def test_grant_that_a_cancelled_task_never_received_is_released(client, name):
+    async with leasehold.AsyncClient() as async_client:
+        task = asyncio.create_task(async_client.acquire(name, ttl=600))
+        await asyncio.sleep(0)
+        eventually(lambda: client.get(name).token)  # blocks the loop, so the task cannot take its result
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+        eventually(lambda: not client.get(name).token)
+
+
+@in_asyncio
+async def test_elect_ends_even_if_lead_swallows_the_cancellation(client, name):
+    async def lead(_lease):
+        task.cancel()
+        with pytest.raises(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+    async with leasehold.AsyncClient() as async_client:
+        task = asyncio.create_task(async_client.elect(name, lead))
+        await asyncio.wait([task])
+        assert task.cancelled()
+
+
+@in_asyncio
+async def test_iterator_survives_a_cancelled_wait(client, name):
+    async with leasehold.AsyncClient() as async_client, async_client.watch(name, client.get(name).index) as events:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(anext(events), 0.01)
+        token = client.acquire(name).token
+        while (event := await anext(events)).name != name:
+            pass
+        assert (event.kind, event.token) == ("granted", token)
+
+
+def test_request_that_is_cancelled_at_any_step_is_not_sent_afterwards_and_leaks_no_socket(node):
+    async def cancel_after(steps):
+        transport, log = Transport(configure(node)), []
+
+        async def request():
+            async with transport.open(httpx.URL(f"http://{node}/livez"), {}, None, lambda: log.append("sent")) as body:
+                await read_json(body)
+
+        task = asyncio.create_task(request())
+        for _ in range(steps):
+            await asyncio.sleep(0)
+        task.cancel()
+        log.append("cancelled")
+        await asyncio.wait([task], timeout=PATIENCE)
+        transport.close()
+        assert log[-1] == "cancelled"
+        return "sent" in log
+
+    with asyncio.Runner(loop_factory=Loop) as runner:
+        assert {runner.run(cancel_after(steps)) for steps in range(60)} == {False, True}
+    gc.collect()  # a leaked socket causes a ResourceWarning, which fails the test

@@ -1,0 +1,158 @@
+"""Deadlines, renewals, values and releases."""
+
+import asyncio
+import itertools
+
+import pytest
+from fake import on_fake_clock, problem, silence
+
+from leasehold import LeaseLost, OutcomeUnknown
+from leasehold.lease import Grant, cancel_on_loss
+from leasehold.tasks import now
+from leasehold.transport import Failure
+
+
+@pytest.mark.parametrize(("time", "state"), [(4.99, "held"), (5, "uncertain"), (9.489, "uncertain"), (9.49, "lost")])
+def test_state_follows_the_clock_without_a_timer(time, state):
+    assert Grant("job", 1, ttl=10, sent_at=0, index=1, clock=lambda: time).state() == state
+
+
+def test_confirmation_after_the_deadline_does_not_undo_a_loss_that_nobody_has_seen():
+    grant = Grant("job", 1, ttl=10, sent_at=0, index=1, clock=lambda: 9.5)
+    grant.confirm(sent_at=9, ttl=10, index=2)
+    assert grant.state() == "lost"
+
+
+@on_fake_clock
+async def test_lease_is_renewed_at_a_third_of_its_ttl(world):
+    grant = await world.acquire()
+    await asyncio.sleep(100)
+    times = [request.at for request in world.sent("/v1/renew-many")]
+    assert grant.state() == "held"
+    assert all(2.8 < later - earlier <= 10 / 3 for earlier, later in itertools.pairwise([0, *times]))
+
+
+@on_fake_clock
+async def test_silence_is_hedged_and_ends_in_a_loss_at_the_deadline(world):
+    grant = await world.acquire()
+    world.handlers["/v1/renew-many"] = silence
+    ended = []
+    grant.listen(lambda: ended.append(now()))
+    await asyncio.sleep(60)
+    first, second, third = world.sent("/v1/renew-many")[:3]
+    assert {first.node, second.node, third.node} == set("abc")
+    assert second.at == third.at == pytest.approx(first.at + 0.3)
+    assert ended == [pytest.approx(9.49, abs=0.002)]
+    assert world.requests[-1].at <= ended[0]
+    assert "no renewal was confirmed in time" in world.warnings[-1]
+    assert not world.session.grants
+
+
+@on_fake_clock
+async def test_slow_renewal_is_accepted_and_counts_from_its_sending(world):
+    async def slow(_request):
+        world.handlers["/v1/renew-many"] = silence
+        await asyncio.sleep(5)
+
+    grant = await world.acquire()
+    world.handlers["/v1/renew-many"] = slow
+    await asyncio.sleep(10)
+    assert grant.state() == "uncertain"
+    assert grant.deadline == pytest.approx(world.sent("/v1/renew-many")[0].at + 9.49)
+
+
+@pytest.mark.parametrize("identity", [("c2", "life1"), ("c1", "life2")])
+@on_fake_clock
+async def test_renewal_from_another_cluster_or_life_is_not_believed(world, identity):
+    grant = await world.acquire()
+    world.identity = dict.fromkeys("abc", identity)
+    await asyncio.sleep(9.5)
+    assert grant.state() == "lost"
+    assert len(world.sent("/v1/renew-many")) == 3  # each node is recognized once
+
+
+@pytest.mark.parametrize("width", [4, 255])
+@on_fake_clock
+async def test_renewals_share_requests_within_the_limits_of_a_server(world, width):
+    grants = [await world.acquire(str(i).zfill(width)) for i in range(2000)]
+    await asyncio.sleep(4)
+    requests = world.sent("/v1/renew-many")
+    assert len(requests) == (4 if width == 4 else 10)
+    assert all(len(request.body["renewals"]) <= 512 and request.size <= 64 << 10 for request in requests)
+    assert all(grant.confirmed > 0 for grant in grants)
+
+
+@on_fake_clock
+async def test_change_of_value_is_repeated_with_the_index_of_the_refusal(world):
+    grant = await world.acquire()
+    index = grant.index
+    world.script("/v1/renew", problem(412, "renewed", index=77))
+    await world.session.set_value(grant, "new")
+    assert [r.headers["X-Leasehold-Unrenewed-Since"] for r in world.sent("/v1/renew")] == [str(index), "77"]
+
+
+@on_fake_clock
+async def test_refusal_of_a_retried_change_leaves_its_outcome_unknown(world):
+    grant = await world.acquire()
+    world.script("/v1/renew", Failure("broken"), problem(429, "quota_exceeded"))
+    with pytest.raises(OutcomeUnknown):
+        await world.session.set_value(grant, "new")
+
+
+@pytest.mark.parametrize(
+    ("responses", "state"),
+    [
+        ([problem(410, "lease_lost", how="revoked")], "lost"),
+        ([problem(503, "no_leader"), problem(410, "lease_lost")], "lost"),
+        ([Failure("broken"), problem(410, "lease_lost")], "released"),
+    ],
+)
+@on_fake_clock
+async def test_refused_release_is_a_loss_unless_an_earlier_attempt_may_have_arrived(world, responses, state):
+    grant = await world.acquire()
+    world.script("/v1/release", *responses)
+    await world.session.release([grant])
+    assert grant.state() == state
+
+
+@on_fake_clock
+async def test_release_is_local_first_and_sent_once(world):
+    grant = await world.acquire()
+    first = world.session.release([grant])
+    assert grant.state() == "released"
+    assert not world.sent("/v1/release")
+    await asyncio.gather(first, world.session.release([grant]))
+    await asyncio.sleep(60)
+    assert len(world.sent("/v1/release")) == 1
+    assert not world.sent("/v1/renew")
+
+
+@on_fake_clock
+async def test_close_is_bounded_and_logs_what_it_could_not_release(world):
+    for i in range(100):
+        await world.acquire(f"job{i}")
+    world.handlers["/v1/release"] = silence
+    await world.session.close()
+    assert now() < 10.2
+    assert sum("will end by its TTL" in warning for warning in world.warnings) == 100
+
+
+@pytest.mark.parametrize("also_from_outside", [False, True])
+@on_fake_clock
+async def test_cancellation_from_outside_wins_over_a_simultaneous_loss(world, also_from_outside):
+    grant = await world.acquire()
+    world.down = set("abc")
+
+    async def work():
+        with cancel_on_loss([grant]):
+            try:
+                await silence()
+            finally:
+                if also_from_outside:
+                    task.cancel()
+                    await silence()
+
+    task = asyncio.create_task(work())
+    with pytest.raises(asyncio.CancelledError if also_from_outside else LeaseLost):
+        await task
+    assert task.cancelling() == also_from_outside
