@@ -40,6 +40,8 @@ import (
 //   - The leader changes. Both connections fail, and the exchange returns the later failure. The
 //     call retries at the next leader with the same request ID and the remaining wait, up to
 //     the limit, like any other retry.
+//   - The server fails its health check just as the next connection is due. The check covers the
+//     whole exchange, so that connection cannot begin a new check and prolong the wait.
 //   - The caller's context ends. Both connections are closed, and the exchange waits for their
 //     goroutines, so no request begins after the call has returned. A grant on either connection is
 //     withdrawn by its request ID; see [API.Withdraw].
@@ -72,7 +74,9 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	begun := time.Now()
 	var o outcome
 	if r.waitLeft() > api.maxRequestWait {
-		o = exchangeOverlapping(ctx, r, api.maxRequestWait, func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) })
+		healthy, stop := api.whileHealthy(ctx, server)
+		defer stop()
+		o = exchangeOverlapping(healthy, r, api.maxRequestWait, func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) })
 	} else {
 		o = api.exchange(ctx, server, target, r)
 	}

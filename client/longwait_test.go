@@ -200,6 +200,39 @@ func TestClient_Acquire_LongWait_RejoinsIfItCannotExtend(t *testing.T) {
 	})
 }
 
+// With the lowest limit, a new connection is due at the very moment when a health check fails. It
+// must not prolong the wait at the paused server, because the next leader keeps the position for
+// only 5 s. The order of the two events is random, so the test repeats them.
+func TestClient_Acquire_LongWait_LeavesAPausedServerInTime(t *testing.T) {
+	for range 50 {
+		synctest.Test(t, func(t *testing.T) {
+			const pausedAfter = 5 * time.Second
+			begun := time.Now()
+			paused := func() bool { return time.Since(begun) > pausedAfter }
+			c := holding(t, map[string]endpoint{
+				"a:1": func(r *http.Request) (*http.Response, error) {
+					if r.URL.Path == "/v1/acquire" || paused() {
+						return hang(r)
+					}
+					return reply(wire.Live{Live: true})
+				},
+				"b:1": func(r *http.Request) (*http.Response, error) {
+					if r.URL.Path == "/v1/status" || !paused() {
+						return reply(wire.Problem{Status: 503, Code: "no_leader"})
+					}
+					return reply(longGrant)
+				},
+			}, "a:1", "b:1")
+			defer c.Close()
+			c.api.maxRequestWait = minRequestWait
+			mustAcquire(t, c, "x", AcquireOptions{Wait: time.Minute})
+			if took := time.Since(begun) - pausedAfter; took < 0 || took > healthInterval+healthTimeout {
+				t.Fatalf("the client reached the next server %v after the pause", took)
+			}
+		})
+	}
+}
+
 // The checks of a server's health use one connection.
 func TestAPI_HealthCheck_KeepsItsConnection(t *testing.T) {
 	f := serve(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
