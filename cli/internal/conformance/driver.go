@@ -63,7 +63,11 @@ func (t *trial) launchDriver(argv []string, open command, variables ...string) *
 
 	open.Op = "open"
 	id := d.send(open)
-	d.renewsWhileBlocked = d.expectWithin(startTimeout, id, "ready").RenewsWhileBlocked
+	r, ok := d.await(startTimeout, id)
+	if !ok {
+		t.failf("The driver did not reply to %s within %v. It must read its input line by line, and flush its output after each line.", d.describe(id), startTimeout)
+	}
+	d.renewsWhileBlocked = d.mustHaveType(r, "ready").RenewsWhileBlocked
 	return d
 }
 
@@ -151,25 +155,22 @@ func (d *driver) await(timeout time.Duration, id int) (r reply, ok bool) {
 }
 
 // next returns the next reply to a command.
-func (d *driver) next(id int) reply { return d.nextWithin(patience, id) }
-
-func (d *driver) nextWithin(timeout time.Duration, id int) reply {
-	r, ok := d.await(timeout, id)
+func (d *driver) next(id int) reply {
+	r, ok := d.await(patience, id)
 	if !ok {
-		d.t.failf("The driver did not reply to %s within %v. It must flush its output after each line, and must not let one command block another.", d.describe(id), timeout)
+		d.t.failf("The driver did not reply to %s within %v. Either the client's call has not ended, for example because a request has no timeout, or another command blocks this one, or the reply was not flushed.", d.describe(id), patience)
 	}
 	return r
 }
 
 // expect returns the next reply to a command, which must have the given type.
 func (d *driver) expect(id int, replyType string) reply {
-	return d.expectWithin(patience, id, replyType)
+	return d.mustHaveType(d.next(id), replyType)
 }
 
-func (d *driver) expectWithin(timeout time.Duration, id int, replyType string) reply {
-	r := d.nextWithin(timeout, id)
+func (d *driver) mustHaveType(r reply, replyType string) reply {
 	if r.Type != replyType {
-		d.t.failf("The reply to %s must have the type %q, but the driver wrote %s.", d.describe(id), replyType, r.line)
+		d.t.failf("The reply to %s must have the type %q, but the driver wrote %s.", d.describe(r.ID), replyType, r.line)
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -11,7 +12,10 @@ import (
 func holdThroughFailover(fail func(*cluster, *node)) func(*trial) {
 	return func(t *trial) {
 		const ttl = 8 * time.Second
-		d := t.startDriver(command{})
+		// The leader is listed first, which shows a client that uses only the first server.
+		nodes := t.cluster.followersFirst()
+		slices.Reverse(nodes)
+		d := t.startDriverOn(t.newNetwork(nodes), t.config.Driver, command{})
 		g := d.hold(job, ttl)
 		fail(t.cluster, t.cluster.leader())
 		t.story.notef("cluster", "%s is the new leader", t.cluster.leader().id)
@@ -76,7 +80,24 @@ func lostReleaseResponse(t *trial) {
 		}
 		return loseResult(r)
 	})
-	g.release()
+	if r := d.next(d.send(command{Op: "release", Of: g.id})); r.Type != "done" {
+		t.failf("The connection of a release broke, and the driver wrote %s. Send the release again; the server responds with 200 even if an earlier attempt has ended the grant.", r.line)
+	}
+	g.mustBeReleased("The first release was lost, and the driver reported that the release was done")
+}
+
+// unconfirmedRelease lets a release take effect without the client ever learning that it did.
+func unconfirmedRelease(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, longTTL)
+	d.network.inject("the responses to all releases are lost", func(r request) fate { return fate{drop: r.succeeded("release")} })
+	id := d.send(command{Op: "release", Of: g.id})
+	t.awaitFault(d.network, "release")
+	rival := t.rivalHolds(job)
+	d.next(id) // the client may report the failure or ignore it
+	if state := g.state(); state != released {
+		g.mustBeLost(state, rival.Token, ruleEndFirst)
+	}
 }
 
 func hangingRenewal(t *trial) {

@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"net/http"
 	"slices"
 	"time"
 )
@@ -25,7 +26,13 @@ func (d *driver) hold(name string, ttl time.Duration) grant {
 
 // granted waits until an acquire has succeeded, and checks that the cluster agrees.
 func (d *driver) granted(id int) grant {
-	return d.confirm(d.expect(id, "acquired"))
+	r := d.next(id)
+	if r.Type == "error" && d.network != nil {
+		if sent := d.network.sent("acquire"); len(sent) > 0 && sent[len(sent)-1].status == http.StatusTemporaryRedirect {
+			d.t.failf("A follower redirected the acquire, and the driver wrote %s. After a 307, send the same request, with its body, to the URL in the Location header.", r.line)
+		}
+	}
+	return d.confirm(d.mustHaveType(r, "acquired"))
 }
 
 // confirm checks a reply of the type "acquired" against the cluster.
@@ -119,11 +126,15 @@ func (g grant) mustBeLost(state string, rivalToken uint64, rule string) {
 }
 
 // expectLoss waits until the driver reports, without being asked, that the grant is lost.
-func (g grant) expectLoss() reply {
-	r, ok := g.d.await(patience, g.id)
+func (g grant) expectLoss() {
+	g.expectLossWithin(patience, "A client must tell the program about a loss, so that the program can stop its work.")
+}
+
+func (g grant) expectLossWithin(timeout time.Duration, rule string) reply {
+	r, ok := g.d.await(timeout, g.id)
 	if !ok || r.Type != "lost" {
-		g.d.t.failf("The grant of %s has ended, but the driver did not write a reply of the type \"lost\" for %s. A client must tell the program about a loss, so that the program can stop its work.",
-			g.name, g.d.describe(g.id))
+		g.d.t.failf("The grant of %s has ended, but the driver did not write a reply of the type \"lost\" for %s within %v. %s",
+			g.name, g.d.describe(g.id), timeout, rule)
 	}
 	return r
 }

@@ -26,10 +26,10 @@ func hold(t *trial) {
 }
 
 func refusals(t *trial) {
+	d := t.startDriver(command{})
 	t.rivalHolds("taken")
 	cooling := t.rivalAcquires(wire.AcquireRequest{Name: "cooling", LockDelayMillis: time.Minute.Milliseconds()})
 	t.revoke(cooling.Name, cooling.Token)
-	d := t.startDriver(command{})
 
 	r := d.expectError(d.acquire("taken", shortTTL, 0), "NotAcquired", "a rival holds the lease")
 	if r.Code != "held" || r.Holder != rivalHolder {
@@ -56,18 +56,22 @@ func refusals(t *trial) {
 
 // revoke holds several leases, so that it also covers clients that renew them in one request.
 func revoke(t *trial) {
+	// The loss must come from the refused renewal, after a third of the TTL, and not from the
+	// deadline. The TTL is long enough to tell the two apart on a busy machine.
+	const ttl = 2 * shortTTL
+	const rule = `When a renewal is refused with 410, the lease is lost immediately, and the "detail" of the response says why.`
 	d := t.startDriver(command{})
 	var grants []grant
 	for i := range 5 {
-		grants = append(grants, d.hold(fmt.Sprintf("jobs/%d", i), shortTTL))
+		grants = append(grants, d.hold(fmt.Sprintf("jobs/%d", i), ttl))
 	}
 	victim := grants[2]
 	t.revoke(victim.name, victim.token)
-	if r := victim.expectLoss(); !strings.Contains(r.Message, revokeReason) {
-		t.failf("The message of the loss must contain the operator's reason, %q, but the driver wrote %s. When a renewal is refused with 410, the lease is lost immediately, and the \"detail\" of the response says why.", revokeReason, r.line)
+	if r := victim.expectLossWithin(ttl*3/4, rule); !strings.Contains(r.Message, revokeReason) {
+		t.failf("The message of the loss must contain the operator's reason, %q, but the driver wrote %s. %s", revokeReason, r.line, rule)
 	}
 	victim.mustBeLostBeforeRival("A lease is lost as soon as the server refuses to renew it.")
-	duration := shortTTL
+	duration := ttl * 3 / 4 // beyond the first deadline
 	for _, g := range grants {
 		if g != victim {
 			g.mustLast(duration, "The loss of one lease must not affect the others.")
@@ -77,53 +81,69 @@ func revoke(t *trial) {
 }
 
 func cutOff(t *trial) {
+	const margin = shortTTL / 20
 	d := t.startDriver(command{})
 	g := d.hold(job, shortTTL)
+	// Every confirmed request was sent before the cut. A slow machine only makes the checks later,
+	// which cannot fail a correct client.
 	d.network.cutOff()
+	cut := time.Now()
 	t.sleep(shortTTL / 2)
 	if g.state() == held {
 		t.failf("The client says that %s is held, although no renewal has been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
 	}
+	t.sleep(shortTTL - margin - time.Since(cut))
+	inMargin := g.state()
 	g.mustBeLostBeforeRival("A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
-	g.expectLoss()
+	if believesHeld(inMargin) {
+		t.failf("The client said that %s is %s during the last twentieth of the TTL. Give up a lease that much earlier, because the server's clock may run faster than the client's.", job, inMargin)
+	}
+	g.expectLossWithin(shortTTL/2, "Report the loss at the deadline, even while a renewal is still in flight.")
 	d.network.heal()
 	t.sleep(time.Second)
 	g.state() // fails if the loss was not final
 }
 
-// slowResponse is longer than the margin of a correct client plus the time that the suite needs to
-// notice an expiry, so a client that counts from the response is caught.
+// A client that counts from a slow response is caught if the delay exceeds its margin plus the time
+// that the suite needs to notice an expiry. slowResponse does that even on a busy machine. The
+// shorter delay is for a client that abandons an attempt before such a response arrives.
 const slowResponse = 1200 * time.Millisecond
+
+var responseDelays = []time.Duration{slowResponse, 400 * time.Millisecond}
 
 func slowAcquire(t *trial) {
 	d := t.startDriver(command{})
-	d.network.inject("successful responses are slow", func(r request) fate {
-		if r.succeeded("acquire") || r.succeeded("renew") {
-			return fate{delay: slowResponse}
+	for i, delay := range responseDelays {
+		d.network.inject("the response to the next acquire is slow", once(func(r request) bool { return r.succeeded("acquire") }, fate{delay: delay}))
+		r := d.next(d.acquire(fmt.Sprintf("jobs/%d", i), shortTTL, 0))
+		if delay == slowResponse && r.Error == "OutcomeUnknown" {
+			continue // level 1 requires no retry
 		}
-		return fate{}
-	})
-	r := d.expect(d.acquire(job, shortTTL, 0), "acquired")
-	d.network.cutOff()
-	d.confirm(r).mustBeLostBeforeRival(ruleCountFromSend)
+		d.network.cutOff()
+		d.confirm(d.mustHaveType(r, "acquired")).mustBeLostBeforeRival(ruleCountFromSend)
+		d.network.heal()
+	}
 }
 
 func slowRenewal(t *trial) {
 	d := t.startDriver(command{})
-	g := d.hold(job, shortTTL)
-	renewed := false
-	d.network.inject("the response to the next renewal is slow, and then the client is cut off", func(r request) fate {
-		switch {
-		case renewed:
-			return fate{swallow: true}
-		case r.succeeded("renew"):
-			renewed = true
-			return fate{delay: slowResponse}
-		}
-		return fate{}
-	})
-	t.awaitFault(d.network, "renewal")
-	g.mustBeLostBeforeRival(ruleCountFromSend)
+	for i, delay := range responseDelays {
+		g := d.hold(fmt.Sprintf("jobs/%d", i), shortTTL)
+		renewed := false
+		d.network.inject("the response to the next renewal is slow, and then the client is cut off", func(r request) fate {
+			switch {
+			case renewed:
+				return fate{swallow: true}
+			case r.succeeded("renew"):
+				renewed = true
+				return fate{delay: delay}
+			}
+			return fate{}
+		})
+		t.awaitFault(d.network, "renewal")
+		g.mustBeLostBeforeRival(ruleCountFromSend)
+		d.network.heal()
+	}
 }
 
 func pausedClient(t *trial) {
@@ -164,6 +184,9 @@ func closeClient(t *trial) {
 	d.expect(d.send(command{Op: "close"}), "done")
 	for _, g := range grants {
 		g.mustBeReleased("The driver reported that the client was closed")
+		if state := g.state(); believesHeld(state) {
+			t.failf("Closing the client has released %s, but the client still says that it is %s. %s", g.name, state, ruleEndFirst)
+		}
 	}
 	d.expectExit()
 }

@@ -40,6 +40,14 @@ var mistakes = []struct {
 		"deadline.go", "sent.Add(ttl - margin(ttl))", "sent.Add(2 * ttl)",
 	},
 	{
+		"keeps a lease whose renewal was refused", "revoke", "the lease is lost immediately",
+		"lease.go", "isLoss(r.err); ok {", "isLoss(r.err); ok && time.Until(l.Deadline()) < time.Second {",
+	},
+	{
+		"holds a lease until its release is confirmed", "unconfirmed-release", "before you send its release",
+		"state.go", "\tcase errors.Is(l.endCause, ErrReleased):", "\tcase l.releaseErr != nil:\nreturn Held\ncase errors.Is(l.endCause, ErrReleased):",
+	},
+	{
 		"believes any grant", "false-grant", "Believe a 200 only if",
 		"api_acquire.go", "g.Name == a.Name && g.Holder == a.Holder && g.Token != 0", "g.Token != 0",
 	},

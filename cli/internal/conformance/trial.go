@@ -148,7 +148,7 @@ func (t *trial) rivalAcquires(a wire.AcquireRequest) wire.Grant {
 	a.Holder, a.TTLMillis = rivalHolder, time.Hour.Milliseconds()
 	g, err := t.cluster.api.Acquire(t.ctx, a)
 	if refusal, ok := err.(*client.Error); ok && refusal.Holder() != "" {
-		t.failf("A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up.", a.Name, describeLease(*refusal.Lease))
+		t.failf("A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up. On an overloaded machine, repeated changes of leader can also cause this, because each restarts the TTL.", a.Name, describeLease(*refusal.Lease))
 	}
 	t.must(err, "acquire "+a.Name+" as the rival")
 	t.story.notef("cluster", "grants %s to a rival, with token %d", a.Name, g.Token)
