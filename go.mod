@@ -2,8 +2,11 @@ module leasehold
 
 go 1.26.0
 
-// Some of the npm packages that check the web UI contain Go files.
-ignore ./web/node_modules
+// Some of the npm packages that check the JavaScript and TypeScript code contain Go files.
+ignore (
+	./client/typescript/node_modules
+	./web/node_modules
+)
 
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2

@@ -1,0 +1,180 @@
+// Acquires leases. One call keeps one request ID through all its retries, so that the server makes
+// at most one grant for it. The races:
+//
+//   - A response is lost. The retry gets the same grant, whose TTL has been running for a while.
+//   - A grant is made while the request waits. The client does not know when the TTL began.
+//     In both cases, the client renews the grant before it returns the lease.
+//   - The grant ends before the client can return it. A wait continues with a new request ID.
+//   - The call fails or is cancelled just as the grant is made. Nobody would use that grant, so
+//     the client looks the request up and releases it. It never sends the acquire again.
+//   - A reclaim replaces a lease of this same client. That lease ends before the request is sent.
+
+import { randomUUID } from "node:crypto";
+import * as api from "./api.js";
+import { type Call, type Reply, REPORT_INTERVAL_MS } from "./cluster.js";
+import type { Terms } from "./config.js";
+import { LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
+import { deadline, HeldLease } from "./lease.js";
+import { Renewer } from "./renewer.js";
+import { count, refusalOf, text } from "./response.js";
+import type { Session } from "./session.js";
+import { backoff, now, onAbort, sleep } from "./time.js";
+import { waitInQueue } from "./wait.js";
+
+/**
+ * The pauses before the lookups of an abandoned request. Together they outlast the 5 s for which a
+ * new leader keeps the position of a waiter. `close` waits only for the first two lookups.
+ */
+const LOOKUP_PAUSES_MS = [150, 150, 500, 2000, 3000];
+const LOOKUPS_BEFORE_CLOSE = 2;
+const LOOKUP_TIMEOUT_MS = 4000;
+
+export class Acquirer {
+  /** The live leases, by name. */
+  readonly leases = new Map<string, HeldLease>();
+  /** The IDs of the abandoned requests that are still being looked up. */
+  readonly #abandoned = new Set<string>();
+  readonly #renewer: Renewer;
+
+  constructor(private readonly session: Session) {
+    this.#renewer = new Renewer(session);
+  }
+
+  async acquire(name: string, terms: Terms, signal: AbortSignal): Promise<HeldLease> {
+    const waitUntil = terms.waitMs > 0 ? now() + terms.waitMs : undefined;
+    for (let round = 0; ; round++) {
+      const call = this.session.newEndlessCall(signal, `wait for ${name}`);
+      call.until = (waitUntil ?? now()) + this.session.timeoutMs;
+      if (waitUntil === undefined) call.onOutage = undefined; // the caller gets the error soon
+      const body = {
+        name,
+        holder: this.session.holder,
+        request_id: randomUUID(),
+        ttl_ms: terms.ttlMs,
+        value: terms.value,
+        lock_delay_ms: terms.lockDelayMs,
+      };
+      let grant: api.Grant | undefined;
+      try {
+        const begun = now();
+        const reply = await this.#request(call, body, terms.reclaim, waitUntil);
+        grant = reply.value;
+        // Counting from before the first attempt is always safe, but may leave too little time.
+        const fresh = now() - begun <= grant.ttlMs / 10 && grant.remainingMs > 0 && !grant.replayed;
+        const confirmed = fresh ? { ...reply, sentAt: begun } : await this.#confirm(call, reply);
+        signal.throwIfAborted();
+        return this.#adopt(confirmed);
+      } catch (error) {
+        if (grant ?? call.mayHaveArrived) void this.session.track(this.#withdraw(body, grant));
+        signal.throwIfAborted();
+        if (!(error instanceof LeaseLost && now() < (waitUntil ?? 0))) throw error;
+      }
+      await sleep(backoff(round), signal);
+    }
+  }
+
+  /** Sends the acquire, and repeats it after the refusals that do not end the call. */
+  async #request(
+    call: Call,
+    body: api.AcquireBody,
+    reclaim: boolean,
+    waitUntil: number | undefined,
+  ): Promise<Reply<api.Grant>> {
+    // A reclaim names the grant that it ends, so that a delayed copy cannot end a later grant. It
+    // learns the token from the refusal of an ordinary acquire that does not wait.
+    let queueUntil = reclaim ? undefined : waitUntil;
+    let reportAt = 0;
+    for (let round = 0; ; round++) {
+      try {
+        return await (queueUntil === undefined
+          ? this.session.cluster.call(call, api.acquire(body))
+          : waitInQueue(this.session, call, body, queueUntil));
+      } catch (error) {
+        const refusal = refusalOf(error);
+        if (!refusal || call.signal.aborted) throw error;
+        const { code, lease } = refusal;
+        const token = code === "held" && lease.holder === body.holder ? count(lease.token) : 0;
+
+        if (token && reclaim && token !== body.reclaim_token) {
+          const older = this.leases.get(body.name);
+          if (older?.token === token) older.lose("reclaimed", "this client has reclaimed it");
+          body = { ...body, reclaim: true, reclaim_token: token };
+        } else if (token && this.#abandoned.has(text(lease.request_id))) {
+          await this.#release({ ...call }, { ...body, token }); // left over from an earlier call
+        } else if (queueUntil !== waitUntil && (code === "held" || code === "cooling")) {
+          queueUntil = waitUntil; // there is nothing to reclaim
+        } else if (code === "wait_timeout" && now() < (waitUntil ?? 0) - 1000) {
+          await sleep(backoff(round), call.signal); // the wait was not extended in time
+        } else if (refusal.status === 429 && waitUntil === Infinity) {
+          if (now() >= reportAt) {
+            this.session.report(`wait for ${body.name}`, error);
+            reportAt = now() + REPORT_INTERVAL_MS;
+          }
+          await sleep(backoff(round), call.signal);
+        } else {
+          throw error;
+        }
+      }
+    }
+  }
+
+  /** Renews a grant of unknown age, so that its deadline can count from the renewal. */
+  async #confirm(acquire: Call, granted: Reply<api.Grant>): Promise<Reply<api.Grant>> {
+    const call = { ...acquire, mayHaveArrived: true }; // the acquire has taken effect
+    for (let round = 0; ; round++) {
+      const reply = await this.session.cluster.call(call, api.renew(granted.value));
+      if (reply.life !== granted.life) {
+        throw new LeaseLost("restored", "the cluster was restored from a backup");
+      }
+      if (now() < deadline(reply.sentAt, reply.value.ttlMs)) return reply;
+      await sleep(backoff(round), call.signal);
+    }
+  }
+
+  #adopt(reply: Reply<api.Grant>): HeldLease {
+    const lease = new HeldLease(this.session, reply);
+    // A name has one live grant, so the grant with the lower token has ended.
+    const other = this.leases.get(lease.name);
+    if (other) {
+      const older = other.life === lease.life && other.token > lease.token ? lease : other;
+      older.lose("lease_lost", "this client has received a newer grant");
+    }
+    lease.signal.throwIfAborted();
+    this.leases.set(lease.name, lease);
+    onAbort(lease.signal, () => this.leases.delete(lease.name));
+    this.#renewer.add(lease);
+    return lease;
+  }
+
+  /** Releases the grant of an abandoned request, if there is or soon will be such a grant. */
+  async #withdraw(body: api.AcquireBody, grant: api.Grant | undefined): Promise<void> {
+    const { cluster, closing, stopped } = this.session;
+    let failure: unknown;
+    this.#abandoned.add(body.request_id);
+    for (const [i, pause] of LOOKUP_PAUSES_MS.entries()) {
+      const signal = i < LOOKUPS_BEFORE_CLOSE ? stopped : closing;
+      try {
+        if (i > 0 || !grant) await sleep(pause, signal);
+        const call = { signal, until: now() + LOOKUP_TIMEOUT_MS };
+        const { token, ended } = grant
+          ? { token: grant.token, ended: false }
+          : (await cluster.call(call, api.lookUp(body))).value;
+        if (token && !ended) await this.#release(call, { ...body, token });
+        failure = undefined;
+        if (token) break;
+      } catch (error) {
+        if (signal.aborted) break;
+        failure = error;
+        if (!(error instanceof Unavailable || error instanceof OutcomeUnknown)) break;
+      }
+    }
+    this.#abandoned.delete(body.request_id);
+    if (failure) this.session.report(`withdraw an abandoned acquire of ${body.name}`, failure);
+  }
+
+  async #release(call: Call, grant: api.GrantId): Promise<void> {
+    await this.session.cluster.call(call, api.release(grant)).catch((error: unknown) => {
+      if (!(error instanceof LeaseLost)) throw error;
+    });
+  }
+}

@@ -1,0 +1,139 @@
+// The requests of the HTTP API. Each accepts a 200 response only if it fits the request, because a
+// proxy or another service at the same address can respond with 200, too.
+
+import type { Request } from "./cluster.js";
+import { count, type Fields, fields, text } from "./response.js";
+import type { LeaseInfo } from "./types.js";
+
+/** Identifies a grant. */
+export interface GrantId {
+  name: string;
+  holder: string;
+  token: number;
+}
+
+export interface Grant extends GrantId {
+  ttlMs: number;
+  remainingMs: number;
+  replayed: boolean;
+  /** The index of the log entry that made or renewed the grant. */
+  index: number;
+}
+
+export interface AcquireBody {
+  name: string;
+  holder: string;
+  request_id: string;
+  ttl_ms: number;
+  value: string;
+  lock_delay_ms: number;
+  wait_ms?: number;
+  reclaim?: true;
+  reclaim_token?: number;
+}
+
+function parseGrant(body: unknown, name: string, holder: string): Grant | undefined {
+  const grant = fields(body);
+  const [token, ttlMs, index] = [count(grant.token), count(grant.ttl_ms), count(grant.index)];
+  if (grant.name !== name || grant.holder !== holder || !token || !ttlMs) return undefined;
+  const [remainingMs, replayed] = [count(grant.remaining_ms), grant.replayed === true];
+  return { name, holder, token, ttlMs, index, remainingMs, replayed };
+}
+
+export function acquire(body: AcquireBody): Request<Grant> {
+  const parse = (reply: unknown) =>
+    fields(reply).request_id === body.request_id
+      ? parseGrant(reply, body.name, body.holder)
+      : undefined;
+  return { path: "/v1/acquire", body, parse };
+}
+
+export function renew({ name, holder, token }: GrantId, value?: string): Request<Grant> {
+  const parse = (reply: unknown) =>
+    fields(reply).token === token ? parseGrant(reply, name, holder) : undefined;
+  return { path: "/v1/renew", body: { name, holder, token, value }, parse };
+}
+
+/** The results are in the order of the grants. */
+export function renewMany(
+  holder: string,
+  grants: readonly GrantId[],
+): Request<{ results: Fields[]; index: number }> {
+  return {
+    path: "/v1/renew-many",
+    body: { holder, renewals: grants.map(({ name, token }) => ({ name, token })) },
+    parse(reply) {
+      const results = objects(fields(reply).results) ?? [];
+      const fits = grants.every(
+        ({ name, token }, i) => results[i]?.name === name && results[i].token === token,
+      );
+      return fits ? { results, index: count(fields(reply).index) } : undefined;
+    },
+  };
+}
+
+export function release({ name, holder, token }: GrantId): Request<true> {
+  const parse = (reply: unknown) =>
+    (fields(reply).name === name && fields(reply).token === token) || undefined;
+  return { path: "/v1/release", body: { name, holder, token }, parse };
+}
+
+/** Returns what became of an acquire. The token is 0 if it is unknown or still queued. */
+export function lookUp(acquire: AcquireBody): Request<{ token: number; ended: boolean }> {
+  const { name, holder, request_id } = acquire;
+  return {
+    path: `/v1/requests/${request_id}?name=${encodeURIComponent(name)}`,
+    parse(reply) {
+      const known = objects(reply);
+      const own = known?.find((each) => each.name === name && each.holder === holder && each.token);
+      return known && { token: count(own?.token), ended: own?.state === "ended" };
+    },
+  };
+}
+
+export function get(name: string): Request<LeaseInfo> {
+  const parse = (reply: unknown) =>
+    fields(reply).name === name ? parseInfo(fields(reply), count(fields(reply).index)) : undefined;
+  return { path: `/v1/leases/${name}`, parse };
+}
+
+/** A page of 200 leases fits into the limit for a body, even with the longest values. */
+export function list(
+  prefix: string,
+  after: string,
+): Request<{ leases: LeaseInfo[]; next: string }> {
+  const query = new URLSearchParams({ limit: "200", ...(prefix && { prefix }) });
+  if (after) query.set("after", after);
+  return {
+    path: `/v1/leases?${query.toString()}`,
+    parse(reply) {
+      const page = fields(reply);
+      const leases = objects(page.leases)?.map((lease) => parseInfo(lease, count(page.index)));
+      const next = text(page.next);
+      const advances = next === "" || next > after;
+      return advances && leases?.every((lease) => lease !== undefined)
+        ? { leases, next }
+        : undefined;
+    },
+  };
+}
+
+function parseInfo(lease: Fields, index: number): LeaseInfo | undefined {
+  const { state } = lease;
+  if (state !== "free" && state !== "held" && state !== "cooling") return undefined;
+  return {
+    name: text(lease.name),
+    state,
+    holder: text(lease.holder),
+    token: count(lease.token),
+    value: text(lease.value),
+    ttlMs: count(lease.ttl_ms),
+    remainingMs: count(lease.remaining_ms),
+    waiters: count(lease.waiters),
+    index,
+  };
+}
+
+function objects(value: unknown): Fields[] | undefined {
+  return Array.isArray(value) ? value.map(fields) : undefined;
+}

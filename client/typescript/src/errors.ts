@@ -1,0 +1,60 @@
+/** The base class of every error that this package throws. */
+export class LeaseholdError extends Error {
+  override name = "LeaseholdError";
+  /** The server's error code, or a code of the client such as `closed`. */
+  readonly code: string;
+
+  constructor(code: string, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
+/** The lease is taken. The code is `held`, `cooling`, `wait_timeout` or `too_many_waiters`. */
+export class NotAcquired extends LeaseholdError {
+  override name = "NotAcquired";
+  /** The current holder, if there is one. */
+  readonly holder: string | undefined;
+  /** The time after which the lease may be free, if the server knows it. */
+  readonly retryAfterMs: number | undefined;
+
+  constructor(
+    code: string,
+    message: string,
+    options?: ErrorOptions & { holder?: string | undefined; retryAfterMs?: number | undefined },
+  ) {
+    super(code, message, options);
+    this.holder = options?.holder;
+    this.retryAfterMs = options?.retryAfterMs;
+  }
+}
+
+/** The lease has ended, and the work that it protected must stop. */
+export class LeaseLost extends LeaseholdError {
+  override name = "LeaseLost";
+}
+
+/** No server could serve the request, and no attempt took effect. */
+export class Unavailable extends LeaseholdError {
+  override name = "Unavailable";
+}
+
+/** A request was sent, and may or may not have taken effect. */
+export class OutcomeUnknown extends LeaseholdError {
+  override name = "OutcomeUnknown";
+}
+
+/** An argument or the configuration is invalid. */
+export class InvalidArgument extends LeaseholdError {
+  override name = "InvalidArgument";
+}
+
+/** The API key is missing, unknown or not sufficient. */
+export class Denied extends LeaseholdError {
+  override name = "Denied";
+}
+
+/** The events to watch are no longer kept. */
+export class Compacted extends LeaseholdError {
+  override name = "Compacted";
+}

@@ -1,0 +1,197 @@
+// A lease and its deadline. All times count from just before the client sent the latest request
+// that the server confirmed. The server counts the whole TTL from a later moment.
+//
+//   0        TTL/3      TTL/2              TTL - margin   TTL
+//   ├──────────┼──────────┼───────────────────────┼────────┤
+//    confirmed  renewal    uncertain               lost     the server may
+//               due                                         grant it again
+//
+// A lease ends once, as lost or released. The races:
+//
+//   - The deadline passes while the event loop is blocked, so no timer fires. Everything that
+//     depends on the state therefore reads the clock first.
+//   - A confirmation arrives after the deadline. It is ignored, because a loss is final.
+//   - Confirmations arrive out of order. The request that was sent last counts.
+//   - A renewal is refused because it crossed the release. The lease has ended by then, so the
+//     refusal is ignored.
+
+import * as api from "./api.js";
+import type { Call, Reply } from "./cluster.js";
+import { checkValue } from "./config.js";
+import { LeaseLost, OutcomeUnknown } from "./errors.js";
+import { refusalOf } from "./response.js";
+import type { Session } from "./session.js";
+import { at, backoff, keepAlive, now, sleep } from "./time.js";
+import type { Lease, LeaseState } from "./types.js";
+
+/** The margin covers clocks that run at different rates, and the time that the work needs to stop. */
+export function deadline(sentAt: number, ttlMs: number): number {
+  return sentAt + ttlMs - (ttlMs / 20 + 10);
+}
+
+export class HeldLease implements Lease {
+  readonly name: string;
+  readonly holder: string;
+  readonly token: number;
+  readonly clusterId: string;
+  /** The life of the cluster that made the grant. */
+  readonly life: string;
+  /** The TTL, the sending time and the log index of the latest confirmed request. */
+  ttlMs: number;
+  confirmedAt = -Infinity;
+  #index = 0;
+  /** Why the latest renewal has failed, if it has. */
+  trouble: Error | undefined;
+
+  readonly #session: Session;
+  readonly #controller = new AbortController();
+  #end: { state: "lost" | "released"; error: LeaseLost } | undefined;
+  #cancelTimer: (() => void) | undefined;
+  /** Whether a method has already thrown LeaseLost to the program. */
+  #lossThrown = false;
+  #release: Promise<void> | undefined;
+  #lastChange: Promise<unknown> = Promise.resolve();
+
+  constructor(session: Session, { value: grant, sentAt, cluster, life }: Reply<api.Grant>) {
+    this.#session = session;
+    this.name = grant.name;
+    this.holder = grant.holder;
+    this.token = grant.token;
+    this.clusterId = cluster;
+    this.life = life;
+    this.ttlMs = grant.ttlMs;
+    this.#extend(sentAt, grant.ttlMs, grant.index);
+  }
+
+  get state(): LeaseState {
+    this.#readClock();
+    return this.#end?.state ?? (now() < this.confirmedAt + this.ttlMs / 2 ? "held" : "uncertain");
+  }
+
+  get signal(): AbortSignal {
+    this.#readClock();
+    return this.#controller.signal;
+  }
+
+  check(): void {
+    this.#readClock();
+    if (!this.#end) return;
+    this.#lossThrown = true;
+    throw this.#end.error;
+  }
+
+  /** Records that the server has renewed the grant for a request that was sent at sentAt. */
+  confirm({ sentAt, life }: Reply<unknown>, ttlMs: number, index: number): void {
+    if (life !== this.life) this.lose("restored", "the cluster was restored from a backup");
+    if (!this.signal.aborted) this.#extend(sentAt, ttlMs, index);
+  }
+
+  lose(code: string, reason: string, cause?: unknown): void {
+    this.#finish("lost", code, `is lost: ${reason}`, cause);
+  }
+
+  /** Ends the lease locally. The program must stop before the server can grant the lease again. */
+  markReleased(): void {
+    this.#readClock();
+    this.#finish("released", "released", "was released");
+  }
+
+  release(): Promise<void> {
+    this.markReleased();
+    return (this.#release ??= this.#session.track(this.#sendRelease()));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    // Throwing the same loss twice would hide it in a SuppressedError.
+    const known = this.#lossThrown;
+    await this.release().catch((error: unknown) => {
+      if (!known) throw error;
+    });
+  }
+
+  async setValue(value: string): Promise<void> {
+    checkValue(value);
+    using _alive = keepAlive();
+    const change = this.#lastChange.then(() => this.#sendValue(value));
+    this.#lastChange = change.catch(() => undefined);
+    await change;
+  }
+
+  #readClock(): void {
+    if (this.#end || now() < deadline(this.confirmedAt, this.ttlMs)) return;
+    const reason = this.trouble?.message ?? "the process may have been paused or blocked";
+    this.lose("deadline_passed", `no renewal was confirmed in time (${reason})`, this.trouble);
+  }
+
+  #extend(sentAt: number, ttlMs: number, index: number): void {
+    this.#index = Math.max(this.#index, index);
+    if (sentAt <= this.confirmedAt) return;
+    this.confirmedAt = sentAt;
+    this.ttlMs = ttlMs;
+    this.trouble = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = at(deadline(sentAt, ttlMs), () => this.#readClock());
+  }
+
+  #finish(state: "lost" | "released", code: string, what: string, cause?: unknown): void {
+    if (this.#end) return;
+    const error = new LeaseLost(code, `${this.name} (token ${this.token}) ${what}`, { cause });
+    this.#end = { state, error };
+    this.#cancelTimer?.();
+    this.#controller.abort(error);
+  }
+
+  async #sendRelease(): Promise<void> {
+    const session = this.#session;
+    const call = session.newCall(session.stopped);
+    const sent = session.track(session.cluster.call(call, api.release(this)));
+    // The server may still keep a grant that the client has given up. Releasing that grant helps
+    // the next holder, but the program need not wait for it.
+    if (this.#end?.state === "lost") this.check();
+
+    using _alive = keepAlive();
+    try {
+      await sent;
+    } catch (error) {
+      if (!(error instanceof LeaseLost)) {
+        session.report(`release ${this.name}, which will expire instead`, error);
+      } else if (!call.mayHaveArrived) {
+        // Had an earlier attempt arrived, that attempt could have ended the grant.
+        this.#lossThrown = true;
+        throw error;
+      }
+    }
+  }
+
+  /**
+   * A delayed copy of a change must not bring an old value back. The server therefore applies a
+   * change only if the grant has not been renewed since a given index.
+   */
+  async #sendValue(value: string): Promise<void> {
+    const call: Call = this.#session.newCall(this.signal);
+    for (let round = 0; ; round++) {
+      try {
+        const headers = { "X-Leasehold-Unrenewed-Since": String(this.#index) };
+        const reply = await this.#session.cluster.call(call, {
+          ...api.renew(this, value),
+          headers,
+        });
+        this.confirm(reply, reply.value.ttlMs, reply.value.index);
+        return this.check();
+      } catch (error) {
+        const refusal = refusalOf(error);
+        if (refusal && error instanceof LeaseLost) this.lose(error.code, error.message, refusal);
+        this.check();
+        if (refusal?.code === "renewed") {
+          this.#index = Math.max(this.#index, refusal.index);
+        } else if (refusal && call.mayHaveArrived) {
+          const message = `an earlier attempt may have set the value: ${refusal.message}`;
+          throw new OutcomeUnknown("outcome_unknown", message, { cause: error });
+        } else {
+          throw error;
+        }
+      }
+      await sleep(backoff(round), call.signal).catch(() => this.check());
+    }
+  }
+}

@@ -1,0 +1,138 @@
+// Renews the leases of one client. Every live lease is in exactly one slot: a time at which its
+// next renewal is sent. The leases of a slot share requests, and no step looks at other leases.
+//
+// Sending a renewal already schedules the next attempt, in case no response comes. The response
+// then moves the lease again:
+//
+//   renewed     to a third of the TTL after the request was sent
+//   failed      to a short pause from now, unless a later attempt has been sent or confirmed
+//   refused     out of the schedule, because the lease is lost
+//
+// Several attempts for one lease can thus be in flight, and any of them can confirm it.
+
+import * as api from "./api.js";
+import type { HeldLease } from "./lease.js";
+import { count, isLoss, text } from "./response.js";
+import type { Session } from "./session.js";
+import { at, backoff, now, onAbort } from "./time.js";
+
+/** The server's limits for a renew-many, less some room for the holder. */
+const MAX_RENEWALS = 512;
+const MAX_BYTES = 62 << 10;
+/** The JSON around a name, with the longest token. */
+const BYTES_PER_RENEWAL = 40;
+/** Bounds the number of connections to a silent server if the TTL is long. */
+const MAX_ATTEMPT_MS = 10_000;
+
+interface Entry {
+  lease: HeldLease;
+  slot?: Slot;
+  /** The number of attempts since the last confirmation, and the time of the latest attempt. */
+  attempts: number;
+  attemptedAt: number;
+}
+
+interface Slot {
+  time: number;
+  entries: Set<Entry>;
+  cancel: () => void;
+}
+
+/** The distance between slots. Rounding to it lets leases with similar times share a request. */
+function slotWidth(lease: HeldLease): number {
+  return Math.min(Math.ceil(lease.ttlMs / 30), 100);
+}
+
+export class Renewer {
+  readonly #slots = new Map<number, Slot>();
+
+  constructor(private readonly session: Session) {}
+
+  /** Renews a lease until it ends. */
+  add(lease: HeldLease): void {
+    const entry = { lease, attempts: 0, attemptedAt: 0 };
+    this.#scheduleRegular(entry);
+    onAbort(lease.signal, () => this.#unschedule(entry));
+  }
+
+  #scheduleRegular(entry: Entry): void {
+    const { lease } = entry;
+    entry.attempts = 0;
+    this.#schedule(entry, lease.confirmedAt + lease.ttlMs / 3 - slotWidth(lease));
+  }
+
+  #schedule(entry: Entry, earliest: number): void {
+    this.#unschedule(entry);
+    if (entry.lease.signal.aborted) return;
+    const width = slotWidth(entry.lease);
+    const time = Math.ceil(earliest / width) * width;
+    const entries = new Set<Entry>();
+    entry.slot = this.#slots.get(time) ?? {
+      time,
+      entries,
+      cancel: at(time, () => this.#run(entries)),
+    };
+    entry.slot.entries.add(entry);
+    this.#slots.set(time, entry.slot);
+  }
+
+  #unschedule(entry: Entry): void {
+    const { slot } = entry;
+    if (slot?.entries.delete(entry) && slot.entries.size === 0) {
+      slot.cancel();
+      this.#slots.delete(slot.time);
+    }
+  }
+
+  /** Splits the leases of a slot into requests. */
+  #run(entries: Set<Entry>): void {
+    let batch: Entry[] = [];
+    let bytes = 0;
+    for (const entry of [...entries]) {
+      if (entry.lease.signal.aborted) continue;
+      const size = entry.lease.name.length + BYTES_PER_RENEWAL;
+      if (batch.length === MAX_RENEWALS || bytes + size > MAX_BYTES) {
+        void this.#renew(batch);
+        [batch, bytes] = [[], 0];
+      }
+      batch.push(entry);
+      bytes += size;
+    }
+    if (batch.length > 0) void this.#renew(batch);
+  }
+
+  async #renew(batch: Entry[]): Promise<void> {
+    const { cluster, holder, closing } = this.session;
+    const begun = now();
+    for (const entry of batch) {
+      entry.attempts++;
+      entry.attemptedAt = begun;
+      entry.lease.trouble ??= new Error("no server has responded");
+      this.#schedule(entry, begun + Math.min(entry.lease.ttlMs / 6, 1000));
+    }
+    const leases = batch.map((entry) => entry.lease);
+    const limit = Math.min(Math.max(...leases.map((lease) => lease.ttlMs)), MAX_ATTEMPT_MS);
+    try {
+      const call = { signal: closing, until: begun + limit };
+      const reply = await cluster.race(call, api.renewMany(holder, leases));
+      batch.forEach((entry, i) => {
+        const { renewed, ttl_ms, code, detail } = reply.value.results[i] ?? {};
+        if (renewed === true && count(ttl_ms)) {
+          entry.lease.confirm(reply, count(ttl_ms), reply.value.index);
+          this.#scheduleRegular(entry);
+        } else if (isLoss(code)) {
+          entry.lease.lose(text(code), text(detail));
+        } else {
+          entry.lease.trouble = new Error(text(detail) || "the server has not renewed the lease");
+        }
+      });
+    } catch (error) {
+      const pause = backoff(Math.min(...batch.map((entry) => entry.attempts)) - 1);
+      for (const entry of batch) {
+        if (entry.attempts === 0 || entry.attemptedAt !== begun) continue;
+        entry.lease.trouble = error as Error;
+        this.#schedule(entry, now() + Math.min(pause, entry.lease.ttlMs / 20));
+      }
+    }
+  }
+}

@@ -1,0 +1,77 @@
+// What the parts of one client share: the cluster, the background tasks and their end.
+//
+//   open ── close() ──▶ closing ── the tasks have ended, or timeoutMs has passed ──▶ stopped
+//
+// `closing` ends the calls of the program. Cleanup, such as a release, continues until `stopped`.
+
+import { type Call, Cluster } from "./cluster.js";
+import type { Config } from "./config.js";
+import { LeaseholdError } from "./errors.js";
+import { now, waitFor } from "./time.js";
+import { describe, Transport } from "./transport.js";
+
+function warn(error: unknown): void {
+  process.emitWarning(describe(error), "LeaseholdWarning");
+}
+
+export class Session {
+  readonly cluster: Cluster;
+  readonly holder: string;
+  readonly timeoutMs: number;
+  readonly maxRequestWaitMs: number;
+  readonly #transport: Transport;
+  readonly #onError: (error: LeaseholdError) => unknown;
+  readonly #closing = new AbortController();
+  readonly #stopped = new AbortController();
+  readonly closing: AbortSignal = this.#closing.signal;
+  readonly stopped: AbortSignal = this.#stopped.signal;
+  readonly #tasks = new Set<Promise<unknown>>();
+
+  constructor(config: Config, onError: (error: LeaseholdError) => unknown = warn) {
+    this.#transport = new Transport(config.key, config.ca);
+    this.#onError = onError;
+    this.cluster = new Cluster(this.#transport, config.servers, this.stopped);
+    this.holder = config.holder;
+    this.timeoutMs = config.timeoutMs;
+    this.maxRequestWaitMs = config.maxRequestWaitMs;
+  }
+
+  /** Returns a Call with the client's time limit. */
+  newCall(signal: AbortSignal): Call {
+    return { signal, until: now() + this.timeoutMs };
+  }
+
+  /** Returns a Call that continues through any outage, and reports it. */
+  newEndlessCall(signal: AbortSignal, what: string): Call {
+    return { signal, until: Infinity, onOutage: (error) => this.report(what, error) };
+  }
+
+  /** Passes a failure to onError. If onError fails in turn, that becomes a process warning. */
+  report(what: string, cause: unknown): void {
+    const code = cause instanceof LeaseholdError ? cause.code : "internal";
+    const error = new LeaseholdError(code, `${what}: ${describe(cause)}`, { cause });
+    Promise.resolve(error).then(this.#onError).catch(warn);
+  }
+
+  /** Makes close wait for a task. It also marks a rejection of the task as handled. */
+  track<T>(task: Promise<T>): Promise<T> {
+    const forget = () => this.#tasks.delete(task);
+    this.#tasks.add(task);
+    task.then(forget, forget);
+    return task;
+  }
+
+  beginClose(): void {
+    this.#closing.abort(new LeaseholdError("closed", "the client is closed"));
+  }
+
+  async finishClose(): Promise<void> {
+    const until = now() + this.timeoutMs;
+    // A task may start another task: a cancelled acquire starts its lookups.
+    while (this.#tasks.size > 0 && now() < until) {
+      await waitFor(Promise.allSettled(this.#tasks), this.stopped, until);
+    }
+    this.#stopped.abort(this.closing.reason);
+    this.#transport.close();
+  }
+}

@@ -1,0 +1,98 @@
+// Timers and cancellation. No timer or socket of this package keeps the process alive, except for
+// the timer of keepAlive, which every pending call holds.
+
+/** Returns the time of the monotonic clock, in milliseconds. */
+export function now(): number {
+  return performance.now();
+}
+
+/** Node.js fires a timer immediately if its delay is longer than this. */
+const MAX_DELAY_MS = 2 ** 31 - 1;
+
+/** Calls `action` once the clock has reached `time`, and returns a function that cancels this. */
+export function at(time: number, action: () => void): () => void {
+  if (time === Infinity) return () => undefined;
+  const start = (): NodeJS.Timeout => {
+    const delay = Math.min(Math.max(Math.ceil(time - now()), 1), MAX_DELAY_MS);
+    return setTimeout(() => {
+      if (now() >= time) action();
+      else timer = start(); // timers can fire slightly early
+    }, delay).unref();
+  };
+  let timer = start();
+  return () => clearTimeout(timer);
+}
+
+/** Keeps the process alive until the result is disposed of. */
+export function keepAlive(): Disposable {
+  const timer = setInterval(() => undefined, MAX_DELAY_MS);
+  return { [Symbol.dispose]: () => clearInterval(timer) };
+}
+
+/** Returns the pause after a number of failed rounds: 20 to 500 ms, with jitter. */
+export function backoff(round: number): number {
+  return Math.min(40 * 2 ** round, 500) * (0.5 + Math.random() / 2);
+}
+
+// Thousands of calls may share a signal, and Node.js warns about more than ten listeners. Each
+// signal therefore gets one listener, which runs a set of actions.
+const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** Calls `action` when the signal aborts or if it has aborted. The result cancels this. */
+export function onAbort(signal: AbortSignal, action: () => void): () => void {
+  if (signal.aborted) {
+    action();
+    return () => undefined;
+  }
+  const actions = abortActions.get(signal) ?? new Set();
+  if (!abortActions.has(signal)) {
+    abortActions.set(signal, actions);
+    signal.addEventListener("abort", () => actions.forEach((run) => run()), { once: true });
+  }
+  actions.add(action);
+  return () => void actions.delete(action);
+}
+
+const TIMED_OUT = new Error("no response in time");
+const FINISHED = new Error("the operation has finished");
+
+/**
+ * A Scope is a signal that aborts when one of its parents aborts, at a time limit, or at the end of
+ * the block that declares it with `using`. Whatever was started with the signal ends with it.
+ */
+export class Scope extends AbortController {
+  readonly #cleanups: (() => void)[];
+
+  constructor(parents: readonly (AbortSignal | undefined)[], until = Infinity) {
+    super();
+    this.#cleanups = parents
+      .filter((parent) => parent !== undefined)
+      .map((parent) => onAbort(parent, () => this.abort(parent.reason)));
+    this.#cleanups.push(at(until, () => this.abort(TIMED_OUT)));
+  }
+
+  [Symbol.dispose](): void {
+    for (const cleanup of this.#cleanups) cleanup();
+    this.abort(FINISHED);
+  }
+}
+
+/** Waits until the promise settles, the signal aborts or the time comes. It never rejects. */
+export async function waitFor(
+  promise: Promise<unknown> | undefined,
+  signal: AbortSignal,
+  until = Infinity,
+): Promise<void> {
+  using scope = new Scope([signal], until);
+  await new Promise<void>((resolve) => {
+    const done = () => resolve();
+    onAbort(scope.signal, done);
+    promise?.then(done, done);
+  });
+}
+
+/** Waits for a duration, or rejects with the reason of the signal. */
+export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
+  await waitFor(undefined, signal, now() + ms);
+  signal.throwIfAborted();
+}

@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LeaseLost, NotAcquired } from "../src/index.js";
+import { always, inTurn, problem, type Sent, World } from "./fake.js";
+
+function held(lease: object) {
+  return problem(409, "held", { lease, retry_after_ms: 1234 });
+}
+
+function requestIds(requests: Sent[]): number {
+  return new Set(requests.map(({ body }) => body.request_id)).size;
+}
+
+test("a refusal names the holder and the time to retry", async (t) => {
+  const world = new World(t);
+  world.rule = always("acquire", held({ holder: "bob", token: 4 }));
+  const error = { name: "NotAcquired", code: "held", holder: "bob", retryAfterMs: 1234 };
+  await assert.rejects(world.settle(world.client.acquire("job")), error);
+  assert.equal(await world.settle(world.client.tryAcquire("job")), null);
+  await world.advance(10_000);
+  assert.deepEqual(world.of("requests"), [], "a plain refusal leaves nothing to look up");
+});
+
+test("a grant that ends before its first renewal is not returned", async (t) => {
+  const world = new World(t);
+  const renew = inTurn("renew", problem(410, "lease_lost"), problem(410, "lease_lost"));
+  world.rule = (r) => (r.op === "acquire" ? { ...world.success(r), delayMs: 2000 } : renew(r));
+  await assert.rejects(world.settle(world.client.acquire("job")), LeaseLost);
+  const lease = await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  assert.equal(lease.state, "held");
+  assert.equal(requestIds(world.of("acquire")), 3, "the wait continues with a new request ID");
+});
+
+test("a wait without limit outlasts an outage and a full queue, and reports both", async (t) => {
+  const world = new World(t);
+  world.rule = () => "refuse";
+  const lease = world.client.acquire("job", { waitMs: Infinity });
+  await world.advance(60_000);
+  world.rule = always("acquire", problem(429, "too_many_waiters"));
+  await world.advance(60_000);
+  world.rule = () => undefined;
+  (await world.settle(lease)).check();
+  const codes = world.reports.map(({ code }) => code);
+  assert.deepEqual([...new Set(codes)], ["unavailable", "too_many_waiters"]);
+  assert.ok(codes.length <= 25 && world.of("acquire").length < 250, "the client must back off");
+});
+
+test("a wait with a limit fails at a full queue", async (t) => {
+  const world = new World(t);
+  world.rule = always("acquire", problem(429, "too_many_waiters"));
+  await assert.rejects(world.settle(world.client.acquire("job", { waitMs: 9000 })), NotAcquired);
+});
+
+test("a long wait overlaps its connections, also if one of them fails", async (t) => {
+  const world = new World(t, { maxRequestWaitMs: 20_000 });
+  world.rule = inTurn("acquire", "silence", "silence", "refuse", "silence");
+  void world.client.acquire("job", { waitMs: 45_000 });
+  await world.advance(40_000);
+  const sent = world.of("acquire");
+  const seconds = (ms = NaN) => Math.round(ms / 1000);
+  assert.deepEqual(
+    sent.map(({ at, closedAt, body }) => [at, body.wait_ms as number, closedAt].map(seconds)),
+    [
+      [0, 20, 20],
+      [15, 20, 35],
+      [30, 15, NaN],
+      [30, 15, NaN],
+    ],
+  );
+  assert.equal(requestIds(sent), 1);
+});
+
+test("waits share their probes, and leave a silent server within 4 s", async (t) => {
+  const world = new World(t);
+  world.rule = ({ op }) => (op === "livez" ? { delayMs: 1 } : "silence");
+  const leases = ["x", "y"].map((name) => world.client.acquire(name, { waitMs: 60_000 }));
+  await world.advance(2001);
+  assert.equal(world.of("livez").filter(({ at }) => at > 0).length, 1);
+  world.rule = ({ host }) => (host === "a" ? "silence" : undefined);
+  await world.settle(Promise.all(leases));
+  assert.equal(world.now, 6000);
+  assert.equal(requestIds(world.of("acquire")), 2);
+});
+
+test("a blocked event loop does not cost a wait its position", async (t) => {
+  const world = new World(t);
+  world.rule = always("acquire", "silence");
+  void world.client.acquire("job", { waitMs: 60_000 });
+  await world.advance(1000);
+  world.rule = inTurn("livez", "silence");
+  await world.advance(1000);
+  world.now += 3000;
+  await world.advance(10_000);
+  assert.deepEqual(
+    world.of("acquire").map(({ closedAt }) => closedAt),
+    [undefined],
+  );
+});
+
+test("a cancelled acquire is looked up until its late grant is released", async (t) => {
+  const world = new World(t);
+  const cancel = new AbortController();
+  world.rule = always("acquire", "silence");
+  const lease = world.client.acquire("job", { waitMs: 60_000, signal: cancel.signal });
+  await world.advance(100);
+  cancel.abort("enough");
+  await assert.rejects(world.settle(lease), (reason) => reason === "enough");
+  await world.advance(5000);
+  world.rule = always("requests", { body: [{ name: "job", holder: "me", token: 9 }] });
+  await world.advance(10_000);
+  assert.deepEqual(
+    world.of("release").map(({ body }) => body.token),
+    [9],
+  );
+  assert.equal(world.of("acquire").length, 1);
+});
+
+test("an acquire releases the grant of an abandoned call that is in its way", async (t) => {
+  const world = new World(t, { timeoutMs: 1000 });
+  world.rule = always("acquire", "silence");
+  await assert.rejects(world.settle(world.client.acquire("job")));
+  const request_id = world.of("acquire")[0]?.body.request_id;
+  world.rule = inTurn("acquire", held({ holder: "me", token: 9, request_id }));
+  (await world.settle(world.client.acquire("job"))).check();
+  assert.deepEqual(
+    world.of("release").map(({ body }) => body.token),
+    [9],
+  );
+});
+
+test("a reclaim names the token, and first ends the client's own lease", async (t) => {
+  const world = new World(t);
+  const older = await world.settle(world.client.acquire("job"));
+  const steps: unknown[] = [];
+  world.rule = ({ body }) => {
+    steps.push([body.reclaim, body.reclaim_token, older.state]);
+    return body.reclaim ? undefined : held({ holder: "me", token: older.token });
+  };
+  (await world.settle(world.client.acquire("job", { reclaim: true }))).check();
+  assert.deepEqual(steps, [
+    [undefined, undefined, "held"],
+    [true, older.token, "lost"],
+  ]);
+});
+
+test("a reclaim of another holder's lease waits in the queue", async (t) => {
+  const world = new World(t);
+  world.rule = inTurn("acquire", held({ holder: "bob", token: 4 }));
+  await world.settle(world.client.acquire("job", { reclaim: true, waitMs: 5000 }));
+  const steps = world.of("acquire").map(({ body }) => [body.reclaim, body.wait_ms]);
+  assert.deepEqual(steps, [
+    [undefined, undefined],
+    [undefined, 5000],
+  ]);
+});
+
+test("of two grants for one name, the older is lost even if it arrives later", async (t) => {
+  const world = new World(t);
+  world.rule = (r) => (r.body.value === "old" ? { ...world.success(r), delayMs: 100 } : undefined);
+  const older = world.client.acquire("job", { value: "old" });
+  const newer = await world.settle(world.client.acquire("job"));
+  await assert.rejects(world.settle(older), LeaseLost);
+  newer.check();
+});

@@ -1,0 +1,143 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { LeaseLost, NotAcquired } from "../src/index.js";
+import { always, inTurn, problem, World } from "./fake.js";
+
+const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+test("withLease holds the lease until the work has settled, despite the signal", async (t) => {
+  const world = new World(t);
+  const cancel = new AbortController();
+  const result = world.client.withLease("job", { signal: cancel.signal }, async (lease) => {
+    cancel.abort();
+    await pause(30_000);
+    return lease.state;
+  });
+  assert.equal(await world.settle(result), "held");
+  assert.deepEqual(
+    world.of("release").map(({ at }) => at),
+    [30_000],
+  );
+});
+
+test("withLease rejects with the loss, unless the work threw something else", async (t) => {
+  const world = new World(t);
+  const losing = (end: (signal: AbortSignal) => unknown) =>
+    world.settle(
+      world.client.withLease("job", {}, (lease) => {
+        world.now += 10_000;
+        return end(lease.signal);
+      }),
+    );
+  await assert.rejects(
+    losing(() => "a result"),
+    LeaseLost,
+  );
+  await assert.rejects(
+    losing((signal) => once(new EventTarget(), "never", { signal })),
+    LeaseLost,
+  );
+  await assert.rejects(
+    losing(() => Promise.reject(new RangeError())),
+    RangeError,
+  );
+});
+
+test("withLeases acquires in sorted order, and releases after a refusal", async (t) => {
+  const world = new World(t);
+  const names = (op: string) => world.of(op).map(({ body }) => body.name);
+  const result = world.client.withLeases(["b", "a"], {}, ([b, a]) => b.name + a.name);
+  assert.equal(await world.settle(result), "ba");
+  world.rule = inTurn("acquire", undefined, problem(409, "held"));
+  const refused = world.client.withLeases(["d", "c"], {}, () => assert.fail());
+  await assert.rejects(world.settle(refused), NotAcquired);
+  assert.deepEqual(names("acquire"), ["a", "b", "c", "d"]);
+  assert.deepEqual(names("release").sort(), ["a", "b", "c"]);
+});
+
+test("withLeases stops waiting when an earlier lease is lost", async (t) => {
+  const world = new World(t);
+  world.rule = ({ op, body }) => (op === "renew-many" || body.name === "b" ? "silence" : undefined);
+  const result = world.client.withLeases(["a", "b"], { waitMs: Infinity }, () => assert.fail());
+  await assert.rejects(world.settle(result), LeaseLost);
+});
+
+test("elect campaigns again after a loss, and resolves after its signal", async (t) => {
+  const world = new World(t);
+  const cancel = new AbortController();
+  const ends: string[] = [];
+  world.rule = always("renew-many", "refuse");
+  const elect = world.client.elect("job", { signal: cancel.signal }, async (lease, signal) => {
+    if (ends.length > 0) setTimeout(() => cancel.abort(), 100);
+    await once(signal, "abort");
+    ends.push(lease.state);
+    signal.throwIfAborted();
+  });
+  await world.settle(elect);
+  assert.deepEqual(ends, ["lost", "held"]);
+  assert.deepEqual(
+    world.reports.map(({ code }) => code),
+    ["deadline_passed"],
+  );
+});
+
+test("elect pauses between short terms, and ends with an error of lead", async (t) => {
+  const world = new World(t);
+  const failure = new LeaseLost("lease_lost", "some other lease is lost");
+  const elect = world.client.elect("job", {}, () => {
+    if (world.now > 10_000) throw failure;
+  });
+  await assert.rejects(world.settle(elect), failure);
+  assert.ok(world.of("acquire").length < 50);
+  assert.equal(world.of("release").length, world.of("acquire").length);
+});
+
+test("close stops running work before it releases the lease", async (t) => {
+  const world = new World(t);
+  const work = world.client.withLease("job", {}, async (lease) => {
+    await once(lease.signal, "abort");
+    await pause(2000);
+  });
+  const lost = assert.rejects(work, { name: "LeaseLost", code: "closed" });
+  await world.advance(0);
+  await world.settle(world.client.close());
+  await lost;
+  assert.deepEqual(
+    world.of("release").map(({ at }) => at),
+    [2000],
+  );
+});
+
+test("close is bounded if no server responds, and later calls fail", async (t) => {
+  const world = new World(t);
+  const { client } = world;
+  const names = Array.from({ length: 200 }, (_, i) => `job/${i}`);
+  const leases = await world.settle(Promise.all(names.map((name) => client.acquire(name))));
+  world.rule = () => "silence";
+  const closed = client.close();
+  assert.ok(leases.every(({ state }) => state === "released"));
+  await world.settle(closed);
+  assert.equal(world.now, 10_000);
+  assert.ok(world.reports.some(({ message }) => message.includes("not released in time")));
+
+  const sent = world.sent.length;
+  for (const call of [client.acquire("a"), client.get("a"), client.watch().next()]) {
+    await assert.rejects(call, { code: "closed" });
+  }
+  await world.advance(60_000);
+  assert.equal(world.sent.length, sent);
+});
+
+test("close waits for two lookups of an acquire that it has cancelled", async (t) => {
+  const world = new World(t);
+  world.rule = always("acquire", "silence");
+  const waiting = assert.rejects(world.client.acquire("job", { waitMs: 9000 }), { code: "closed" });
+  await world.advance(0);
+  await world.settle(world.client.close());
+  await waiting;
+  assert.deepEqual(
+    world.of("requests").map(({ at }) => at),
+    [150, 300],
+  );
+});

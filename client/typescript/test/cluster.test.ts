@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OutcomeUnknown, Unavailable } from "../src/index.js";
+import { always, type Answer, inTurn, problem, World } from "./fake.js";
+
+const stranger = { headers: { "x-leasehold-cluster": "X" } };
+
+function redirect(location: string): Answer {
+  return { ...problem(307, "not_leader"), headers: { location } };
+}
+
+test("the majority chooses the cluster without waiting for a silent node", async (t) => {
+  const world = new World(t, { servers: "a:1,b:1,c:1,d:1,e:1" });
+  world.rule = ({ host }) => ({ a: stranger, b: "silence" as const })[host];
+  const lease = await world.settle(world.client.acquire("job"));
+  assert.equal(lease.clusterId, "C");
+  assert.equal(world.now, 0);
+  assert.equal(world.of("acquire")[0]?.headers["X-Leasehold-Cluster"], "C");
+});
+
+test("after a tie between clusters, nothing is written", async (t) => {
+  const world = new World(t);
+  world.rule = ({ host }) => ({ a: stranger, b: "silence" as const })[host];
+  const error = { name: "Unavailable", message: /different clusters/ };
+  await assert.rejects(world.settle(world.client.acquire("job")), error);
+  assert.deepEqual(world.of("acquire"), []);
+});
+
+test("a client never moves to another cluster", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = (request) => ({ ...world.success(request), ...stranger });
+  await assert.rejects(world.settle(world.client.get("job")), /another cluster/);
+  assert.equal(lease.state, "lost");
+});
+
+test("after a restore, old leases are lost and new calls succeed", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = (request) => ({ ...world.success(request), headers: { "x-leasehold-life": "L2" } });
+  await world.advance(4000);
+  assert.throws(() => lease.check(), { code: "restored" });
+  assert.equal((await world.settle(world.client.acquire("job"))).state, "held");
+});
+
+test("one node of another life is ignored", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  const restored = { ...problem(410, "lease_lost"), headers: { "x-leasehold-life": "L2" } };
+  world.rule = ({ host }) => (host === "a" ? restored : undefined);
+  await world.advance(30_000);
+  assert.equal(lease.state, "held");
+});
+
+test("one redirect is followed, and the leader is remembered", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  world.rule = inTurn("acquire", redirect("http://leader:1/v1/acquire?via=a"));
+  await world.settle(world.client.acquire("one"));
+  await world.settle(world.client.acquire("two"));
+  assert.equal(
+    world
+      .of("acquire")
+      .map(({ host }) => host)
+      .join(),
+    "a,leader,leader",
+  );
+});
+
+test("a redirect from https to http is not followed", async (t) => {
+  const world = new World(t, { servers: "https://a:1" });
+  world.rule = always("acquire", redirect("http://leader:1/v1/acquire"));
+  await assert.rejects(world.settle(world.client.acquire("job")), Unavailable);
+  assert.ok(world.sent.every(({ host }) => host === "a"));
+});
+
+for (const [what, fate, error] of [
+  ["a refused connection", "refuse", Unavailable],
+  ["a 503", problem(503, "no_quorum"), Unavailable],
+  ["a broken connection", "reset", OutcomeUnknown],
+  ["silence", "silence", OutcomeUnknown],
+  ["a 504", problem(504, "outcome_unknown"), OutcomeUnknown],
+  ["a 502 from a proxy", { status: 502 }, OutcomeUnknown],
+  ["a 200 without a grant", { body: { status: "ok" } }, OutcomeUnknown],
+] as const) {
+  test(`${what} makes a write fail with ${error.name}, and a read with Unavailable`, async (t) => {
+    const world = new World(t);
+    const first = inTurn("acquire", fate);
+    world.rule = (request) => (request.op === "livez" ? undefined : (first(request) ?? "refuse"));
+    await assert.rejects(world.settle(world.client.acquire("job")), error);
+    assert.equal(world.now, 10_000);
+    world.rule = always("leases", fate);
+    await assert.rejects(world.settle(world.client.get("job")), Unavailable);
+  });
+}

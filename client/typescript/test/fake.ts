@@ -1,0 +1,157 @@
+// A fake clock and a fake network for the unit tests. No real time passes, and no socket is opened.
+
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import type { TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { Client, type ClientOptions, type LeaseholdError } from "../src/index.js";
+import { type Fields, fields } from "../src/response.js";
+import { onAbort } from "../src/time.js";
+import { Failure, type HttpRequest, type HttpResponse, Transport } from "../src/transport.js";
+
+/** A request that the client has sent. */
+export interface Sent {
+  /** The host of the server, such as "a". */
+  host: string;
+  /** The first segment of the path after /v1, or "livez". */
+  op: string;
+  query: URLSearchParams;
+  body: Fields;
+  headers: Record<string, string>;
+  at: number;
+  /** When the client closed the connection, if it had no response by then. */
+  closedAt?: number;
+}
+
+export interface Answer {
+  status?: number;
+  body?: unknown;
+  /** The chunks of an event stream, after which the server is silent. */
+  stream?: readonly string[];
+  headers?: Record<string, string | undefined>;
+  delayMs?: number;
+}
+
+/** "refuse" is a refused connection, "reset" a connection that breaks after the request. */
+export type Fate = Answer | "refuse" | "reset" | "silence";
+
+export function problem(status: number, code: string, more: object = {}): Answer {
+  return { status, body: { code, detail: `the detail of ${code}`, ...more } };
+}
+
+export class World {
+  now = 0;
+  readonly sent: Sent[] = [];
+  readonly reports: LeaseholdError[] = [];
+  readonly client: Client;
+  /** Decides the fate of a request. If it returns undefined, the request succeeds. */
+  rule: (request: Sent) => Fate | undefined = () => undefined;
+  readonly #timers = new Set<{ time: number; action: () => void }>();
+  #index = 0;
+
+  constructor(t: TestContext, options: ClientOptions = {}) {
+    const setTimer = (action: () => void, ms: number) => {
+      const timer = { time: this.now + ms, action, unref: () => timer };
+      this.#timers.add(timer);
+      return timer;
+    };
+    t.mock.method(performance, "now", () => this.now);
+    t.mock.method(globalThis, "setTimeout", setTimer);
+    t.mock.method(globalThis, "clearTimeout", (timer: never) => this.#timers.delete(timer));
+    t.mock.method(globalThis, "setInterval", () => undefined);
+    t.mock.method(Transport.prototype, "send", this.#send.bind(this));
+    const onError = (error: LeaseholdError) => void this.reports.push(error);
+    const servers = "http://a:1,http://b:1,http://c:1";
+    this.client = new Client({ servers, holder: "me", onError, ...options });
+  }
+
+  of(op: string): Sent[] {
+    return this.sent.filter((request) => request.op === op);
+  }
+
+  /** Lets time pass, and runs the timers that become due. */
+  async advance(ms: number, isDone = () => false): Promise<void> {
+    const end = this.now + ms;
+    for (;;) {
+      await setImmediate();
+      if (isDone()) return;
+      let next;
+      for (const timer of this.#timers) if (!next || timer.time < next.time) next = timer;
+      if (!next || next.time > end) break;
+      this.#timers.delete(next);
+      this.now = Math.max(this.now, next.time);
+      next.action();
+    }
+    this.now = end;
+  }
+
+  /** Lets time pass until a promise has settled, for at most a minute. */
+  async settle<T>(promise: Promise<T>): Promise<T> {
+    let settled = false;
+    const done = () => (settled = true);
+    promise.then(done, done);
+    await this.advance(60_000, () => settled);
+    assert.ok(settled, "the promise is still pending");
+    return promise;
+  }
+
+  /** Returns the response of a healthy leader. */
+  success({ op, body }: Sent): Answer {
+    const index = ++this.#index;
+    const times = { ttl_ms: body.ttl_ms ?? 10_000, remaining_ms: 1 };
+    if (op === "requests") return { body: [] };
+    if (op !== "renew-many") return { body: { token: index, index, ...times, ...body } };
+    const renewals = body.renewals as object[];
+    const results = renewals.map((renewal) => ({ ...renewal, ...times, renewed: true }));
+    return { body: { results, index } };
+  }
+
+  #send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) return reject(new Failure(server, "not sent", false));
+      const url = new URL(server + request.path);
+      const sent: Sent = {
+        host: url.hostname,
+        op: url.pathname.split("/")[2] ?? "livez",
+        query: url.searchParams,
+        body: fields(request.body),
+        headers: request.headers ?? {},
+        at: this.now,
+      };
+      this.sent.push(sent);
+      const fate = this.rule(sent) ?? this.success(sent);
+      if (fate === "refuse" || fate === "reset") {
+        return reject(new Failure(server, fate, fate === "reset"));
+      }
+      const forget = onAbort(signal, () => {
+        sent.closedAt = this.now;
+        reject(new Failure(server, "closed", true));
+      });
+      if (fate === "silence") return;
+
+      const respond = () => {
+        if (!fate.stream) forget();
+        const headers: Answer["headers"] = { "x-leasehold-cluster": "C", ...fate.headers };
+        const body = new Readable({ objectMode: true, read: () => undefined });
+        for (const chunk of fate.stream ?? [JSON.stringify(fate.body ?? {})]) {
+          body.push(Buffer.from(chunk));
+        }
+        if (fate.stream) onAbort(signal, () => body.destroy());
+        else body.push(null);
+        resolve({ status: fate.status ?? 200, header: (name) => headers[name], body });
+      };
+      if (fate.delayMs) setTimeout(respond, fate.delayMs);
+      else respond();
+    });
+  }
+}
+
+/** Returns a rule under which the requests for one operation have the given fates, in order. */
+export function inTurn(op: string, ...fates: (Fate | undefined)[]): World["rule"] {
+  return (request) => (request.op === op ? fates.shift() : undefined);
+}
+
+/** Returns a rule under which all requests for one operation have the same fate. */
+export function always(op: string, fate: Fate): World["rule"] {
+  return (request) => (request.op === op ? fate : undefined);
+}

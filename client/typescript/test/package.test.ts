@@ -1,0 +1,216 @@
+// Installs the package as its README says, and runs programs with it against a real node.
+
+import assert from "node:assert/strict";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { after, before, test } from "node:test";
+import { promisify } from "node:util";
+import { Client } from "../src/index.js";
+
+const source = join(import.meta.dirname, "../.."); // this file runs from build/test
+const readme = fs.readFileSync(join(source, "README.md"), "utf8");
+const temp = fs.mkdtempSync(join(tmpdir(), "leasehold-typescript-"));
+const project = join(temp, "project");
+const env: NodeJS.ProcessEnv = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !/^(LEASEHOLD_|NODE_TEST_)/.test(name)),
+);
+let node: ChildProcess | undefined;
+let rival: Client | undefined;
+
+/** Runs a command in the project. A process that does not end by itself fails the test. */
+function run(command: string, args: string[], more: NodeJS.ProcessEnv = {}, timeout = 60_000) {
+  const options = { cwd: project, env: { ...env, ...more }, timeout };
+  return promisify(execFile)(command, args, options);
+}
+
+/** Runs a program, which must print no warning, and returns its output. */
+async function runFile(name: string, code: string): Promise<string> {
+  fs.writeFileSync(join(project, name), code);
+  const { stdout, stderr } = await run(process.execPath, [name]);
+  assert.equal(stderr, "");
+  return stdout.trim();
+}
+
+/** Runs statements that have a client, and returns their output. */
+function runWithClient(code: string): Promise<string> {
+  const start = `import { Client } from "leasehold"; const client = new Client();`;
+  return runFile("program.mjs", `${start}\n${code}`);
+}
+
+function codeBlock(language: string): string {
+  const code = new RegExp("```" + language + "\n(.*?)```", "s").exec(readme)?.[1];
+  assert.ok(code, `the README has no block of ${language}`);
+  return code;
+}
+
+async function freeAddress(): Promise<string> {
+  const server = createServer();
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), "close");
+  return `127.0.0.1:${port}`;
+}
+
+before(async () => {
+  const CHECKOUT = join(temp, "check out");
+  const filter = (path: string) => !/^(node_modules|build|dist|.*\.tgz)$/.test(basename(path));
+  fs.cpSync(source, join(CHECKOUT, "client/typescript"), { recursive: true, filter });
+  fs.mkdirSync(project);
+  fs.writeFileSync(join(project, "package.json"), "{}");
+  const npm = { npm_config_prefer_offline: "true", npm_config_audit: "false" };
+  await run("bash", ["-ec", codeBlock("sh")], { CHECKOUT, ...npm }, 600_000);
+
+  const address = await freeAddress();
+  const flags = ["--id", "n1", "--address", address, "--cluster", `n1=${address}`];
+  const program = process.env.LEASEHOLD_BIN ?? join(source, "../../bin/leasehold");
+  node = spawn(program, ["serve", ...flags, "--data", join(temp, "data")], {
+    env,
+    stdio: "ignore",
+  });
+  await once(node, "spawn");
+  env.LEASEHOLD_SERVER = address;
+  rival = new Client({ servers: address, holder: "rival", timeoutMs: 60_000 });
+  await rival.acquire("taken", { ttlMs: 3_600_000 });
+});
+
+after(async () => {
+  await rival?.close();
+  if (node?.kill("SIGKILL")) await once(node, "exit");
+  fs.rmSync(temp, { recursive: true });
+});
+
+test("the first program of the README runs", async () => {
+  assert.equal(readme.indexOf("```"), readme.indexOf("```js"));
+  const output = await runFile("main.mjs", codeBlock("js"));
+  assert.match(output, /^writing a with token (\d+)\n.* b with token \1\n.* c with token \1$/);
+  assert.equal((await rival?.get("jobs/nightly"))?.state, "free");
+});
+
+test("the archive has the license and no dependencies", () => {
+  const installed = join(project, "node_modules");
+  assert.deepEqual(fs.readdirSync(installed).sort(), [".package-lock.json", "leasehold"]);
+  const license = (dir: string) => fs.readFileSync(join(dir, "LICENSE"), "utf8");
+  assert.equal(license(join(installed, "leasehold")), license(join(source, "../..")));
+});
+
+test("require loads the same module as import", async () => {
+  const code = `const { Client } = require("leasehold");
+    new Client().withLease("required", {}, async (lease) => {
+      console.log(lease.state, Client === (await import("leasehold")).Client);
+    });`;
+  assert.equal(await runFile("program.cjs", code), "held true");
+});
+
+test("a strict TypeScript program with await using compiles and runs", async () => {
+  const typed = `
+    export async function tokens(): Promise<number> {
+      for await (const event of client.watch()) {
+        // @ts-expect-error only some kinds of event have a holder
+        console.log(event.holder);
+        if (event.kind === "granted") return event.token;
+      }
+      return client.withLeases(["a", "b"], {}, ([a, b]) => a.token + b.token);
+    }`;
+  fs.writeFileSync(join(project, "using.mts"), codeBlock("ts") + typed);
+  const tsc = join(source, "node_modules/typescript/bin/tsc");
+  const flags = ["--strict", "--target", "es2022", "--module", "nodenext"];
+  await run(process.execPath, [tsc, ...flags, "using.mts"], {}, 300_000);
+  const { stdout } = await run(process.execPath, ["using.mjs"]);
+  assert.match(stdout, /^running with token \d+\n$/);
+  assert.equal((await rival?.get("jobs/weekly"))?.state, "free");
+});
+
+// Each program reports what keeps it alive after its last statement, so that these tests also find
+// a timer or a socket that would have ended by itself a little later.
+const endings = {
+  "a held lease": `await client.acquire("end/held", { ttlMs: 3_600_000 });`,
+  close: `await client.acquire("end/closed"); await client.close();`,
+  "break in watch": `for await (const _ of client.watch({ since: 0 })) break;`,
+  "break in observe": `for await (const _ of client.observe("taken")) break;`,
+  "break in list": `for await (const _ of client.list()) break;`,
+  "an abandoned iterator": `await client.watch({ since: 0 }).next();`,
+  "a refused acquire": `await assert.rejects(client.acquire("taken", { waitMs: 50 }));`,
+  "an acquire without a server": `
+    const lonely = new Client({ servers: process.env.DEAD_SERVER, timeoutMs: 200 });
+    await assert.rejects(lonely.acquire("end/lonely"), { name: "Unavailable" });`,
+  "a cancelled acquire": `
+    const cancel = new AbortController();
+    const waiting = client.acquire("taken", { waitMs: Infinity, signal: cancel.signal });
+    while ((await client.get("taken")).waiters === 0);
+    cancel.abort();
+    await assert.rejects(waiting, { name: "AbortError" });`,
+};
+
+for (const [what, code] of Object.entries(endings)) {
+  test(`nothing keeps a program alive after ${what}`, async () => {
+    env.DEAD_SERVER = await freeAddress();
+    const output = await runWithClient(`import assert from "node:assert";
+      ${code}
+      const alive = process.getActiveResourcesInfo().filter((r) => /Timeout|TCP|TLS/.test(r));
+      console.log(alive, process.eventNames().filter((name) => /^SIG/.test(String(name))));`);
+    assert.equal(output, "[] []");
+  });
+}
+
+test("pending calls and withLease keep a program alive", async () => {
+  // The timers of AbortSignal.timeout do not keep a process alive.
+  const output = await runWithClient(`import { once } from "node:events";
+    const soon = () => ({ signal: AbortSignal.timeout(300) });
+    const log = (error) => console.log(error.name);
+    await client.acquire("taken", { waitMs: Infinity, ...soon() }).catch(log);
+    await client.watch({ prefix: "quiet/", ...soon() }).next().catch(log);
+    await client.elect("alive/elect", soon(), (_, signal) => once(signal, "abort"));
+    await client.withLease("alive/work", {}, () => once(soon().signal, "abort"));
+    console.log("done");`);
+  assert.equal(output, "TimeoutError\nTimeoutError\ndone");
+});
+
+test("many calls with one signal cause no warning and no unhandled rejection", async () => {
+  const output = await runWithClient(`
+    const cancel = new AbortController();
+    const options = { waitMs: Infinity, signal: cancel.signal };
+    const times = (call) => Array.from({ length: 40 }, (_, i) => call(i));
+    const leases = await Promise.all(times((i) => client.acquire("many/" + i, options)));
+    await Promise.all(times((i) => leases[0].setValue("value " + i)));
+    console.log((await client.get("many/0")).value);
+    const pending = Promise.allSettled([
+      ...times(() => client.acquire("many/1", options)),
+      ...times(() => client.watch({ prefix: "quiet/", signal: cancel.signal }).next()),
+    ]);
+    while ((await client.get("many/1")).waiters < 40);
+    cancel.abort();
+    console.log((await pending).filter(({ status }) => status === "rejected").length);
+    while ((await client.get("many/1")).waiters > 0);
+    await client.close();
+    for await (const lease of new Client().list({ prefix: "many/" })) console.log(lease.name);`);
+  assert.equal(output, "value 39\n80");
+});
+
+test("losses in the background and a failing onError do not end a program", async () => {
+  const output = await runWithClient(`import { once } from "node:events";
+    const warnings = [];
+    process.removeAllListeners("warning").on("warning", (warning) => warnings.push(warning.message));
+    const careless = new Client({ onError: async () => { throw new Error("onError has failed"); } });
+    const unwatched = await careless.acquire("lost/unwatched", { ttlMs: 2000 });
+    const cancel = new AbortController();
+    let terms = 0;
+    await careless.elect("lost/elect", { ttlMs: 2000, signal: cancel.signal }, () => {
+      if (++terms > 1) return cancel.abort();
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2000);
+    });
+    console.log(unwatched.state, [...new Set(warnings)]);`);
+  assert.equal(output, "lost [ 'onError has failed' ]");
+});
+
+test("a client with the same holder reclaims a lease", async () => {
+  const output = await runWithClient(`
+    const older = await client.acquire("reclaimed", { ttlMs: 3_600_000 });
+    const restarted = new Client({ holder: client.holder });
+    const newer = await restarted.acquire("reclaimed", { reclaim: true, waitMs: 1000 });
+    console.log(newer.token > older.token, await older.release().catch((error) => error.name));`);
+  assert.equal(output, "true LeaseLost");
+});

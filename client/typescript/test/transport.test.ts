@@ -1,0 +1,77 @@
+// Tests with real sockets, against a server that misbehaves.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { test, type TestContext } from "node:test";
+import { Client, type ClientOptions } from "../src/index.js";
+
+const limit = { timeout: 60_000 };
+
+/** Starts a server that passes every request but /livez to `respond`. */
+async function start(
+  t: TestContext,
+  respond: (r: ServerResponse) => void,
+  options?: ClientOptions,
+) {
+  const server = createServer((request, response) => {
+    response.setHeader("X-Leasehold-Cluster", "C");
+    if (request.url === "/livez") response.end("{}");
+    else respond(response);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const servers = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const client = new Client({ servers, timeoutMs: limit.timeout, ...options });
+  t.after(async () => {
+    await client.close();
+    server.close().closeAllConnections();
+  });
+  return client;
+}
+
+const free = JSON.stringify({ name: "job", state: "free" });
+
+test("calls reuse a connection, and send the key", limit, async (t) => {
+  const seen = new Set<unknown>();
+  const respond = (response: ServerResponse) => {
+    seen.add(response.socket).add(response.req.headers["x-leasehold-key"]);
+    response.end(free);
+  };
+  const client = await start(t, respond, { key: "secret" });
+  for (let i = 0; i < 20; i++) await client.get("job");
+  assert.equal(seen.size, 2);
+  assert.ok(seen.has("secret"));
+});
+
+const misbehaviors: Record<string, (response: ServerResponse) => void> = {
+  "an endless body": (response) => {
+    const fill = () => response.write(Buffer.alloc(1 << 20, " "));
+    response.on("drain", fill);
+    fill();
+  },
+  "a body that trickles": (response) => {
+    const timer = setInterval(() => response.write(" "), 50);
+    response.on("close", () => clearInterval(timer));
+  },
+  "a body that is cut off": (response) => response.write("{", () => response.destroy()),
+  "a response that is not HTTP": (response) => response.socket?.end("garbage\r\n"),
+  "a switch of protocols": (response) =>
+    response.socket?.write("HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n"),
+};
+
+for (const [what, misbehave] of Object.entries(misbehaviors)) {
+  test(`${what} ends the attempt, and the call retries`, limit, async (t) => {
+    let requests = 0;
+    let written = () => 0;
+    const client = await start(t, (response) => {
+      if (++requests > 1) return void response.end(free);
+      const { socket } = response;
+      written = () => socket?.bytesWritten ?? 0;
+      misbehave(response);
+    });
+    assert.equal((await client.get("job")).state, "free");
+    assert.ok(requests > 1);
+    assert.ok(written() < 64 << 20);
+  });
+}
