@@ -137,6 +137,17 @@ async def test_close_is_bounded_and_logs_what_it_could_not_release(world):
     assert sum("will end by its TTL" in warning for warning in world.warnings) == 100
 
 
+@on_fake_clock
+async def test_close_continues_beyond_the_timeout_while_releases_succeed(world):
+    for i in range(1000):
+        await world.acquire(f"job{i}")
+    world.handlers["/v1/release"] = lambda _: asyncio.sleep(1)
+    await world.session.close()
+    assert now() > 30
+    assert len(world.sent("/v1/release")) == 1000
+    assert not world.warnings
+
+
 @pytest.mark.parametrize("also_from_outside", [False, True])
 @on_fake_clock
 async def test_cancellation_from_outside_wins_over_a_simultaneous_loss(world, also_from_outside):

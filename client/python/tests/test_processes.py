@@ -53,24 +53,25 @@ def test_package_installs_from_a_git_url(tmp_path, checkout):
     assert (target / "leasehold_client-0.1.0.dist-info/licenses/LICENSE").exists()
 
 
-def test_child_that_leaves_the_block_and_closes_the_client_leaves_the_lease_alone(start, client, name):
-    program = start("""
-        with leasehold.Client() as client:
+@pytest.mark.parametrize("holder", [None, "shared"])
+def test_child_that_leaves_the_block_and_closes_the_client_leaves_the_lease_alone(start, client, name, holder):
+    program = start(f"""
+        with leasehold.Client(holder={holder!r}) as client:
             parent = client.holder
             try:
                 with client.lease(NAME, ttl=600) as lease:
                     if child := os.fork():
-                        say(f"child exited with {os.waitpid(child, 0)[1]}")
+                        say(f"child exited with {{os.waitpid(child, 0)[1]}}")
                         lease.set_value("still usable")
                         say(lease.token)
                         hear()
             except leasehold.LeaseLost:
-                say(f"{lease.state} in the child")
+                say(f"{{lease.state}} in the child")
                 with client.lease(NAME + "/child") as own:
-                    say(f"own lease is {own.state}, new holder: {own.holder != parent}")
+                    say(f"own lease is {{own.state}}, new holder: {{own.holder != parent}}")
     """)
     assert program.line() == "lost in the child"
-    assert program.line() == "own lease is held, new holder: True"
+    assert program.line() == f"own lease is held, new holder: {holder is None}"
     assert program.line() == "child exited with 0"
     assert int(program.line()) == client.get(name).token
     program.tell()

@@ -15,7 +15,7 @@ read the modules in this order:
     watch      reads and events
     session    releasing, changing a value, and closing
     engine     the background thread, and fork
-    sync, aio  the two public fronts
+    sync, aio  the two public interfaces; front has what they share
 
 Only the names that this module exports are public.
 """

@@ -9,7 +9,6 @@ A session has three sets of tasks, which `close` ends in this order:
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -18,7 +17,7 @@ from .config import Config
 from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
 from .lease import CLOSED, RELEASED, End, Grant, State, cancel_on_loss, post
 from .renewer import Renewer
-from .tasks import Tasks, now
+from .tasks import Tasks, first_of, now
 from .transport import Failure, Transport
 
 MAX_CONCURRENT_RELEASES = 32
@@ -39,6 +38,7 @@ class Session:
         self.abandoned: set[str] = set()  # IDs of failed acquires that are still being looked up
         self._renewer = Renewer(self.cluster, holder)
         self._release_slots = asyncio.Semaphore(MAX_CONCURRENT_RELEASES)
+        self._last_release = 0.0  # when the cluster last responded to a release
 
     def keep(self, grant: Grant) -> None:
         """Renew a new grant from now on. Raise LeaseLost if it has already ended."""
@@ -134,10 +134,11 @@ class Session:
             {"name": name, "holder": self.holder, "token": token},
             lambda body: (field(body, "name", ""), field(body, "token", 0)) == (name, token),
         )
-        deadline = now() + self.config.timeout
+        begun = now()
         try:
             async with self._release_slots:
-                response = await self.cluster.call(request, deadline)
+                response = await self.cluster.call(request, self._release_deadline(begun))
+            self._last_release = now()
             if response.code in LOSS_CODES:
                 # If an earlier attempt may have arrived, that attempt may be what ended the grant.
                 return None if request.unanswered else response
@@ -146,8 +147,12 @@ class Session:
             self.warn(f"could not release {name} (token {token}), so it will end by its TTL: {error}")
         return None
 
+    def _release_deadline(self, begun: float) -> float:
+        """Releases take turns, so their timeout counts only the time in which none of them was answered."""
+        return max(begun, self._last_release) + self.config.timeout
+
     async def close(self) -> None:
-        """End all calls, release all grants, and close all connections, in little more than the timeout."""
+        """End all calls, release all grants, and close all connections."""
         self.closing.set()
         self.calls.cancel()
         await self.calls.wait()
@@ -155,9 +160,9 @@ class Session:
         for grant in grants:
             grant.end(CLOSED)
         self.start_release(grants)
-        with suppress(TimeoutError):
-            async with asyncio.timeout(self.config.timeout + 0.1):  # lets a release log its own timeout
-                await self.cleanups.wait()
+        begun, cleaned = now(), self.helpers.spawn(self.cleanups.wait())
+        while not cleaned.done() and now() < (deadline := self._release_deadline(begun)):
+            await first_of([cleaned], deadline + 0.1)  # the delay lets a release log its own timeout
         for tasks in (self.cleanups, self.helpers):
             tasks.cancel()
             await tasks.wait()
