@@ -59,9 +59,12 @@ export class Acquirer {
         const begun = now();
         const reply = await this.#request(call, body, terms.reclaim, waitUntil);
         grant = reply.value;
-        // Counting from before the first attempt is always safe, but may leave too little time.
-        const fresh = now() - begun <= grant.ttlMs / 10 && grant.remainingMs > 0 && !grant.replayed;
-        const confirmed = fresh ? { ...reply, sentAt: begun } : await this.#confirm(call, reply);
+        // A wait may span several attempts, so it counts from before the first. That is always
+        // safe, but may leave too little time.
+        const sentAt = waitUntil === undefined ? reply.sentAt : begun;
+        const fresh =
+          !grant.replayed && grant.remainingMs > 0 && now() - sentAt <= grant.ttlMs / 10;
+        const confirmed = fresh ? { ...reply, sentAt } : await this.#confirm(call, reply);
         signal.throwIfAborted();
         return this.#adopt(confirmed);
       } catch (error) {
@@ -122,7 +125,7 @@ export class Acquirer {
   async #confirm(acquire: Call, granted: Reply<api.Grant>): Promise<Reply<api.Grant>> {
     const call = { ...acquire, mayHaveArrived: true }; // the acquire has taken effect
     for (let round = 0; ; round++) {
-      const reply = await this.session.cluster.call(call, api.renew(granted.value));
+      const reply = await this.session.cluster.callNow(call, api.renew(granted.value));
       if (reply.life !== granted.life) {
         throw new LeaseLost("restored", "the cluster was restored from a backup");
       }

@@ -1,6 +1,7 @@
 // Sends requests to the cluster: finds the leader, retries, and decides which responses to believe.
 
 import { type LeaseholdError, OutcomeUnknown, Unavailable } from "./errors.js";
+import { Gate } from "./gate.js";
 import { type Identity, identityOf, Pin } from "./pin.js";
 import { count, fields, publicError, readJson, Refusal, text } from "./response.js";
 import { backoff, now, Scope, waitFor } from "./time.js";
@@ -12,6 +13,11 @@ export const ATTEMPT_TIMEOUT_MS = 3000;
 const HEDGE_DELAY_MS = 300;
 /** How long an outage lasts before it is reported, and the time between two reports. */
 export const REPORT_INTERVAL_MS = 5000;
+/**
+ * Each call needs a connection. Thousands of new connections would make every attempt time out,
+ * and the retries would make that worse. Renewals, waits and watches are not limited.
+ */
+const MAX_CONCURRENT_CALLS = 64;
 
 export interface Request<T> extends HttpRequest {
   /** Returns the result, or undefined if the body of a 200 response does not fit the request. */
@@ -41,6 +47,7 @@ export class Cluster {
   readonly pin: Pin;
   /** The order in which to try the servers. It may begin with a leader that is not listed. */
   #order: readonly string[];
+  readonly #gate = new Gate(MAX_CONCURRENT_CALLS);
 
   constructor(
     private readonly transport: Transport,
@@ -51,8 +58,16 @@ export class Cluster {
     this.#order = servers;
   }
 
-  /** Sends a request until it succeeds or is refused. */
-  call<T>(call: Call, request: Request<T>): Promise<Reply<T>> {
+  /** Waits for its turn, and then sends a request until it succeeds or is refused. */
+  async call<T>(call: Call, request: Request<T>): Promise<Reply<T>> {
+    using permit = await this.#gate.enter(call.signal, call.until);
+    call.signal.throwIfAborted();
+    if (!permit) throw this.#outage(call, [new Error("earlier calls took all the time")]);
+    return await this.callNow(call, request);
+  }
+
+  /** Is like `call`, for a request that must not queue behind other calls. */
+  callNow<T>(call: Call, request: Request<T>): Promise<Reply<T>> {
     return this.retry(call, (server, signal) => this.exchange(server, request, signal));
   }
 
@@ -158,7 +173,14 @@ export class Cluster {
     }
     if (status >= 400 && status < 500 && status !== 408 && status !== 421) {
       const index = count(Number(response.header("x-leasehold-index")));
-      const refusal = new Refusal(detail, status, code, fields(problem.lease), index);
+      const refusal = new Refusal(
+        detail,
+        status,
+        code,
+        fields(problem.lease),
+        text(problem.how),
+        index,
+      );
       throw publicError(refusal, count(problem.retry_after_ms));
     }
     // A waiting acquire may have been queued before the node lost its leadership.

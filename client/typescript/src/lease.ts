@@ -87,7 +87,7 @@ export class HeldLease implements Lease {
   }
 
   lose(code: string, reason: string, cause?: unknown): void {
-    this.#finish("lost", code, `is lost: ${reason}`, cause);
+    this.#finish("lost", code, `is lost: ${reason.replace(/^lease is lost: /, "")}`, cause);
   }
 
   /** Ends the lease locally. The program must stop before the server can grant the lease again. */
@@ -154,12 +154,15 @@ export class HeldLease implements Lease {
       await sent;
     } catch (error) {
       if (!(error instanceof LeaseLost)) {
-        session.report(`release ${this.name}, which will expire instead`, error);
-      } else if (!call.mayHaveArrived) {
-        // Had an earlier attempt arrived, that attempt could have ended the grant.
-        this.#lossThrown = true;
-        throw error;
+        return session.report(`release ${this.name}, which will expire instead`, error);
       }
+      // The grant may have ended after the program let go of it: by an earlier attempt of this
+      // release, or because the release took until the end of the TTL. Neither is a loss.
+      const late = now() >= deadline(this.confirmedAt, this.ttlMs);
+      const how = refusalOf(error)?.how; // "" if the server has forgotten the grant
+      if (call.mayHaveArrived || (late && (how === "expired" || how === ""))) return;
+      this.#lossThrown = true;
+      throw error;
     }
   }
 

@@ -55,6 +55,8 @@ export class Refusal extends Error {
     readonly code: string,
     /** The state of the lease, as far as the response reports it. */
     readonly lease: Fields,
+    /** How the grant ended, such as "expired", if that is the reason for the refusal. */
+    readonly how: string,
     /** The log index at which the request was refused. */
     readonly index: number,
   ) {

@@ -73,6 +73,25 @@ test("a redirect from https to http is not followed", async (t) => {
   assert.ok(world.sent.every(({ host }) => host === "a"));
 });
 
+test("a burst of calls takes turns, and holds up no renewal", async (t) => {
+  const world = new World(t, { timeoutMs: 20_000 });
+  const lease = await world.settle(world.client.acquire("first"));
+  world.rule = (r) => (r.op === "acquire" ? { ...world.success(r), delayMs: 2900 } : undefined);
+  const names = Array.from({ length: 500 }, (_, i) => `job/${i}`);
+  const burst = Promise.allSettled(names.map((name) => world.client.acquire(name)));
+  await world.advance(0);
+  assert.equal(world.of("acquire").length, 1 + 64);
+  const results = await world.settle(burst);
+  assert.equal(results.filter(({ status }) => status === "fulfilled").length, 6 * 64);
+  assert.ok((results.at(-1) as PromiseRejectedResult).reason instanceof Unavailable);
+  assert.equal(lease.state, "held");
+
+  await world.advance(60_000);
+  for (const name of names.slice(0, 64)) void world.client.acquire(`again/${name}`);
+  await world.advance(0);
+  assert.equal(world.of("acquire").filter(({ at }) => at === world.now).length, 64);
+});
+
 for (const [what, fate, error] of [
   ["a refused connection", "refuse", Unavailable],
   ["a 503", problem(503, "no_quorum"), Unavailable],

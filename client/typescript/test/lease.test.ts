@@ -97,6 +97,16 @@ test("a 410 to a release is a loss only if no earlier attempt can have arrived",
   await world.settle(release());
 });
 
+test("an expiry during a slow release is not a loss, but an early expiry is", async (t) => {
+  const world = new World(t);
+  const release = async () => (await world.client.acquire("job", { ttlMs: 2000 })).release();
+  const expired = problem(410, "lease_lost", { how: "expired" });
+  world.rule = always("release", { ...expired, delayMs: 2500 });
+  await world.settle(release());
+  world.rule = always("release", expired);
+  await assert.rejects(world.settle(release()), LeaseLost);
+});
+
 test("a release that reaches no server goes to onError", async (t) => {
   const world = new World(t);
   const lease = await world.settle(world.client.acquire("job"));
