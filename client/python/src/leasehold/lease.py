@@ -153,7 +153,8 @@ class Grant:
                     self._listeners.remove(listener)
 
     def error(self, end: End) -> LeaseLost:
-        message = f"the lease {self.name} (token {self.token}) is {end.state}: {end.why}"
+        why = end.why.removeprefix("lease is lost: ")  # the server begins its explanation in the same way
+        message = f"the lease {self.name} (token {self.token}) is {end.state}: {why}"
         return LeaseLost(message, code=end.code, name=self.name, token=self.token)
 
     def check(self) -> None:
