@@ -21,7 +21,7 @@ SHORTENED = scripts/tests.sh shortened
 
 .PHONY: help build dist cluster stop demo lab labs bench lint fmt clean \
 	test test-packages test-processes test-examples \
-	check check-shortened check-others apidiff kube-elector sim swarm mutants torture fuzz
+	check check-shortened check-others clients apidiff kube-elector sim swarm mutants torture fuzz
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
@@ -76,6 +76,7 @@ test-examples:
 check: ## run the slow tests in full, and the compatibility checks
 	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others apidiff kube-elector
 	go test -count=1 -run TestUpgrade ./torture -upgrade
+	@$(MAKE) --no-print-directory clients
 
 check-shortened:
 	$(SHORTENED) | scripts/tests.sh only -timeout 20m
@@ -90,6 +91,11 @@ check-others:
 	go -C bench/peers test .
 	scripts/web.sh test
 	go -C web/browser test -count=1 -timeout 30m -v .
+
+clients: build ## test the Python and TypeScript clients, and run conformance
+	scripts/client-python.sh test
+	scripts/client-typescript.sh test
+	scripts/clients.sh
 
 apidiff: ## check that the Go API is compatible with the releases
 	scripts/apidiff.sh

@@ -35,13 +35,16 @@ else
   echo 'lint: shellcheck is not installed, so the shell scripts are not checked'
 fi
 
-if command -v ruff >/dev/null && command -v mypy >/dev/null; then
-  check ruff . ruff check --no-cache "${python[@]}"
-  check mypy . mypy --strict --cache-dir /dev/null "${python[@]}"
+interpreter=${PYTHON:-python3}
+if "$interpreter" -c 'import mypy, ruff' 2>/dev/null; then
+  check ruff . "$interpreter" -m ruff check --no-cache "${python[@]}"
+  check mypy . "$interpreter" -m mypy --strict --cache-dir /dev/null "${python[@]}"
 else
   echo 'lint: ruff or mypy is not installed, so the Python code is not checked'
 fi
 
 check 'tsc and eslint' . scripts/web.sh lint
+check 'the Python client' . scripts/client-python.sh lint
+check 'the TypeScript client' . scripts/client-typescript.sh lint
 
 exit "$failed"
