@@ -40,6 +40,9 @@
 //     is lost or released.
 //   - An [API] has one method for each call of the HTTP API. It renews nothing.
 //
+// Package [leasehold/client/clienttest] provides an in-memory server for testing code that uses
+// these types.
+//
 // # The life of a lease
 //
 //	                     ┌──── a renewal is confirmed ────┐

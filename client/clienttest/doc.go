@@ -52,7 +52,12 @@
 //
 // # Differences from a real cluster
 //
-//   - There is one node, and no leader changes or restarts.
+//   - There is one node, and no leader changes or restarts. A stale read is never out of date.
+//   - Requests take no virtual time. A loop that only sends requests therefore stops the clock of a
+//     bubble, and needs a call of [time.Sleep].
+//   - A request that a silence makes fail has had no effect, unless it was already in progress. On a
+//     real cluster, [client.ErrUnknown] can also mean that only the response was lost. To test that
+//     case, wrap the transport of the HTTPClient in [Server.Config].
 //   - The calls that administer a cluster fail with the code not_found. They include those for
 //     members, faults, snapshots and the Raft log.
 //   - API keys are ignored.

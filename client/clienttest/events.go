@@ -80,15 +80,16 @@ func (s *eventStream) Read(p []byte) (int, error) {
 		if s.ended {
 			return 0, io.EOF
 		}
-		if err := s.from.awaitConnection(s.ctx); err != nil {
+		if err := s.from.lockConnected(s.ctx); err != nil {
 			return 0, err
 		}
-		if news := s.fetch(); s.unread.Len() == 0 {
+		news := s.fetch()
+		s.from.node.unlock()
+		if s.unread.Len() == 0 {
 			select {
 			case <-news:
 			case <-time.After(time.Until(s.nextBeat)):
 			case <-s.ctx.Done():
-			case <-s.from.node.stopped:
 			}
 		}
 	}
@@ -100,11 +101,10 @@ func (s *eventStream) Close() error {
 	return nil
 }
 
-// fetch encodes the frames that are due. It returns a channel that is closed at the next event.
+// fetch encodes the frames that are due. It returns a channel that is closed at the next event. The
+// caller must hold the node's mutex.
 func (s *eventStream) fetch() <-chan struct{} {
 	n := s.from.node
-	n.lock()
-	defer n.unlock()
 	if s.nextBeat.IsZero() {
 		s.heartbeat() // a stream starts with a heartbeat, which tells the client its position
 	}

@@ -17,12 +17,8 @@ import (
 // maxBody is the largest request body that a real server accepts, in bytes.
 const maxBody = 64 << 10
 
-var (
-	errStopped = errors.New("the clienttest server has stopped because its test has ended")
-	// errDisconnected ends a request that gets no response, because its context has ended or the
-	// server has stopped.
-	errDisconnected = errors.New("the connection is closed")
-)
+// errDisconnected ends a request that gets no response, because its context has ended.
+var errDisconnected = errors.New("the connection is closed")
 
 // link is the network between the clients of one holder and the node. It executes each request in
 // the goroutine of its caller, so there are no connections that could outlive a test.
@@ -85,13 +81,11 @@ func (l link) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
-	if err := l.awaitConnection(r.Context()); err != nil {
-		return nil, err
-	}
-	body, refusal := l.node.serve(c)
-	if err := l.awaitConnection(r.Context()); err != nil {
+	body, refusal := l.serve(c)
+	if err := l.lockConnected(r.Context()); err != nil {
 		return nil, err // always the case after errDisconnected
 	}
+	l.node.unlock()
 	if refusal != nil {
 		p := problemOf(refusal)
 		return jsonResponse(r, p.Status, "application/problem+json", p)
@@ -102,33 +96,33 @@ func (l link) RoundTrip(r *http.Request) (*http.Response, error) {
 	return jsonResponse(r, http.StatusOK, "application/json", body)
 }
 
-// awaitConnection blocks during a silence. It fails if ctx has ended or the server has stopped.
-func (l link) awaitConnection(ctx context.Context) error {
+// lockConnected blocks during a silence, and then locks the node, unless ctx has ended. Keeping the
+// mutex ensures that the caller sees nothing that happens after the next silence has begun.
+func (l link) lockConnected(ctx context.Context) error {
 	n := l.node
-	for {
+	for ctx.Err() == nil {
 		n.lock()
-		silenced, resumed := l.isSilenced(), n.resumed
-		n.unlock()
-		switch {
-		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case n.isStopped():
-			return errStopped
-		case !silenced:
+		if !l.isSilenced() {
 			return nil
 		}
+		resumed := n.resumed
+		n.unlock()
 		select {
 		case <-resumed:
 		case <-ctx.Done():
-		case <-n.stopped:
 		}
 	}
+	return context.Cause(ctx)
 }
 
 // isSilenced reports whether the link is cut. The caller must hold the node's mutex.
-func (l link) isSilenced() bool { return l.node.allSilenced || l.node.silenced[l.holder] }
+func (l link) isSilenced() bool { return l.node.silenced[l.holder] }
 
-func (n *node) serve(c call) (any, error) {
+func (l link) serve(c call) (any, error) {
+	if l.lockConnected(c.Context()) != nil {
+		return nil, errDisconnected
+	}
+	defer l.node.unlock()
 	route := c.Method + " " + c.URL.Path
 	if parts := strings.SplitAfterN(route, "/", 4); len(parts) == 4 { // "GET /", "v1/", "leases/", name
 		route, c.name = strings.Join(parts[:3], ""), parts[3]
@@ -138,9 +132,7 @@ func (n *node) serve(c call) (any, error) {
 		return nil, newProblem(http.StatusNotFound, wire.CodeNotFound,
 			"clienttest does not serve %s %s; it has leases, registers and events, so use real nodes to test other calls", c.Method, c.URL.Path)
 	}
-	n.lock()
-	defer n.unlock()
-	return handle(n, c)
+	return handle(l.node, c)
 }
 
 func jsonResponse(r *http.Request, status int, contentType string, body any) (*http.Response, error) {

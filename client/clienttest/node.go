@@ -28,9 +28,10 @@ const (
 // timer, always between lock and unlock. Both of those methods apply the deadlines that are due, in
 // order. So a request that races with the timer sees the same state whichever runs first, and a
 // timer that fires late or needlessly is harmless.
+//
+// A node never stops. The code under test may release its leases after the server's cleanup has run,
+// and a pending timer does not keep a bubble alive.
 type node struct {
-	stopped chan struct{} // closed when the test has ended
-
 	mu     sync.Mutex // guards the fields below
 	table  lease.Table
 	events eventLog
@@ -41,10 +42,9 @@ type node struct {
 	leases    map[string]*deadline // end of each grant or lock delay, by lease name
 	waits     map[requestKey]*wait // one for each waiter in the table
 
-	holders     map[string]bool // holders for which a configuration was created
-	silenced    map[string]bool // holders whose clients get no responses
-	allSilenced bool
-	resumed     chan struct{} // closed and replaced by each Resume
+	silenced    map[string]bool // whether each holder that has a configuration gets no responses
+	allSilenced bool            // whether a new holder starts silenced
+	resumed     chan struct{}   // closed and replaced by each Resume
 }
 
 // deadline is a command that is applied at a given time.
@@ -60,29 +60,12 @@ func (d *deadline) compare(other *deadline) int {
 
 func newNode() *node {
 	n := &node{
-		stopped: make(chan struct{}), resumed: make(chan struct{}),
 		events: eventLog{news: make(chan struct{})},
 		leases: make(map[string]*deadline), waits: make(map[requestKey]*wait),
-		holders: make(map[string]bool), silenced: make(map[string]bool),
+		silenced: make(map[string]bool), resumed: make(chan struct{}),
 	}
 	n.apply(lease.Lead{Node: self.ID, Address: self.Address, ClusterID: clusterID})
 	return n
-}
-
-// stop ends all requests and streams, and stops the timer.
-func (n *node) stop() {
-	n.lock()
-	defer n.unlock()
-	close(n.stopped)
-}
-
-func (n *node) isStopped() bool {
-	select {
-	case <-n.stopped:
-		return true
-	default:
-		return false
-	}
 }
 
 func (n *node) lock() {
@@ -96,7 +79,7 @@ func (n *node) unlock() {
 	if n.timer != nil {
 		n.timer.Stop()
 	}
-	if len(n.deadlines) > 0 && !n.isStopped() {
+	if len(n.deadlines) > 0 {
 		n.timer = time.AfterFunc(time.Until(n.deadlines[0].at), func() {
 			n.lock()
 			n.unlock()

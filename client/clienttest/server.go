@@ -2,13 +2,24 @@ package clienttest
 
 import (
 	"cmp"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"leasehold/client"
 	"leasehold/lease"
+)
+
+const (
+	// bubbleYear is the year in which the clock of a synctest bubble starts.
+	bubbleYear = 2000
+	// shutdownTime is enough for a client to close while the server responds. The slowest step is
+	// the withdrawal of a cancelled acquire, which takes 300 ms.
+	shutdownTime = time.Second
 )
 
 // Server is an in-memory leasehold server. It is safe for concurrent use.
@@ -19,19 +30,24 @@ type Server struct {
 	node    *node
 	created time.Time
 
+	hasForeignClients atomic.Bool // Config was called, so the server does not know all its clients
+
 	mu      sync.Mutex       // guards clients
 	clients []*client.Client // closed when the test ends
 }
 
-// NewServer returns a server without leases, which stops when the test ends. In a test that uses
-// [testing/synctest], call NewServer inside the bubble, with the bubble's t.
+// NewServer returns a server without leases. In a test that uses [testing/synctest], call NewServer
+// inside the bubble, with the bubble's t.
+//
+// The server needs no closing. When the test ends, any silence ends too, and the server continues to
+// respond, so that the code under test can shut down.
 func NewServer(t testing.TB) *Server {
 	s := &Server{t: t, node: newNode(), created: time.Now()}
-	t.Cleanup(s.close)
+	t.Cleanup(s.cleanUp)
 	return s
 }
 
-func (s *Server) close() {
+func (s *Server) cleanUp() {
 	s.Resume() // otherwise each client would wait until its releases time out
 	s.mu.Lock()
 	clients := s.clients
@@ -39,14 +55,18 @@ func (s *Server) close() {
 	for _, c := range clients {
 		_ = c.Close() // reports leases that were lost, which is what many tests intend
 	}
-	s.node.stop()
+	// The time of a bubble stops after the last cleanup. A goroutine that closes its own client when
+	// t.Context ends would then block forever, and the bubble would panic.
+	if s.hasForeignClients.Load() && s.created.Year() == bubbleYear {
+		time.Sleep(shutdownTime)
+	}
 }
 
 // Client returns a new client of the server, which is closed when the test ends. If holder is
 // empty, [client.NewHolder] provides the name.
 func (s *Server) Client(holder string) *client.Client {
 	s.t.Helper()
-	c, err := client.New(s.Config(holder))
+	c, err := client.New(s.config(holder))
 	if err != nil {
 		s.t.Fatalf("clienttest: Client(%q): %v", holder, err)
 	}
@@ -57,20 +77,32 @@ func (s *Server) Client(holder string) *client.Client {
 }
 
 // Config returns the configuration that [Server.Client] uses. It is for code that calls
-// [client.New] itself, and for tests that set further fields, such as OnError. The caller must
-// close the client. Keep the field HTTPClient, which is the only way to reach the server.
+// [client.New] itself, and for tests that set further fields, such as OnError. Keep the field
+// HTTPClient, which is the only way to reach the server. [Server.Silence] identifies the client by
+// the holder that is given here, even if the field Holder is changed afterwards.
+//
+// The caller must close the client, or a synctest bubble panics with "blocked goroutines remain".
+// A goroutine may do so when t.Context ends: the bubble's time runs for another second after that.
 func (s *Server) Config(holder string) client.Config {
 	s.t.Helper()
-	// The clock of a bubble starts in the year 2000. Its time cannot advance while a goroutine waits
-	// for a server outside the bubble, so the test would hang.
-	if time.Now().Year() < s.created.Year()-1 {
+	s.hasForeignClients.Store(true)
+	return s.config(holder)
+}
+
+func (s *Server) config(holder string) client.Config {
+	s.t.Helper()
+	// The time of a bubble cannot advance while a goroutine waits for a server outside the bubble, so
+	// the test would hang.
+	if time.Now().Year() == bubbleYear && s.created.Year() != bubbleYear {
 		s.t.Fatalf("clienttest: the server was created outside this synctest bubble; call NewServer inside synctest.Test")
 	}
 	holder = cmp.Or(holder, client.NewHolder())
 	n := s.node
 	n.lock()
 	defer n.unlock()
-	n.holders[holder] = true
+	if _, known := n.silenced[holder]; !known {
+		n.silenced[holder] = n.allSilenced
+	}
 	return client.Config{
 		Servers: []string{self.Address}, DisableDiscovery: true, Holder: holder,
 		HTTPClient: &http.Client{Transport: link{n, holder}},
@@ -125,27 +157,39 @@ func (s *Server) endGrant(method, name string, command func(*lease.Grant) lease.
 // Silence fails the test if a holder was never passed to [Server.Client] or [Server.Config].
 func (s *Server) Silence(holders ...string) {
 	s.t.Helper()
-	n := s.node
-	n.lock()
-	defer n.unlock()
-	for _, holder := range holders {
-		if !n.holders[holder] {
-			s.t.Fatalf("clienttest: Silence(%q): no client has this holder; pass the name that was given to Client or Config", holder)
-		}
-		n.silenced[holder] = true
-	}
-	n.allSilenced = n.allSilenced || len(holders) == 0
+	s.node.lock()
+	defer s.node.unlock()
+	s.setSilenced("Silence", holders, true)
 }
 
-// Resume ends the silence for all clients, and does nothing if there is none. The server executes
-// the blocked requests whose clients still wait for a response. The other requests are lost.
-func (s *Server) Resume() {
+// Resume ends the silence for the clients of the given holders, or for all clients if no holder is
+// given. The server executes the blocked requests whose clients still wait for a response. The other
+// requests are lost.
+//
+// Resume fails the test if a holder was never passed to [Server.Client] or [Server.Config].
+func (s *Server) Resume(holders ...string) {
+	s.t.Helper()
 	n := s.node
 	n.lock()
 	defer n.unlock()
-	n.allSilenced = false
-	clear(n.silenced)
+	s.setSilenced("Resume", holders, false)
 	close(n.resumed)
 	n.resumed = make(chan struct{})
 	n.awaitReconnects()
+}
+
+// setSilenced changes the given holders, or all present and future holders if none is given. The
+// caller must hold the node's mutex.
+func (s *Server) setSilenced(method string, holders []string, silenced bool) {
+	s.t.Helper()
+	n := s.node
+	if len(holders) == 0 {
+		n.allSilenced, holders = silenced, slices.Collect(maps.Keys(n.silenced))
+	}
+	for _, holder := range holders {
+		if _, known := n.silenced[holder]; !known {
+			s.t.Fatalf("clienttest: %s(%q): no client has this holder; pass the name that was given to Client or Config", method, holder)
+		}
+		n.silenced[holder] = silenced
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -217,6 +218,64 @@ func TestSilence_HoldsBackGrantsAndEvents(t *testing.T) {
 	})
 }
 
+// The writes keep the stream busy, so that Silence races with the stream's next read.
+func TestSilence_HoldsBackEventsFromABusyWatch(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *clienttest.Server) {
+		a, b := s.Client("a").API(), s.Client("b")
+		var seen atomic.Uint64
+		go func() {
+			for ev := range b.Watch(t.Context(), client.WatchOptions{}) {
+				seen.Store(ev.Index)
+			}
+		}()
+		write := func() uint64 {
+			w, err := a.PutRegister(t.Context(), "r", wire.WriteRequest{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return w.Index
+		}
+		for round := range 500 {
+			synctest.Wait()
+			for range 1 + round%5 {
+				write()
+			}
+			s.Silence("b")
+			hidden := write()
+			if synctest.Wait(); seen.Load() >= hidden {
+				t.Fatalf("round %d: an event from after Silence was delivered", round)
+			}
+			s.Resume()
+		}
+		if synctest.Wait(); seen.Load() == 0 {
+			t.Error("the watch delivered nothing")
+		}
+	})
+}
+
+func TestResume_OfOneHolderLeavesTheOthersSilenced(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *clienttest.Server) {
+		kept := acquire(t, s.Client("a"), "x", client.AcquireOptions{})
+		b := s.Client("b")
+		lost := acquire(t, b, "y", client.AcquireOptions{})
+		go b.Acquire(t.Context(), "x", client.AcquireOptions{Wait: client.Forever})
+		synctest.Wait()
+		s.Silence()
+		s.Resume("a")
+		awaitLoss(t, lost)
+		_ = b.Close()
+		if _, err := s.Client("new").API().Lease(t.Context(), "x", client.Linearizable); !errors.Is(err, client.ErrUnavailable) {
+			t.Errorf("a new holder got %v, want ErrUnavailable", err)
+		}
+		s.Resume("a") // must not end the wait of b, whose disconnect is still hidden
+		time.Sleep(time.Minute)
+		x, err := s.Client("a").API().Lease(t.Context(), "x", client.Linearizable)
+		if err != nil || x.Waiters != 1 || kept.State() != client.Held {
+			t.Errorf("the lease is %v with %d waiters, want held with 1; error: %v", kept.State(), x.Waiters, err)
+		}
+	})
+}
+
 func TestServer_WorksInRealTime(t *testing.T) {
 	s := clienttest.NewServer(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -263,19 +322,61 @@ func TestServer_CleanupEndsAllWorkImmediately(t *testing.T) {
 		test := &recorder{TB: t}
 		s := clienttest.NewServer(test)
 		l := acquire(t, s.Client("a"), "x", client.AcquireOptions{})
-		api, err := client.NewAPI(s.Config("unmanaged"))
-		if err != nil {
-			t.Fatal(err)
-		}
 		s.Silence()
 		begun := time.Now()
 		test.end()
 		if l.State() != client.Released || time.Since(begun) > 0 {
 			t.Errorf("after %v the lease is %v", time.Since(begun), l.State())
 		}
-		if _, err := api.Lease(t.Context(), "x", client.Linearizable); err == nil || !strings.Contains(err.Error(), "its test has ended") {
-			t.Errorf("a call after the test got %v", err)
+	})
+}
+
+// serve campaigns with its own client until ctx ends, and returns the error of closing that client.
+func serve(ctx context.Context, config client.Config) error {
+	c, err := client.New(config)
+	if err != nil {
+		return err
+	}
+	_ = c.Elect(ctx, "x", client.ElectOptions{}, func(ctx context.Context, _ *client.Lease) error {
+		<-ctx.Done()
+		return nil
+	})
+	return c.Close()
+}
+
+func TestServer_LetsServicesShutDownWhenTheTestEnds(t *testing.T) {
+	var closed atomic.Int32
+	inBubble(t, func(t *testing.T, s *clienttest.Server) {
+		for _, holder := range []string{"leader", "waiter", "silenced"} {
+			config := s.Config(holder)
+			go func() {
+				if serve(t.Context(), config) == nil {
+					closed.Add(1)
+				}
+			}()
+			time.Sleep(time.Second)
 		}
+		s.Silence("silenced")
+		time.Sleep(time.Minute)
+	})
+	if got := closed.Load(); got != 3 {
+		t.Errorf("%d services have shut down without an error, want 3", got)
+	}
+}
+
+func TestServer_RespondsDuringLaterCleanups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c *client.Client
+		t.Cleanup(func() {
+			if err := c.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+		c, err := client.New(clienttest.NewServer(t).Config("a"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		acquire(t, c, "x", client.AcquireOptions{})
 	})
 }
 
@@ -286,6 +387,7 @@ func TestServer_MisuseFailsTheTest(t *testing.T) {
 		`Expire("x"): the lease is not held: an operator revoked`: func(s *clienttest.Server) { s.Revoke("x", "test"); s.Expire("x") },
 		`Revoke("x"): reason: is empty`:                           func(s *clienttest.Server) { s.Revoke("x", "") },
 		`Silence("typo"): no client has this holder`:              func(s *clienttest.Server) { s.Silence("typo") },
+		`Resume("typo"): no client has this holder`:               func(s *clienttest.Server) { s.Resume("typo") },
 		`Client("a\n"): holder: contains`:                         func(s *clienttest.Server) { s.Client("a\n") },
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -38,6 +38,7 @@ type wait struct {
 	abandon  lease.Abandon
 	deadline *deadline   // applies abandon
 	conns    []time.Time // for each open connection, the end of its wait time
+	from     link        // the link of the connection that closed last
 
 	done chan struct{} // closed when the request has been granted or abandoned
 	// The response is rendered by the entry that ends the wait, because later entries may change
@@ -65,7 +66,6 @@ func (n *node) awaitTurn(ctx context.Context, from link, waiter *lease.Waiter, l
 	select {
 	case <-w.done:
 	case <-ctx.Done():
-	case <-n.stopped:
 	}
 	n.lock()
 
@@ -73,7 +73,7 @@ func (n *node) awaitTurn(ctx context.Context, from link, waiter *lease.Waiter, l
 		return w.response, w.err
 	}
 	i := slices.Index(w.conns, until)
-	w.conns = slices.Delete(w.conns, i, i+1)
+	w.conns, w.from = slices.Delete(w.conns, i, i+1), from
 	switch {
 	case len(w.conns) > 0:
 		n.abandonAt(w, slices.MaxFunc(w.conns, time.Time.Compare))
@@ -105,11 +105,12 @@ func (n *node) finishWait(key requestKey, r lease.Result) {
 	close(w.done)
 }
 
-// awaitReconnects limits how long the unattended requests stay in their queues.
+// awaitReconnects limits how long unattended requests stay in their queues once their silence has
+// ended.
 func (n *node) awaitReconnects() {
 	limit := time.Now().Add(reconnectGrace)
 	for waiter := range n.table.AllWaiters() {
-		if w := n.waits[keyOf(waiter)]; len(w.conns) == 0 && w.deadline.at.After(limit) {
+		if w := n.waits[keyOf(waiter)]; len(w.conns) == 0 && !w.from.isSilenced() && w.deadline.at.After(limit) {
 			n.abandonAt(w, limit)
 		}
 	}
