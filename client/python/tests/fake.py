@@ -99,6 +99,9 @@ class World:
     def connect(self, servers="a:1,b:1,c:1", **options):
         self.session = Session(configure(servers, key=KEY, **options), "me", self, self.warnings.append)
 
+    def restore(self):
+        self.identity = dict.fromkeys("abc", ("c1", "life2"))
+
     def sent(self, path):
         return [request for request in self.requests if request.url.path.startswith(path)]
 

@@ -43,6 +43,19 @@ async def test_grant_that_cannot_be_renewed_is_released(world):
     assert len(world.sent("/v1/release")) == 1
 
 
+@pytest.mark.parametrize("granted", [False, True])
+@on_fake_clock
+async def test_outage_after_a_wait_does_not_promise_that_nothing_happened(world, granted):
+    async def then_down(_request):
+        await asyncio.sleep(1.5)
+        world.down = set("abc")
+        return None if granted else problem(503, "no_leader")
+
+    world.handlers["/v1/acquire"] = then_down
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire(wait=2)
+
+
 @on_fake_clock
 async def test_long_wait_always_has_an_open_connection_even_if_an_extension_fails(world):
     async def queue(_request):

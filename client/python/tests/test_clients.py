@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import gc
+import logging
 import os
 import queue
 import threading
@@ -15,6 +16,7 @@ from conftest import PATIENCE, eventually
 import leasehold
 from leasehold.cluster import read_json
 from leasehold.config import configure
+from leasehold.engine import Threads
 from leasehold.transport import Loop, Transport
 
 TTL = 4  # a revoked lease is lost at its next renewal, so tests of a loss take a third of this
@@ -125,6 +127,135 @@ def test_closed_client_ends_its_blocks_and_refuses_calls(client, name):
     for call in (lambda: client.get(name), lambda: client.watch(), lambda: next(changes)):
         with pytest.raises(leasehold.Closed):
             call()
+
+
+def test_block_that_closes_its_client_releases_as_it_ends(client, name):
+    closing = leasehold.Client(timeout=PATIENCE)
+    with pytest.raises(leasehold.LeaseLost, match="closed"), closing.lease(name, ttl=600) as lease:
+        closing.close()
+        assert lease.state == "lost"
+        assert client.get(name).token == lease.token
+    assert client.get(name).state == "free"
+
+
+def test_close_on_another_thread_releases_only_after_the_block(client, name):
+    closing, other, told = leasehold.Client(timeout=PATIENCE), name + "/other", threading.Event()
+    with ThreadPoolExecutor() as pool:
+        with pytest.raises(leasehold.LeaseLost, match="closed"), closing.lease(name, ttl=600) as lease:
+            lease.on_lost(lambda _: told.set())
+            closing.acquire(other, ttl=600)
+            closed = pool.submit(closing.close)
+            eventually(lambda: client.get(other).state == "free")
+            assert client.get(name).token == lease.token
+            assert told.wait(PATIENCE)
+        closed.result(PATIENCE)
+    assert client.get(name).state == "free"
+
+
+def test_blocked_logging_or_callback_does_not_delay_the_news_of_a_loss(client, name, monkeypatch):
+    unblock, told = threading.Event(), threading.Event()
+    monkeypatch.setattr(logging.getLogger("leasehold"), "warning", lambda *_: unblock.wait())
+    first, second = client.acquire(name + "/1"), client.acquire(name + "/2")
+    first.on_lost(lambda _: unblock.wait())
+    second.on_lost(lambda _: told.set())
+    try:
+        for lease in (first, second):
+            client.acquire(lease.name, reclaim=True)
+        assert told.wait(PATIENCE)
+    finally:
+        unblock.set()
+
+
+def test_generator_that_is_finalized_on_the_loop_thread_releases_its_lease(client, name):
+    def rows():
+        with abandoning.lease(name, ttl=600) as lease:
+            yield lease
+
+    abandoning = leasehold.Client()
+    generator = rows()
+    next(generator)._threads.post(generator.close)  # as the garbage collector may do
+    eventually(lambda: client.get(name).state == "free")
+    abandoning.close()
+
+
+def test_control_c_just_after_a_call_has_started_cancels_it(client, name, monkeypatch):
+    def post_and_interrupt(threads, callback):
+        monkeypatch.setattr(Threads, "post", post)
+        post(threads, callback)
+        eventually(lambda: client.get(name).token)
+        raise KeyboardInterrupt
+
+    post = Threads.post
+    with leasehold.Client() as interrupted:
+        monkeypatch.setattr(Threads, "post", post_and_interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            interrupted.acquire(name)
+        eventually(lambda: client.get(name).state == "free")
+
+
+@in_asyncio
+async def test_close_in_another_task_releases_only_after_lead_has_ended(client, name):
+    leading, held_to_the_end = asyncio.Event(), []
+
+    async def lead(lease):
+        leading.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            eventually(lambda: client.get(name + "/other").state == "free")
+            held_to_the_end.append(client.get(name).token == lease.token)
+
+    async with leasehold.AsyncClient(timeout=PATIENCE) as async_client:
+        await async_client.acquire(name + "/other", ttl=600)
+        task = asyncio.create_task(async_client.elect(name, lead, ttl=600))
+        await leading.wait()
+    assert client.get(name).state == "free"
+    with pytest.raises(leasehold.Closed):
+        await task
+    assert held_to_the_end == [True]
+
+
+@in_asyncio
+async def test_block_does_not_begin_if_the_lease_was_lost_while_the_event_loop_was_blocked(client, name):
+    async def work():
+        async with async_client.lease(name, ttl=TTL):
+            pytest.fail("the block has begun")
+
+    async with leasehold.AsyncClient() as async_client:
+        task = asyncio.create_task(work())
+        await asyncio.sleep(0)
+        session = async_client._engine._threads.session
+        eventually(lambda: name in session.grants)
+        revoke(session.grants[name])
+        eventually(lambda: name not in session.grants)
+        with pytest.raises(leasehold.LeaseLost):
+            await task
+
+
+@in_asyncio
+async def test_error_of_an_iterator_survives_a_cancelled_wait(client):
+    async def compacted(_cluster, _put):
+        raise leasehold.Compacted("gone")
+
+    events = leasehold.AsyncStream(client._engine, compacted)
+    task = asyncio.ensure_future(anext(events))
+    await asyncio.sleep(0)
+    client.get("job")  # blocks the event loop while the producer fails
+    task.cancel()
+    await asyncio.wait([task])
+    with pytest.raises(leasehold.Compacted):
+        await anext(events)
+
+
+@in_asyncio
+async def test_acquire_whose_coroutine_is_closed_leaves_the_queue(client, name):
+    client.acquire(name, ttl=600)
+    async with leasehold.AsyncClient() as async_client:
+        waiting = async_client.acquire(name, wait=600)
+        waiting.send(None)
+        eventually(lambda: client.get(name).waiters == 1)
+        waiting.close()
+        eventually(lambda: client.get(name).waiters == 0)
 
 
 @in_asyncio

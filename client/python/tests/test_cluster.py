@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from fake import KEY, on_fake_clock, problem, silence
 
-from leasehold import OutcomeUnknown, Unavailable
+from leasehold import Denied, LeaseLost, OutcomeUnknown, Unavailable
 from leasehold.tasks import now
 from leasehold.transport import Failure
 
@@ -42,13 +42,60 @@ async def test_tie_is_refused_until_a_third_node_decides(world, identity):
 
 
 @on_fake_clock
-async def test_client_does_not_follow_a_restore(world):
+async def test_client_follows_a_restore_and_loses_its_leases(world):
+    old = await world.acquire(ttl=600)
+    world.restore()
+    new = await world.acquire()
+    with pytest.raises(LeaseLost, match="restored"):
+        old.check()
+    await world.session.release([old])
+    await asyncio.sleep(60)
+    assert new.state() == "held"
+    assert not world.sent("/v1/release")
+
+
+@on_fake_clock
+async def test_minority_of_another_life_changes_nothing(world):
+    grant = await world.acquire()
+    world.identity["a"] = ("c1", "life2")
+    await asyncio.sleep(60)
+    assert grant.state() == "held"
+    assert world.session.cluster.identity == ("c1", "life1")
+
+
+@on_fake_clock
+async def test_new_vote_never_moves_to_another_cluster(world):
     await world.acquire()
-    world.identity = dict.fromkeys("abc", ("c1", "life2"))
-    with pytest.raises(OutcomeUnknown, match="create a new client"):
-        await world.acquire("second")
-    with pytest.raises(Unavailable, match="create a new client"):
-        await world.acquire("third")
+    world.identity = {"a": ("c1", "life2"), "b": ("c2", "c2"), "c": ("c2", "c2")}
+    await world.acquire("second")
+    assert world.session.cluster.identity == ("c1", "life2")
+
+
+@on_fake_clock
+async def test_grant_is_not_confirmed_by_a_renewal_from_the_next_life(world):
+    async def restore(_request):
+        world.restore()
+
+    world.handlers = {"/v1/acquire": lambda _: asyncio.sleep(2), "/v1/renew": restore}
+    with pytest.raises(LeaseLost, match="restored"):
+        await world.acquire()
+
+
+@on_fake_clock
+async def test_success_that_names_no_cluster_is_not_believed(world):
+    async def anonymous(request):
+        return *world.normal(request), {"X-Leasehold-Cluster": "", "X-Leasehold-Life": ""}
+
+    world.handlers["/v1/acquire"] = anonymous
+    with pytest.raises(OutcomeUnknown, match="names no leasehold cluster"):
+        await world.acquire()
+
+
+@on_fake_clock
+async def test_key_that_a_response_echoes_is_not_shown(world):
+    world.script("/v1/acquire", (401, {"code": "unauthenticated", "detail": f"unknown key {KEY}"}))
+    with pytest.raises(Denied, match="unknown key <key>"):
+        await world.acquire()
 
 
 @on_fake_clock

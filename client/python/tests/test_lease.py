@@ -7,6 +7,8 @@ import pytest
 from fake import on_fake_clock, problem, silence
 
 from leasehold import LeaseLost, OutcomeUnknown
+from leasehold.acquire import acquire_all
+from leasehold.config import Options
 from leasehold.lease import Grant, cancel_on_loss
 from leasehold.tasks import now
 from leasehold.transport import Failure
@@ -68,7 +70,7 @@ async def test_renewal_from_another_cluster_or_life_is_not_believed(world, ident
     world.identity = dict.fromkeys("abc", identity)
     await asyncio.sleep(9.5)
     assert grant.state() == "lost"
-    assert len(world.sent("/v1/renew-many")) == 3  # each node is recognized once
+    assert grant.confirmed == 0
 
 
 @pytest.mark.parametrize("width", [4, 255])
@@ -89,6 +91,30 @@ async def test_change_of_value_is_repeated_with_the_index_of_the_refusal(world):
     world.script("/v1/renew", problem(412, "renewed", index=77))
     await world.session.set_value(grant, "new")
     assert [r.headers["X-Leasehold-Unrenewed-Since"] for r in world.sent("/v1/renew")] == [str(index), "77"]
+
+
+@pytest.mark.parametrize(("pause", "ttl"), [(4, 10), (4.4, 10), (0, 1)])
+@on_fake_clock
+async def test_loss_is_announced_at_the_deadline_that_a_change_of_value_has_set(world, pause, ttl):
+    async def renew(request):
+        return 200, request.body | {"ttl_ms": ttl * 1000}
+
+    grant = await world.acquire()
+    world.handlers = {"/v1/renew-many": silence, "/v1/renew": renew}
+    ended = []
+    grant.listen(lambda: ended.append(now()))
+    await asyncio.sleep(pause)
+    await world.session.set_value(grant, "new")
+    await asyncio.sleep(60)
+    assert ended == [pytest.approx(pause + ttl * 0.95 - 0.01, abs=0.002)]
+
+
+@on_fake_clock
+async def test_close_does_not_release_a_grant_whose_block_never_ends(world):
+    (grant,) = await acquire_all(world.session, ["job"], Options(), block=True)
+    await world.session.close()
+    assert (grant.state(), now()) == ("lost", 10)
+    assert not world.sent("/v1/release")
 
 
 @on_fake_clock
@@ -118,10 +144,10 @@ async def test_refused_release_is_a_loss_unless_an_earlier_attempt_may_have_arri
 @on_fake_clock
 async def test_release_is_local_first_and_sent_once(world):
     grant = await world.acquire()
-    first = world.session.release([grant])
+    world.session.start_release([grant])
     assert grant.state() == "released"
     assert not world.sent("/v1/release")
-    await asyncio.gather(first, world.session.release([grant]))
+    await asyncio.gather(world.session.release([grant]), world.session.release([grant]))
     await asyncio.sleep(60)
     assert len(world.sent("/v1/release")) == 1
     assert not world.sent("/v1/renew")

@@ -176,6 +176,31 @@ def test_program_ends_silently_without_closing_and_releases_nothing(start, clien
     assert client.get(name).state == "held"
 
 
+def test_program_ends_although_a_generator_is_still_inside_a_block(start):
+    program = start("""
+        def rows():
+            with leasehold.Client() as client, client.lease(NAME):
+                yield 1
+        import json
+        json.rows = rows()  # the background threads refer to __main__, but not to this module
+        say(next(json.rows))
+    """)
+    assert program.finish() == ["1"]
+
+
+def test_grandchild_keeps_the_descriptors_that_the_child_has_reused(start):
+    program = start("""
+        leasehold.Client().get(NAME)
+        if os.fork() == 0:
+            for descriptor in range(3, 50):
+                os.dup2(1, descriptor)
+            if os.fork() == 0:
+                say(all(os.path.sameopenfile(1, descriptor) for descriptor in range(3, 50)))
+            os._exit(0)
+    """)
+    assert program.finish() == ["True"]
+
+
 def test_close_leaves_no_thread_and_no_descriptor(start):
     program = start("""
         import gc

@@ -9,6 +9,7 @@ from fake import on_fake_clock, problem, silence
 
 from leasehold import Compacted, Denied
 from leasehold.engine import FEED_BUFFER, Feed
+from leasehold.tasks import now
 from leasehold.watch import Watch, observe
 
 
@@ -95,9 +96,30 @@ async def test_observe_reads_afresh_after_compaction(world):
 
 
 @on_fake_clock
+async def test_watch_reports_a_restore(world):
+    world.script("/v1/events", stream(heartbeat(4)), *[stream(frame("granted", index=99)) for _ in range(9)])
+    asyncio.get_running_loop().call_later(1, world.restore)
+    with pytest.raises(Compacted, match="restored"):
+        await collect(watch(world, None), 60)
+
+
+@on_fake_clock
+async def test_observe_reads_afresh_after_a_restore(world):
+    async def read(_request):
+        token = 50 if now() < 1 else 7
+        return 200, {"name": "job", "state": "held", "token": token, "index": token}
+
+    world.handlers["/v1/leases"] = read
+    world.script("/v1/events", *[stream() for _ in range(20)])
+    asyncio.get_running_loop().call_later(1, world.restore)
+    seen = await collect(lambda deliver: observe(world.session.cluster, "job", deliver), 10)
+    assert [info.token for info in seen] == [50, 7]
+
+
+@on_fake_clock
 async def test_slow_consumer_bounds_the_buffer_and_misses_nothing(world):
     world.script("/v1/events", stream(*(frame("granted", index=i + 1) for i in range(1000))))
-    feed = Feed(lambda _cluster, put: watch(world, 0)(put))
+    feed = Feed(None, lambda _cluster, put: watch(world, 0)(put))
     seen = []
     while len(seen) < 1000:
         await feed.fill(world.session)

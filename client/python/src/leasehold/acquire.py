@@ -25,7 +25,7 @@ import httpx
 from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
 from .config import FOREVER, Options, millis, origin
 from .errors import LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable, field
-from .lease import End, Grant, State, cancel_on_loss
+from .lease import RESTORED, End, Grant, State, cancel_on_loss
 from .session import Session
 from .tasks import backoff, discard, first_of, now
 from .transport import Failure
@@ -39,8 +39,11 @@ FIRST_LOOKUPS = (0.15, 0.15)
 LATER_LOOKUPS = (0.5, 2.0, 3.0)
 
 
-async def acquire_all(session: Session, names: Sequence[str], options: Options) -> list[Grant]:
-    """Acquire all leases or none. Acquiring in order of name keeps two callers from deadlocking."""
+async def acquire_all(session: Session, names: Sequence[str], options: Options, block: bool = False) -> list[Grant]:
+    """Acquire all leases or none. Acquiring in order of name keeps two callers from deadlocking.
+
+    block says that a `with` block will use the grants, and will release them when it ends.
+    """
     until = now() + options.wait
     grants: dict[str, Grant] = {}
     try:
@@ -54,6 +57,8 @@ async def acquire_all(session: Session, names: Sequence[str], options: Options) 
         if isinstance(error, LeaseholdError):
             await session.release(list(grants.values()))
         raise
+    if block:
+        session.lend(grants.values())
     return [grants[name] for name in names]
 
 
@@ -108,17 +113,25 @@ class Acquisition:
         try:
             response = await self._negotiate()
             granted = response.result()
-        except BaseException:
+        except BaseException as error:
             # Even an attempt that was answered with 503 may have left the request in the queue.
-            if self._request.unanswered or (self._request.sent and response is None):
+            queued = "wait_ms" in self._body and self._request.sent and response is None
+            if self._request.unanswered or queued:
                 self._session.abandoned.add(self._id)
                 self._session.cleanups.spawn(self._withdraw())
+                self._admit_effect(error)
             raise
         try:
-            return await self._keep(granted, begun)
-        except BaseException:
+            return await self._keep(response, begun)
+        except BaseException as error:
             self._session.cleanups.spawn(self._session.release_token(self._name, granted["token"]))
+            self._admit_effect(error)
             raise
+
+    def _admit_effect(self, error: BaseException) -> None:
+        """Replace Unavailable, which would promise that the acquire has had no effect."""
+        if isinstance(error, Unavailable):
+            raise OutcomeUnknown(f"{self._name} may have been granted: {error}") from None
 
     async def _negotiate(self) -> Response:
         """Send the acquire, and send it again if a grant of this same holder is in the way.
@@ -198,12 +211,13 @@ class Acquisition:
             for connection in connections:
                 discard(connection)
 
-    async def _keep(self, granted: Any, sent_at: float) -> Grant:
+    async def _keep(self, response: Response, sent_at: float) -> Grant:
         """Turn a successful response into a grant with a deadline that is safe and useful.
 
         The TTL of a waited or replayed grant began at an unknown time. Counting from before the first
         attempt is always safe, but may leave little or no time. In that case the grant is renewed.
         """
+        granted, life = response.body, response.life
         ttl = min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
         if now() - sent_at > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
             response = await self._cluster.call(self._session.renewal(self._name, granted["token"]))
@@ -211,6 +225,8 @@ class Acquisition:
             ttl = min(ttl, granted["ttl_ms"] / 1000)
         clock = asyncio.get_running_loop().time
         grant = Grant(self._name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
+        if not life == response.life == self._cluster.identity.life:
+            grant.end(RESTORED)
         self._session.keep(grant)
         return grant
 

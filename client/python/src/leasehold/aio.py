@@ -55,19 +55,17 @@ class AsyncStream(Generic[T]):
     """An iterator that reads from the cluster, starting with the first `anext`. It is a context manager too."""
 
     def __init__(self, engine: Engine, producer: Producer[T]) -> None:
-        self._engine = engine
-        self._feed = Feed(producer)
-        self._feed.check(engine)
+        self._feed = Feed(engine, producer)
+        self._feed.is_open()  # raises Closed
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> T:
-        while not self._feed.closed:
-            self._feed.check(self._engine)
+        while self._feed.is_open():
             with suppress(IndexError):
                 return self._feed.items.popleft()
-            await _run(self._engine, self._feed.fill)
+            await _run(self._feed.engine, self._feed.fill)
         raise StopAsyncIteration
 
     async def aclose(self) -> None:
@@ -101,9 +99,11 @@ class AsyncClient(BaseClient):
 
         The leases are acquired in order of name, which prevents deadlocks, and returned in the order given.
         """
-        leases = await self._acquire(names, options)
+        leases = await self._acquire(names, options, block=True)
         grants = [lease._grant for lease in leases]
         try:
+            for grant in grants:  # the event loop may have been blocked since the grant
+                grant.check()
             with cancel_on_loss(grants):
                 yield leases
         finally:
@@ -122,8 +122,10 @@ class AsyncClient(BaseClient):
         except NotAcquired:
             return None
 
-    async def _acquire(self, names: Iterable[str], options: AcquireOptions) -> tuple[AsyncLease, ...]:
-        work = partial(acquire_all, names=config.lease_names(names), options=Options(**options))
+    async def _acquire(
+        self, names: Iterable[str], options: AcquireOptions, block: bool = False
+    ) -> tuple[AsyncLease, ...]:
+        work = partial(acquire_all, names=config.lease_names(names), options=Options(**options), block=block)
         grants, threads = await _run(self._engine, work, Session.start_release)
         return tuple(AsyncLease(self._engine, threads, grant) for grant in grants)
 
@@ -175,7 +177,10 @@ class AsyncClient(BaseClient):
         return AsyncStream(self._engine, lambda cluster, put: watch.Watch(cluster, prefix, since, put).run())
 
     async def close(self) -> None:
-        """End all calls, release all leases and stop the threads. Stop the work under the leases first."""
+        """End all calls, release all leases and stop the threads. Stop the work under leases of `acquire` first.
+
+        A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that.
+        """
         if threads := self._engine.close():
             await asyncio.wrap_future(threads.stopped)
             threads.loop_thread.join()  # the thread has nothing left to do
@@ -191,12 +196,13 @@ async def _run(engine: Engine, work: Work[T], undo: Callable[[Session, T], objec
     """Run work on the loop thread. If the caller is cancelled, cancel the work and wait for its end."""
     done = asyncio.Event()
     call = Call(work, partial(post, asyncio.get_running_loop(), done.set), undo)
-    call.start(engine)
+    engine.submit(call)
     try:
         await done.wait()
-    except asyncio.CancelledError:
+    except BaseException as error:
         call.cancel()
-        await done.wait()
+        if isinstance(error, asyncio.CancelledError):  # after GeneratorExit, a coroutine must not wait
+            await done.wait()
         raise
     assert call.threads is not None
     return call.result(), call.threads
@@ -204,5 +210,5 @@ async def _run(engine: Engine, work: Work[T], undo: Callable[[Session, T], objec
 
 async def _release(engine: Engine, leases: Sequence[AsyncLease]) -> None:
     if grants := begin_release(leases):
-        with suppress(Closed):  # closing the client releases them
+        with suppress(Closed):
             await _run(engine, lambda session: session.release(grants))

@@ -4,9 +4,13 @@
     attempt   asks one server, and follows one redirect
     exchange  sends one HTTP request, and decides whether to believe the response
 
-Before its first request, the client pins the cluster to which most of its servers belong, together
-with the life of that cluster, which a restore changes. It never believes a response from another
-cluster or life, because their tokens and grants are unrelated to the pinned ones.
+Before its first request, the client's servers vote, and the client pins the cluster to which most of
+them belong, together with the life of that cluster. It never believes a response from another cluster
+or life, because their tokens and grants are unrelated to the pinned ones.
+
+The cluster is final, but a restore from a backup starts a new life. So a response from another life
+starts a new vote, which may move the client to that life. The move can happen while a response from
+the earlier life is still being processed, which is why each `Response` names its life.
 """
 
 import asyncio
@@ -22,7 +26,7 @@ import httpx
 
 from .config import Config, origin, parse_server
 from .errors import OutcomeUnknown, Unavailable, field, refusal
-from .tasks import Tasks, backoff, discard, now, timeout_at
+from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import Failure, Incoming, Transport
 
 T = TypeVar("T")
@@ -38,14 +42,16 @@ MAX_LEARNED = 8  # servers that are known only from redirects
 
 
 class Identity(NamedTuple):
-    """The cluster of a node and its life. A field is empty if the response does not name it."""
+    """The cluster of a node and its life. Both fields are empty if the response names no cluster."""
 
     cluster: str
     life: str
 
     @classmethod
     def of(cls, headers: httpx.Headers) -> "Identity":
-        return cls(headers.get("X-Leasehold-Cluster", ""), headers.get("X-Leasehold-Life", ""))
+        # Older nodes do not name their life. The first life of a cluster has the ID of the cluster.
+        cluster = headers.get("X-Leasehold-Cluster", "")
+        return cls(cluster, cluster and headers.get("X-Leasehold-Life", cluster))
 
 
 class Request:
@@ -75,7 +81,8 @@ class Response:
     status: int
     body: Any
     sent_at: float  # a time before the request was sent
-    location: str = ""
+    life: str
+    location: str
 
     @property
     def code(self) -> str:
@@ -94,15 +101,23 @@ Exchange = Callable[[httpx.URL, Request], Awaitable[Response]]
 class Cluster:
     """The servers of a client. Only the background thread uses this class."""
 
-    def __init__(self, config: Config, transport: Transport, tasks: Tasks, warn: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        config: Config,
+        transport: Transport,
+        tasks: Tasks,
+        warn: Callable[[str], None],
+        on_restore: Callable[[], None],
+    ) -> None:
         self.config = config
         self.identity = Identity("", "")  # empty until a cluster is pinned
         self.tasks = tasks
         self.warn = warn
+        self._on_restore = on_restore
         self._transport = transport
         self._order = list(config.servers)  # the last known leader first, servers that have failed last
         self._foreign: set[str] = set()  # servers that were last seen in another cluster or life
-        self._pinning = asyncio.Lock()
+        self._voting: asyncio.Task[None] | None = None
         self._pin_failure = "no server has responded"
         self._probes: dict[str, asyncio.Task[bool]] = {}
 
@@ -127,7 +142,9 @@ class Cluster:
         try:
             async with timeout_at(deadline):
                 for round_number in itertools.count():
-                    for server in self.servers() if await self._pin() else []:
+                    if not self.identity.cluster:
+                        await first_of([self._start_vote()])
+                    for server in self.servers() if self.identity.cluster else []:
                         failures.setdefault(server, "no response")
                         try:
                             return await attempt(server)
@@ -166,7 +183,7 @@ class Cluster:
         """Send a request once, and wait at most limit seconds for the whole response."""
         sent_at = now()
         async with time_limit(limit), self.open(url, request) as incoming:
-            body = await read_json(incoming)
+            body = await self.read(incoming)
         status, code = incoming.status, field(body, "code", "")
         if status == 200 and not request.fits(body):
             raise Failure("the response has the status 200, but does not fit the request")
@@ -176,7 +193,14 @@ class Cluster:
             request.unanswered -= 1
         if status >= 500 or status == 408:
             raise Failure(field(body, "detail", code))
-        return Response(status, body, sent_at, incoming.headers.get("Location", ""))
+        return Response(status, body, sent_at, Identity.of(incoming.headers).life, incoming.headers.get("Location", ""))
+
+    async def read(self, incoming: Incoming) -> Any:
+        """Read a body. Its `detail` becomes part of errors, so the key is removed in case a proxy has echoed it."""
+        body = await read_json(incoming)
+        if self.config.key and (detail := field(body, "detail", "")):
+            body["detail"] = detail.replace(self.config.key, "<key>")
+        return body
 
     @asynccontextmanager
     async def open(self, url: httpx.URL, request: Request) -> AsyncIterator[Incoming]:
@@ -195,7 +219,11 @@ class Cluster:
             if incoming.status == 421:  # a node of another cluster has refused the request
                 request.unanswered -= 1
                 raise Failure("the node belongs to another cluster")
-            self._check_identity(server, Identity.of(incoming.headers))
+            seen = Identity.of(incoming.headers)
+            if seen.cluster:
+                self._check_identity(server, seen)
+            elif incoming.status == 200:  # a node may refuse a request without naming its cluster
+                raise Failure("the response names no leasehold cluster")
             yield incoming
 
     def _promote(self, server: str) -> None:
@@ -211,10 +239,11 @@ class Cluster:
 
     def _check_identity(self, server: str, seen: Identity) -> None:
         pinned = self.identity
-        if seen.cluster and seen.cluster != pinned.cluster:
+        if seen.cluster != pinned.cluster:
             why = f"the node belongs to the cluster {seen.cluster}, but this client uses {pinned.cluster}"
-        elif seen.life and pinned.life and seen.life != pinned.life:
-            why = "the node belongs to another life of the cluster; after a restore, create a new client"
+        elif seen.life != pinned.life:
+            why = "the node belongs to another life of the cluster"
+            self._start_vote()
         else:
             self._foreign.discard(server)
             return
@@ -231,14 +260,15 @@ class Cluster:
             raise Failure(field(body, "detail", "the response names no leasehold cluster"))
         return identity
 
-    async def _pin(self) -> bool:
-        """Pin a cluster unless that has been done, and report whether a cluster is pinned."""
-        async with self._pinning:
-            if not self.identity.cluster:
-                await self._vote()
-        return bool(self.identity.cluster)
+    def _start_vote(self) -> asyncio.Task[None]:
+        """Return the vote that is in progress, or a new one. It continues after its callers have given up."""
+        if self._voting is None or self._voting.done():
+            self._voting = self.tasks.spawn(self._vote())
+        return self._voting
 
     async def _vote(self) -> None:
+        """Pin the identity of most servers. Once a cluster is pinned, only the nodes of that cluster count."""
+        pinned = self.identity
         limit = min(PROBE_TIMEOUT, self.config.timeout / 2)
         pending = {self.tasks.spawn(self._identify(server, limit)): server for server in self.config.servers}
         votes: dict[str, Identity] = {}
@@ -253,7 +283,7 @@ class Cluster:
                     except Failure as failure:
                         failures.append(f"{pending[task]}: {failure}")
                     del pending[task]
-                ranking = Counter(votes.values()).most_common(2)
+                ranking = Counter(v for v in votes.values() if pinned.cluster in ("", v.cluster)).most_common(2)
         finally:
             for task in pending:
                 discard(task)
@@ -266,6 +296,8 @@ class Cluster:
             self.identity = ranking[0][0]
             self._foreign = {server for server, identity in votes.items() if identity != self.identity}
             self._order.sort(key=lambda server: votes.get(server) != self.identity)
+            if pinned.cluster and pinned != self.identity:
+                self._on_restore()
 
     def next_probe(self, server: str) -> asyncio.Task[bool]:
         """Return a task that reports whether the server responds to its next health check.

@@ -1,8 +1,9 @@
 """The background threads of a client, and the bridge from the program's threads to them.
 
 The *loop thread* runs the session, so renewals continue while the program blocks its own thread or
-event loop. The *callback thread* runs logging and the program's callbacks, which may block. Both
-are daemon threads, and nothing is released at exit, because other daemon threads may still be working.
+event loop. Logging and the program's callbacks may block, and neither may delay the news of a loss. So
+one worker logs, and another starts a thread for each callback. All are daemon threads, and nothing is
+released at exit, because other daemon threads may still be working.
 
     new --first call--> running --close--> closed          a fork makes the child's copy new again
 
@@ -47,8 +48,32 @@ MAX_QUEUED_MESSAGES = 1000
 FEED_BUFFER = 256
 
 
+class Worker:
+    """A thread that runs jobs in order."""
+
+    def __init__(self, name: str) -> None:
+        self.jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
+        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+        self._thread.start()
+
+    def _run(self) -> None:
+        for job in iter(self.jobs.get, None):
+            _log_failure(job)
+
+    def stop(self) -> None:
+        self.jobs.put(None)
+        self._thread.join(1)  # a log handler may be blocked
+
+
+def _log_failure(callback: Callable[[], object]) -> None:
+    try:
+        callback()
+    except Exception:
+        logger.exception("a callback has failed")
+
+
 class Threads:
-    """A session and the two threads that serve it."""
+    """A session and the threads that serve it."""
 
     def __init__(self, config: Config, holder: str) -> None:
         self.pid = os.getpid()
@@ -58,11 +83,9 @@ class Threads:
         self.stopped: concurrent.futures.Future[None] = concurrent.futures.Future()
         self.stopped.set_running_or_notify_cancel()
         self._stop = self.loop.create_future()
-        self._callbacks: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
-        self._callback_thread = threading.Thread(target=self._run_callbacks, name="leasehold-callbacks", daemon=True)
+        self._log, self._callbacks = Worker("leasehold-log"), Worker("leasehold-callbacks")
         self.loop_thread = threading.Thread(target=self._run_loop, name="leasehold", daemon=True)
         _running.add(self)
-        self._callback_thread.start()
         self.loop_thread.start()
 
     def post(self, callback: Callable[[], object]) -> None:
@@ -71,12 +94,13 @@ class Threads:
             post(self.loop, callback)
 
     def defer(self, callback: Callable[[], object]) -> None:
-        """Run a callback on the callback thread."""
-        self._callbacks.put(callback)
+        """Run a callback of the program on a thread of its own."""
+        thread = threading.Thread(target=_log_failure, args=[callback], name="leasehold-callback", daemon=True)
+        self._callbacks.jobs.put(thread.start)  # starting a thread blocks for a moment
 
     def warn(self, message: str) -> None:
-        if self._callbacks.qsize() < MAX_QUEUED_MESSAGES:
-            self.defer(partial(logger.warning, "%s", message))
+        if self._log.jobs.qsize() < MAX_QUEUED_MESSAGES:
+            self._log.jobs.put(partial(logger.warning, "%s", message))
 
     def stop(self) -> None:
         self.post(partial(self._stop.set_result, None))
@@ -91,17 +115,10 @@ class Threads:
             with asyncio.Runner(loop_factory=lambda: self.loop) as runner:
                 runner.run(self._serve())
         finally:
-            self._callbacks.put(None)
-            self._callback_thread.join(1)  # a callback may be blocked, or may itself be waiting in close
+            self._callbacks.stop()
+            self._log.stop()
             _running.discard(self)
             self.stopped.set_result(None)
-
-    def _run_callbacks(self) -> None:
-        for callback in iter(self._callbacks.get, None):
-            try:
-                callback()
-            except BaseException:  # even sys.exit must not keep other callbacks from running
-                logger.exception("a callback has failed")
 
 
 class Engine:
@@ -119,14 +136,14 @@ class Engine:
         self._lock = threading.RLock()  # guards closed and _threads; a signal handler may call close
         self._threads: Threads | None = None
 
-    def submit(self, start: Callable[[Session], object]) -> Threads:
-        """Call start on the loop thread, before the session closes. Raise Closed if it is too late."""
+    def submit(self, call: "Call[Any]") -> None:
+        """Start a call on the loop thread, before the session closes. Raise Closed if it is too late."""
         with self._lock:
             if self.closed:
                 raise Closed
-            threads = self._threads = self._threads or Threads(self.config, self.holder)
-            threads.post(partial(start, threads.session))
-            return threads
+            # The call learns its threads first, so that it can be cancelled if Control-C interrupts the rest.
+            threads = call.threads = self._threads = self._threads or Threads(self.config, self.holder)
+            threads.post(partial(call.start, threads.session))
 
     def close(self) -> Threads | None:
         """Begin to close, and return the threads for which the caller should wait."""
@@ -150,21 +167,14 @@ class Call(Generic[T]):
         self._work = work
         self._on_done = on_done
         self._undo = undo
-        self._abandoned = False
         self._task: asyncio.Task[T] | None = None
         self.threads: Threads | None = None
 
-    def start(self, engine: Engine) -> None:
-        self.threads = engine.submit(self._start)
-
-    def _start(self, session: Session) -> None:
+    def start(self, session: Session) -> None:
         self._task = session.calls.spawn(self._work(session))
         self._task.add_done_callback(lambda _: self._on_done())
-        if self._abandoned:  # Control-C has interrupted start
-            self._cancel(session)
 
     def cancel(self) -> None:
-        self._abandoned = True
         if self.threads:
             self.threads.post(partial(self._cancel, self.threads.session))
 
@@ -173,9 +183,9 @@ class Call(Generic[T]):
             if not task.cancelled() and not task.exception() and self._undo:
                 self._undo(session, task.result())
 
-        assert self._task is not None
-        self._task.cancel()
-        self._task.add_done_callback(dispose)
+        if self._task:
+            self._task.cancel()
+            self._task.add_done_callback(dispose)
 
     def result(self) -> T:
         """Return the result, after on_done was called."""
@@ -191,39 +201,45 @@ Producer = Callable[[Cluster, Callable[[T], Awaitable[None]]], Coroutine[Any, An
 class Feed(Generic[T]):
     """A bounded buffer between a producer on the loop thread and an iterator on another thread.
 
-    The iterator takes items directly from the buffer, and makes a call only to wait for more. So an
-    iterator that is cancelled while it waits loses no item. The producer starts with the first wait.
+    The iterator takes items and the final error directly, and makes a call only to wait for more. So an
+    iterator that is cancelled while it waits loses nothing. The producer starts with the first wait.
     """
 
-    def __init__(self, producer: Producer[T]) -> None:
+    def __init__(self, engine: Engine, producer: Producer[T]) -> None:
+        self.engine = engine
         self.items: deque[T] = deque()
-        self.closed = False
+        self._closed = False
         self._producer = producer
         self._pid = os.getpid()
         self._task: asyncio.Task[None] | None = None
         self._changed = asyncio.Event()  # an item was added, or the producer has ended
         self._drained = asyncio.Event()
 
-    def check(self, engine: Engine) -> None:
-        if engine.closed:
+    def is_open(self) -> bool:
+        """Report whether more items may come. After the last item, raise the error of the producer once."""
+        ended = self._task if self._task and self._task.done() and not self.items else None
+        if self._closed:
+            return False
+        if self.engine.closed:
             raise Closed
         if os.getpid() != self._pid:
             raise Closed("the iterator belongs to the parent of this forked process")
+        if ended:
+            self._closed = True
+            ended.result()
+        return not ended
 
     async def fill(self, session: Session) -> None:
-        """Wait for an item. If the producer has ended instead, close the feed and raise its error."""
+        """Wait for an item, or for the end of the feed."""
         if self._task is None:
             self._task = session.calls.spawn(self._producer(session.cluster, self._put))
             self._task.add_done_callback(self._on_end)
         self._drained.set()
-        while not (self.items or self.closed or self._task.done()):
+        while not (self.items or self._closed or self._task.done()):
             self._changed.clear()
             await self._changed.wait()
-        if self.closed:
+        if self._closed:
             self._task.cancel()
-        elif not self.items:
-            self.closed = True
-            self._task.result()
 
     def _on_end(self, task: asyncio.Task[None]) -> None:
         if not task.cancelled():
@@ -239,19 +255,21 @@ class Feed(Generic[T]):
 
     def close(self) -> None:
         """End the producer. This takes no lock, so any thread and any finalizer may call it."""
-        self.closed = True
+        self._closed = True
         if self._task and os.getpid() == self._pid:
             post(self._task.get_loop(), self._task.cancel)
 
 
 _engines: weakref.WeakSet[Engine] = weakref.WeakSet()
-_running: set[Threads] = set()  # in a forked child, this also keeps the parent's objects from being finalized
+_running: set[Threads] = set()
+_inherited: list[Threads] = []  # keeps the parent's objects from being finalized in a forked child
 
 
 def _after_fork() -> None:
     for engine in _engines:
         engine.reset()
-    for threads in _running:
+    while _running:  # a grandchild must not do this again, because the child may have reused the descriptors
+        _inherited.append(threads := _running.pop())
         with suppress(OSError):
             threads.session.transport.disown()
 

@@ -4,6 +4,7 @@ import inspect
 import os
 import ssl
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Any
 
 from . import config
@@ -108,10 +109,15 @@ class BaseLease:
 
 
 def begin_release(leases: Sequence[BaseLease]) -> list[Grant]:
-    """Mark leases as released before anything is sent. Return the grants that this process may release."""
+    """Mark leases as released, and then start their release. Return the grants that this process may release.
+
+    This is not a `Call`, because it must also work while the client is closing.
+    """
     grants = [lease._grant for lease in leases if not lease._grant.inherited]
     for grant in grants:
         grant.end(RELEASED)
+    threads = leases[0]._threads
+    threads.post(partial(threads.session.start_release, grants))
     return grants
 
 
@@ -130,10 +136,13 @@ class Campaign:
     def survives(self, error: LeaseLost) -> bool:
         """Report whether the error only ends the term, rather than being about another lease."""
         grant = self._grant
-        return grant is not None and not grant.inherited and (error.name, error.token) == (grant.name, grant.token)
+        if grant is None:  # the lease was lost before its term began
+            return True
+        return not grant.inherited and (error.name, error.token) == (grant.name, grant.token)
 
     def pause(self) -> float:
         """Return the pause before the next campaign, so that very short terms do not overload the cluster."""
         long_term = self._grant and self._grant.clock() - self._begun >= MIN_TERM
         self._short_terms = 0 if long_term else self._short_terms + 1
+        self._grant = None
         return backoff(self._short_terms)

@@ -46,11 +46,13 @@ class End(NamedTuple):
 
     state: State
     why: str
-    code: str = ""  # the server's error code, if the server reported the loss
+    code: str = ""  # set if the grant is known to have ended in the cluster too
 
 
 RELEASED = End(State.RELEASED, "the program has released it")
 CLOSED = End(State.RELEASED, "its client was closed")
+INTERRUPTED = End(State.LOST, "its client was closed")  # while a block was still using it
+RESTORED = End(State.LOST, "the cluster was restored from a backup", "restored")
 INHERITED = End(State.LOST, "it belongs to the parent of this forked process")
 
 

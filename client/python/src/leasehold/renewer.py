@@ -9,6 +9,7 @@ grants form a batch, which shares one renew-many request.
 A batch is retried until it is answered or all its grants have ended. Earlier attempts stay in flight
 while later ones are sent, and each confirms the grants from the time at which it was sent itself.
 A grant that ends while it is in a batch ignores the confirmation and is not scheduled again.
+Every confirmation must be followed by `schedule`, because it moves the deadline.
 """
 
 import asyncio
@@ -39,17 +40,19 @@ class Renewer:
         self._holder = holder
         self._timers: dict[Grant, list[asyncio.TimerHandle]] = {}
         self._due: list[Grant] = []
+        self._renewing: set[Grant] = set()  # the grants that are due or in a batch
 
     def add(self, grant: Grant) -> None:
         """Renew a grant until it ends."""
-        self._schedule(grant)
+        self.schedule(grant)
         grant.listen(partial(post, asyncio.get_running_loop(), partial(self._cancel_timers, grant)))
 
     def _cancel_timers(self, grant: Grant) -> None:
         for timer in self._timers.pop(grant, []):
             timer.cancel()
 
-    def _schedule(self, grant: Grant) -> None:
+    def schedule(self, grant: Grant) -> None:
+        """Set the timers of a grant according to its latest confirmation."""
         self._cancel_timers(grant)
         if grant.ended():
             return
@@ -63,6 +66,9 @@ class Renewer:
         ]
 
     def _on_due(self, grant: Grant) -> None:
+        if grant in self._renewing:  # a change of its value has confirmed it while its batch is being retried
+            return
+        self._renewing.add(grant)
         if not self._due:
             asyncio.get_running_loop().call_soon(self._send_due)  # after the other timers of this moment
         self._due.append(grant)
@@ -74,6 +80,7 @@ class Renewer:
 
     async def _renew(self, batch: list[Grant]) -> None:
         answered = asyncio.get_running_loop().create_future()
+        members = batch
         attempts: set[asyncio.Task[None]] = set()
         step = min(grant.ttl for grant in batch) / 10  # leaves time for several rounds before the deadline
 
@@ -103,8 +110,9 @@ class Renewer:
         finally:
             for task in attempts:
                 discard(task)
-        for grant in batch:
-            self._schedule(grant)
+        for grant in members:
+            self._renewing.discard(grant)
+            self.schedule(grant)
 
     async def _attempt(self, server: str, batch: list[Grant], answered: asyncio.Future[None]) -> None:
         renewals = [{"name": grant.name, "token": grant.token} for grant in batch]

@@ -5,17 +5,20 @@ A session has three sets of tasks, which `close` ends in this order:
     calls     run for a caller. They are cancelled first, and may start cleanups as they end.
     cleanups  release grants. They continue if their caller is cancelled, and `close` waits for them.
     helpers   are renewals, probes and single connections. They are cancelled last.
+
+Releasing a grant whose `with` block is still running would let the next holder overlap with that work.
+So `close` only marks such a grant as lost, and the block releases it as it ends.
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
 from .cluster import Cluster, Request, Response
 from .config import Config
 from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
-from .lease import CLOSED, RELEASED, End, Grant, State, cancel_on_loss, post
+from .lease import CLOSED, INTERRUPTED, RELEASED, RESTORED, End, Grant, State, cancel_on_loss, post
 from .renewer import Renewer
 from .tasks import Tasks, first_of, now
 from .transport import Failure, Transport
@@ -32,16 +35,19 @@ class Session:
         self.transport = transport
         self.warn = warn
         self.calls, self.cleanups, self.helpers = Tasks(), Tasks(), Tasks()
-        self.cluster = Cluster(config, transport, self.helpers, warn)
+        self.cluster = Cluster(config, transport, self.helpers, warn, self._on_restore)
         self.closing = asyncio.Event()
         self.grants: dict[str, Grant] = {}  # by name; neither lost, nor is their release in flight
         self.abandoned: set[str] = set()  # IDs of failed acquires that are still being looked up
+        self._blocks: dict[Grant, asyncio.Future[None]] = {}  # each future is done when the block has ended
+        self._closed = False
         self._renewer = Renewer(self.cluster, holder)
         self._release_slots = asyncio.Semaphore(MAX_CONCURRENT_RELEASES)
         self._last_release = 0.0  # when the cluster last responded to a release
 
     def keep(self, grant: Grant) -> None:
         """Renew a new grant from now on. Raise LeaseLost if it has already ended."""
+        grant.check()
         if other := self.grants.get(grant.name):  # a lease has one live token, which is the higher one
             older, newer = sorted([grant, other], key=lambda g: g.token)
             older.end(End(State.LOST, f"the lease was granted again, with token {newer.token}"))
@@ -49,6 +55,14 @@ class Session:
         self.grants[grant.name] = grant
         self._renewer.add(grant)
         grant.listen(partial(post, asyncio.get_running_loop(), partial(self._on_end, grant)))
+
+    def lend(self, grants: Iterable[Grant]) -> None:
+        """Record that a block uses the grants until it calls `start_release`."""
+        self._blocks.update({grant: asyncio.get_running_loop().create_future() for grant in grants})
+
+    def _on_restore(self) -> None:
+        while self.grants:
+            self.grants.popitem()[1].end(RESTORED)
 
     def _on_end(self, grant: Grant) -> None:
         if (end := grant.ended()) and end.state is State.LOST:
@@ -93,6 +107,7 @@ class Session:
         why = field(response.body, "detail", response.code)
         if response.status == 200:
             grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))
+            self._renewer.schedule(grant)
         elif response.code in LOSS_CODES:
             grant.end(End(State.LOST, why, response.code))
         elif request.unanswered:
@@ -105,19 +120,16 @@ class Session:
         for grant in grants:
             grant.end(RELEASED)
             self._forget(grant)
-            if grant.releasing is None:
+            if block := self._blocks.pop(grant, None):
+                block.set_result(None)
+            if grant.releasing is None and not self._closed:
                 grant.releasing = self.cleanups.spawn(self._release(grant))
 
-    def release(self, grants: Sequence[Grant]) -> Coroutine[Any, Any, None]:
-        """Start to release grants, even if the result is never awaited. The result waits for the releases."""
+    async def release(self, grants: Sequence[Grant]) -> None:
+        """Release grants, and wait for that. After a loss the cluster is often unreachable, so it is not awaited."""
         self.start_release(grants)
-
-        async def wait() -> None:
-            # After a loss the cluster is often unreachable, so the caller does not wait for it.
-            if tasks := [grant.releasing for grant in grants if grant.releasing and grant.state() is State.RELEASED]:
-                await asyncio.wait(tasks)
-
-        return wait()
+        if tasks := [grant.releasing for grant in grants if grant.releasing and grant.state() is State.RELEASED]:
+            await asyncio.wait(tasks)
 
     async def _release(self, grant: Grant) -> None:
         if (end := grant.ended()) and end.code:  # the server has already ended the grant
@@ -158,11 +170,14 @@ class Session:
         await self.calls.wait()
         grants = list(self.grants.values())
         for grant in grants:
-            grant.end(CLOSED)
-        self.start_release(grants)
+            grant.end(INTERRUPTED if grant in self._blocks else CLOSED)
+        self.start_release([grant for grant in grants if grant not in self._blocks])
+        if self._blocks:
+            await asyncio.wait(self._blocks.values(), timeout=self.config.timeout)
         begun, cleaned = now(), self.helpers.spawn(self.cleanups.wait())
         while not cleaned.done() and now() < (deadline := self._release_deadline(begun)):
             await first_of([cleaned], deadline + 0.1)  # the delay lets a release log its own timeout
+        self._closed = True
         for tasks in (self.cleanups, self.helpers):
             tasks.cancel()
             await tasks.wait()

@@ -3,6 +3,7 @@
 import inspect
 import math
 import queue
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -16,13 +17,15 @@ from .config import FOREVER, AcquireOptions, Duration, Options
 from .engine import Call, Engine, Feed, Producer, Threads, Work
 from .errors import Cancelled, Closed, InvalidArgument, LeaseLost, NotAcquired
 from .front import BaseClient, BaseLease, Campaign, begin_release
-from .lease import State, interruption
+from .lease import INTERRUPTED, Grant, State, interruption
 from .session import Session
 from .watch import Event, LeaseInfo
 
 T = TypeVar("T")
 
 POLL_INTERVAL = 0.05  # a thread cannot wait for two things at once, so it polls a `cancel` event
+
+_blocks: dict[Grant, tuple["Client", int]] = {}  # the client and the thread of each grant that a block is using
 
 
 class Lease(BaseLease):
@@ -43,7 +46,7 @@ class Lease(BaseLease):
         return self._grant.ended() is not None
 
     def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
-        """Call `callback(error)` on a background thread when the lease is lost, or now if it is lost already."""
+        """Call `callback(error)` on a new thread when the lease is lost, or now if it is lost already."""
         self._on_lost(callback, self._threads.defer)
 
     def set_value(self, value: str) -> None:
@@ -66,19 +69,17 @@ class Stream(Generic[T]):
     """An iterator that reads from the cluster, starting with the first `next`. It is a context manager too."""
 
     def __init__(self, engine: Engine, producer: Producer[T]) -> None:
-        self._engine = engine
-        self._feed = Feed(producer)
-        self._feed.check(engine)
+        self._feed = Feed(engine, producer)
+        self._feed.is_open()  # raises Closed
 
     def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> T:
-        while not self._feed.closed:
-            self._feed.check(self._engine)
+        while self._feed.is_open():
             with suppress(IndexError):
                 return self._feed.items.popleft()
-            _run(self._engine, self._feed.fill)
+            _run(self._feed.engine, self._feed.fill)
         raise StopIteration
 
     def close(self) -> None:
@@ -118,12 +119,20 @@ class Client(BaseClient):
 
         The leases are acquired in order of name, which prevents deadlocks, and returned in the order given.
         """
-        leases = self._acquire(names, cancel, options)
+        leases = self._acquire(names, cancel, options, block=True)
+        grants = [lease._grant for lease in leases]
         try:
+            _blocks.update(dict.fromkeys(grants, (self, threading.get_ident())))
+            for grant in grants:
+                grant.check()
             yield leases
         finally:
+            for grant in grants:
+                _blocks.pop(grant, None)
             _release(self._engine, leases)
-        if error := interruption([lease._grant for lease in leases]):
+            if self._engine.closed:  # the program must not exit before the release is sent
+                self.close()
+        if error := interruption(grants):
             raise error
 
     def acquire(self, name: str, *, cancel: threading.Event | None = None, **options: Unpack[AcquireOptions]) -> Lease:
@@ -140,9 +149,9 @@ class Client(BaseClient):
             return None
 
     def _acquire(
-        self, names: Iterable[str], cancel: threading.Event | None, options: AcquireOptions
+        self, names: Iterable[str], cancel: threading.Event | None, options: AcquireOptions, block: bool = False
     ) -> tuple[Lease, ...]:
-        work = partial(acquire_all, names=config.lease_names(names), options=Options(**options))
+        work = partial(acquire_all, names=config.lease_names(names), options=Options(**options), block=block)
         grants, threads = _run(self._engine, work, _check_event(cancel), Session.start_release)
         return tuple(Lease(self._engine, threads, grant) for grant in grants)
 
@@ -201,8 +210,16 @@ class Client(BaseClient):
         return Stream(self._engine, lambda cluster, put: watch.Watch(cluster, prefix, since, put).run())
 
     def close(self) -> None:
-        """End all calls, release all leases and stop the threads. Stop the work under the leases first."""
-        if threads := self._engine.close():
+        """End all calls, release all leases and stop the threads. Stop the work under leases of `acquire` first.
+
+        A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that.
+        """
+        threads = self._engine.close()
+        here = (self, threading.get_ident())
+        own = [grant for grant, place in _blocks.copy().items() if place == here and not grant.inherited]
+        for grant in own:  # the caller or its signal handler is inside these blocks, so it cannot wait for them
+            grant.end(INTERRUPTED)
+        if threads and not own and not _in_finalizer(threads):
             threads.loop_thread.join()
 
     def __enter__(self) -> Self:
@@ -240,7 +257,7 @@ def _run(
     done: queue.SimpleQueue[None] = queue.SimpleQueue()
     call = Call(work, partial(done.put, None), undo)
     try:
-        call.start(engine)
+        engine.submit(call)
         if not _wait(done, math.inf, cancel):
             raise Cancelled("the call was cancelled")
     except BaseException:  # includes KeyboardInterrupt
@@ -253,6 +270,15 @@ def _run(
 
 
 def _release(engine: Engine, leases: Sequence[Lease]) -> None:
-    if grants := begin_release(leases):
-        with suppress(Closed):  # closing the client releases them
+    if (grants := begin_release(leases)) and not _in_finalizer(leases[0]._threads):
+        with suppress(Closed):
             _run(engine, lambda session: session.release(grants))
+
+
+def _in_finalizer(threads: Threads) -> bool:
+    """Report whether waiting for the loop thread would never end.
+
+    The garbage collector closes a generator that was abandoned inside a block. It may do so on the loop
+    thread itself, or while the interpreter exits, when that thread no longer runs.
+    """
+    return threading.get_ident() == threads.loop_thread.ident or sys.is_finalizing()

@@ -10,7 +10,7 @@ from typing import Any
 
 import httpx
 
-from .cluster import Cluster, Request, parse_json, read_json, time_limit
+from .cluster import Cluster, Identity, Request, parse_json, time_limit
 from .errors import Compacted, field, refusal
 from .tasks import backoff, now
 from .transport import Failure
@@ -83,11 +83,16 @@ def _lease_info(lease: Any, index: int) -> LeaseInfo:
     )
 
 
-async def get(cluster: Cluster, name: str, deadline: float | None = None) -> LeaseInfo:
+async def get(cluster: Cluster, name: str) -> LeaseInfo:
     """Read one lease."""
+    return (await _read(cluster, name, None))[0]
+
+
+async def _read(cluster: Cluster, name: str, deadline: float | None) -> tuple[LeaseInfo, str]:
+    """Return a lease, and the life of the cluster to which its index belongs."""
     request = Request(f"/v1/leases/{name}", None, lambda body: field(body, "name", "") == name and "state" in body)
-    lease = (await cluster.call(request, deadline)).result()
-    return _lease_info(lease, field(lease, "index", 0))
+    response = await cluster.call(request, deadline)
+    return _lease_info(response.result(), field(response.body, "index", 0)), response.life
 
 
 async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
@@ -110,12 +115,13 @@ async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInf
 
 async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
     """Deliver the current holder, and then each change. Events have no value, so each change is read."""
-    known = await get(cluster, name, math.inf)
+    known, life = await _read(cluster, name, math.inf)
     await deliver(known)
 
     async def read() -> None:
-        nonlocal known
-        before, known = known, await get(cluster, name, math.inf)
+        nonlocal known, life
+        before = known
+        known, life = await _read(cluster, name, math.inf)
         if (known.token, known.value) != (before.token, before.value):
             await deliver(known)
 
@@ -125,7 +131,7 @@ async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Aw
 
     for failures in itertools.count():
         try:
-            await Watch(cluster, name, known.index, on_event).run()
+            await Watch(cluster, name, known.index, on_event, life).run()
         except Compacted:
             await asyncio.sleep(backoff(failures))
             await read()
@@ -135,15 +141,22 @@ class Watch:
     """Delivers each event once and in order, and moves to another server when a stream fails.
 
     A stream can resume only between log entries. So the events of an entry are held back until the
-    entry is complete, and `_since` is always the index of a complete entry.
+    entry is complete, and `_since` is always the index of a complete entry. An index means nothing in another life
+    of the cluster, so a restore ends the watch with Compacted.
     """
 
     def __init__(
-        self, cluster: Cluster, prefix: str, since: int | None, deliver: Callable[[Event], Awaitable[None]]
+        self,
+        cluster: Cluster,
+        prefix: str,
+        since: int | None,
+        deliver: Callable[[Event], Awaitable[None]],
+        life: str = "",
     ) -> None:
         self._cluster = cluster
         self._prefix = prefix
         self._since = since  # None until the first heartbeat says where "now" is
+        self._life = life  # the life to which _since belongs; by default that of the first stream
         self._deliver = deliver
         self._compacted: set[str] = set()  # servers that no longer have the events after _since
 
@@ -155,7 +168,8 @@ class Watch:
         try:
             await self._follow(server)
         except Compacted:
-            if server in self._compacted:  # every other server has had its turn, and none keeps more events
+            # If the server is in the set, every other server has had its turn, and none keeps more events.
+            if server in self._compacted or self._restored():
                 raise
             self._compacted.add(server)
             raise Failure("the events are no longer kept") from None
@@ -163,15 +177,24 @@ class Watch:
             self._cluster.demote(server)
             raise
 
+    def _restored(self) -> bool:
+        return self._life not in ("", self._cluster.identity.life)
+
+    def _check_life(self) -> None:
+        if self._restored():
+            raise Compacted("the cluster was restored from a backup", code="compacted")
+
     async def _follow(self, server: str) -> None:
         url = httpx.URL(f"{server}/v1/events?{_query(prefix=self._prefix, since=self._since)}")
         request = Request(url.path, None, lambda _: False)
         async with time_limit(HEARTBEAT_TIMEOUT) as timer, self._cluster.open(url, request) as incoming:
+            self._check_life()
             if incoming.status != 200:
-                problem = await read_json(incoming)
+                problem = await self._cluster.read(incoming)
                 if incoming.status in (400, 401, 403, 410) and field(problem, "code", ""):
                     raise refusal(incoming.status, problem)
                 raise Failure(field(problem, "detail", f"the response has the status {incoming.status}"))
+            self._life = Identity.of(incoming.headers).life
             frames = FrameReader(incoming.chunks)
             entry: list[Event] = []
             entry_bytes = 0
@@ -180,6 +203,7 @@ class Watch:
                 timer.reschedule(now() + HEARTBEAT_TIMEOUT)
                 kind, raw = await frames.next()
                 timer.reschedule(None)  # a slow consumer is not a silent server
+                self._check_life()
                 data = parse_json(raw)
                 index = field(data, "index", 0)
                 if kind == "compacted":
