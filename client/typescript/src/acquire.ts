@@ -7,7 +7,10 @@
 //   - The grant ends before the client can return it. A wait continues with a new request ID.
 //   - The call fails or is cancelled just as the grant is made. Nobody would use that grant, so
 //     the client looks the request up and releases it. It never sends the acquire again.
-//   - A reclaim replaces a lease of this same client. That lease ends before the request is sent.
+//   - A reclaim replaces a grant of this same client. Before the reclaim is sent, the lease ends,
+//     or, if the grant is still in flight, its request is marked so that no lease is returned.
+//   - A later process with the same holder reclaims the lease in turn. A call reclaims at most one
+//     grant, so that the two processes do not keep taking the lease from each other.
 
 import { randomUUID } from "node:crypto";
 import * as api from "./api.js";
@@ -32,8 +35,8 @@ const LOOKUP_TIMEOUT_MS = 4000;
 export class Acquirer {
   /** The live leases, by name. */
   readonly leases = new Map<string, HeldLease>();
-  /** The IDs of the abandoned requests that are still being looked up. */
-  readonly #abandoned = new Set<string>();
+  /** The requests that may have a grant but have no lease, by ID. */
+  readonly #requests = new Map<string, "pending" | "reclaimed" | "abandoned">();
   readonly #renewer: Renewer;
 
   constructor(private readonly session: Session) {
@@ -55,9 +58,10 @@ export class Acquirer {
         lock_delay_ms: terms.lockDelayMs,
       };
       let grant: api.Grant | undefined;
+      this.#requests.set(body.request_id, "pending");
       try {
         const begun = now();
-        const reply = await this.#request(call, body, terms.reclaim, waitUntil);
+        const reply = await this.#request(call, body, terms.reclaim && round === 0, waitUntil);
         grant = reply.value;
         // A wait may span several attempts, so it counts from before the first. That is always
         // safe, but may leave too little time.
@@ -65,9 +69,9 @@ export class Acquirer {
         const fresh =
           !grant.replayed && grant.remainingMs > 0 && now() - sentAt <= grant.ttlMs / 10;
         const confirmed = fresh ? { ...reply, sentAt } : await this.#confirm(call, reply);
-        signal.throwIfAborted();
-        return this.#adopt(confirmed);
+        return this.#adopt(confirmed, body.request_id, signal);
       } catch (error) {
+        this.#requests.delete(body.request_id);
         if (grant ?? call.mayHaveArrived) void this.session.track(this.#withdraw(body, grant));
         signal.throwIfAborted();
         if (!(error instanceof LeaseLost && now() < (waitUntil ?? 0))) throw error;
@@ -97,12 +101,15 @@ export class Acquirer {
         if (!refusal || call.signal.aborted) throw error;
         const { code, lease } = refusal;
         const token = code === "held" && lease.holder === body.holder ? count(lease.token) : 0;
+        const requestId = text(lease.request_id);
+        const own = this.#requests.get(requestId);
 
-        if (token && reclaim && token !== body.reclaim_token) {
+        if (token && reclaim && !body.reclaim) {
+          if (own === "pending") this.#requests.set(requestId, "reclaimed");
           const older = this.leases.get(body.name);
           if (older?.token === token) older.lose("reclaimed", "this client has reclaimed it");
           body = { ...body, reclaim: true, reclaim_token: token };
-        } else if (token && this.#abandoned.has(text(lease.request_id))) {
+        } else if (token && own === "abandoned") {
           await this.#release({ ...call }, { ...body, token }); // left over from an earlier call
         } else if (queueUntil !== waitUntil && (code === "held" || code === "cooling")) {
           queueUntil = waitUntil; // there is nothing to reclaim
@@ -134,15 +141,22 @@ export class Acquirer {
     }
   }
 
-  #adopt(reply: Reply<api.Grant>): HeldLease {
-    const lease = new HeldLease(this.session, reply);
-    // A name has one live grant, so the grant with the lower token has ended.
-    const other = this.leases.get(lease.name);
-    if (other) {
-      const older = other.life === lease.life && other.token > lease.token ? lease : other;
-      older.lose("lease_lost", "this client has received a newer grant");
+  /** Turns a grant into a lease, unless the call has ended or the grant is known to have ended. */
+  #adopt(reply: Reply<api.Grant>, requestId: string, signal: AbortSignal): HeldLease {
+    const { name, token } = reply.value;
+    if (this.#requests.get(requestId) === "reclaimed") {
+      throw new LeaseLost("reclaimed", `this client has reclaimed ${name} in another call`);
     }
+    // A name has one live grant, so the grant with the lower token has ended.
+    const other = this.leases.get(name);
+    const newer = "this client has received a newer grant";
+    if (other && other.token > token) throw new LeaseLost("lease_lost", `${newer} of ${name}`);
+    other?.lose("lease_lost", newer);
+    signal.throwIfAborted(); // comes last, because a loss runs the listeners of the program
+
+    const lease = new HeldLease(this.session, reply);
     lease.signal.throwIfAborted();
+    this.#requests.delete(requestId);
     this.leases.set(lease.name, lease);
     onAbort(lease.signal, () => this.leases.delete(lease.name));
     this.#renewer.add(lease);
@@ -153,7 +167,7 @@ export class Acquirer {
   async #withdraw(body: api.AcquireBody, grant: api.Grant | undefined): Promise<void> {
     const { cluster, closing, stopped } = this.session;
     let failure: unknown;
-    this.#abandoned.add(body.request_id);
+    this.#requests.set(body.request_id, "abandoned");
     for (const [i, pause] of LOOKUP_PAUSES_MS.entries()) {
       const signal = i < LOOKUPS_BEFORE_CLOSE ? stopped : closing;
       try {
@@ -171,7 +185,7 @@ export class Acquirer {
         if (!(error instanceof Unavailable || error instanceof OutcomeUnknown)) break;
       }
     }
-    this.#abandoned.delete(body.request_id);
+    this.#requests.delete(body.request_id);
     if (failure) this.session.report(`withdraw an abandoned acquire of ${body.name}`, failure);
   }
 

@@ -3,15 +3,13 @@
 import { Acquirer } from "./acquire.js";
 import * as api from "./api.js";
 import * as config from "./config.js";
-import { LeaseLost, NotAcquired, Unavailable } from "./errors.js";
+import { LeaseLost, NotAcquired } from "./errors.js";
 import type { HeldLease } from "./lease.js";
 import { Session } from "./session.js";
 import { backoff, keepAlive, now, onAbort, Scope, sleep } from "./time.js";
 import type * as types from "./types.js";
 import { observe, watch } from "./watch.js";
 
-/** The number of releases that `close` has in flight, each on a connection of its own. */
-const CONCURRENT_RELEASES = 32;
 /** After a shorter term, `elect` pauses longer and longer, so that it cannot flood the cluster. */
 const MIN_TERM_MS = 1000;
 
@@ -60,8 +58,12 @@ export class Client implements AsyncDisposable {
     options: types.AcquireOptions,
     work: (lease: types.Lease) => T | PromiseLike<T>,
   ): Promise<T> {
+    config.checkName(name);
+    const terms = config.readTerms(options);
     config.checkFunction("work", work);
-    return this.withLeases([name], options, ([lease]) => work(lease));
+    return this.#run(options.signal, (signal) =>
+      this.#hold([name], terms, signal, ([lease]) => work(lease)),
+    );
   }
 
   /**
@@ -75,8 +77,8 @@ export class Client implements AsyncDisposable {
     work: (leases: LeasesOf<Names>, signal: AbortSignal) => T | PromiseLike<T>,
   ): Promise<T> {
     config.checkNames(names);
-    config.checkFunction("work", work);
     const terms = config.readTerms(options);
+    config.checkFunction("work", work);
     return this.#run(options.signal, (signal) => this.#hold(names, terms, signal, work));
   }
 
@@ -94,12 +96,13 @@ export class Client implements AsyncDisposable {
     lead: (lease: types.Lease, signal: AbortSignal) => unknown,
   ): Promise<void> {
     config.checkName(name);
-    config.checkFunction("lead", lead);
     const terms = config.readTerms(options, Infinity);
+    config.checkFunction("lead", lead);
     const campaign = async (signal: AbortSignal): Promise<never> => {
       for (let round = 0; ; round++) {
         const begun = now();
         await this.#term(name, terms, signal, lead);
+        terms.reclaim = false; // any later grant of this holder belongs to a later process
         if (now() - begun >= MIN_TERM_MS) round = 0;
         await sleep(backoff(round), signal);
       }
@@ -162,7 +165,7 @@ export class Client implements AsyncDisposable {
   /**
    * Ends all calls and releases all leases, within `timeoutMs`. Work that runs under `withLease` or
    * `elect` loses its lease, which is released when the work has settled. If that takes too long,
-   * the lease expires instead.
+   * the lease expires instead. The work itself must therefore not wait for `close`.
    */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());
@@ -175,28 +178,11 @@ export class Client implements AsyncDisposable {
   async #close(): Promise<void> {
     using _alive = keepAlive();
     this.#session.beginClose();
-    const idle: HeldLease[] = [];
     for (const lease of [...this.#acquirer.leases.values()]) {
-      if (this.#inUse.has(lease)) {
-        lease.lose("closed", "the client was closed");
-      } else {
-        lease.markReleased();
-        idle.push(lease);
-      }
+      if (this.#inUse.has(lease)) lease.lose("closed", "the client was closed");
+      else lease.release().catch((error: unknown) => this.#session.report("close", error));
     }
-    const session = this.#session;
-    const releaseIdle = async () => {
-      while (idle.length > 0 && !session.stopped.aborted) {
-        const release = idle.pop()?.release();
-        await release?.catch((error: unknown) => session.report("close", error));
-      }
-    };
-    for (let i = 0; i < CONCURRENT_RELEASES; i++) void session.track(releaseIdle());
-    await session.finishClose();
-    if (idle.length > 0) {
-      const message = `${idle.length} leases were not released in time, and will expire instead`;
-      session.report("close", new Unavailable("unavailable", message));
-    }
+    await this.#session.finishClose();
   }
 
   /** Runs a call, which keeps the process alive and which `close` cancels and waits for. */
@@ -251,24 +237,24 @@ export class Client implements AsyncDisposable {
     signal: AbortSignal,
     work: (leases: LeasesOf<Names>, ended: AbortSignal) => T | PromiseLike<T>,
   ): Promise<T> {
-    const leases: HeldLease[] = [];
+    const given = [...names]; // the program may change its array meanwhile
+    const leases = new Map<string, HeldLease>();
     const ended = new AbortController();
-    const releaseAll = () => Promise.allSettled(leases.map((lease) => lease.release()));
+    const releaseAll = () => Promise.allSettled([...leases.values()].map((each) => each.release()));
     const waitUntil = now() + terms.waitMs;
     let result: T;
     try {
       using acquiring = new Scope([signal, ended.signal]);
-      for (const name of [...names].sort()) {
+      for (const name of [...given].sort()) {
         const waitMs = terms.waitMs && Math.max(waitUntil - now(), 1);
         const lease = await this.#acquirer.acquire(name, { ...terms, waitMs }, acquiring.signal);
-        leases.push(lease);
+        leases.set(name, lease);
         this.#inUse.add(lease);
         onAbort(lease.signal, () => ended.abort(lease.signal.reason));
       }
       signal.throwIfAborted();
-      for (const lease of leases) lease.check();
-      leases.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
-      result = await work([...leases] as LeasesOf<Names>, ended.signal);
+      for (const lease of leases.values()) lease.check();
+      result = await work(given.map((name) => leases.get(name)) as LeasesOf<Names>, ended.signal);
     } catch (error) {
       // Node.js functions wrap the reason of a signal in an AbortError.
       const failure: unknown = isCausedBy(error, ended.signal) ? ended.signal.reason : error;

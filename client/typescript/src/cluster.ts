@@ -45,7 +45,7 @@ type Attempt<T> = (server: string, signal: AbortSignal) => Promise<T>;
 
 export class Cluster {
   readonly pin: Pin;
-  /** The order in which to try the servers. It may begin with a leader that is not listed. */
+  /** The order in which to try the servers. It may include one leader that is not listed. */
   #order: readonly string[];
   readonly #gate = new Gate(MAX_CONCURRENT_CALLS);
 
@@ -155,22 +155,24 @@ export class Cluster {
     const response = await this.transport.send(server, { ...request, headers }, signal);
     const { status } = response;
     const identity = identityOf(response);
-    if (identity && identity.cluster !== this.pin.identity?.cluster) {
+    if (!identity) {
+      // A node that has not joined a cluster applies nothing. A proxy may have passed the request on.
+      const isNode = response.header("x-leasehold-node") !== undefined;
+      throw new Failure(server, `status ${status}, but not from a member of a cluster`, !isNode);
+    }
+    if (identity.cluster !== this.pin.identity?.cluster) {
       throw new Failure(server, "belongs to another cluster", status !== 421);
     }
-    if (identity && identity.life !== this.pin.identity?.life) {
+    if (identity.life !== this.pin.identity.life) {
       void this.pin.vote();
       throw new Failure(server, "belongs to another life of the cluster", true);
     }
-    if (identity && status === 200) return { response, identity };
+    if (status === 200) return { response, identity };
 
     const problem = fields(await readJson(server, response));
     const code = text(problem.code);
     const detail = this.transport.redact(text(problem.detail)) || code;
-    // A node may reject a request without naming its cluster. Anything else must come from a member.
-    if (!code || !(identity ?? [400, 401, 403, 503].includes(status))) {
-      throw new Failure(server, `status ${status}, but not from a leasehold node`, true);
-    }
+    if (!code) throw new Failure(server, `status ${status} without an error code`, true);
     if (status >= 400 && status < 500 && status !== 408 && status !== 421) {
       const index = count(Number(response.header("x-leasehold-index")));
       const refusal = new Refusal(
@@ -191,8 +193,8 @@ export class Cluster {
 
   /** Moves a server to the end of the order. */
   avoid(server: string): void {
-    this.#order = this.#order.filter((other) => other !== server);
-    if (this.servers.includes(server)) this.#order = [...this.#order, server];
+    if (!this.#order.includes(server)) return;
+    this.#order = [...this.#order.filter((other) => other !== server), server];
   }
 
   #prefer(server: string): void {

@@ -152,7 +152,11 @@ export function checkNames(names: unknown): void {
 }
 
 export function checkPrefix(prefix: unknown = ""): string {
-  return checkText("prefix", prefix, 255);
+  const text = checkText("prefix", prefix, 255);
+  if (/^[\w.:@=+/-]*$/.test(text)) return text;
+  throw invalid(
+    `invalid prefix ${JSON.stringify(text)}: must consist of A-Z a-z 0-9 . _ : @ = + - /`,
+  );
 }
 
 export function checkIndex(since: unknown): number | undefined {
@@ -168,8 +172,9 @@ export function checkValue(value: unknown): string {
 function checkText(what: string, text: unknown, maxBytes = Infinity): string {
   if (typeof text !== "string") throw invalid(`${what} must be a string, not ${typeof text}`);
   if (/\p{Surrogate}/u.test(text)) throw invalid(`${what} must not contain a lone surrogate`);
-  if (Buffer.byteLength(text) > maxBytes)
+  if (Buffer.byteLength(text) > maxBytes) {
     throw invalid(`${what} must be at most ${maxBytes} bytes`);
+  }
   return text;
 }
 

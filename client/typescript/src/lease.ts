@@ -12,6 +12,8 @@
 //     depends on the state therefore reads the clock first.
 //   - A confirmation arrives after the deadline. It is ignored, because a loss is final.
 //   - Confirmations arrive out of order. The request that was sent last counts.
+//   - Another process changes the TTL, and the cluster applies the requests of this client in any
+//     order. The shortest TTL that was ever reported counts.
 //   - A renewal is refused because it crossed the release. The lease has ended by then, so the
 //     refusal is ignored.
 
@@ -34,16 +36,20 @@ export class HeldLease implements Lease {
   readonly holder: string;
   readonly token: number;
   readonly clusterId: string;
-  /** The life of the cluster that made the grant. */
-  readonly life: string;
-  /** The TTL, the sending time and the log index of the latest confirmed request. */
-  ttlMs: number;
+  /** The shortest TTL that the server has reported. */
+  ttlMs = Infinity;
+  /** The time at which the latest confirmed request was sent. */
   confirmedAt = -Infinity;
-  #index = 0;
+  /** Is called after each confirmation, so that the renewer can schedule the next renewal. */
+  onConfirmed: (() => void) | undefined;
   /** Why the latest renewal has failed, if it has. */
   trouble: Error | undefined;
 
   readonly #session: Session;
+  /** The life of the cluster that made the grant. */
+  readonly #life: string;
+  /** The highest log index at which the grant is known to have been made or renewed. */
+  #index = 0;
   readonly #controller = new AbortController();
   #end: { state: "lost" | "released"; error: LeaseLost } | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -58,8 +64,7 @@ export class HeldLease implements Lease {
     this.holder = grant.holder;
     this.token = grant.token;
     this.clusterId = cluster;
-    this.life = life;
-    this.ttlMs = grant.ttlMs;
+    this.#life = life;
     this.#extend(sentAt, grant.ttlMs, grant.index);
   }
 
@@ -82,7 +87,7 @@ export class HeldLease implements Lease {
 
   /** Records that the server has renewed the grant for a request that was sent at sentAt. */
   confirm({ sentAt, life }: Reply<unknown>, ttlMs: number, index: number): void {
-    if (life !== this.life) this.lose("restored", "the cluster was restored from a backup");
+    if (life !== this.#life) this.lose("restored", "the cluster was restored from a backup");
     if (!this.signal.aborted) this.#extend(sentAt, ttlMs, index);
   }
 
@@ -90,14 +95,10 @@ export class HeldLease implements Lease {
     this.#finish("lost", code, `is lost: ${reason.replace(/^lease is lost: /, "")}`, cause);
   }
 
-  /** Ends the lease locally. The program must stop before the server can grant the lease again. */
-  markReleased(): void {
+  release(): Promise<void> {
+    // The lease ends locally first, because the server may grant it again before it responds.
     this.#readClock();
     this.#finish("released", "released", "was released");
-  }
-
-  release(): Promise<void> {
-    this.markReleased();
     return (this.#release ??= this.#session.track(this.#sendRelease()));
   }
 
@@ -125,12 +126,12 @@ export class HeldLease implements Lease {
 
   #extend(sentAt: number, ttlMs: number, index: number): void {
     this.#index = Math.max(this.#index, index);
-    if (sentAt <= this.confirmedAt) return;
-    this.confirmedAt = sentAt;
-    this.ttlMs = ttlMs;
+    this.confirmedAt = Math.max(this.confirmedAt, sentAt);
+    this.ttlMs = Math.min(this.ttlMs, ttlMs);
     this.trouble = undefined;
     this.#cancelTimer?.();
-    this.#cancelTimer = at(deadline(sentAt, ttlMs), () => this.#readClock());
+    this.#cancelTimer = at(deadline(this.confirmedAt, this.ttlMs), () => this.#readClock());
+    this.onConfirmed?.();
   }
 
   #finish(state: "lost" | "released", code: string, what: string, cause?: unknown): void {

@@ -52,6 +52,7 @@ export class Renewer {
   add(lease: HeldLease): void {
     const entry = { lease, attempts: 0, attemptedAt: 0 };
     this.#scheduleRegular(entry);
+    lease.onConfirmed = () => this.#scheduleRegular(entry);
     onAbort(lease.signal, () => this.#unschedule(entry));
   }
 
@@ -119,7 +120,6 @@ export class Renewer {
         const { renewed, ttl_ms, code, detail } = reply.value.results[i] ?? {};
         if (renewed === true && count(ttl_ms)) {
           entry.lease.confirm(reply, count(ttl_ms), reply.value.index);
-          this.#scheduleRegular(entry);
         } else if (isLoss(code)) {
           entry.lease.lose(text(code), text(detail));
         } else {

@@ -35,8 +35,13 @@ export function backoff(round: number): number {
 }
 
 // Thousands of calls may share a signal, and Node.js warns about more than ten listeners. Each
-// signal therefore gets one listener, which runs a set of actions.
+// signal therefore gets one listener, which runs a set of actions. The listener is removed with the
+// last action, because a listener can keep a signal of the program from being freed.
 const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
+
+function runAbortActions(this: AbortSignal): void {
+  abortActions.get(this)?.forEach((run) => run());
+}
 
 /** Calls `action` when the signal aborts or if it has aborted. The result cancels this. */
 export function onAbort(signal: AbortSignal, action: () => void): () => void {
@@ -45,12 +50,12 @@ export function onAbort(signal: AbortSignal, action: () => void): () => void {
     return () => undefined;
   }
   const actions = abortActions.get(signal) ?? new Set();
-  if (!abortActions.has(signal)) {
-    abortActions.set(signal, actions);
-    signal.addEventListener("abort", () => actions.forEach((run) => run()), { once: true });
-  }
-  actions.add(action);
-  return () => void actions.delete(action);
+  abortActions.set(signal, actions.add(action));
+  if (actions.size === 1) signal.addEventListener("abort", runAbortActions);
+  return () => {
+    actions.delete(action);
+    if (actions.size === 0) signal.removeEventListener("abort", runAbortActions);
+  };
 }
 
 const TIMED_OUT = new Error("no response in time");

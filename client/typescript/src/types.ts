@@ -46,7 +46,10 @@ export interface AcquireOptions extends CallOptions {
   value?: string | undefined;
   /** How long nobody can acquire the lease after this grant has expired or was revoked. */
   lockDelayMs?: number | undefined;
-  /** Replaces a live grant of the same holder. It is meant for a process that has restarted. */
+  /**
+   * Replaces a live grant of the same holder, without waiting for the work under that grant to
+   * stop. It is meant for a process that has restarted. A call, even of `elect`, reclaims only once.
+   */
   reclaim?: boolean | undefined;
 }
 

@@ -162,3 +162,37 @@ test("of two grants for one name, the older is lost even if it arrives later", a
   await assert.rejects(world.settle(older), LeaseLost);
   newer.check();
 });
+
+test("a grant that this client has reclaimed is not returned when it arrives late", async (t) => {
+  const world = new World(t);
+  world.rule = (r) => (r.op === "acquire" ? { ...world.success(r), delayMs: 500 } : undefined);
+  const late = world.client.acquire("job");
+  await world.advance(10);
+  const request_id = world.of("acquire")[0]?.body.request_id;
+  world.rule = inTurn("acquire", held({ holder: "me", token: 2, request_id }));
+  const newer = await world.settle(world.client.acquire("job", { reclaim: true }));
+  await world.settle(newer.release()); // from now on, anyone can get the lease
+  await assert.rejects(world.settle(late), { name: "LeaseLost", code: "reclaimed" });
+});
+
+test("a call reclaims one grant, and not the grant of a later process", async (t) => {
+  const world = new World(t);
+  const [older, later] = [held({ holder: "me", token: 4 }), held({ holder: "me", token: 9 })];
+  world.rule = inTurn("acquire", older, later);
+  await assert.rejects(world.settle(world.client.acquire("job", { reclaim: true })), NotAcquired);
+
+  // Here the later process reclaims the grant of this call before the call has seen it.
+  const fates = [older, problem(410, "request_ended"), later];
+  world.rule = ({ body }) => (body.wait_ms ? undefined : fates.shift());
+  await world.settle(world.client.acquire("job", { reclaim: true, waitMs: 60_000 }));
+  assert.ok(world.of("acquire").every(({ body }) => body.reclaim_token !== 9));
+});
+
+test("a client that is closed at the loss of an older lease adopts no new lease", async (t) => {
+  const world = new World(t);
+  const older = await world.settle(world.client.acquire("job"));
+  older.signal.addEventListener("abort", () => void world.client.close());
+  await assert.rejects(world.settle(world.client.acquire("job")), { code: "closed" });
+  await world.settle(world.client.close());
+  assert.equal(world.of("release").length, 1);
+});

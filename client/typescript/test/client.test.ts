@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
 import { LeaseLost, NotAcquired } from "../src/index.js";
 import { always, inTurn, problem, World } from "./fake.js";
@@ -119,7 +119,9 @@ test("close is bounded if no server responds, and later calls fail", async (t) =
   assert.ok(leases.every(({ state }) => state === "released"));
   await world.settle(closed);
   assert.equal(world.now, 10_000);
-  assert.ok(world.reports.some(({ message }) => message.includes("not released in time")));
+  await world.advance(0);
+  assert.equal(world.of("release").filter(({ at }) => at === 0).length, 64);
+  assert.equal(world.reports.filter(({ message }) => message.includes("will expire")).length, 200);
 
   const sent = world.sent.length;
   for (const call of [client.acquire("a"), client.get("a"), client.watch().next()]) {
@@ -140,4 +142,32 @@ test("close waits for two lookups of an acquire that it has cancelled", async (t
     world.of("requests").map(({ at }) => at),
     [150, 300],
   );
+});
+
+test("elect reclaims only in its first campaign", async (t) => {
+  const world = new World(t);
+  const held = problem(409, "held", { lease: { holder: "me", token: 4 } });
+  world.rule = ({ op, body }) => {
+    if (op !== "acquire" || body.reclaim) return undefined;
+    return body.wait_ms ? "silence" : held;
+  };
+  let terms = 0;
+  void world.client.elect("job", { reclaim: true }, () => terms++);
+  await world.advance(10_000);
+  assert.equal(terms, 1, "two processes with one holder would take the lease from each other");
+});
+
+test("withLeases keeps the order that the names had when it was called", async (t) => {
+  const world = new World(t);
+  const names = ["b", "a"];
+  const result = world.client.withLeases(names, {}, (leases) => leases.map(({ name }) => name));
+  names.length = 0;
+  assert.deepEqual(await world.settle(result), ["b", "a"]);
+});
+
+test("a call leaves no listener on its signal", async (t) => {
+  const world = new World(t);
+  const { signal } = new AbortController();
+  await world.settle(world.client.withLease("job", { signal }, () => undefined));
+  assert.deepEqual(getEventListeners(signal, "abort"), []);
 });

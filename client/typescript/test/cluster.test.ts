@@ -4,6 +4,8 @@ import { OutcomeUnknown, Unavailable } from "../src/index.js";
 import { always, type Answer, inTurn, problem, World } from "./fake.js";
 
 const stranger = { headers: { "x-leasehold-cluster": "X" } };
+const anonymous = { headers: { "x-leasehold-cluster": undefined } };
+const unjoined = { headers: { ...anonymous.headers, "x-leasehold-node": "n1" } };
 
 function redirect(location: string): Answer {
   return { ...problem(307, "not_leader"), headers: { location } };
@@ -66,6 +68,24 @@ test("one redirect is followed, and the leader is remembered", async (t) => {
   );
 });
 
+test("a leader that is not listed is not forgotten after one failure", async (t) => {
+  const world = new World(t, { servers: "a:1" });
+  world.rule = inTurn("acquire", redirect("http://leader:1/v1/acquire"));
+  const lease = await world.settle(world.client.acquire("job"));
+  const once = inTurn("renew-many", "reset");
+  world.rule = (request) => (request.host === "a" ? "refuse" : once(request));
+  await world.advance(30_000);
+  assert.equal(lease.state, "held");
+});
+
+test("a refusal from a server outside the cluster does not end a call", async (t) => {
+  const world = new World(t);
+  await world.settle(world.client.acquire("one"));
+  const denied = { ...problem(401, "unauthenticated"), ...unjoined };
+  world.rule = ({ host }) => (host === "a" ? denied : undefined);
+  (await world.settle(world.client.acquire("two"))).check();
+});
+
 test("a redirect from https to http is not followed", async (t) => {
   const world = new World(t, { servers: "https://a:1" });
   world.rule = always("acquire", redirect("http://leader:1/v1/acquire"));
@@ -99,6 +119,12 @@ for (const [what, fate, error] of [
   ["silence", "silence", OutcomeUnknown],
   ["a 504", problem(504, "outcome_unknown"), OutcomeUnknown],
   ["a 502 from a proxy", { status: 502 }, OutcomeUnknown],
+  ["a 503 from a proxy", { ...problem(503, "upstream_reset"), ...anonymous }, OutcomeUnknown],
+  [
+    "a 503 from a node without a cluster",
+    { ...problem(503, "no_leader"), ...unjoined },
+    Unavailable,
+  ],
   ["a 200 without a grant", { body: { status: "ok" } }, OutcomeUnknown],
 ] as const) {
   test(`${what} makes a write fail with ${error.name}, and a read with Unavailable`, async (t) => {

@@ -157,3 +157,36 @@ test("a refused change is unknown after a lost response, and a 410 is a loss", a
   await assert.rejects(world.settle(lease.setValue("two")), LeaseLost);
   assert.equal(lease.state, "lost");
 });
+
+// Another process that knows the holder and the token can change the TTL. Here the cluster applies
+// the first request last, after such a change.
+for (const [order, delays] of [
+  ["first", [200, 300]],
+  ["last", [300, 100]],
+] as const) {
+  test(`a shortened TTL counts if its confirmation arrives ${order}`, async (t) => {
+    const world = new World(t);
+    const lease = await world.settle(world.client.acquire("job"));
+    const { name, holder, token } = lease;
+    const results = [{ name, token, renewed: true, ttl_ms: 1000 }];
+    const fates = [
+      { body: { results, index: 30 }, delayMs: delays[0] },
+      { body: { name, holder, token, ttl_ms: 10_000, index: 20 }, delayMs: delays[1] },
+    ];
+    world.rule = () => fates.shift() ?? "silence";
+    await world.advance(3310);
+    await world.settle(lease.setValue("new"));
+    await world.advance(3310 + 1000 - world.now);
+    assert.equal(lease.state, "lost");
+  });
+}
+
+test("a lease is renewed in time after setValue has reported a shortened TTL", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = (r) => world.success({ ...r, body: { ...r.body, ttl_ms: 1000 } });
+  await world.advance(10);
+  await world.settle(lease.setValue("new"));
+  await world.advance(10_000);
+  assert.equal(lease.state, "held");
+});
