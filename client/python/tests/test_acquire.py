@@ -57,6 +57,15 @@ async def test_outage_after_a_wait_does_not_promise_that_nothing_happened(world,
 
 
 @on_fake_clock
+async def test_burst_of_acquires_takes_turns_without_timing_out_or_delaying_renewals(world):
+    world.handlers["/v1/acquire"] = lambda _: asyncio.sleep(0.5)
+    grants = await asyncio.gather(*(world.acquire(f"job{i}") for i in range(1000)))
+    assert sum(request.at == 0 for request in world.sent("/v1/acquire")) == 32
+    assert now() > 10
+    assert {grant.state() for grant in grants} == {"held"}
+
+
+@on_fake_clock
 async def test_long_wait_always_has_an_open_connection_even_if_an_extension_fails(world):
     async def queue(_request):
         if len(world.sent("/v1/acquire")) == 2:

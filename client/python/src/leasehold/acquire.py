@@ -18,6 +18,7 @@ import math
 import secrets
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import httpx
@@ -108,21 +109,20 @@ class Acquisition:
         )
 
     async def run(self) -> Grant:
-        begun = now()
         response = None
         try:
             response = await self._negotiate()
             granted = response.result()
         except BaseException as error:
             # Even an attempt that was answered with 503 may have left the request in the queue.
-            queued = "wait_ms" in self._body and self._request.sent and response is None
+            queued = "wait_ms" in self._body and self._request.first_sent_at is not None and response is None
             if self._request.unanswered or queued:
                 self._session.abandoned.add(self._id)
                 self._session.cleanups.spawn(self._withdraw())
                 self._admit_effect(error)
             raise
         try:
-            return await self._keep(response, begun)
+            return await self._keep(response)
         except BaseException as error:
             self._session.cleanups.spawn(self._session.release_token(self._name, granted["token"]))
             self._admit_effect(error)
@@ -157,12 +157,10 @@ class Acquisition:
         return response
 
     async def _send(self, queue: bool) -> Response:
-        exchange = self._wait_at if queue else None
-        return await self._cluster.retry(
-            self._request,
-            lambda server: self._cluster.attempt(server, self._request, exchange),
-            max(self._until, now()) + self._session.config.timeout,
-        )
+        if not self._options.wait:
+            return await self._cluster.call(self._request)
+        attempt = partial(self._cluster.attempt, self._request, exchange=self._wait_at if queue else None)
+        return await self._cluster.retry(self._request, attempt, max(self._until, now()) + self._session.config.timeout)
 
     async def _wait_at(self, url: httpx.URL, request: Request) -> Response:
         """Wait in the queue at one server, for as long as that server passes its health checks.
@@ -211,16 +209,19 @@ class Acquisition:
             for connection in connections:
                 discard(connection)
 
-    async def _keep(self, response: Response, sent_at: float) -> Grant:
+    async def _keep(self, response: Response) -> Grant:
         """Turn a successful response into a grant with a deadline that is safe and useful.
 
         The TTL of a waited or replayed grant began at an unknown time. Counting from before the first
         attempt is always safe, but may leave little or no time. In that case the grant is renewed.
         """
-        granted, life = response.body, response.life
+        granted, life, sent_at = response.body, response.life, self._request.first_sent_at
+        assert sent_at is not None
         ttl = min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
         if now() - sent_at > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
-            response = await self._cluster.call(self._session.renewal(self._name, granted["token"]))
+            renewal = self._session.renewal(self._name, granted["token"])
+            deadline = now() + self._session.config.timeout
+            response = await self._cluster.retry(renewal, partial(self._cluster.attempt, renewal), deadline)
             granted, sent_at = response.result(), response.sent_at
             ttl = min(ttl, granted["ttl_ms"] / 1000)
         clock = asyncio.get_running_loop().time
@@ -256,8 +257,7 @@ class Acquisition:
     async def _release_if_granted(self) -> bool:
         """Look the request up, and report whether it is settled. A request makes at most one grant."""
         path = f"/v1/requests/{self._id}?{httpx.QueryParams(name=self._name)}"
-        deadline = now() + min(self._session.config.timeout, 5)
-        response = await self._cluster.call(Request(path, None, lambda body: isinstance(body, list)), deadline)
+        response = await self._cluster.call(Request(path, None, lambda body: isinstance(body, list)))
         for known in response.result():
             if field(known, "holder", "") == self._session.holder and field(known, "token", 0):
                 if known.get("state") != "ended":

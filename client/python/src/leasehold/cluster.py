@@ -1,6 +1,7 @@
 """Choosing a cluster, finding its leader, and retrying.
 
-    call      retries at every server, round after round, until a deadline
+    call      waits for its turn, so that a burst of calls cannot crowd out renewals
+    retry     retries at every server, round after round, until a deadline
     attempt   asks one server, and follows one redirect
     exchange  sends one HTTP request, and decides whether to believe the response
 
@@ -20,6 +21,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 import httpx
@@ -37,6 +39,7 @@ ATTEMPT_TIMEOUT = 3.0
 PROBE_INTERVAL = 2.0
 PROBE_TIMEOUT = 2.0
 REPORT_INTERVAL = 5.0  # between two reports of trouble that continues
+MAX_CONCURRENT_CALLS = 32  # waits, watches and renewals do not count
 MAX_BODY = 8 << 20  # more than a page of leases with the largest values
 MAX_LEARNED = 8  # servers that are known only from redirects
 
@@ -66,11 +69,12 @@ class Request:
         self.body = body
         self.fits = fits
         self.headers: dict[str, str] = {}
-        self.sent = False
+        self.first_sent_at: float | None = None
         self.unanswered = 0  # attempts that were sent and whose outcome is unknown
 
     def on_send(self) -> None:
-        self.sent = True
+        if self.first_sent_at is None:
+            self.first_sent_at = now()
         self.unanswered += 1
 
 
@@ -119,19 +123,28 @@ class Cluster:
         self._foreign: set[str] = set()  # servers that were last seen in another cluster or life
         self._voting: asyncio.Task[None] | None = None
         self._pin_failure = "no server has responded"
+        self._turns = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self._last_answer = 0.0  # when the cluster last responded to a call
         self._probes: dict[str, asyncio.Task[bool]] = {}
 
     def servers(self) -> list[str]:
         """Return the servers in the order in which to try them."""
         return list(self._order)
 
-    async def call(self, request: Request, deadline: float | None = None) -> Response:
-        """Send a request until the cluster reports a success or a refusal."""
-        return await self.retry(request, lambda server: self.attempt(server, request), deadline)
+    async def call(self, request: Request, attempt: Callable[[str], Awaitable[Response]] | None = None) -> Response:
+        """Wait for a turn, and then send a request until the cluster reports a success or a refusal."""
+        begun = now()
+        async with self._turns:
+            response = await self.retry(request, attempt or partial(self.attempt, request), self.deadline(begun))
+        self._last_answer = now()
+        return response
 
-    async def retry(self, request: Request, attempt: Callable[[str], Awaitable[T]], deadline: float | None = None) -> T:
+    def deadline(self, begun: float) -> float:
+        """Calls take turns, so their timeout counts only the time in which none of them was answered."""
+        return max(begun, self._last_answer) + self.config.timeout
+
+    async def retry(self, request: Request, attempt: Callable[[str], Awaitable[T]], deadline: float) -> T:
         """Call attempt with each server until it raises no Failure. Log trouble that lasts."""
-        deadline = now() + self.config.timeout if deadline is None else deadline
         failures: dict[str, str] = {}
         report_at = now() + REPORT_INTERVAL
 
@@ -160,7 +173,7 @@ class Cluster:
             raise OutcomeUnknown(f"{request.path} may or may not have taken effect: {trouble()}")
         raise Unavailable(f"no server could serve {request.path}: {trouble()}")
 
-    async def attempt(self, server: str, request: Request, exchange: Exchange | None = None) -> Response:
+    async def attempt(self, request: Request, server: str, exchange: Exchange | None = None) -> Response:
         """Ask one server, or the leader to which it redirects. Raise Failure unless the cluster responds."""
         exchange = exchange or self.exchange
         url = httpx.URL(server + request.path)

@@ -39,7 +39,8 @@ class BaseClient:
         key: the API key. The default is $LEASEHOLD_KEY.
         ca: the file of the CA certificate that verifies the nodes. The default is $LEASEHOLD_CA.
         ssl_context: replaces `ca`. With either of them, "host:port" means https.
-        timeout: the limit for a call with all its retries, not counting a wait in the queue.
+        timeout: the limit for a call with all its retries, not counting a wait in the queue or for
+            its turn among many concurrent calls.
         max_request_wait: how long one HTTP request may wait in the queue, from 4 s to 10 min. Set it
             below the idle timeout of a proxy. A longer wait uses several requests and keeps its position.
         """

@@ -119,7 +119,7 @@ class Renewer:
         request = Request("/v1/renew-many", {"holder": self._holder, "renewals": renewals}, partial(_fits, batch))
         limit = min(max(grant.deadline for grant in batch) - now(), MAX_IN_FLIGHT)
         try:
-            response = await self._cluster.attempt(server, request, partial(self._cluster.exchange, limit=limit))
+            response = await self._cluster.attempt(request, server, partial(self._cluster.exchange, limit=limit))
             if response.status != 200:  # for example an unknown key, which says nothing about the grants
                 raise Failure(field(response.body, "detail", response.code))
         except Failure as failure:

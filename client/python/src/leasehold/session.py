@@ -23,8 +23,6 @@ from .renewer import Renewer
 from .tasks import Tasks, first_of, now
 from .transport import Failure, Transport
 
-MAX_CONCURRENT_RELEASES = 32
-
 
 class Session:
     """Only the background thread uses this class. `warn` logs a message without blocking."""
@@ -42,8 +40,6 @@ class Session:
         self._blocks: dict[Grant, asyncio.Future[None]] = {}  # each future is done when the block has ended
         self._closed = False
         self._renewer = Renewer(self.cluster, holder)
-        self._release_slots = asyncio.Semaphore(MAX_CONCURRENT_RELEASES)
-        self._last_release = 0.0  # when the cluster last responded to a release
 
     def keep(self, grant: Grant) -> None:
         """Renew a new grant from now on. Raise LeaseLost if it has already ended."""
@@ -94,7 +90,7 @@ class Session:
         async def attempt(server: str) -> Response:
             nonlocal latest
             request.headers["X-Leasehold-Unrenewed-Since"] = str(max(latest, grant.index))
-            response = await self.cluster.attempt(server, request)
+            response = await self.cluster.attempt(request, server)
             if response.code == "renewed":
                 latest = field(response.body, "index", 0)
                 raise Failure("another renewal was applied first")
@@ -103,7 +99,7 @@ class Session:
         with cancel_on_loss([grant]):
             async with grant.changing:
                 grant.check()
-                response = await self.cluster.retry(request, attempt)
+                response = await self.cluster.call(request, attempt)
         why = field(response.body, "detail", response.code)
         if response.status == 200:
             grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))
@@ -146,11 +142,8 @@ class Session:
             {"name": name, "holder": self.holder, "token": token},
             lambda body: (field(body, "name", ""), field(body, "token", 0)) == (name, token),
         )
-        begun = now()
         try:
-            async with self._release_slots:
-                response = await self.cluster.call(request, self._release_deadline(begun))
-            self._last_release = now()
+            response = await self.cluster.call(request)
             if response.code in LOSS_CODES:
                 # If an earlier attempt may have arrived, that attempt may be what ended the grant.
                 return None if request.unanswered else response
@@ -158,10 +151,6 @@ class Session:
         except LeaseholdError as error:
             self.warn(f"could not release {name} (token {token}), so it will end by its TTL: {error}")
         return None
-
-    def _release_deadline(self, begun: float) -> float:
-        """Releases take turns, so their timeout counts only the time in which none of them was answered."""
-        return max(begun, self._last_release) + self.config.timeout
 
     async def close(self) -> None:
         """End all calls, release all grants, and close all connections."""
@@ -175,7 +164,7 @@ class Session:
         if self._blocks:
             await asyncio.wait(self._blocks.values(), timeout=self.config.timeout)
         begun, cleaned = now(), self.helpers.spawn(self.cleanups.wait())
-        while not cleaned.done() and now() < (deadline := self._release_deadline(begun)):
+        while not cleaned.done() and now() < (deadline := self.cluster.deadline(begun)):
             await first_of([cleaned], deadline + 0.1)  # the delay lets a release log its own timeout
         self._closed = True
         for tasks in (self.cleanups, self.helpers):

@@ -5,12 +5,14 @@ import itertools
 import math
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, fields
+from functools import partial
 from typing import Any
 
 import httpx
 
-from .cluster import Cluster, Identity, Request, parse_json, time_limit
+from .cluster import Cluster, Identity, Request, Response, parse_json, time_limit
 from .errors import Compacted, field, refusal
 from .tasks import backoff, now
 from .transport import Failure
@@ -85,14 +87,15 @@ def _lease_info(lease: Any, index: int) -> LeaseInfo:
 
 async def get(cluster: Cluster, name: str) -> LeaseInfo:
     """Read one lease."""
-    return (await _read(cluster, name, None))[0]
+    return _read(await cluster.call(_get_request(name)))
 
 
-async def _read(cluster: Cluster, name: str, deadline: float | None) -> tuple[LeaseInfo, str]:
-    """Return a lease, and the life of the cluster to which its index belongs."""
-    request = Request(f"/v1/leases/{name}", None, lambda body: field(body, "name", "") == name and "state" in body)
-    response = await cluster.call(request, deadline)
-    return _lease_info(response.result(), field(response.body, "index", 0)), response.life
+def _get_request(name: str) -> Request:
+    return Request(f"/v1/leases/{name}", None, lambda body: field(body, "name", "") == name and "state" in body)
+
+
+def _read(response: Response) -> LeaseInfo:
+    return _lease_info(response.result(), field(response.body, "index", 0))
 
 
 async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
@@ -115,26 +118,27 @@ async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInf
 
 async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
     """Deliver the current holder, and then each change. Events have no value, so each change is read."""
-    known, life = await _read(cluster, name, math.inf)
-    await deliver(known)
+    request = _get_request(name)
+    known: LeaseInfo | None = None
+    index, life = 0, ""  # of the latest read
 
     async def read() -> None:
-        nonlocal known, life
-        before = known
-        known, life = await _read(cluster, name, math.inf)
-        if (known.token, known.value) != (before.token, before.value):
+        nonlocal known, index, life
+        response = await cluster.retry(request, partial(cluster.attempt, request), math.inf)
+        before, known = known, _read(response)
+        index, life = known.index, response.life
+        if before is None or (known.token, known.value) != (before.token, before.value):
             await deliver(known)
 
     async def on_event(event: Event) -> None:
-        if event.name == name and event.kind in HOLDER_KINDS and event.index > known.index:
+        if event.name == name and event.kind in HOLDER_KINDS and event.index > index:
             await read()
 
     for failures in itertools.count():
-        try:
-            await Watch(cluster, name, known.index, on_event, life).run()
-        except Compacted:
-            await asyncio.sleep(backoff(failures))
-            await read()
+        await read()
+        with suppress(Compacted):
+            await Watch(cluster, name, index, on_event, life).run()
+        await asyncio.sleep(backoff(failures))
 
 
 class Watch:
