@@ -107,6 +107,18 @@ async def test_leader_is_learned_from_a_redirect(world):
     assert [request.node for request in world.sent("/v1/acquire")] == ["a", "b", "b"]
 
 
+@on_fake_clock
+async def test_silent_leader_is_tried_once_per_round_although_a_redirect_has_led_to_it(world):
+    async def paused_b(request):
+        if request.node == "b":
+            await silence()
+        return redirect("http://b:1/v1/acquire") if request.node == "a" else None
+
+    world.handlers["/v1/acquire"] = paused_b
+    await world.acquire()
+    assert [request.node for request in world.sent("/v1/acquire")] == ["a", "b", "c"]
+
+
 @pytest.mark.parametrize("location", ["http://b:1/v1/acquire", "ftp://b/", "https://b:99999/", "https://[", ""])
 @on_fake_clock
 async def test_unsafe_redirect_is_not_followed(world, location):

@@ -99,6 +99,14 @@ class Response:
         return self.body
 
 
+class RedirectFailure(Failure):
+    """The leader to which a server has redirected has failed."""
+
+    def __init__(self, leader: str, failure: Failure) -> None:
+        super().__init__(f"redirected to {leader}: {failure}")
+        self.leader = leader
+
+
 Exchange = Callable[[httpx.URL, Request], Awaitable[Response]]
 
 
@@ -157,12 +165,17 @@ class Cluster:
                 for round_number in itertools.count():
                     if not self.identity.cluster:
                         await first_of([self._start_vote()])
+                    failed_leaders = set()  # a second attempt at a paused leader would cost a waiter its position
                     for server in self.servers() if self.identity.cluster else []:
+                        if server in failed_leaders:
+                            continue
                         failures.setdefault(server, "no response")
                         try:
                             return await attempt(server)
                         except Failure as failure:
                             failures[server] = str(failure)
+                            if isinstance(failure, RedirectFailure):
+                                failed_leaders.add(failure.leader)
                     if now() >= report_at and deadline - now() > self.config.timeout:
                         report_at = now() + REPORT_INTERVAL
                         self.warn(f"still retrying {request.path}: {trouble()}")
@@ -187,7 +200,7 @@ class Cluster:
         except Failure as failure:
             self.demote(origin(url))
             if origin(url) != server:
-                raise Failure(f"redirected to {origin(url)}: {failure}") from None
+                raise RedirectFailure(origin(url), failure) from None
             raise
         self._promote(origin(url))
         return response
