@@ -14,7 +14,7 @@
 
 import { randomUUID } from "node:crypto";
 import * as api from "./api.js";
-import { type Call, type Reply, REPORT_INTERVAL_MS } from "./cluster.js";
+import type { Call, Reply } from "./cluster.js";
 import type { Terms } from "./config.js";
 import { LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
 import { deadline, HeldLease } from "./lease.js";
@@ -26,7 +26,8 @@ import { waitInQueue } from "./wait.js";
 
 /**
  * The pauses before the lookups of an abandoned request. Together they outlast the 5 s for which a
- * new leader keeps the position of a waiter. `close` waits only for the first two lookups.
+ * new leader keeps the position of a waiter. `close` waits for the first two lookups, and for the
+ * others only while the request is queued or the cluster does not respond.
  */
 const LOOKUP_PAUSES_MS = [150, 150, 500, 2000, 3000];
 const LOOKUPS_BEFORE_CLOSE = 2;
@@ -90,7 +91,6 @@ export class Acquirer {
     // A reclaim names the grant that it ends, so that a delayed copy cannot end a later grant. It
     // learns the token from the refusal of an ordinary acquire that does not wait.
     let queueUntil = reclaim ? undefined : waitUntil;
-    let reportAt = 0;
     for (let round = 0; ; round++) {
       try {
         return await (queueUntil === undefined
@@ -116,10 +116,7 @@ export class Acquirer {
         } else if (code === "wait_timeout" && now() < (waitUntil ?? 0) - 1000) {
           await sleep(backoff(round), call.signal); // the wait was not extended in time
         } else if (refusal.status === 429 && waitUntil === Infinity) {
-          if (now() >= reportAt) {
-            this.session.report(`wait for ${body.name}`, error);
-            reportAt = now() + REPORT_INTERVAL_MS;
-          }
+          call.onOutage?.(error);
           await sleep(backoff(round), call.signal);
         } else {
           throw error;
@@ -166,17 +163,19 @@ export class Acquirer {
   /** Releases the grant of an abandoned request, if there is or soon will be such a grant. */
   async #withdraw(body: api.AcquireBody, grant: api.Grant | undefined): Promise<void> {
     const { cluster, closing, stopped } = this.session;
-    let failure: unknown;
+    let failure: unknown; // why the request is not settled yet
     this.#requests.set(body.request_id, "abandoned");
     for (const [i, pause] of LOOKUP_PAUSES_MS.entries()) {
-      const signal = i < LOOKUPS_BEFORE_CLOSE ? stopped : closing;
+      const signal = i < LOOKUPS_BEFORE_CLOSE || failure ? stopped : closing;
       try {
         if (i > 0 || !grant) await sleep(pause, signal);
         const call = { signal, until: now() + LOOKUP_TIMEOUT_MS };
-        const { token, ended } = grant
-          ? { token: grant.token, ended: false }
+        const { state, token } = grant
+          ? { state: "held", token: grant.token }
           : (await cluster.call(call, api.lookUp(body))).value;
-        if (token && !ended) await this.#release(call, { ...body, token });
+        if (state === "queued")
+          throw new OutcomeUnknown("outcome_unknown", "it is still in the queue");
+        if (token && state !== "ended") await this.#release(call, { ...body, token });
         failure = undefined;
         if (token) break;
       } catch (error) {

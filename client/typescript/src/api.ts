@@ -78,15 +78,15 @@ export function release({ name, holder, token }: GrantId): Request<true> {
   return { path: "/v1/release", body: { name, holder, token }, parse };
 }
 
-/** Returns what became of an acquire. The token is 0 if it is unknown or still queued. */
-export function lookUp(acquire: AcquireBody): Request<{ token: number; ended: boolean }> {
+/** Returns what became of an acquire. The state is "" if the cluster does not know the request. */
+export function lookUp(acquire: AcquireBody): Request<{ state: string; token: number }> {
   const { name, holder, request_id } = acquire;
   return {
     path: `/v1/requests/${request_id}?name=${encodeURIComponent(name)}`,
     parse(reply) {
       const known = objects(reply);
-      const own = known?.find((each) => each.name === name && each.holder === holder && each.token);
-      return known && { token: count(own?.token), ended: own?.state === "ended" };
+      const own = known?.find((each) => each.name === name && each.holder === holder);
+      return known && { state: text(own?.state), token: count(own?.token) };
     },
   };
 }

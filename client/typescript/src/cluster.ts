@@ -37,8 +37,8 @@ export interface Call {
   until: number;
   /** Becomes true when a write has failed in such a way that it may have taken effect. */
   mayHaveArrived?: boolean;
-  /** Is called regularly during an outage. */
-  onOutage?: ((error: LeaseholdError) => void) | undefined;
+  /** Is called after each round of failures during an outage. */
+  onOutage?: ((error: unknown) => void) | undefined;
 }
 
 type Attempt<T> = (server: string, signal: AbortSignal) => Promise<T>;
@@ -94,7 +94,6 @@ export class Cluster {
       }
       if (now() >= reportAt && !ended()) {
         call.onOutage?.(this.#outage(call, [...failures.values()]));
-        reportAt = now() + REPORT_INTERVAL_MS;
       }
       await waitFor(undefined, scope.signal, now() + backoff(round));
     }

@@ -4,7 +4,7 @@
 //
 // `closing` ends the calls of the program. Cleanup, such as a release, continues until `stopped`.
 
-import { type Call, Cluster } from "./cluster.js";
+import { type Call, Cluster, REPORT_INTERVAL_MS } from "./cluster.js";
 import type { Config } from "./config.js";
 import { LeaseholdError } from "./errors.js";
 import { now, waitFor } from "./time.js";
@@ -41,9 +41,15 @@ export class Session {
     return { signal, until: now() + this.timeoutMs };
   }
 
-  /** Returns a Call that continues through any outage, and reports it. */
+  /** Returns a Call that continues through any outage, and reports it at regular intervals. */
   newEndlessCall(signal: AbortSignal, what: string): Call {
-    return { signal, until: Infinity, onOutage: (error) => this.report(what, error) };
+    let reportAt = 0;
+    const onOutage = (error: unknown) => {
+      if (now() < reportAt) return;
+      reportAt = now() + REPORT_INTERVAL_MS;
+      this.report(what, error);
+    };
+    return { signal, until: Infinity, onOutage };
   }
 
   /** Passes a failure to onError. If onError fails in turn, that becomes a process warning. */

@@ -34,13 +34,12 @@ export async function* watch(
   cursor: Cursor,
   signal: AbortSignal,
 ): AsyncGenerator<LeaseEvent, never> {
-  const what = `watch ${JSON.stringify(prefix)}`;
+  const call = session.newEndlessCall(signal, `watch ${JSON.stringify(prefix)}`);
   let reportAt = now() + REPORT_INTERVAL_MS;
   for (let round = 0; ; round++) {
     using connection = new Scope([signal]);
     const query = new URLSearchParams(prefix ? { prefix } : {});
     if (cursor.index !== undefined) query.set("since", String(cursor.index));
-    const call = session.newEndlessCall(connection.signal, what);
     const stream = await session.cluster.retry(call, (server) =>
       openStream(session, server, `/v1/events?${query.toString()}`, connection.signal),
     );
@@ -59,13 +58,8 @@ export async function* watch(
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof Compacted) throw error;
-      if (now() >= reportAt) {
-        session.report(
-          what,
-          new Unavailable("unavailable", `${stream.server}: ${describe(error)}`),
-        );
-        reportAt = now() + REPORT_INTERVAL_MS;
-      }
+      const reason = `${stream.server}: ${describe(error)}`;
+      if (now() >= reportAt) call.onOutage?.(new Unavailable("unavailable", reason));
     }
     session.cluster.avoid(stream.server);
     await sleep(backoff(round), signal);

@@ -171,3 +171,31 @@ test("a call leaves no listener on its signal", async (t) => {
   await world.settle(world.client.withLease("job", { signal }, () => undefined));
   assert.deepEqual(getEventListeners(signal, "abort"), []);
 });
+
+test("close waits while a cancelled acquire keeps its position, as after a failover", async (t) => {
+  const world = new World(t);
+  world.rule = ({ op }) => {
+    if (op === "acquire") return "silence";
+    const known = world.now < 4000 ? { state: "queued", token: 0 } : { state: "held", token: 9 };
+    return op === "requests" ? { body: [{ name: "job", holder: "me", ...known }] } : undefined;
+  };
+  const waiting = assert.rejects(world.client.acquire("job", { waitMs: 9000 }), { code: "closed" });
+  await world.advance(0);
+  await world.settle(world.client.close());
+  await waiting;
+  assert.deepEqual(
+    world.of("release").map(({ body }) => body.token),
+    [9],
+  );
+});
+
+test("a cancelled acquire that stays in the queue is reported", async (t) => {
+  const world = new World(t);
+  const queued = { body: [{ name: "job", holder: "me", state: "queued", token: 0 }] };
+  world.rule = ({ op }) => ({ acquire: "silence" as const, requests: queued })[op];
+  const waiting = assert.rejects(world.client.acquire("job", { waitMs: 9000 }), { code: "closed" });
+  await world.advance(0);
+  await world.settle(world.client.close());
+  await waiting;
+  assert.match(world.reports.join(), /still in the queue/);
+});
