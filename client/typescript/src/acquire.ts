@@ -169,12 +169,13 @@ export class Acquirer {
       const signal = i < LOOKUPS_BEFORE_CLOSE || failure ? stopped : closing;
       try {
         if (i > 0 || !grant) await sleep(pause, signal);
-        const call = { signal, until: now() + LOOKUP_TIMEOUT_MS };
+        const call = { signal: stopped, until: now() + LOOKUP_TIMEOUT_MS };
         const { state, token } = grant
           ? { state: "held", token: grant.token }
           : (await cluster.call(call, api.lookUp(body))).value;
-        if (state === "queued")
+        if (state === "queued") {
           throw new OutcomeUnknown("outcome_unknown", "it is still in the queue");
+        }
         if (token && state !== "ended") await this.#release(call, { ...body, token });
         failure = undefined;
         if (token) break;

@@ -80,14 +80,19 @@ export class Cluster {
 
     for (let round = 0; !ended(); round++) {
       if (!this.pin.identity) await this.#choose(scope.signal);
+      // A redirect may lead to a server before its turn. If that server is paused, a second attempt
+      // would cost a waiter its position.
+      const failed = new Set<string>();
       for (const server of this.pin.identity ? this.#order : []) {
         if (ended()) break;
+        if (failed.has(server)) continue;
         const begun = now();
         try {
           return await this.#visit(server, call, scope.signal, attempt);
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
           failures.set(server, error);
+          failed.add(error.server);
         }
         // An attempt that lasted this long was waiting at a healthy server, so the outage is new.
         if (now() - begun > REPORT_INTERVAL_MS) [round, reportAt] = [0, now() + REPORT_INTERVAL_MS];

@@ -73,6 +73,7 @@ export class Session {
 
   async finishClose(): Promise<void> {
     const until = now() + this.timeoutMs;
+    await Promise.resolve(); // a listener may close the client before the release has become a task
     // A task may start another task: a cancelled acquire starts its lookups.
     while (this.#tasks.size > 0 && now() < until) {
       await waitFor(Promise.allSettled(this.#tasks), this.stopped, until);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LeaseLost, NotAcquired } from "../src/index.js";
+import { LeaseLost, NotAcquired, OutcomeUnknown } from "../src/index.js";
 import { always, inTurn, problem, type Sent, World } from "./fake.js";
 
 function held(lease: object) {
@@ -30,6 +30,19 @@ test("a grant that ends before its first renewal is not returned", async (t) => 
   assert.equal(lease.state, "held");
   assert.equal(requestIds(world.of("acquire")), 3, "the wait continues with a new request ID");
 });
+
+for (const outcome of ["granted", "queued"]) {
+  test(`an outage after a wait that was ${outcome} is not Unavailable`, async (t) => {
+    const world = new World(t);
+    world.rule = (r) => {
+      if (world.now > 0) return "refuse";
+      const answer = outcome === "granted" ? world.success(r) : problem(503, "no_leader");
+      return r.op === "acquire" ? { ...answer, delayMs: 1500 } : undefined;
+    };
+    const lease = world.client.acquire("job", { waitMs: 2000 });
+    await assert.rejects(world.settle(lease), OutcomeUnknown);
+  });
+}
 
 test("a wait without limit outlasts an outage and a full queue, and reports both", async (t) => {
   const world = new World(t);

@@ -63,6 +63,16 @@ test("withLeases stops waiting when an earlier lease is lost", async (t) => {
   await assert.rejects(world.settle(result), LeaseLost);
 });
 
+test("work does not begin if a lease was lost while the event loop was blocked", async (t) => {
+  const world = new World(t);
+  world.rule = ({ op, body }) => {
+    if (op === "acquire" && body.name === "b") world.now += 9600;
+    return undefined;
+  };
+  const result = world.client.withLeases(["a", "b"], {}, () => assert.fail());
+  await assert.rejects(world.settle(result), LeaseLost);
+});
+
 test("elect campaigns again after a loss, and resolves after its signal", async (t) => {
   const world = new World(t);
   const cancel = new AbortController();
@@ -198,4 +208,30 @@ test("a cancelled acquire that stays in the queue is reported", async (t) => {
   await world.settle(world.client.close());
   await waiting;
   assert.match(world.reports.join(), /still in the queue/);
+});
+
+test("close does not interrupt the release of a grant that a late lookup has found", async (t) => {
+  const world = new World(t);
+  world.rule = always("acquire", "silence");
+  const cancel = new AbortController();
+  const waiting = assert.rejects(world.client.acquire("job", { signal: cancel.signal }));
+  await world.advance(0);
+  cancel.abort();
+  await world.advance(500);
+  const granted = { body: [{ name: "job", holder: "me", state: "held", token: 9 }] };
+  world.rule = ({ op }) => (op === "requests" ? granted : "refuse");
+  await world.advance(1000, () => world.of("release").length > 0);
+  const refused = world.of("release").length;
+  world.rule = () => undefined;
+  await world.settle(world.client.close());
+  await waiting;
+  assert.equal(world.of("release").length, refused + 1);
+});
+
+test("a listener that closes the client at the end of a lease does not stop its release", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  lease.signal.addEventListener("abort", () => void world.client.close());
+  await world.settle(world.client.close());
+  assert.equal(world.of("release").length, 1);
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import { OutcomeUnknown, Unavailable } from "../src/index.js";
 import { always, type Answer, inTurn, problem, World } from "./fake.js";
 
@@ -84,6 +85,34 @@ test("a refusal from a server outside the cluster does not end a call", async (t
   const denied = { ...problem(401, "unauthenticated"), ...unjoined };
   world.rule = ({ host }) => (host === "a" ? denied : undefined);
   (await world.settle(world.client.acquire("two"))).check();
+});
+
+test("a waiter does not return to the paused leader to which it was redirected", async (t) => {
+  const world = new World(t);
+  world.rule = ({ host, op }) => {
+    if (host === "a" && op === "acquire") return redirect("http://b:1/v1/acquire");
+    return host === "b" ? "silence" : undefined;
+  };
+  await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  assert.deepEqual(
+    world.of("acquire").map(({ host }) => host),
+    ["a", "b", "c"],
+  );
+});
+
+test("a success that names no cluster is not believed", async (t) => {
+  const world = new World(t);
+  world.rule = (r) => (r.op === "acquire" ? { ...world.success(r), ...anonymous } : undefined);
+  await assert.rejects(world.settle(world.client.acquire("job")), OutcomeUnknown);
+});
+
+test("a key that a response echoes is not shown", async (t) => {
+  const world = new World(t, { key: "very-secret" });
+  const detail = "unknown key very-secret";
+  world.rule = always("acquire", problem(401, "unauthenticated", { detail }));
+  const error = await world.settle(world.client.acquire("job")).catch((error: unknown) => error);
+  assert.match(inspect(error), /Denied: unknown key/);
+  assert.doesNotMatch(inspect(error, { depth: Infinity }), /very-secret/);
 });
 
 test("a redirect from https to http is not followed", async (t) => {
