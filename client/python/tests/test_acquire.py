@@ -137,6 +137,21 @@ async def test_close_waits_only_for_the_first_lookups(world):
     assert now() == pytest.approx(1.3)
 
 
+@pytest.mark.parametrize(("granted_at", "released"), [(5, [42]), (FOREVER, [])])
+@on_fake_clock
+async def test_close_waits_while_a_cancelled_acquire_keeps_its_position(world, granted_at, released):
+    async def look_up(_request):
+        state, token = ("queued", 0) if now() < granted_at else ("held", 42)
+        return 200, [{"holder": "me", "state": state, "token": token}]
+
+    world.handlers = {"/v1/acquire": silence, "/v1/requests": look_up}
+    world.session.calls.spawn(world.acquire(wait=60))
+    await asyncio.sleep(1)
+    await world.session.close()
+    assert [request.body["token"] for request in world.sent("/v1/release")] == released
+    assert any("still in the queue" in warning for warning in world.warnings) == (not released)
+
+
 @on_fake_clock
 async def test_own_abandoned_grant_does_not_refuse_the_next_acquire(world):
     world.handlers["/v1/acquire"] = silence
@@ -157,6 +172,25 @@ async def test_reclaim_names_the_token_and_ends_the_older_lease_even_if_it_fails
     assert "reclaim" not in asks.body
     assert (reclaims.body["reclaim"], reclaims.body["reclaim_token"]) == (True, older.token)
     assert older.state() == "lost"
+
+
+@on_fake_clock
+async def test_grant_that_this_client_has_reclaimed_is_not_returned_when_it_arrives_late(world):
+    world.handlers["/v1/acquire"] = lambda _: asyncio.sleep(0.5)
+    late = asyncio.create_task(world.acquire())
+    await asyncio.sleep(0.1)
+    world.script("/v1/acquire", held_by("me", token=2, request_id=world.sent("/v1/acquire")[0].body["request_id"]))
+    await world.session.release([await world.acquire(reclaim=True)])  # from now on, anyone can get the lease
+    with pytest.raises(LeaseLost, match="reclaimed"):
+        await late
+
+
+@on_fake_clock
+async def test_call_does_not_reclaim_the_grant_of_a_later_process(world):
+    world.script("/v1/acquire", held_by("me", token=4), problem(410, "request_ended"), held_by("me", token=9))
+    with pytest.raises(NotAcquired):
+        await world.acquire(reclaim=True, wait=60)
+    assert [request.body.get("reclaim_token") for request in world.sent("/v1/acquire")] == [None, 4, None]
 
 
 @on_fake_clock

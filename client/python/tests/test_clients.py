@@ -103,6 +103,24 @@ def test_elect_campaigns_again_after_a_loss_and_a_step_down(client, name):
     assert client.get(name).state == "free"
 
 
+@pytest.mark.parametrize("kind", ["sync", "asyncio"])
+def test_elect_reclaims_only_in_its_first_campaign(client, name, kind):
+    later = []
+
+    def lead(_lease):
+        assert not later, "two processes with one holder take the lease from each other"
+        later.append(client.acquire(name, reclaim=True))
+
+    async def elect_in_asyncio():
+        async with leasehold.AsyncClient(holder=client.holder) as elector:
+            await elector.elect(name, lambda lease: asyncio.to_thread(lead, lease), reclaim=True, wait=0)
+
+    client.acquire(name)
+    with pytest.raises(leasehold.NotAcquired), leasehold.Client(holder=client.holder) as elector:
+        elector.elect(name, lead, reclaim=True, wait=0) if kind == "sync" else asyncio.run(elect_in_asyncio())
+    assert client.get(name).token == later[0].token
+
+
 def test_loss_of_another_lease_ends_elect(client, name):
     other = client.acquire(name + "/other")
     other.release()
@@ -191,6 +209,24 @@ def test_control_c_just_after_a_call_has_started_cancels_it(client, name, monkey
         with pytest.raises(KeyboardInterrupt):
             interrupted.acquire(name)
         eventually(lambda: client.get(name).state == "free")
+
+
+def test_call_fails_if_a_signal_handler_closes_the_client_as_the_call_starts(client, name, monkeypatch):
+    def close_and_post(threads, callback):
+        monkeypatch.setattr(Threads, "post", post)
+        client.close()
+        post(threads, callback)
+
+    post, impatient = Threads.post, threading.Event()
+    client.get(name)
+    monkeypatch.setattr(Threads, "post", close_and_post)
+    timer = threading.Timer(PATIENCE, impatient.set)
+    timer.start()
+    try:
+        with pytest.raises(leasehold.Closed):
+            client.acquire(name, cancel=impatient)
+    finally:
+        timer.cancel()
 
 
 @in_asyncio

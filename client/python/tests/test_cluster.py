@@ -9,6 +9,9 @@ from leasehold import Denied, LeaseLost, OutcomeUnknown, Unavailable
 from leasehold.tasks import now
 from leasehold.transport import Failure
 
+ANONYMOUS = {"X-Leasehold-Cluster": "", "X-Leasehold-Life": ""}
+UNJOINED = ANONYMOUS | {"X-Leasehold-Node": "n1"}
+
 
 def redirect(location):
     return *problem(307, "not_leader"), {"Location": location}
@@ -84,11 +87,17 @@ async def test_grant_is_not_confirmed_by_a_renewal_from_the_next_life(world):
 @on_fake_clock
 async def test_success_that_names_no_cluster_is_not_believed(world):
     async def anonymous(request):
-        return *world.normal(request), {"X-Leasehold-Cluster": "", "X-Leasehold-Life": ""}
+        return *world.normal(request), ANONYMOUS
 
     world.handlers["/v1/acquire"] = anonymous
     with pytest.raises(OutcomeUnknown, match="names no leasehold cluster"):
         await world.acquire()
+
+
+@on_fake_clock
+async def test_refusal_from_a_server_outside_the_cluster_does_not_end_a_call(world):
+    world.script("/v1/acquire", (*problem(401, "unauthenticated"), UNJOINED))
+    assert (await world.acquire()).state() == "held"
 
 
 @on_fake_clock
@@ -105,6 +114,17 @@ async def test_leader_is_learned_from_a_redirect(world):
     await world.acquire("first")
     await world.acquire("second")
     assert [request.node for request in world.sent("/v1/acquire")] == ["a", "b", "b"]
+
+
+@on_fake_clock
+async def test_unlisted_leader_is_not_forgotten_after_one_failure(world):
+    world.connect("a:1")
+    world.script("/v1/acquire", redirect("http://b:1/v1/acquire"))
+    grant = await world.acquire()
+    world.down = {"a"}
+    world.script("/v1/renew-many", Failure("broken"))
+    await asyncio.sleep(30)
+    assert grant.state() == "held"
 
 
 @on_fake_clock
@@ -137,6 +157,8 @@ async def test_unsafe_redirect_is_not_followed(world, location):
         (problem(504, "outcome_unknown"), OutcomeUnknown),
         (problem(500, "internal"), OutcomeUnknown),
         ((503, "a proxy"), OutcomeUnknown),
+        ((*problem(503, "upstream_reset"), ANONYMOUS), OutcomeUnknown),
+        ((*problem(503, "no_leader"), UNJOINED), Unavailable),
         ((200, {"token": True}), OutcomeUnknown),
         (Failure("broken"), OutcomeUnknown),
     ],

@@ -246,3 +246,22 @@ def test_control_c_during_a_wait_leaves_the_queue(start, client, name, kind):
     eventually(lambda: client.get(name).waiters == 0)  # while the program and its client are still alive
     program.tell()
     assert program.finish() == []
+
+
+def test_signal_handler_can_close_the_client_while_the_program_checks_a_lease(client, name, start):
+    program = start("""
+        client = leasehold.Client()
+        lease = client.acquire(NAME, ttl=600)
+        signal.signal(signal.SIGTERM, lambda *_: client.close())
+        clock = lease._grant.clock
+
+        def interrupted_clock():
+            lease._grant.clock = clock
+            signal.raise_signal(signal.SIGTERM)
+            return clock()
+
+        lease._grant.clock = interrupted_clock
+        say(lease.state)
+    """)
+    assert program.finish() == ["released"]
+    assert client.get(name).state == "free"

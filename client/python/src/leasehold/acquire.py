@@ -10,6 +10,13 @@ one grant and keeps its position in the queue. It passes through these steps:
 
 A cancellation can race with the grant. Closing the connection gives up the position in the queue,
 but never a grant, which is why the lookup is needed. The cleanup never sends the acquire again.
+
+A reclaim can race with two other grants of the same holder:
+
+* A grant of this same client. Before the reclaim is sent, that grant ends or, if its response is still
+  in flight, its request is no longer `pending`, so that the grant is never returned.
+* The grant of a later process. Only the first `Acquisition` of a call reclaims, so that the two processes
+  do not keep taking the lease from each other.
 """
 
 import asyncio
@@ -26,7 +33,7 @@ import httpx
 from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
 from .config import FOREVER, Options, millis, origin
 from .errors import LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable, field
-from .lease import RESTORED, End, Grant, State, cancel_on_loss
+from .lease import RECLAIMED, RESTORED, Grant, cancel_on_loss
 from .session import Session
 from .tasks import backoff, discard, first_of, now
 from .transport import Failure
@@ -34,8 +41,9 @@ from .transport import Failure
 OVERLAP = 5.0  # how long both connections of a long wait are open
 LIMIT_CODES = ("too_many_waiters", "too_many_leases", "quota_exceeded")
 
-# The pauses before each lookup of a failed acquire. A closing client makes only the first lookups.
-# Together, the pauses outlast the 5 s for which a new leader keeps the position of a waiter.
+# The pauses before each lookup of a failed acquire. Together they outlast the 5 s for which a new leader
+# keeps the position of a waiter. A closing client makes the later lookups only while the request is queued
+# or the cluster does not respond.
 FIRST_LOOKUPS = (0.15, 0.15)
 LATER_LOOKUPS = (0.5, 2.0, 3.0)
 
@@ -68,7 +76,7 @@ async def acquire(session: Session, name: str, options: Options, until: float) -
     report_at = now()
     for failures in itertools.count():
         try:
-            return await Acquisition(session, name, options, until).run()
+            return await Acquisition(session, name, options, until, options.reclaim and not failures).run()
         except LeaseholdError as error:
             # The grant ended before it could be returned, or the wait was not extended in time.
             interrupted = isinstance(error, LeaseLost | Unavailable | OutcomeUnknown) or error.code == "wait_timeout"
@@ -84,12 +92,13 @@ async def acquire(session: Session, name: str, options: Options, until: float) -
 class Acquisition:
     """An effort to acquire a lease under one request ID."""
 
-    def __init__(self, session: Session, name: str, options: Options, until: float) -> None:
+    def __init__(self, session: Session, name: str, options: Options, until: float, reclaim: bool) -> None:
         self._session = session
         self._cluster = session.cluster
         self._name = name
         self._options = options
         self._until = until
+        self._reclaim = reclaim
         self._id = secrets.token_hex(16)
         self._body: dict[str, Any] = {
             "name": name,
@@ -109,6 +118,13 @@ class Acquisition:
         )
 
     async def run(self) -> Grant:
+        self._session.pending.add(self._id)
+        try:
+            return await self._acquire_or_clean_up()
+        finally:
+            self._session.pending.discard(self._id)
+
+    async def _acquire_or_clean_up(self) -> Grant:
         response = None
         try:
             response = await self._negotiate()
@@ -140,19 +156,20 @@ class Acquisition:
         token, so that a delayed copy of the request cannot end a newer grant.
         """
         waits = self._options.wait > 0
-        response = await self._send(queue=waits and not self._options.reclaim)
+        response = await self._send(queue=waits and not self._reclaim)
         lease: dict[str, Any] = field(response.body, "lease", {})
-        token = field(lease, "token", 0)
+        token, request_id = field(lease, "token", 0), field(lease, "request_id", "")
         if response.code == "held" and lease.get("holder") == self._session.holder:
-            if self._options.reclaim:
+            if self._reclaim:
                 if (older := self._session.grants.get(self._name)) and older.token == token:
-                    older.end(End(State.LOST, "this client has reclaimed the lease"))
+                    older.end(RECLAIMED)
+                self._session.pending.discard(request_id)
                 self._body.update(reclaim=True, reclaim_token=token)
                 return await self._send(queue=waits)
-            if field(lease, "request_id", "") in self._session.abandoned:
+            if request_id in self._session.abandoned:
                 await self._session.release_token(self._name, token)
                 return await self._send(queue=waits)
-        if response.code in ("held", "cooling") and waits and self._options.reclaim:
+        if response.code in ("held", "cooling") and waits and self._reclaim:
             return await self._send(queue=True)
         return response
 
@@ -228,15 +245,17 @@ class Acquisition:
         grant = Grant(self._name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
         if not life == response.life == self._cluster.identity.life:
             grant.end(RESTORED)
+        if self._id not in self._session.pending:
+            grant.end(RECLAIMED)
         self._session.keep(grant)
         return grant
 
     async def _withdraw(self) -> None:
         """Release the grant of a failed acquire, if the lookups find one."""
-        failure = None
+        failure = None  # why the request is not settled yet
         try:
             for number, pause in enumerate(FIRST_LOOKUPS + LATER_LOOKUPS):
-                if number < len(FIRST_LOOKUPS):
+                if number < len(FIRST_LOOKUPS) or isinstance(failure, Unavailable | OutcomeUnknown):
                     await asyncio.sleep(pause)
                 else:
                     with suppress(TimeoutError):
@@ -259,7 +278,11 @@ class Acquisition:
         path = f"/v1/requests/{self._id}?{httpx.QueryParams(name=self._name)}"
         response = await self._cluster.call(Request(path, None, lambda body: isinstance(body, list)))
         for known in response.result():
-            if field(known, "holder", "") == self._session.holder and field(known, "token", 0):
+            if field(known, "holder", "") != self._session.holder:
+                continue
+            if known.get("state") == "queued":
+                raise OutcomeUnknown("the request is still in the queue")
+            if field(known, "token", 0):
                 if known.get("state") != "ended":
                     await self._session.release_token(self._name, known["token"])
                 return True

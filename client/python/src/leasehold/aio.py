@@ -153,6 +153,7 @@ class AsyncClient(BaseClient):
                     raise
             if task.cancelling() > earlier_requests:  # lead has caught the cancellation and returned
                 raise asyncio.CancelledError
+            options["reclaim"] = False  # any later grant of this holder belongs to a later process
             await asyncio.sleep(campaign.pause())
 
     async def get(self, name: str) -> LeaseInfo:

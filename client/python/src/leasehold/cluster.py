@@ -246,10 +246,12 @@ class Cluster:
                 request.unanswered -= 1
                 raise Failure("the node belongs to another cluster")
             seen = Identity.of(incoming.headers)
-            if seen.cluster:
-                self._check_identity(server, seen)
-            elif incoming.status == 200:  # a node may refuse a request without naming its cluster
-                raise Failure("the response names no leasehold cluster")
+            if not seen.cluster:
+                # A node that has not joined a cluster applies nothing. A proxy may have passed the request on.
+                if "X-Leasehold-Node" in incoming.headers:
+                    request.unanswered -= 1
+                raise Failure(f"the response with the status {incoming.status} names no leasehold cluster")
+            self._check_identity(server, seen)
             yield incoming
 
     def _promote(self, server: str) -> None:

@@ -144,6 +144,8 @@ class Engine:
             # The call learns its threads first, so that it can be cancelled if Control-C interrupts the rest.
             threads = call.threads = self._threads = self._threads or Threads(self.config, self.holder)
             threads.post(partial(call.start, threads.session))
+            if self.closed:  # a signal handler has closed the client meanwhile, so the call may never start
+                raise Closed
 
     def close(self) -> Threads | None:
         """Begin to close, and return the threads for which the caller should wait."""

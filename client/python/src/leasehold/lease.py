@@ -17,6 +17,9 @@ Any thread may read or end a grant, and a lock orders these races:
 * A release races with a loss. Whichever takes the lock first ends the grant. A released grant still
   becomes lost if the server then reports that the grant had ended earlier.
 * A listener is added as the grant ends. It is called exactly once in either order.
+* A signal handler interrupts a reader, and waits for the background thread, which needs the lock. So
+  a reader takes the lock only to record a loss. `confirm` shortens the TTL before it moves `confirmed`,
+  so that a reader never computes a deadline that is too late.
 * The process forks while another thread holds the lock. The child never takes the lock.
 """
 
@@ -52,6 +55,7 @@ class End(NamedTuple):
 RELEASED = End(State.RELEASED, "the program has released it")
 CLOSED = End(State.RELEASED, "its client was closed")
 INTERRUPTED = End(State.LOST, "its client was closed")  # while a block was still using it
+RECLAIMED = End(State.LOST, "this client has reclaimed the lease")
 RESTORED = End(State.LOST, "the cluster was restored from a backup", "restored")
 INHERITED = End(State.LOST, "it belongs to the parent of this forked process")
 
@@ -75,7 +79,7 @@ class Grant:
         self.changing = asyncio.Lock()  # held while a change of the value is in flight
         self.releasing: asyncio.Task[None] | None = None
 
-        # The lock guards the fields below. It is reentrant because a signal handler may use a lease.
+        # The lock guards changes of the fields below. It is reentrant because a signal handler may use a lease.
         self._lock = threading.RLock()
         self.ttl = ttl
         self.confirmed = sent_at  # when the latest confirmed request was sent
@@ -95,11 +99,12 @@ class Grant:
         """Return how the grant has ended, if it has. This reads the clock, since a timer may be late."""
         if self.inherited:
             return INHERITED
-        with self._lock:
-            if self._end is None and self.clock() >= self.deadline:
-                cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
-                self._set_end(End(State.LOST, f"no renewal was confirmed in time{cause}"))
-            return self._end
+        if self._end is None and self.clock() >= self.deadline:
+            with self._lock:
+                if self._end is None and self.clock() >= self.deadline:
+                    cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
+                    self._set_end(End(State.LOST, f"no renewal was confirmed in time{cause}"))
+        return self._end
 
     def state(self) -> State:
         if end := self.ended():
@@ -110,8 +115,8 @@ class Grant:
         """Record a successful renewal. Responses may arrive in any order."""
         with self._lock:
             if not self.ended():
-                self.confirmed = max(self.confirmed, sent_at)
                 self.ttl = min(self.ttl, ttl)  # another process with the same holder may have changed it
+                self.confirmed = max(self.confirmed, sent_at)
                 self.index = max(self.index, index)
                 self.renewal_failure = ""
 

@@ -36,6 +36,7 @@ class Session:
         self.cluster = Cluster(config, transport, self.helpers, warn, self._on_restore)
         self.closing = asyncio.Event()
         self.grants: dict[str, Grant] = {}  # by name; neither lost, nor is their release in flight
+        self.pending: set[str] = set()  # IDs of acquires in progress, unless this client has reclaimed their grant
         self.abandoned: set[str] = set()  # IDs of failed acquires that are still being looked up
         self._blocks: dict[Grant, asyncio.Future[None]] = {}  # each future is done when the block has ended
         self._closed = False

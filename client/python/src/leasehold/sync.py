@@ -186,6 +186,7 @@ class Client(BaseClient):
                 if cancel is None or not cancel.is_set():
                     raise
                 return
+            options["reclaim"] = False  # any later grant of this holder belongs to a later process
             time.sleep(campaign.pause())
 
     def get(self, name: str) -> LeaseInfo:
