@@ -15,7 +15,7 @@ import (
 	"leasehold/lease"
 )
 
-// These values are those of a real server.
+// A real server uses the same values.
 const (
 	eventsKept      = 10_000
 	heartbeatPeriod = time.Second

@@ -12,7 +12,7 @@ import (
 	"leasehold/strictjson"
 )
 
-// These limits are those of a real server.
+// A real server has the same limits.
 const (
 	defaultPage = 100  // leases on a page
 	maxPage     = 1000 // leases on a page

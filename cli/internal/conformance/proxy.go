@@ -89,7 +89,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 }
 
 // applyRule carries out the fate of a request (if status is 0) or of its response. If it does not
-// pass, the exchange is over.
+// pass, the exchange has ended.
 func (p *proxy) applyRule(ctx context.Context, w http.ResponseWriter, r *request, status int, notef func(string, ...any)) (_ fate, passes bool) {
 	f, healed := p.network.decide(r, status)
 	what := "the request"

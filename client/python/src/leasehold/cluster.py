@@ -148,7 +148,7 @@ class Cluster:
         return response
 
     def deadline(self, begun: float) -> float:
-        """Calls take turns, so their timeout counts only the time in which none of them was answered."""
+        """Calls take turns, so their timeout counts only the time in which none of them got a response."""
         return max(begun, self._last_answer) + self.config.timeout
 
     async def retry(self, request: Request, attempt: Callable[[str], Awaitable[T]], deadline: float) -> T:

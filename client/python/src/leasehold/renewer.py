@@ -4,9 +4,9 @@ Each grant has two timers on the event loop: one for its next renewal, and one f
 Renewal times are rounded down to a grid, so that the timers of many grants fire together. Those
 grants form a batch, which shares one renew-many request.
 
-    scheduled --timer--> in a batch --any attempt is answered--> scheduled
+    scheduled --timer--> in a batch --any attempt gets a response--> scheduled
 
-A batch is retried until it is answered or all its grants have ended. Earlier attempts stay in flight
+A batch is retried until it has a result or all its grants have ended. Earlier attempts stay in flight
 while later ones are sent, and each confirms the grants from the time at which it was sent itself.
 A grant that ends while it is in a batch ignores the confirmation and is not scheduled again.
 Every confirmation must be followed by `schedule`, because it moves the deadline.
@@ -85,7 +85,7 @@ class Renewer:
         step = min(grant.ttl for grant in batch) / 10  # leaves time for several rounds before the deadline
 
         async def ask(servers: list[str], patience: float) -> None:
-            """Start attempts, and wait until the batch is answered or these attempts have failed."""
+            """Start attempts, and wait until the batch has a result or these attempts have failed."""
             until = now() + patience
             new = [self._cluster.tasks.spawn(self._attempt(server, batch, answered)) for server in servers]
             for task in new:

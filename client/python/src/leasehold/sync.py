@@ -23,7 +23,7 @@ from .watch import Event, LeaseInfo
 
 T = TypeVar("T")
 
-POLL_INTERVAL = 0.05  # a thread cannot wait for two things at once, so it polls a `cancel` event
+POLL_INTERVAL = 0.05  # a thread cannot wait on two objects together, so it polls a `cancel` event
 
 _blocks: dict[Grant, tuple["Client", int]] = {}  # the client and the thread of each grant that a block is using
 
