@@ -43,6 +43,8 @@ const minTerm = time.Second
 // after ctx has ended, the result wraps both that error and the cause.
 //
 // A Wait in the options limits each campaign. When it runs out, Elect returns [ErrWaitTimeout].
+// Reclaim applies only until the first term. Otherwise, a process that was replaced but still runs
+// would take the lease back from its successor.
 func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) error {
 	if lead == nil {
 		return errors.New("elect: the lead function is nil")
@@ -55,7 +57,7 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 	}
 	for failures := 0; ; {
 		begun := time.Now()
-		again, err := c.term(ctx, name, o, lead)
+		again, err := c.term(ctx, name, &o, lead)
 		switch {
 		case !again:
 			return err
@@ -74,7 +76,8 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 }
 
 // term runs one campaign and the leadership that follows. It reports whether to campaign again.
-func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
+// It clears o.Reclaim once it has the lease.
+func (c *Client) term(ctx context.Context, name string, o *ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
 	l, err := c.Acquire(ctx, name, o.AcquireOptions)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -82,6 +85,7 @@ func (c *Client) term(ctx context.Context, name string, o ElectOptions, lead fun
 		}
 		return isRetryable(err), err
 	}
+	o.Reclaim = false
 	defer func() { _ = l.Release() }() // also if lead panics
 	err, ended := leadWith(ctx, l, o.StepDown, lead)
 	if ctx.Err() != nil {

@@ -130,7 +130,7 @@ class Acquisition:
             response = await self._negotiate()
             granted = response.result()
         except BaseException as error:
-            # Even an attempt that was answered with 503 may have left the request in the queue.
+            # Even an attempt that got a 503 may have left the request in the queue.
             queued = "wait_ms" in self._body and self._request.first_sent_at is not None and response is None
             if self._request.unanswered or queued:
                 self._session.abandoned.add(self._id)
