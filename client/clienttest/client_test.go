@@ -20,7 +20,7 @@ import (
 )
 
 // These tests use each feature of package client with the server. A test in
-// client/internal/integration compares the individual responses with those of a real node.
+// client/internal/integration compares the individual responses with the responses of a real node.
 
 func TestLease_IsRenewedChangedAndReleased(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *clienttest.Server) {

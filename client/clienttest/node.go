@@ -16,7 +16,7 @@ var self = wire.Node{ID: "clienttest", Address: "clienttest.invalid:80"}
 
 const (
 	clusterID = "clienttest"
-	// term and firstIndex are those of a new cluster, whose log starts with two entries of Raft.
+	// term and firstIndex match a new cluster, whose log starts with two entries of Raft.
 	term       = 2
 	firstIndex = 3
 )

@@ -150,7 +150,7 @@ func (s *Server) endGrant(method, name string, command func(*lease.Grant) lease.
 }
 
 // Silence makes the server stop responding to the clients of the given holders, or to all clients
-// if no holder is given. The effect is that of a network partition: requests block and watches
+// if no holder is given. It acts like a network partition: requests block and watches
 // stall, while TTLs continue to run. The leases of these clients become [client.Uncertain] and then
 // [client.Lost], and expire on the server.
 //

@@ -12,13 +12,13 @@ import (
 //
 // The trial's goroutine changes the rule, and each HTTP request has a goroutine that consults it.
 // The rule is called under the mutex, so it may keep state in variables that nothing else uses.
-// A request that is in flight when the rule changes meets the old rule on its way to the node and
-// the new rule on its way back, as in a real network.
+// If the rule changes while a request is in flight, the old rule has applied to the request, and
+// the new rule applies to its response.
 type network struct {
 	story    *story
 	proxies  []*proxy
 	upstream *http.Transport
-	// rewrite replaces the addresses of nodes with those of their proxies, so that the client
+	// rewrite replaces each node's address with the address of its proxy, so that the client
 	// cannot bypass the network by following a redirect or by discovering the members.
 	rewrite *strings.Replacer
 

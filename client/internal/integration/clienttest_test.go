@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"reflect"
 	"slices"
@@ -20,9 +19,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/client/clienttest"
-	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
-	"leasehold/httpapi"
 	"leasehold/httpapi/wire"
 )
 
@@ -141,20 +138,7 @@ type twinCall struct {
 }
 
 func newTwins(t *testing.T, seen map[string]bool) *twins {
-	c := clustertest.New(t, 1, clustertest.Options{ServeOn: func(n *cluster.Node, l net.Listener) io.Closer {
-		cfg := httpapi.DefaultConfig()
-		cfg.Backend = n
-		s, err := httpapi.New(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		go s.Serve(l)
-		return s
-	}})
-	network := c.Net.Host("client:1")
-	transport := &http.Transport{
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
-	}
+	c, transport := startNodes(t, 1)
 	c.Leader()
 	d := &twins{t: t, seen: seen, configs: [2]client.Config{
 		{Servers: []string{clustertest.AddressOf("n1")}, HTTPClient: &http.Client{Transport: transport}},
@@ -201,7 +185,7 @@ func (d *twins) exchange(ctx context.Context, config client.Config, c apiCall) [
 	return fmt.Appendf(nil, `{"http":%q,"type":%q,"body":%s}`, resp.Status, resp.Header.Get("Content-Type"), bytes.TrimSpace(body))
 }
 
-// compareResponses compares the responses that have arrived, and returns those of the real node.
+// compareResponses compares the responses that have arrived, and returns the real node's.
 func (d *twins) compareResponses() (responses [][]byte) {
 	synctest.Wait()
 	d.open = slices.DeleteFunc(d.open, func(c *twinCall) bool {

@@ -22,10 +22,10 @@ import (
 	"leasehold/lease"
 )
 
-// newCluster starts three nodes that serve the API, and a client of all of them.
-func newCluster(t *testing.T) (*clustertest.Cluster, *client.API) {
+// startNodes starts nodes that serve the API, and returns a transport that reaches them.
+func startNodes(t *testing.T, count int) (*clustertest.Cluster, *http.Transport) {
 	t.Helper()
-	c := clustertest.New(t, 3, clustertest.Options{ServeOn: func(n *cluster.Node, l net.Listener) io.Closer {
+	c := clustertest.New(t, count, clustertest.Options{ServeOn: func(n *cluster.Node, l net.Listener) io.Closer {
 		cfg := httpapi.DefaultConfig()
 		cfg.Backend = n
 		s, err := httpapi.New(cfg)
@@ -39,6 +39,13 @@ func newCluster(t *testing.T) (*clustertest.Cluster, *client.API) {
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
 	}
+	return c, transport
+}
+
+// newCluster starts three nodes that serve the API, and a client of all of them.
+func newCluster(t *testing.T) (*clustertest.Cluster, *client.API) {
+	t.Helper()
+	c, transport := startNodes(t, 3)
 	cl, err := client.NewAPI(client.Config{
 		Servers:    []string{clustertest.AddressOf("n1"), clustertest.AddressOf("n2"), clustertest.AddressOf("n3")},
 		HTTPClient: &http.Client{Transport: transport},

@@ -160,7 +160,7 @@ class Watch:
         self._cluster = cluster
         self._prefix = prefix
         self._since = since  # None until the first heartbeat says where "now" is
-        self._life = life  # the life to which _since belongs; by default that of the first stream
+        self._life = life  # the life to which _since belongs; by default the first stream's life
         self._deliver = deliver
         self._compacted: set[str] = set()  # servers that no longer have the events after _since
 
