@@ -25,6 +25,17 @@ def test_confirmation_after_the_deadline_does_not_undo_a_loss_that_nobody_has_se
     assert grant.state() == "lost"
 
 
+def test_deadline_is_not_extended_by_a_shorter_ttl_that_arrives_while_it_is_read():
+    class Interrupted(Grant):
+        def __getattribute__(self, name):
+            value = super().__getattribute__(name)
+            if name == "ttl":
+                self.ttl = 1  # as if another thread had confirmed a shorter TTL just after this read
+            return value
+
+    assert Interrupted("job", 1, ttl=10, sent_at=0, index=1, clock=lambda: 0).deadline <= 9.49
+
+
 @on_fake_clock
 async def test_lease_is_renewed_at_a_third_of_its_ttl(world):
     grant = await world.acquire()

@@ -265,3 +265,41 @@ def test_signal_handler_can_close_the_client_while_the_program_checks_a_lease(cl
     """)
     assert program.finish() == ["released"]
     assert client.get(name).state == "free"
+
+
+def test_signal_handler_can_close_the_client_as_the_program_begins_to_wait_for_a_loss(client, name, start):
+    program = start("""
+        client = leasehold.Client()
+        lease = client.acquire(NAME, ttl=600)
+        signal.signal(signal.SIGTERM, lambda *_: client.close())
+        clock = lease._grant.clock
+
+        def interrupted_clock():
+            lease._grant.clock = clock
+            signal.raise_signal(signal.SIGTERM)
+            return clock()
+
+        lease._grant.clock = interrupted_clock
+        say(lease.wait_lost())
+    """)
+    assert program.finish() == ["True"]
+    assert client.get(name).state == "free"
+
+
+def test_signal_handler_can_close_the_client_while_its_first_call_starts_the_threads(name, start):
+    program = start("""
+        threads = leasehold.engine.Threads
+
+        def interrupted_start(*arguments):
+            signal.raise_signal(signal.SIGTERM)
+            return threads(*arguments)
+
+        leasehold.engine.Threads = interrupted_start
+        try:
+            with leasehold.Client() as client:
+                signal.signal(signal.SIGTERM, lambda *_: client.close())
+                client.acquire(NAME)
+        except leasehold.Closed:
+            say("closed")
+    """)
+    assert program.finish() == ["closed"]

@@ -103,7 +103,8 @@ class Threads:
             self._log.jobs.put(partial(logger.warning, "%s", message))
 
     def stop(self) -> None:
-        self.post(partial(self._stop.set_result, None))
+        """Begin to close the session. Calling this again has no effect."""
+        self.post(self._stop.cancel)
 
     async def _serve(self) -> None:
         while not self._stop.done():  # waking up lets overdue timers fire soon after a suspension
@@ -145,6 +146,7 @@ class Engine:
             threads = call.threads = self._threads = self._threads or Threads(self.config, self.holder)
             threads.post(partial(call.start, threads.session))
             if self.closed:  # a signal handler has closed the client meanwhile, so the call may never start
+                threads.stop()  # the handler may have run before the threads existed
                 raise Closed
 
     def close(self) -> Threads | None:

@@ -16,7 +16,8 @@ Any thread may read or end a grant, and a lock orders these races:
   if no thread has noticed it yet.
 * A release races with a loss. Whichever takes the lock first ends the grant. A released grant still
   becomes lost if the server then reports that the grant had ended earlier.
-* A listener is added as the grant ends. It is called exactly once in either order.
+* A listener is added as the grant ends. It is called exactly once, by the thread that removes it from
+  the list. Adding and removing are atomic, so they need no lock.
 * A signal handler interrupts a reader, and waits for the background thread, which needs the lock. So
   a reader takes the lock only to record a loss. `confirm` shortens the TTL before it moves `confirmed`,
   so that a reader never computes a deadline that is too late.
@@ -79,13 +80,14 @@ class Grant:
         self.changing = asyncio.Lock()  # held while a change of the value is in flight
         self.releasing: asyncio.Task[None] | None = None
 
+        self._listeners: list[Callable[[], object]] = []
+
         # The lock guards changes of the fields below. It is reentrant because a signal handler may use a lease.
         self._lock = threading.RLock()
         self.ttl = ttl
         self.confirmed = sent_at  # when the latest confirmed request was sent
         self.index = index  # the log index of the latest confirmation
         self._end: End | None = None
-        self._listeners: list[Callable[[], object]] = []
 
     @property
     def inherited(self) -> bool:
@@ -93,7 +95,8 @@ class Grant:
 
     @property
     def deadline(self) -> float:
-        return self.confirmed + self.ttl - margin(self.ttl)
+        confirmed, ttl = self.confirmed, self.ttl  # each is read once, in the opposite order to `confirm`
+        return confirmed + ttl - margin(ttl)
 
     def ended(self) -> End | None:
         """Return how the grant has ended, if it has. This reads the clock, since a timer may be late."""
@@ -135,18 +138,22 @@ class Grant:
 
     def _set_end(self, end: End) -> None:
         self._end = end
-        listeners, self._listeners = self._listeners, []
-        for listener in listeners:
-            listener()
+        for listener in self._listeners.copy():
+            if self._remove(listener):
+                listener()
+
+    def _remove(self, listener: Callable[[], object]) -> bool:
+        try:
+            self._listeners.remove(listener)
+        except ValueError:
+            return False
+        return True
 
     def listen(self, listener: Callable[[], object]) -> None:
         """Call listener when the grant has ended. It may run on any thread, and must not block."""
-        if not self.inherited:
-            with self._lock:
-                if not self.ended():
-                    self._listeners.append(listener)
-                    return
-        listener()
+        self._listeners.append(listener)
+        if self.ended() and self._remove(listener):
+            listener()
 
     @contextmanager
     def listening(self, listener: Callable[[], object]) -> Iterator[None]:
@@ -155,9 +162,7 @@ class Grant:
         try:
             yield
         finally:
-            if not self.inherited:
-                with self._lock, suppress(ValueError):
-                    self._listeners.remove(listener)
+            self._remove(listener)
 
     def error(self, end: End) -> LeaseLost:
         why = end.why.removeprefix("lease is lost: ")  # the server begins its explanation in the same way
