@@ -356,3 +356,90 @@ func TestClient_Acquire_Refused_GivesBackALateGrant(t *testing.T) {
 		}
 	})
 }
+
+// A later process with the same holder reclaims the grant before the call can return it. The call
+// continues under a new request ID, and must not take the lease back from that process.
+func TestReclaim_IsNotRepeatedAfterTheGrantHasEnded(t *testing.T) {
+	options := AcquireOptions{Reclaim: true, Wait: time.Minute}
+	acquire := func(ctx context.Context, c *Client) { _, _ = c.Acquire(ctx, "x", options) }
+	elect := func(ctx context.Context, c *Client) {
+		o := ElectOptions{AcquireOptions: AcquireOptions{Reclaim: true, Wait: time.Second}}
+		_ = c.Elect(ctx, "x", o, func(context.Context, *Lease) error { return nil })
+	}
+	request := func(ctx context.Context, c *Client) {
+		_, _ = c.API().Acquire(ctx, wire.AcquireRequest{Name: "x", Holder: "h", Reclaim: true, WaitMillis: 60_000})
+	}
+	ended := wire.Problem{Status: 410, Code: "request_ended"}
+	for name, test := range map[string]struct {
+		call     func(context.Context, *Client)
+		response any // to the first reclaim
+	}{
+		"Acquire, ended before the response": {acquire, ended},
+		"Acquire, lost before the renewal":   {acquire, longGrant},
+		"Elect, after the wait has run out":  {elect, ended},
+		"API.Acquire":                        {request, ended},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var reclaims, waits atomic.Uint64
+				c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+					if r.URL.Path != "/v1/acquire" {
+						return reply(wire.Problem{Status: 410, Code: "lease_lost"})
+					}
+					var a wire.AcquireRequest
+					_ = json.NewDecoder(r.Body).Decode(&a)
+					switch {
+					case a.Reclaim:
+						reclaims.Add(1)
+						sleep(r.Context(), 2*time.Second)
+						return reply(test.response)
+					case a.WaitMillis > 0:
+						waits.Add(1)
+						return hang(r)
+					}
+					return reply(wire.Problem{Status: 409, Code: "held", Lease: &wire.Lease{Holder: "h", Token: 4 + 5*reclaims.Load()}})
+				}}, "a:1")
+				defer c.Close()
+				test.call(within(t, 30*time.Second), c)
+				if reclaims.Load() != 1 || waits.Load() == 0 {
+					t.Errorf("the call reclaimed %d times and waited %d times, want one reclaim and then a wait", reclaims.Load(), waits.Load())
+				}
+			})
+		})
+	}
+}
+
+// A client reclaims its own lease and gives up before the response. Withdrawing the new grant frees
+// the name, so the older lease must be lost by then.
+func TestReclaim_WithdrawalEndsTheReplacedLeaseFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var older atomic.Pointer[Lease]
+		atRelease := make(chan State, 1)
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			var a wire.AcquireRequest
+			switch {
+			case r.URL.Query().Has("name"):
+				return reply([]wire.Request{{Holder: "h", Token: 9, State: "held"}})
+			case r.URL.Path == "/v1/release":
+				select {
+				case atRelease <- older.Load().State():
+				default:
+				}
+				return reply(wire.Problem{Status: 410, Code: "lease_lost"})
+			case r.URL.Path != "/v1/acquire", json.NewDecoder(r.Body).Decode(&a) != nil, a.Reclaim:
+				return hang(r)
+			case older.Load() == nil:
+				return reply(longGrant)
+			}
+			return reply(wire.Problem{Status: 409, Code: "held", Lease: &wire.Lease{Holder: "h", Token: longGrant.Token}})
+		}}, "a:1")
+		defer c.Close()
+		older.Store(mustAcquire(t, c, "x", AcquireOptions{}))
+		if _, err := c.Acquire(within(t, 100*time.Millisecond), "x", AcquireOptions{Reclaim: true}); err == nil {
+			t.Fatal("the reclaim succeeded without a response")
+		}
+		if state := <-atRelease; state != Lost {
+			t.Errorf("the older lease was %v when the name became free, want lost", state)
+		}
+	})
+}

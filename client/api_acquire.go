@@ -51,8 +51,9 @@ func (api *API) Acquire(ctx context.Context, a wire.AcquireRequest) (wire.Grant,
 			return g, err
 		}
 		// The grant ended before any server could report it. The caller never had it, so the
-		// wait continues under a new request ID.
+		// wait continues under a new request ID, but does not reclaim again; see [grantEnded].
 		a.WaitMillis = max(left.Milliseconds(), 1)
+		a.Reclaim, a.ReclaimToken = false, 0
 	}
 }
 
@@ -221,6 +222,8 @@ func (api *API) releaseIfGranted(ctx context.Context, a wire.AcquireRequest) (se
 		if r.Holder != a.Holder || r.Token == 0 {
 			continue
 		}
+		// A reclaim may have replaced a lease of this client, which must end before the name is free.
+		api.tracker.sawGrant(a.Name, api.pin.clusterID(), r.Token, "")
 		if r.State != "ended" {
 			_, err = api.Release(ctx, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: r.Token})
 		}

@@ -76,16 +76,18 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 }
 
 // term runs one campaign and the leadership that follows. It reports whether to campaign again.
-// It clears o.Reclaim once it has the lease.
+// It clears o.Reclaim once the lease has been granted.
 func (c *Client) term(ctx context.Context, name string, o *ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
 	l, err := c.Acquire(ctx, name, o.AcquireOptions)
+	if err == nil || grantEnded(err) {
+		o.Reclaim = false
+	}
 	if err != nil {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
 		return isRetryable(err), err
 	}
-	o.Reclaim = false
 	defer func() { _ = l.Release() }() // also if lead panics
 	err, ended := leadWith(ctx, l, o.StepDown, lead)
 	if ctx.Err() != nil {
