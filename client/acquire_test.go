@@ -443,3 +443,35 @@ func TestReclaim_WithdrawalEndsTheReplacedLeaseFirst(t *testing.T) {
 		}
 	})
 }
+
+// One call reclaims and releases a grant whose response to another call is still in flight.
+func TestReclaim_GrantThatArrivesLateIsNotReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var first atomic.Pointer[wire.AcquireRequest]
+		c := holding(t, map[string]endpoint{"a:1": func(r *http.Request) (*http.Response, error) {
+			var a wire.AcquireRequest
+			switch {
+			case r.URL.Path != "/v1/acquire", json.NewDecoder(r.Body).Decode(&a) != nil, a.Reclaim:
+				return reply(wire.Grant{Name: "x", Holder: "h", Token: 9})
+			case first.CompareAndSwap(nil, &a):
+				time.Sleep(500 * time.Millisecond)
+				return reply(longGrant)
+			}
+			held := wire.Lease{Holder: "h", Token: longGrant.Token, RequestID: first.Load().RequestID}
+			return reply(wire.Problem{Status: 409, Code: "held", Lease: &held})
+		}}, "a:1")
+		defer c.Close()
+		late := make(chan error, 1)
+		go func() {
+			_, err := c.Acquire(t.Context(), "x", AcquireOptions{})
+			late <- err
+		}()
+		synctest.Wait()
+		if err := mustAcquire(t, c, "x", AcquireOptions{Reclaim: true}).Release(); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-late; !errors.Is(err, ErrLost) {
+			t.Errorf("the call whose grant was reclaimed returned %v, want ErrLost", err)
+		}
+	})
+}

@@ -138,6 +138,7 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
 			step.ReclaimToken = 0
 		case errors.Is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != tried:
+			api.tracker.beforeReclaim(refusal.Lease.RequestID)
 			tried = refusal.Lease.Token
 			step.Reclaim, step.ReclaimToken = true, tried
 		case busy && step.WaitMillis == 0 && wait > 0: // join the queue

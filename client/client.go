@@ -24,6 +24,9 @@ type Client struct {
 	// abandoned is the set of the request IDs of failed acquires whose cleanup is in progress; see
 	// [Client.withdrawInBackground].
 	abandoned sync.Map
+	// pending is the set of the request IDs of acquires in progress. A reclaim by this client removes
+	// the ID of the grant that it replaces, so that the grant is not returned if it arrives late.
+	pending sync.Map
 
 	// tasks are the acquires, the releases, the calls of Lease methods such as Write, and the
 	// background cleanup after failed acquires. Close waits for them.

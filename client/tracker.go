@@ -21,6 +21,8 @@ func (t leaseTracker) beforeAcquire(a wire.AcquireRequest) {
 	}
 }
 
+func (t leaseTracker) beforeReclaim(requestID string) { t.client.pending.Delete(requestID) }
+
 func (t leaseTracker) beforeRelease(cluster string, release wire.ReleaseRequest) {
 	if l := t.client.ownLease(release.Name, release.Token); l != nil && l.Holder() == release.Holder && (cluster == "" || cluster == l.clusterID) {
 		l.end(ErrReleased)
