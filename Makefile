@@ -19,7 +19,7 @@ WAITING = ./cli ./scripts ./torture
 # This command lists the tests that -short shortens or skips.
 SHORTENED = scripts/tests.sh shortened
 
-.PHONY: help build dist cluster stop demo lab labs bench lint fmt clean \
+.PHONY: help build dist cluster stop demo lab labs exercise bench lint fmt clean \
 	test test-packages test-processes test-examples \
 	check check-shortened check-others clients apidiff kube-elector sim swarm mutants torture fuzz
 
@@ -43,11 +43,23 @@ stop: ## stop the local cluster (more: scripts/cluster.sh help)
 demo: build ## show the main ideas on three real nodes (a few seconds)
 	scripts/demo.sh
 
+# `make lab 3` means `make lab N=3`. To make, the number is another target, which does nothing.
+ifneq ($(filter lab exercise,$(MAKECMDGOALS)),)
+NUMBER := $(filter $(addsuffix %,0 1 2 3 4 5 6 7 8 9),$(MAKECMDGOALS))
+N ?= $(NUMBER)
+.PHONY: $(NUMBER)
+$(NUMBER):
+	@:
+endif
+
 lab: build ## list the labs, or run one of them (N=3)
 	@scripts/lab.sh $(N) $(ARGS)
 
 labs: build ## run all short labs, with and without their safety mechanisms
-	@scripts/lab.sh all
+	@scripts/lab.sh all $(ARGS)
+
+exercise: build ## list the exercises, or check your solution (N=1 IN=python)
+	@bin/leasehold exercise $(if $(IN),--in '$(IN)') $(if $(STAGE),--stage '$(STAGE)') $(if $(SEED),--seed '$(SEED)') $(ARGS) $(N)
 
 bench: build ## benchmark a local cluster of three nodes (90 seconds)
 	scripts/bench.sh

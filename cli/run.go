@@ -106,6 +106,7 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 			p.benchCommand(),
 			p.tortureCommand(),
 			p.conformanceCommand(),
+			p.exerciseCommand(),
 			p.gradeCommand(),
 			p.holdCommand(),
 			p.timelineCommand(),

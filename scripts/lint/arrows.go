@@ -19,7 +19,7 @@ import (
 // The graph has no cycles, so you can read the packages in order, starting at lease.
 var arrows = map[string][]string{
 	"main":         {"cli"},
-	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/conformance", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
+	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
 	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
@@ -38,8 +38,22 @@ var arrows = map[string][]string{
 	"client/internal/integration": {},
 
 	// The conformance suite for clients, and the driver that connects the Go client to it.
-	"cli/internal/conformance": {"client"},
+	"cli/internal/conformance": {"client", "cli/internal/process", "cli/internal/story"},
 	"client/internal/driver":   {"client"},
+
+	// The conformance suite and the exercises run other people's programs, and explain failures.
+	"cli/internal/process": {},
+	"cli/internal/story":   {},
+
+	// The exercises of the course: what their checkers share, and the checker of each.
+	"cli/internal/exercise":             {"cli/internal/process", "cli/internal/story"},
+	"cli/internal/exercise/fencedstore": {"cli/internal/exercise"},
+
+	"cli/internal/exercise/leaseclient": {"cli/internal/exercise", "cli/internal/conformance"},
+
+	"cli/internal/exercise/leaseserver": {"cli/internal/exercise", "torture/check"},
+
+	"cli/internal/exercise/plantedbug": {"cli/internal/exercise", "torture/check", "torture/mutants"},
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},

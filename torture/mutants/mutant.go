@@ -81,17 +81,15 @@ const (
 )
 
 func parse(text string) (Mutant, error) {
-	var m Mutant
-	text, ended := strings.CutSuffix(text, endEdits)
-	if !ended {
-		return m, fmt.Errorf("the file must end with a line of four dashes")
+	header, edits, err := ParseEdits(text)
+	if err != nil {
+		return Mutant{}, err
 	}
-	parts := strings.Split(text, beginEdit)
-	head := strings.SplitN(parts[0], "\n", 3)
-	if len(head) < 3 || len(parts) < 2 {
-		return m, fmt.Errorf("the file must have a title, a \"breaks\" line, an explanation and at least one edit")
+	head := strings.SplitN(header, "\n", 3)
+	if len(head) < 3 {
+		return Mutant{}, fmt.Errorf("the file must have a title, a \"breaks\" line, an explanation and at least one edit")
 	}
-	m.Name, m.Why = head[0], strings.TrimSpace(head[2])
+	m := Mutant{Name: head[0], Why: strings.TrimSpace(head[2]), Edits: edits}
 	format, limit := "breaks %s within %d minutes", &m.Minutes
 	if strings.HasSuffix(head[1], " seeds of the search") {
 		format, limit = "breaks %s within %d seeds of the search", &m.SearchSeeds
@@ -99,19 +97,33 @@ func parse(text string) (Mutant, error) {
 	if _, err := fmt.Sscanf(head[1], format, &m.Breaks, limit); err != nil {
 		return m, fmt.Errorf("invalid line %q: must name a property or oracle, and a limit in minutes or seeds: %w", head[1], err)
 	}
+	return m, nil
+}
+
+// ParseEdits splits a text in the format of the files in testdata into its edits and the header that
+// precedes them.
+func ParseEdits(text string) (header string, edits []Edit, err error) {
+	text, ended := strings.CutSuffix(text, endEdits)
+	if !ended {
+		return "", nil, fmt.Errorf("the file must end with a line of four dashes")
+	}
+	parts := strings.Split(text, beginEdit)
+	if len(parts) < 2 {
+		return "", nil, fmt.Errorf("the file must have at least one edit")
+	}
 	for _, part := range parts[1:] {
 		file, change, _ := strings.Cut(part, "\n")
 		before, after, ok := strings.Cut(change+"\n", becomes)
 		if !ok {
-			return m, fmt.Errorf("the edit of %s has no \"==== becomes\" line", file)
+			return "", nil, fmt.Errorf("the edit of %s has no \"==== becomes\" line", file)
 		}
-		m.Edits = append(m.Edits, Edit{file, before + "\n", after})
+		edits = append(edits, Edit{file, before + "\n", after})
 	}
-	return m, nil
+	return parts[0], edits, nil
 }
 
-// apply makes the mutated text of every file that the mutant changes.
-func (m Mutant) apply(root string) (map[string]string, error) {
+// Apply returns the mutated text of every file below root that the mutant changes. It writes nothing.
+func (m Mutant) Apply(root string) (map[string]string, error) {
 	changed := make(map[string]string)
 	for _, e := range m.Edits {
 		text, ok := changed[e.File]
@@ -133,7 +145,7 @@ func (m Mutant) apply(root string) (map[string]string, error) {
 // Overlay writes the mutated files of the module at root into dir, and gives the
 // file for `go build -overlay`, which takes them in place of the sources.
 func (m Mutant) Overlay(root, dir string) (string, error) {
-	changed, err := m.apply(root)
+	changed, err := m.Apply(root)
 	if err != nil {
 		return "", err
 	}

@@ -2,17 +2,14 @@ package conformance
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
+	"leasehold/cli/internal/process"
 	"leasehold/client"
 )
 
@@ -27,7 +24,7 @@ type cluster struct {
 type node struct {
 	id, address string
 	args        []string
-	process     *process
+	process     *process.Process
 	paused      bool
 	proxies     []*proxy // one for each network that leads to this node
 }
@@ -49,7 +46,7 @@ func (t *trial) startCluster(ids []string, config client.Config, flags ...string
 		}
 		// Another program may have taken the port since it was found to be free.
 		if attempt == 3 {
-			t.abortf("node %s exited: %s", n.id, strings.Join(n.process.stderr.lines(1), ""))
+			t.abortf("node %s exited: %s", n.id, strings.Join(n.process.Output(1), ""))
 		}
 		c.stop()
 	}
@@ -61,10 +58,9 @@ func (t *trial) newCluster(ids []string, config client.Config, flags []string) *
 	c := &cluster{t: t}
 	var members []string
 	for _, id := range ids {
-		l, err := listenOnFreePort()
+		address, err := process.FreeAddress()
 		t.must(err, "choose a port for a node")
-		n := &node{id: id, address: l.Addr().String()}
-		l.Close()
+		n := &node{id: id, address: address}
 		c.nodes, members = append(c.nodes, n), append(members, id+"="+n.address)
 		config.Servers = append(config.Servers, n.address)
 	}
@@ -83,7 +79,7 @@ func (c *cluster) stop() {
 	c.api.Close()
 	for _, n := range c.nodes {
 		if n.process != nil {
-			n.process.kill()
+			n.process.Kill()
 		}
 	}
 }
@@ -91,8 +87,8 @@ func (c *cluster) stop() {
 // start starts a node, or restarts a node that was killed.
 func (c *cluster) start(n *node) {
 	cmd := exec.Command(c.t.config.Program, n.args...)
-	cmd.Env = environment()
-	p, err := startProcess(cmd)
+	cmd.Env = process.Environment()
+	p, err := process.Start(cmd)
 	c.t.must(err, "start node "+n.id)
 	n.process = p
 	for _, p := range n.proxies {
@@ -101,28 +97,28 @@ func (c *cluster) start(n *node) {
 }
 
 func (c *cluster) kill(n *node) {
-	c.t.story.notef("fault", "node %s is killed", n.id)
-	n.process.kill()
+	c.t.story.Notef("fault", "node %s is killed", n.id)
+	n.process.Kill()
 	for _, p := range n.proxies {
 		p.close() // the port of a dead node refuses connections
 	}
 }
 
 func (c *cluster) pause(n *node) {
-	c.t.story.notef("fault", "node %s is paused: it accepts connections and never responds", n.id)
+	c.t.story.Notef("fault", "node %s is paused: it accepts connections and never responds", n.id)
 	n.paused = true
-	n.process.pause()
+	n.process.Pause()
 }
 
 func (c *cluster) resume(n *node) {
-	c.t.story.notef("fault", "node %s resumes", n.id)
+	c.t.story.Notef("fault", "node %s resumes", n.id)
 	n.paused = false
-	n.process.resume()
+	n.process.Resume()
 }
 
 func (c *cluster) exitedNode() *node {
 	for _, n := range c.nodes {
-		if n.process.hasExited() {
+		if n.process.Exited() {
 			return n
 		}
 	}
@@ -139,7 +135,7 @@ func (c *cluster) leader() *node {
 }
 
 func (c *cluster) findLeader() *node {
-	running := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.paused || n.process.hasExited() })
+	running := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.paused || n.process.Exited() })
 	var leader *node
 	for _, n := range running {
 		ctx, cancel := context.WithTimeout(c.t.ctx, time.Second)
@@ -161,30 +157,4 @@ func (c *cluster) findLeader() *node {
 func (c *cluster) followersFirst() []*node {
 	leader := c.leader()
 	return append(slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == leader }), leader)
-}
-
-// The suite uses the ports below the range from which the system assigns ports to outgoing
-// connections, so that a port stays free while its node is down. It takes them in turn, so that no
-// two trials get the same port.
-const firstPort, portCount = 30000, 2768
-
-var (
-	portOffset = rand.IntN(portCount) // separates suites that run at the same time
-	portsTaken atomic.Int64
-)
-
-func listenOnFreePort() (net.Listener, error) {
-	for range portCount {
-		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port)); err == nil {
-			return l, nil
-		}
-	}
-	return nil, fmt.Errorf("no port from %d to %d is free", firstPort, firstPort+portCount-1)
-}
-
-// environment returns this process's environment without the variables that configure leasehold,
-// which could point a driver at one of the user's own clusters.
-func environment() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LEASEHOLD_") })
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"leasehold/cli/internal/process"
 	"leasehold/client"
 )
 
@@ -59,7 +60,7 @@ func tlsAndKeys(t *trial) {
 		return t.launchDriver(t.config.Driver, open, "LEASEHOLD_SERVER="+follower.address, "LEASEHOLD_CA="+ca, "LEASEHOLD_KEY="+key)
 	}
 	mustHideKey := func(d *driver, r reply, key string) {
-		if strings.Contains(r.Message+strings.Join(d.process.stderr.lines(100), "\n"), key) {
+		if strings.Contains(r.Message+strings.Join(d.process.Output(100), "\n"), key) {
 			t.failf("The API key appears in an error message or on standard error. A client must never print it.")
 		}
 	}
@@ -82,7 +83,7 @@ func tlsAndKeys(t *trial) {
 // runProgram runs a leasehold command and returns its output.
 func (t *trial) runProgram(args ...string) string {
 	cmd := exec.CommandContext(t.ctx, t.config.Program, args...)
-	cmd.Env = environment()
+	cmd.Env = process.Environment()
 	out, err := cmd.Output()
 	t.must(err, "run leasehold "+args[0])
 	return strings.TrimSpace(string(out))

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"leasehold/cli/internal/process"
+	"leasehold/cli/internal/story"
 )
 
 // driver is a running driver process. The trial's goroutine sends commands and takes replies, while
@@ -17,7 +20,7 @@ type driver struct {
 	t       *trial
 	name    string   // for the story
 	network *network // nil if the client reaches the nodes directly
-	process *process
+	process *process.Process
 	stdin   io.WriteCloser
 	sent    []command // the command with the ID n is at index n-1
 	states  map[int]string
@@ -52,13 +55,13 @@ func (t *trial) launchDriver(argv []string, open command, variables ...string) *
 		d.name = fmt.Sprintf("client %d", len(t.drivers)+1)
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
-	cmd.Env, cmd.Stdout = append(environment(), variables...), d
+	cmd.Env, cmd.Stdout = append(process.Environment(), variables...), d
 	var err error
 	d.stdin, err = cmd.StdinPipe()
 	t.must(err, "create a pipe")
-	d.process, err = startProcess(cmd)
+	d.process, err = process.Start(cmd)
 	t.must(err, "start the driver")
-	t.onCleanup(d.process.kill)
+	t.onCleanup(d.process.Kill)
 	t.drivers = append(t.drivers, d)
 
 	open.Op = "open"
@@ -96,7 +99,7 @@ func (d *driver) receive(line string) {
 	if line == "" {
 		return
 	}
-	r := reply{line: oneLine(line)}
+	r := reply{line: story.OneLine(line)}
 	switch err := json.Unmarshal([]byte(line), &r); {
 	case err != nil:
 		d.broken = fmt.Sprintf("The driver wrote %q, which is not a valid reply: %v. Write everything except replies to standard error.", r.line, err)
@@ -108,7 +111,7 @@ func (d *driver) receive(line string) {
 		d.replies[r.ID] = append(d.replies[r.ID], r)
 		d.unread++
 		if r.Type != "state" { // stateFrom notes only the changes
-			d.t.story.notef(d.name, "%s", line)
+			d.t.story.Notef(d.name, "%s", line)
 		}
 	}
 }
@@ -119,7 +122,7 @@ func (d *driver) send(c command) int {
 	d.sent = append(d.sent, c)
 	line, _ := json.Marshal(c) // a command contains only strings and numbers
 	if c.Op != "state" {
-		d.t.story.notef("suite", "to %s: %s", d.name, line)
+		d.t.story.Notef("suite", "to %s: %s", d.name, line)
 	}
 	// The write cannot block, because a trial never leaves enough commands unanswered to fill the
 	// pipe. It fails if the driver has exited, which the wait for the reply reports.
@@ -145,9 +148,9 @@ func (d *driver) take(id int) (r reply, ok bool) {
 // await waits for the next reply to a command, and reports whether it came within the timeout.
 func (d *driver) await(timeout time.Duration, id int) (r reply, ok bool) {
 	d.t.poll(timeout, func() bool {
-		exited := d.process.hasExited() // read first, so that no output can follow the take
+		exited := d.process.Exited() // read first, so that no output can follow the take
 		if r, ok = d.take(id); !ok && exited {
-			d.t.failf("The driver ended (%v) before it replied to %s.", d.process.cmd.ProcessState, d.describe(id))
+			d.t.failf("The driver ended (%v) before it replied to %s.", d.process.State(), d.describe(id))
 		}
 		return ok
 	})
@@ -190,12 +193,12 @@ func (d *driver) describe(id int) string {
 
 // expectExit closes the driver's input, after which the driver must exit without help.
 func (d *driver) expectExit() {
-	d.t.story.notef("suite", "closes the standard input of %s", d.name)
+	d.t.story.Notef("suite", "closes the standard input of %s", d.name)
 	d.stdin.Close()
-	if !d.t.poll(patience, d.process.hasExited) {
+	if !d.t.poll(patience, d.process.Exited) {
 		d.t.failf("The driver was still running %v after the end of its input. The client must leave no thread, timer or socket that keeps a program alive.", patience)
 	}
-	if state := d.process.cmd.ProcessState; !state.Success() {
+	if state := d.process.State(); !state.Success() {
 		d.t.failf("At the end of its input, the driver must exit with 0, but it ended with %v.", state)
 	}
 }

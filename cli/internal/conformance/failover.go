@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"leasehold/cli/internal/story"
 )
 
 // This file has the scenarios in which nodes fail, or responses are lost or wrong.
@@ -18,7 +20,7 @@ func holdThroughFailover(fail func(*cluster, *node)) func(*trial) {
 		d := t.startDriverOn(t.newNetwork(nodes), t.config.Driver, command{})
 		g := d.hold(job, ttl)
 		fail(t.cluster, t.cluster.leader())
-		t.story.notef("cluster", "%s is the new leader", t.cluster.leader().id)
+		t.story.Notef("cluster", "%s is the new leader", t.cluster.leader().id)
 		g.mustLast(ttl+time.Second, "When a node does not respond, or responds with 503 or 504, send the request to the other nodes until the deadline. Limit each attempt, because a paused node never responds.")
 		g.release()
 	}
@@ -54,7 +56,7 @@ func mustKeepRequestID(d *driver) {
 			d.t.failf("The client sent an acquire without a request_id. Send a random ID, so that the server can recognize a retry and return the grant that it has already made.")
 		case r.requestID != sent[0].requestID:
 			d.t.failf("The client retried an acquire with a new request ID (first %q, then %q), so the server treated the retry as another request. Choose the request_id once per call, and keep it for every retry.",
-				oneLine(sent[0].requestID), oneLine(r.requestID))
+				story.OneLine(sent[0].requestID), story.OneLine(r.requestID))
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (g grant) stateFrom(id int) string {
 	d := g.d
 	r, before := d.expect(id, "state"), d.states[g.id]
 	if r.State != before {
-		d.t.story.notef(d.name, "says that %s (token %d) is %s", g.name, g.token, r.State)
+		d.t.story.Notef(d.name, "says that %s (token %d) is %s", g.name, g.token, r.State)
 	}
 	d.states[g.id] = r.State
 	switch {

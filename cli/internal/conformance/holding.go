@@ -150,13 +150,13 @@ func pausedClient(t *trial) {
 	d := t.startDriver(command{})
 	g := d.hold(job, shortTTL)
 	d.network.cutOff()
-	t.story.notef("fault", "the client's process is paused")
-	d.process.pause()
+	t.story.Notef("fault", "the client's process is paused")
+	d.process.Pause()
 	rival := t.rivalWaits(job)
 	// The command is in the pipe when the process resumes, so it races with the client's timers.
 	id := d.send(command{Op: "state", Of: g.id})
-	t.story.notef("fault", "the client's process resumes")
-	d.process.resume()
+	t.story.Notef("fault", "the client's process resumes")
+	d.process.Resume()
 	g.mustBeLost(g.stateFrom(id), rival.Token, "Compare the deadline with a monotonic clock whenever the state is read, because a timer may not have fired yet.")
 	g.expectLoss()
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"leasehold/cli/internal/process"
+	"leasehold/cli/internal/story"
 )
 
 // network connects one driver to the nodes, through one proxy for each node.
@@ -15,7 +18,7 @@ import (
 // If the rule changes while a request is in flight, the old rule has applied to the request, and
 // the new rule applies to its response.
 type network struct {
-	story    *story
+	story    *story.Story
 	proxies  []*proxy
 	upstream *http.Transport
 	// rewrite replaces each node's address with the address of its proxy, so that the client
@@ -55,7 +58,7 @@ func (t *trial) newNetwork(nodes []*node) *network {
 	n := &network{story: t.story, upstream: &http.Transport{DisableKeepAlives: true, DisableCompression: true}, healed: make(chan struct{})}
 	var pairs []string
 	for _, target := range nodes {
-		l, err := listenOnFreePort()
+		l, err := process.Listen()
 		t.must(err, "choose a port for a proxy")
 		p := &proxy{network: n, node: target, address: l.Addr().String(), listener: l}
 		t.onCleanup(p.close)
@@ -82,7 +85,7 @@ func (n *network) servers() string {
 func (n *network) inject(description string, r rule) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.story.notef("fault", "%s", description)
+	n.story.Notef("fault", "%s", description)
 	n.rule, n.faults = r, 0
 }
 
@@ -95,7 +98,7 @@ func (n *network) cutOff() {
 func (n *network) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.story.notef("fault", "the network works again")
+	n.story.Notef("fault", "the network works again")
 	n.rule = nil
 	close(n.healed)
 	n.healed = make(chan struct{})

@@ -60,7 +60,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	if r.op != "" {
 		subject := r.String()
 		notef = func(format string, args ...any) {
-			p.network.story.notef("http", "%s: "+format, append([]any{subject}, args...)...)
+			p.network.story.Notef("http", "%s: "+format, append([]any{subject}, args...)...)
 		}
 	}
 	ctx := in.Context()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os/exec"
 	"time"
+
+	"leasehold/cli/internal/process"
 )
 
 // Config configures [Run].
@@ -35,7 +37,7 @@ type Result struct {
 // Run runs the scenarios and passes their results to report, in the order of the scenarios. It
 // returns an error only if it could not run a scenario. All its processes have ended by then.
 func Run(ctx context.Context, config Config, scenarios []Scenario, report func(Result)) error {
-	if !canPauseProcesses {
+	if !process.Supported {
 		return errors.New("the conformance suite pauses processes, which needs a Unix system such as Linux or macOS")
 	}
 	if _, err := exec.LookPath(config.Driver[0]); err != nil {

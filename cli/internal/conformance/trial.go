@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"leasehold/cli/internal/story"
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 )
@@ -25,7 +26,7 @@ type trial struct {
 	ctx     context.Context
 	config  Config
 	dir     string
-	story   *story
+	story   *story.Story
 	cluster *cluster
 	drivers []*driver
 
@@ -35,7 +36,7 @@ type trial struct {
 
 // runTrial runs a scenario, and returns after all its processes have ended.
 func runTrial(ctx context.Context, config Config, s Scenario) Result {
-	t := &trial{ctx: ctx, config: config, story: &story{begun: time.Now()}, result: Result{Scenario: s}}
+	t := &trial{ctx: ctx, config: config, story: story.New(), result: Result{Scenario: s}}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -46,17 +47,17 @@ func runTrial(ctx context.Context, config Config, s Scenario) Result {
 		if !s.startsCluster {
 			t.cluster = t.startCluster(threeNodes, client.Config{})
 		}
-		t.story.begun = time.Now()
+		t.story = story.New()
 		s.run(t)
 	}()
 	<-done
-	t.result.Timeline, t.result.Took = t.story.timeline(), time.Since(t.story.begun)
+	t.result.Timeline, t.result.Took = t.story.Timeline(), t.story.Elapsed()
 	for _, cleanup := range slices.Backward(t.cleanups) {
 		cleanup()
 	}
 	for _, d := range t.drivers {
-		for _, line := range d.process.stderr.lines(12) {
-			t.result.Stderr = append(t.result.Stderr, oneLine(line))
+		for _, line := range d.process.Output(12) {
+			t.result.Stderr = append(t.result.Stderr, story.OneLine(line))
 		}
 	}
 	return t.result
@@ -151,12 +152,12 @@ func (t *trial) rivalAcquires(a wire.AcquireRequest) wire.Grant {
 		t.failf("A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up. On an overloaded machine, repeated changes of leader can also cause this, because each restarts the TTL.", a.Name, describeLease(*refusal.Lease))
 	}
 	t.must(err, "acquire "+a.Name+" as the rival")
-	t.story.notef("cluster", "grants %s to a rival, with token %d", a.Name, g.Token)
+	t.story.Notef("cluster", "grants %s to a rival, with token %d", a.Name, g.Token)
 	return g
 }
 
 func (t *trial) rivalReleases(g wire.Grant) {
-	t.story.notef("suite", "the rival releases %s", g.Name)
+	t.story.Notef("suite", "the rival releases %s", g.Name)
 	_, err := t.cluster.api.Release(t.ctx, wire.ReleaseRequest{Name: g.Name, Holder: g.Holder, Token: g.Token})
 	t.must(err, "release "+g.Name+" as the rival")
 }
@@ -164,7 +165,7 @@ func (t *trial) rivalReleases(g wire.Grant) {
 const revokeReason = "revoked by the suite"
 
 func (t *trial) revoke(name string, token uint64) {
-	t.story.notef("fault", "an operator revokes %s (token %d)", name, token)
+	t.story.Notef("fault", "an operator revokes %s (token %d)", name, token)
 	_, err := t.cluster.api.Revoke(t.ctx, wire.RevokeRequest{Name: name, Token: token, Reason: revokeReason})
 	t.must(err, "revoke "+name)
 }

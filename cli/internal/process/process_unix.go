@@ -1,15 +1,16 @@
 //go:build unix
 
-package conformance
+package process
 
 import "syscall"
 
-const canPauseProcesses = true
+// Supported reports whether this system can pause and kill groups of processes.
+const Supported = true
 
 type signal = syscall.Signal
 
 const sigKill, sigStop, sigCont = syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGCONT
 
-func (p *process) signalGroup(s signal) {
+func (p *Process) signalGroup(s signal) {
 	_ = syscall.Kill(-p.cmd.Process.Pid, s) // the group may be gone
 }

@@ -1,8 +1,8 @@
-package conformance
+package process
 
 import "syscall"
 
-// processAttributes starts a process group, and kills the process if the suite itself is killed.
+// processAttributes starts a process group, and kills the process if this program is killed.
 func processAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

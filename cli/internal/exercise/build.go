@@ -1,0 +1,95 @@
+package exercise
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"leasehold/cli/internal/process"
+)
+
+// Build finds the student's program in job.Dir, compiles it if necessary, and sets job.Command. The
+// program is an executable file named run, or else the Go files, or else main.py.
+func Build(ctx context.Context, job *Job) error {
+	entries, err := os.ReadDir(job.Dir)
+	if err != nil {
+		return err
+	}
+	var names, sources []string
+	for _, entry := range entries {
+		name := entry.Name()
+		names = append(names, name)
+		// Like the go command, ignore the hidden files that editors and macOS leave behind.
+		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !strings.ContainsAny(name[:1], "._") {
+			sources = append(sources, filepath.Join(job.Dir, name))
+		}
+	}
+	switch {
+	case slices.Contains(names, "run"):
+		job.Command = []string{filepath.Join(job.Dir, "run")}
+		if _, err := exec.LookPath(job.Command[0]); err != nil {
+			return &Failure{Explanation: "The file run is not executable. Make it executable with: chmod +x run"}
+		}
+		return nil
+	case len(sources) > 0:
+		return buildGo(ctx, job, sources)
+	case slices.Contains(names, "main.py"):
+		python, err := exec.LookPath("python3")
+		if err != nil {
+			return errors.New("python3 is not installed; a solution in Python needs version 3.9 or later")
+		}
+		// -B leaves no __pycache__ in the student's directory, and -u shows output before a crash.
+		job.Command = []string{python, "-B", "-u", filepath.Join(job.Dir, "main.py")}
+		return nil
+	}
+	return &Failure{Explanation: "There is no program in " + job.Dir + ". The directory must contain Go files, main.py, or an executable file named run."}
+}
+
+// buildGo compiles the files in the module of the repository, so that they can import the libraries
+// that leasehold uses, wherever they are stored.
+func buildGo(ctx context.Context, job *Job, sources []string) error {
+	for _, source := range sources {
+		file, err := parser.ParseFile(token.NewFileSet(), source, nil, parser.ImportsOnly)
+		if err != nil {
+			continue // the compiler explains it
+		}
+		for _, spec := range file.Imports {
+			if path := strings.Trim(spec.Path.Value, "\"`"); strings.HasPrefix(path, "leasehold/") {
+				return &Failure{Explanation: fmt.Sprintf("%s imports %s. The exercise is to write that code yourself, "+
+					"so a solution must not import leasehold's packages.", filepath.Base(source), path)}
+			}
+		}
+	}
+	job.Command = []string{filepath.Join(job.Scratch, "solution")}
+	return Compile(ctx, job, append([]string{"build", "-trimpath", "-buildvcs=false", "-o", job.Command[0]}, sources...)...)
+}
+
+// Compile runs the go command in the repository, and returns a [*Failure] with the compiler's
+// messages if the command fails.
+func Compile(ctx context.Context, job *Job, args ...string) error {
+	cmd := exec.Command("go", args...)
+	// An interrupted build leaves its files in the temporary directory.
+	cmd.Dir, cmd.Env = job.Root, append(os.Environ(), "GOTMPDIR="+job.Scratch)
+	p, err := process.Start(cmd)
+	if err != nil {
+		return fmt.Errorf("start the Go compiler: %w", err)
+	}
+	if p.Wait(ctx); !p.State().Success() {
+		return &Failure{Explanation: "Your code does not compile.", Output: p.Output(20)}
+	}
+	return nil
+}
+
+// Cmd returns the command that runs the student's program with these arguments.
+func (job *Job) Cmd(args ...string) *exec.Cmd {
+	cmd := exec.Command(job.Command[0], slices.Concat(job.Command[1:], args)...)
+	cmd.Dir, cmd.Env = job.Dir, process.Environment()
+	return cmd
+}

@@ -1,0 +1,7 @@
+module leasehold/examples/exercises/solutions
+
+go 1.26.0
+
+require leasehold v0.0.0
+
+replace leasehold => ../../..

@@ -1,0 +1,196 @@
+// Package solutions_test proves that the checks of the exercises work: each skeleton fails, each
+// reference solution passes, and each wrong solution fails with the right explanation.
+package solutions_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"leasehold/torture/mutants"
+)
+
+var runs = flag.Int("runs", 1, "check each solution this many times")
+
+// root is the root of the repository.
+const root = "../../.."
+
+// result is what "leasehold exercise --json" prints.
+type result struct {
+	Passed      int    `json:"stages_passed"`
+	Stages      int    `json:"stages"`
+	FailedStage string `json:"failed_stage"`
+	Failure     *struct {
+		Story       []string
+		Rule        int
+		Explanation string
+	}
+
+	text string // what the student sees
+}
+
+// check runs "leasehold exercise" with these arguments. It uses the binary of `make build`.
+func check(t *testing.T, args ...string) result {
+	t.Helper()
+	program, err := filepath.Abs(filepath.Join(root, "bin", "leasehold"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, append([]string{"exercise", "--json"}, args...)...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	var text bytes.Buffer
+	cmd.Stderr = &text
+	out, err := cmd.Output()
+	r := result{text: text.String()}
+	if json.Unmarshal(out, &r) != nil || (err == nil) != (r.Failure == nil) {
+		t.Fatalf("the check could not run (%v); `make build` builds the program\n%s%s", err, r.text, out)
+	}
+	t.Log(r.text)
+	return r
+}
+
+// copyOver copies the files of a directory into another, replacing files that exist.
+func copyOver(t *testing.T, from, to string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(from), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		text, err := os.ReadFile(filepath.Join(from, name))
+		if err == nil {
+			writeFile(t, filepath.Join(to, name), string(text))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func writeFile(t *testing.T, file, text string) {
+	t.Helper()
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// solution returns a directory that contains the skeleton of dir, such as "1-fenced-store/go", with
+// the files of the reference solution on top.
+func solution(t *testing.T, dir string) string {
+	t.Helper()
+	work := filepath.Join(t.TempDir(), filepath.Base(dir))
+	copyOver(t, filepath.Join("..", dir), work)
+	copyOver(t, dir, work)
+	return work
+}
+
+// each runs a test for the paths that match the patterns, in parallel. The name of a path begins with
+// the number of its exercise. Exercise 4 has no skeleton, and has tests of its own.
+func each(t *testing.T, times int, test func(t *testing.T, number, path string), patterns ...string) {
+	t.Helper()
+	var paths []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob("[1-3]-*/" + pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("nothing matches %s (%v)", pattern, err)
+		}
+		paths = append(paths, found...)
+	}
+	for _, path := range paths {
+		for range times {
+			t.Run(strings.ReplaceAll(path, "/", ","), func(t *testing.T) {
+				t.Parallel()
+				test(t, path[:1], path)
+			})
+		}
+	}
+}
+
+func TestSkeletons(t *testing.T) {
+	each(t, 1, func(t *testing.T, number, dir string) {
+		if r := check(t, number, filepath.Join("..", dir)); r.Passed != 0 || r.FailedStage == "" {
+			t.Errorf("the skeleton must start, and fail the first stage")
+		}
+	}, "go", "python")
+}
+
+func TestReferences(t *testing.T) {
+	each(t, *runs, func(t *testing.T, number, dir string) {
+		if r := check(t, number, solution(t, dir)); r.Failure != nil || r.Passed != r.Stages {
+			t.Errorf("the reference solution failed")
+		}
+	}, "go", "python")
+}
+
+// wrongSolution is a file in a directory named wrong. README.md describes its format.
+type wrongSolution struct {
+	title  string
+	stage  string // the stage that must fail
+	phrase string // what the explanation must contain
+	edits  []mutants.Edit
+}
+
+func readWrongSolution(t *testing.T, file string) wrongSolution {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	header, edits, err := mutants.ParseEdits(string(text))
+	if err != nil {
+		t.Fatalf("%s: %v", file, err)
+	}
+	title, rest, _ := strings.Cut(header, "\n")
+	line, _, _ := strings.Cut(rest, "\n")
+	line, ok := strings.CutPrefix(line, "fails ")
+	stage, phrase, _ := strings.Cut(line, ": ")
+	if !ok || phrase == "" {
+		t.Fatalf(`%s: the second line must be "fails STAGE: PHRASE"`, file)
+	}
+	return wrongSolution{title, stage, phrase, edits}
+}
+
+// applyEdits changes the files below dir.
+func applyEdits(t *testing.T, dir string, edits []mutants.Edit) {
+	t.Helper()
+	changed, err := mutants.Mutant{ID: t.Name(), Edits: edits}.Apply(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file, text := range changed {
+		writeFile(t, filepath.Join(dir, file), text)
+	}
+}
+
+// expect checks that the result explains the mistake of the wrong solution.
+func (w wrongSolution) expect(t *testing.T, r result) {
+	t.Helper()
+	want := fmt.Sprintf("stage %q must fail with an explanation that contains %q", w.stage, w.phrase)
+	if r.Failure == nil || r.FailedStage != w.stage || !strings.Contains(r.Failure.Explanation, w.phrase) {
+		t.Errorf("%s: %s", w.title, want)
+	}
+}
+
+func TestWrongSolutions(t *testing.T) {
+	each(t, *runs, func(t *testing.T, number, file string) {
+		w := readWrongSolution(t, file)
+		name, _, _ := strings.Cut(file, "/")
+		language, _, _ := strings.Cut(w.edits[0].File, "/")
+		work := solution(t, filepath.Join(name, language))
+		applyEdits(t, filepath.Dir(work), w.edits)
+		w.expect(t, check(t, number, work))
+	}, "wrong/*.txt")
+}
