@@ -133,7 +133,7 @@ func (p *program) faultKindCommand(kind faults.Kind) *urfave.Command {
 		Name:    string(kind),
 		Aliases: aliases(kind),
 		Usage:   faultUsage[kind],
-		Flags:   []urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &f.duration, Usage: "end the fault after `DURATION`, at most " + faults.MaxDuration.String()}},
+		Flags:   []urfave.Flag{&urfave.GenericFlag{Name: "for", Value: &f.duration, Usage: "end the fault after `DURATION`, at most " + faults.DurationLimit.String()}},
 	}
 	usage := "leasehold fault " + string(kind) + " --server HOST:PORT --for DURATION"
 	for i, name := range names {

@@ -238,7 +238,7 @@ func TestFault_Schedule_Refused(t *testing.T) {
 	run(t, server, "fault", "--schedule", file).expect(t, exitUsage, "", "no such file")
 	for text, want := range map[string]string{
 		"":                                      "the schedule has no steps",
-		`{"at_ms":0,"node":"n1","fault":"cut"}`: "line 1: duration_ms must be a whole number from 1 to 600000",
+		`{"at_ms":0,"node":"n1","fault":"cut"}`: "line 1: duration_ms must be a whole number from 1 to 86400000",
 		"\n{}":                                  "line 2: at_ms is missing",
 		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"leader","fault":"kill"}`:     "step 2 (kill on leader) needs control of the node's process",
 		`{"at_ms":0,"node":"n1","fault":"cut","duration_ms":1}` + "\n" + `{"at_ms":0,"node":"n1","fault":"no","peers":1}`: "line 2: peers must be a list of strings",
@@ -261,7 +261,7 @@ func TestFault_Usage(t *testing.T) {
 		{"", "a command is missing"},
 		{"burn", `unknown command "burn"`},
 		{"cut", "--for is missing"},
-		{"cut --for 11m", "duration_ms must be a whole number from 1 to 600000, not 660000"},
+		{"cut --for 25h", "duration_ms must be a whole number from 1 to 86400000, not 90000000"},
 		{"cut --for 5", "must be a duration such as"},
 		{"cut --for 1s --direction up", "direction must be out, in or both"},
 		{"cut --for 1s --peers n2,n2", "peers contains n2 twice"},

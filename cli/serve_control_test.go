@@ -59,3 +59,16 @@ func TestLabNotes_LocalClusterReportsOnlyActiveFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestServe_LabCut_RequiresLabAndOtherNodes(t *testing.T) {
+	for flags, want := range map[string]string{
+		"--lab-cut n2":          "--lab-cut requires --lab",
+		"--lab --lab-cut n2,n1": "invalid --lab-cut: peers contains n1",
+		"--lab --lab-cut n2,":   `invalid --lab-cut: peers contains ""`,
+	} {
+		_, err := parseServe(t, "--id n1 --data d --address 127.0.0.1:1 "+flags)
+		if _, ok := errors.AsType[*usageError](err); !ok || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want a usage error with %q", flags, err, want)
+		}
+	}
+}

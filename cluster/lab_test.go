@@ -26,7 +26,7 @@ func inLab(t *testing.T, f func(t *testing.T, c *clustertest.Cluster)) {
 func begin(t *testing.T, c *clustertest.Cluster, id string, f faults.Fault) *lab.Active {
 	t.Helper()
 	if f.DurationMillis == 0 {
-		f.DurationMillis = faults.MaxDuration.Milliseconds()
+		f.DurationMillis = (10 * time.Minute).Milliseconds()
 	}
 	a, err := c.Lab(id).Begin(f)
 	if err != nil {

@@ -1,8 +1,17 @@
 package faults
 
-import "leasehold/strictjson"
+import (
+	"time"
+
+	"leasehold/strictjson"
+)
 
 // FieldError reports an invalid field of a fault or a step.
 //
 // Deprecated: Use [strictjson.FieldError].
 type FieldError = strictjson.FieldError
+
+// MaxDuration is the longest duration of a fault that every released version accepts.
+//
+// Deprecated: Use [DurationLimit].
+const MaxDuration = 10 * time.Minute

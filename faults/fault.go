@@ -34,12 +34,12 @@ type Fault struct {
 
 // These are the limits for the fields of a Fault.
 const (
-	MaxDuration = 10 * time.Minute
-	MaxDelay    = time.Minute
-	MaxShift    = 24 * time.Hour // in either direction
-	MaxCount    = 1000
-	MaxPeers    = 16
-	MaxPath     = 255 // bytes
+	DurationLimit = 24 * time.Hour
+	MaxDelay      = time.Minute
+	MaxShift      = 24 * time.Hour // in either direction
+	MaxCount      = 1000
+	MaxPeers      = 16
+	MaxPath       = 255 // bytes
 )
 
 // bounds is an inclusive range of integers.
@@ -49,7 +49,7 @@ func (b bounds) has(n int64) bool { return b.min <= n && n <= b.max }
 
 // boundsOf holds the range of each numeric field, except percent, whose range depends on the kind.
 var boundsOf = map[string]bounds{
-	"duration_ms": {1, MaxDuration.Milliseconds()},
+	"duration_ms": {1, DurationLimit.Milliseconds()},
 	"delay_ms":    {1, MaxDelay.Milliseconds()},
 	"jitter_ms":   {1, MaxDelay.Milliseconds()},
 	"count":       {1, MaxCount},

@@ -1925,7 +1925,7 @@ components:
         fault:
           enum: [cut, jam, delay, loss, drop_reply, slow_fsync, disk_full, clock_rate, clock_stall, wall_shift, late_expiry, late_proposal]
           description: The kind of fault. `docs/FAULTS.md` describes each kind.
-        duration_ms: {type: integer, minimum: 1, maximum: 600000, description: How long the fault lasts before it ends automatically.}
+        duration_ms: {type: integer, minimum: 1, maximum: 86400000, description: How long the fault lasts before it ends automatically.}
         peers:
           type: array
           items: {type: string, pattern: '^[A-Za-z0-9._-]+$', minLength: 1, maxLength: 64}

@@ -88,7 +88,7 @@ func routeFaults(_ testing.TB, d *document) []string {
 var (
 	intBoundsOf = map[string]strictjson.Bounds{
 		"ttl_ms": defaultTTL, "wait_ms": waitBounds, "lock_delay_ms": lockDelayBounds, "token": anyToken, "reclaim_token": anyToken,
-		"duration_ms": {Min: 1, Max: uint64(faults.MaxDuration.Milliseconds())}, "delay_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())},
+		"duration_ms": {Min: 1, Max: uint64(faults.DurationLimit.Milliseconds())}, "delay_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())},
 		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount},
 		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex,
 	}

@@ -49,6 +49,7 @@ start_again() {
   deadline=$(($(now_ms) + 2000))
   while listening "$(port_of "$1")" && (($(now_ms) < deadline)); do sleep 0.05; done
   check_ports "$1"
+  load_partition
   launch "$1" "$(running_fast_failover)"
   unlock_directory
   deadline=$(($(now_ms) + 15000))

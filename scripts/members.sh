@@ -78,20 +78,20 @@ command_remove() {
 }
 
 command_replace() {
-  local file others=''
+  local node file others=''
   build_if_missing
   lock_directory
   need_cluster
-  need_node "$1"
-  for file in "$dir/$1"/* "$dir/$1"/{log,snapshots}/*; do
-    case ${file#"$dir/$1/"} in
+  node=$(resolve "$1")
+  for file in "$dir/$node"/* "$dir/$node"/{log,snapshots}/*; do
+    case ${file#"$dir/$node/"} in
       node.json | raft.db | log | log/*-*.wal | snapshots | snapshots/*-*-* | lost+found) ;;
       *) [[ ! -e $file ]] || others+="  $file"$'\n' ;;
     esac
   done
-  [[ ! $others ]] || die "$1 was not replaced, because a new node needs an empty data directory and these files are not leasehold's:
+  [[ ! $others ]] || die "$node was not replaced, because a new node needs an empty data directory and these files are not leasehold's:
 ${others}Move the files, then try again."
-  take_out "$1"
-  start_nodes "$1"
+  take_out "$node"
+  start_nodes "$node"
   show_members
 }

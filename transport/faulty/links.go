@@ -135,7 +135,7 @@ func (l *Links) Handshake(ctx context.Context, address string) (peer string, err
 func (l *Links) Pass(ctx context.Context, peer string, d faults.Direction) error {
 	packet := segment{sent: time.Now(), delays: l.delays(peer, d)}
 	for counted := false; ; {
-		held, left := l.blocked(peer, d, time.Now()), time.Duration(faults.MaxDuration)
+		held, left := l.blocked(peer, d, time.Now()), faults.DurationLimit
 		if held == nil {
 			if left = time.Until(packet.due()); left <= 0 {
 				return nil

@@ -4,7 +4,7 @@
 /** @import { Fault } from '../model/wire.mjs' */
 /** @import { Api, Result } from './api.mjs' */
 
-/** A fault heals by itself after ten minutes at most. */
+/** A cut heals by itself after ten minutes. */
 const longestFault = 600_000;
 
 /**
