@@ -41,19 +41,56 @@ typed() {
 # show TEXT: prints a command line.
 show() { printf '%s$ %s%s\n' "$bold" "$1" "$plain"; }
 
-# run COMMAND...: shows and runs the command, and prints its output. It sets $output and $code (the
-# exit code). File descriptor 3 is closed for the command, because nodes that it starts would keep
-# the descriptor open.
-run() {
-  show "$(typed "$@")"
-  code=0
+# capture COMMAND...: runs the command silently. It sets $output and $code (the exit code), and for
+# curl also $status, the HTTP status of the last response. File descriptor 3 is closed for the
+# command, because nodes that it starts would keep the descriptor open.
+capture() {
+  code=0 status=''
   if [[ $1 == curl ]]; then
-    output=$(ask --show-error --max-time "${max_time:-10}" "${@:2}" 2>&1) || code=$?
+    output=$(ask --show-error --max-time "${max_time:-10}" --write-out '\n%{http_code}' "${@:2}" 2>&1) || code=$?
     output=${output//$'\r'/}
+    status=${output##*$'\n'} output=${output%$'\n'*}
+    while [[ $output == *$'\n' ]]; do output=${output%$'\n'}; done
+    ((code == 0)) || status=''
   else
     output=$("$@" 2>&1 3>&-) || code=$?
   fi
+}
+
+# run COMMAND...: shows and runs the command, and prints its output. It sets the same variables as
+# capture.
+run() {
+  show "$(typed "$@")"
+  capture "$@"
   [[ ! $output ]] || printf '%s\n' "$output"
+}
+
+# showing "FIELD..." COMMAND...: like run, but prints only these fields of the JSON response, after
+# the HTTP status.
+showing() {
+  show "$(typed "${@:2}")"
+  capture "${@:2}"
+  if [[ $output == *\{* ]]; then
+    say "  ${status:+HTTP $status   }$(pick "$1" "$output")"
+  else
+    say "  ${status:+HTTP $status   }$output"
+  fi
+}
+
+# pick "FIELD..." JSON: prints those of the fields that are present, as "holder: alice   token: 4".
+pick() {
+  local name value line=''
+  for name in $1; do
+    if value=$(nested_field "$2" "$name"); then line+="${line:+   }$name: $value"; fi
+  done
+  printf '%s\n' "$line"
+}
+
+# nested_field JSON NAME: like field, but lease.holder means the field holder of the object lease.
+nested_field() {
+  [[ $2 == *.* ]] || { field "$1" "$2"; return; }
+  local pattern="\"${2%%.*}\":(\{([^{}]|\{[^{}]*\})*\})"
+  [[ $1 =~ $pattern ]] && field "${BASH_REMATCH[1]}" "${2#*.}"
 }
 
 # must COMMAND...: like run, but the script fails unless the exit code is 0.
@@ -65,7 +102,7 @@ must() {
 # These functions read the output of the last command. http_status prints the status that curl -i
 # showed, and got NAME prints a JSON field.
 http_status() { [[ $output =~ ^HTTP/[0-9.]+\ ([0-9]+) ]] && echo "${BASH_REMATCH[1]}"; }
-got() { field "$output" "$1" || true; }
+got() { nested_field "$output" "$1" || true; }
 
 # json_body NAME HOLDER FIELDS: prints the JSON body of a lease request.
 json_body() { printf '{"name":"%s","holder":"%s",%s}' "$1" "$2" "$3"; }

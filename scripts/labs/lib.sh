@@ -7,13 +7,19 @@
 #
 #   begin_lab "$@"                 parses the options and arranges the cleanup
 #   lab_cluster 3 [FLAG...]        starts three nodes with these flags for `leasehold serve`
-#   chapter "Kill the leader"      waits for Enter and prints a heading
+#   chapter "Kill the leader"      waits for Enter and prints a heading, which the lab's page repeats
 #   predict "…?" "no" "*yes"       asks for a prediction; the star marks the correct answer
-#   run curl …                     shows a command, runs it and prints its output
-#   expect "what" 307 "$got"       exits with code 1 if the result is not the expected one
+#   showing "holder token" curl …  shows a command, runs it and prints these fields of the response
+#   your_turn …                    lets the student type the decisive command; see prompts.sh
+#   expect "what" 307 "$status"    exits with code 1 if the result is not the expected one
 #   reveal "…"                     compares the prediction with the result and explains it
 #   evidence "stale writes" 3      records that the fault had an effect, or exits with code 2
 #   end_lab "…"                    prints the conclusion and exits with code 0
+#
+# No timer may run while a lab waits for the student, which it does in chapter, predict and
+# your_turn. A lease, wait or fault that must outlast a prompt lasts $all_day, and a short one begins
+# and ends between two prompts. The leader may change during any prompt, so call find_leader after
+# it. `scripts/lab.sh all --delay 90` checks this rule.
 #
 # Exit codes: 0 passed, 1 failed, 2 inconclusive (the fault had no effect), 3 the lab cannot run.
 
@@ -23,6 +29,12 @@ source "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 source "$repo/scripts/private.sh"
 # shellcheck source=scripts/tell.sh
 source "$repo/scripts/tell.sh"
+# shellcheck source=scripts/labs/prompts.sh
+source "$repo/scripts/labs/prompts.sh"
+
+# The longest TTL that a node accepts, as a duration and in milliseconds. The labs use these.
+# shellcheck disable=SC2034
+all_day=24h all_day_ms=86400000
 
 lab_results=${LEASEHOLD_LAB_RESULTS:-$repo/data/labs}
 # Each running lab has a file here, so that the next lab can clean up if it is killed.
@@ -30,7 +42,7 @@ labs_running=$repo/data/labs/running
 
 # The path is absolute, because the script's header is read after changing the directory.
 lab_script=$(readlink -f "$0")
-yes='' json='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
+yes='' json='' web_ui_explained='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
 declare -A workers=()
 
 # ---- Begin and end --------------------------------------------------------------
@@ -48,9 +60,9 @@ begin_lab() {
     esac
     shift
   done
-  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the lab guides use ports 8001 to 8005
+  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the labs' pages use ports 8001 to 8005
   [[ $wanted =~ ^[1-9][0-9]{3,4}$ ]] || { echo "$lab: invalid LEASEHOLD_BASE_PORT \"$wanted\": must be a number from 1000 to 65000" >&2 && exit 3; }
-  (need curl sed tail mktemp) || exit 3
+  (need curl sed tail fold mktemp) || exit 3
   cd "$repo" || exit 3
   (build_if_missing) || exit 3
   exec 3>&1
@@ -63,8 +75,17 @@ begin_lab() {
   mkdir -p "$lab_results" "$labs_running" || exit 3
   printf '%s\n' "$private_dir" "$(arguments_of $$)" >"$labs_running/$$" || exit 3
   if ports_free "$wanted"; then LEASEHOLD_BASE_PORT=$wanted; fi
-  sed -n '2s/^# //p' "$lab_script"
-  [[ $protection ]] || say "This run is without protection, so the failures that you will see are intended."
+  page=$(compgen -G "docs/labs/${lab%%-*}-*.md") || exit 3
+  sed -n '2s/^# //p' "$lab_script" | fold -s -w 100
+  say "" "The page for this lab is $page."
+  from_page "In the Raft paper"
+  [[ $protection ]] || say "" "This run is without protection, so the failures that you will see are intended."
+}
+
+# from_page LABEL: prints the item with that label from the list at the top of the lab's page, as
+# plain text.
+from_page() {
+  sed -n "/^\* \*\*$1:/{ s/^\* //; s/\*\*//g; s/\[\([^]]*\)\]([^)]*)/\1/g; p; }" "$page" | fold -s -w 100
 }
 
 # lab_help: prints the comment at the top of the lab's script, and the options.
@@ -88,9 +109,8 @@ ports_free() {
 # end_lab CONCLUSION: ends the lab successfully.
 end_lab() {
   conclusion=$1 verdict=passed
-  printf '\n%s%s%s\n' "$bold" "$1" "$plain"
-  local text
-  text=$(compgen -G "docs/labs/${lab%%-*}-*.md") && say "The guide for this lab is $text."
+  printf '\n%s%s%s\n' "$bold" "$(fold -s -w 100 <<<"$1")" "$plain"
+  say "$page explains why, and has questions to try yourself."
   exit 0
 }
 
@@ -105,14 +125,35 @@ close_lab() {
     kill -KILL "${workers[$name]}" 2>/dev/null
     wait "${workers[$name]}" 2>/dev/null # suppresses bash's "Killed" message
   done
+  [[ ! $typed_pid ]] || kill -KILL -- "-$typed_pid" 2>/dev/null
+  if ((code == 1)) && [[ $own_command ]]; then
+    say "You typed your own command, which may have changed the experiment:" "  $own_command" \
+      "That is a good way to learn. Run the lab again to see the experiment as it was planned." >&2
+    code=2
+  fi
   ((code != 2)) || verdict=inconclusive
   if ((code < 128)); then
-    result_json >"$lab_results/$lab$([[ $protection ]] || echo .no-protection).json"
+    save_result
     [[ ! $json ]] || result_json >&3
   fi
-  stop_private_cluster "$code"
+  if ((code == 1)) && tail -n 50 "$LEASEHOLD_CLUSTER_DIR"/n?.log >"$private_dir/logs" 2>/dev/null; then
+    cp "$private_dir/logs" "$(result_file log)" && say "The last lines of the nodes' logs are in $(typed "$(result_file log)")." >&2
+  fi
+  stop_private_cluster 0
   rm -f -- "$labs_running/$$"
   end_by "$code"
+}
+
+# result_file EXTENSION: prints the path of a file that this run leaves for the student.
+result_file() { echo "$lab_results/$lab$([[ $protection ]] || echo .no-protection).$1"; }
+
+# save_result: writes the result file. A run without any prediction does not replace a passed run
+# with predictions, because the student would lose the credit for them.
+save_result() {
+  local file
+  file=$(result_file json)
+  if [[ ${guesses[*]-} != *'"guess":"'[!\"]* ]] && grep -qs '"verdict":"passed".*"guess":"[^"]' "$file"; then return; fi
+  result_json >"$file"
 }
 
 # clean_up_after_killed_labs: cleans up after labs that could not do so because of kill -9.
@@ -133,81 +174,15 @@ clean_up_after_killed_labs() {
   done
 }
 
-# ---- Questions --------------------------------------------------------------------
-
-go_on() { [[ $yes ]] || read -r -p $'\n'"(Press Enter to continue) " || no_answer; }
-
-no_answer() {
-  printf '\n%s\n' "Cannot read an answer from standard input. Use --yes to run the lab without questions." >&2
-  exit 3
-}
-
-chapter() {
-  ((heading == 0)) || go_on
-  step "$1"
-}
-
-# predict QUESTION ANSWER...: asks a multiple-choice question. The correct answer begins with a
-# star.
-predict() {
-  question=$1 guess='' right=0
-  shift
-  answers=("${@#\*}")
-  local i
-  printf '\n%sPredict: %s%s\n' "$bold" "$question" "$plain"
-  for ((i = 1; i <= $#; i++)); do
-    [[ ${!i} != \** ]] || right=$i
-    printf '  %d  %s\n' "$i" "${answers[i - 1]}"
-  done
-  while [[ ! $yes ]]; do
-    read -r -p "Your guess, a number from 1 to $#: " guess || no_answer
-    [[ ! $guess =~ ^[1-9][0-9]?$ ]] || ((guess > $#)) || break
-  done
-  printf '\n'
-}
-
-# reveal LINE...: compares the latest guess with the correct answer, then prints the explanation.
-reveal() {
-  local opinion="The answer is $right: ${answers[right - 1]}."
-  if [[ $guess == "$right" ]]; then
-    opinion="Correct: ${answers[right - 1]}."
-  elif [[ $guess ]]; then
-    opinion="You said: ${answers[guess - 1]}. $opinion"
-  fi
-  printf '\n%s%s%s\n' "$bold" "$opinion" "$plain"
-  say "$@"
-  guesses+=("{\"question\":$(json_string "$question"),\"guess\":$(json_string "${guess:+${answers[guess - 1]}}"),\"right\":$([[ $guess == "$right" ]] && echo true || echo false)}")
-}
-
-# predict_number QUESTION: asks for a number, which reveal_number compares with a measurement.
-predict_number() {
-  question=$1 guess=''
-  printf '\n%sPredict: %s%s\n' "$bold" "$question" "$plain"
-  while [[ ! $yes ]]; do
-    read -r -p "Your guess, a number: " guess || no_answer
-    [[ ! $guess =~ ^[0-9]{1,9}$ ]] || break
-  done
-  printf '\n'
-}
-
-# reveal_number MEASURED UNIT LINE...: a guess is correct if it is within 50% of the measurement.
-reveal_number() {
-  local close=false
-  if [[ $guess ]] && ((2 * guess >= $1 && 2 * guess <= 3 * $1)); then close=true; fi
-  printf '\n%s%s%s\n' "$bold" "${guess:+You said $guess $2. }Measured: $1 $2." "$plain"
-  say "${@:3}"
-  guesses+=("{\"question\":$(json_string "$question"),\"guess\":$(json_string "$guess"),\"measured\":$1,\"right\":$close}")
-}
-
 # ---- Evidence ----------------------------------------------------------------------
 
 # evidence WHAT NUMBER [MINIMUM]: records a count that proves that the fault had an effect. The lab
 # is inconclusive if NUMBER is below MINIMUM (default: 1). WHAT is a key in the JSON result.
 evidence() {
   evidences+=("$(json_string "$1"):${2:-0}")
-  say "evidence: $1: ${2:-0}"
   ((${2:-0} >= ${3:-1})) && return
-  say "" "INCONCLUSIVE: expected at least ${3:-1}. The fault did not have enough effect in this run, so please run the lab again." >&2
+  say "" "INCONCLUSIVE: the injected fault had too little effect in this run, so please run the lab again." \
+    "($1: ${2:-0}, but at least ${3:-1} is needed)" >&2
   exit 2
 }
 
@@ -241,8 +216,10 @@ lab_cluster() {
   show "$exports"
   must scripts/cluster.sh start "$1"
   find_leader
-  view=$(grep -ohm 1 '8001/#[a-z]*' "docs/labs/${lab%%-*}-"*.md) || view= # the view that the lab guide uses
-  say "Web UI: http://127.0.0.1:$((LEASEHOLD_BASE_PORT + 1))/${view#8001/}"
+  view=$(grep -o -m 1 '8001/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
+  say "" "Web UI: $(url_of n1)/${view#8001/} (every node serves it, if n1 is down)"
+  [[ $web_ui_explained ]] || from_page "In the web UI"
+  web_ui_explained=1
 }
 
 # find_leader: waits for a leader and stores its ID in $leader. On a busy machine, the leader can
@@ -282,6 +259,15 @@ end_worker() {
 # worker_ended NAME: succeeds if the worker has exited.
 worker_ended() { [[ ! $(arguments_of "${workers[$1]}") ]]; }
 
+# worker_paused NAME: succeeds if the worker is stopped by a signal.
+worker_paused() {
+  if [[ -d /proc/self ]]; then
+    grep -qs '^State:[[:space:]]*T' "/proc/${workers[$1]}/status"
+  else
+    [[ $(ps -o stat= -p "${workers[$1]}") == T* ]]
+  fi
+}
+
 # kill_worker NAME: kills the worker with kill -9, and shows the command.
 kill_worker() {
   must kill -KILL "${workers[$1]}"
@@ -291,6 +277,15 @@ kill_worker() {
 
 # worker_said NAME PATTERN: prints the lines of a worker that match.
 worker_said() { grep -- "$2" "$private_dir/$1.jsonl" || true; }
+
+# show_worker NAME PATTERN "FIELD..." [LINES]: prints these fields of the last lines of a worker that
+# match, by default of the last line.
+show_worker() {
+  local line
+  while read -r line; do
+    say "  $1 $(field "$line" event)   $(pick "$3" "$line")"
+  done < <(worker_said "$1" "$2" | tail -n "${4:-1}")
+}
 
 # count_of NAME PATTERN: prints the number of matching lines in the worker's output.
 count_of() { grep -c -- "$2" "$private_dir/$1.jsonl" || true; }

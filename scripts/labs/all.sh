@@ -1,0 +1,62 @@
+#!/usr/bin/env bash
+# Tests the labs, with and without their protection. `scripts/lab.sh help` describes the options.
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../lib.sh"
+
+# These labs take several minutes even without questions, so they run only if they are named.
+slow='10 14'
+
+delay='' jobs=2 scripts=()
+while (($#)); do
+  case $1 in
+    --delay | --jobs)
+      [[ ${2:-} =~ ^[1-9][0-9]{0,3}$ ]] || die "$1 needs a number from 1 to 9999"
+      if [[ $1 == --delay ]]; then delay=$2; else jobs=$2; fi
+      shift
+      ;;
+    [0-9] | [0-9][0-9])
+      scripts+=("$repo/scripts/labs/$(printf %02d "$((10#$1))")"-*.sh)
+      [[ -f ${scripts[-1]} ]] || die "there is no lab $1; see: scripts/lab.sh list"
+      ;;
+    *) die "unknown argument \"$1\"; see: scripts/lab.sh help" ;;
+  esac
+  shift
+done
+if ((${#scripts[@]} == 0)); then
+  for script in "$repo"/scripts/labs/[0-9][0-9]-*.sh; do
+    [[ " $slow " == *" $(basename "$script" | cut -c 1-2) "* ]] || scripts+=("$script")
+  done
+fi
+
+# try_lab SCRIPT OPTION: runs a lab and prints a one-line result. An inconclusive lab is retried once.
+try_lab() {
+  local name code attempt begun command=("$1" --yes) verdicts=(passed FAILED inconclusive)
+  name=$(basename "$1" .sh)$2
+  [[ ! $delay ]] || command=("$repo/scripts/labs/student.sh" "$delay" "$1")
+  for attempt in 1 2; do
+    begun=$(now_ms) code=0
+    LEASEHOLD_BASE_PORT=$(free_base_port 5) LEASEHOLD_LAB_RESULTS=$log/results "${command[@]}" ${2:+"$2"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
+    ((code == 2 && attempt == 1)) || break
+    mv "$log/$name.txt" "$log/$name.first-attempt.txt"
+  done
+  printf '%-44s %-13s %4d s%s\n' "$name" "${verdicts[code]:-CANNOT RUN}" $((($(now_ms) - begun) / 1000)) "$( ((attempt == 1)) || echo ', on the second attempt')"
+  ((code == 0)) || tail -n 15 "$log/$name.txt" | tee "$log/$name.failed"
+}
+
+build_if_missing
+# Lab 7 builds these programs, and two concurrent builds would conflict. An error is ignored here,
+# because lab 7 then fails in the same way and reports it.
+if [[ ${scripts[*]} == *07-redis* ]]; then
+  go -C "$repo/examples" build -buildvcs=false -o ../bin/ ./redis-server ./batch-sync || true
+fi
+
+log=$repo/data/labs/all${delay:+/delay-$delay} # separate from the student's results
+mkdir -p "$log"
+rm -f -- "$log"/*.failed "$log"/*.txt
+runs=()
+for script in "${scripts[@]}"; do runs+=("$script" '' "$script" --no-protection); done
+export -f try_lab free_base_port listening die now_ms
+export repo log delay
+printf '%s\0' "${runs[@]}" | xargs -0 -n 2 -P "$jobs" bash -c 'try_lab "$@"' lab
+! compgen -G "$log/*.failed" >/dev/null || die "some labs failed; their output is in $log"
