@@ -62,8 +62,11 @@ capture() {
 run() {
   show "$(typed "$@")"
   capture "$@"
-  [[ ! $output ]] || printf '%s\n' "$output"
+  print_output
 }
+
+# print_output: prints $output. If $filter names a function, that function shortens the text first.
+print_output() { [[ ! $output ]] || "${filter:-cat}" <<<"$output"; }
 
 # showing "FIELD..." COMMAND...: like run, but prints only these fields of the JSON response, after
 # the HTTP status.

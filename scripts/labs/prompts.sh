@@ -152,7 +152,7 @@ run_own_command() {
   wait "$typed_pid" 2>/dev/null || code=$?
   typed_pid=''
   output=$(head -c 20000 "$private_dir/typed" | tr -d '\0')
-  [[ ! $output ]] || say "$output"
+  print_output
 }
 
 own_command_ended() { ! kill -0 "$typed_pid"; }
