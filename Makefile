@@ -1,7 +1,6 @@
 # `make` or `make help` lists the targets. CONTRIBUTING.md says which tests to run when.
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-NODES ?= 3
 SEEDS ?= 2000
 
 # scripts/lint.sh reads these three variables.
@@ -19,7 +18,7 @@ WAITING = ./cli ./scripts ./torture
 # This command lists the tests that -short shortens or skips.
 SHORTENED = scripts/tests.sh shortened
 
-.PHONY: help build dist cluster stop demo lab labs exercise bench lint fmt clean \
+.PHONY: help build dist cluster stop status wipe demo lab labs exercise bench lint fmt clean \
 	test test-packages test-processes test-examples \
 	check check-shortened check-others clients apidiff kube-elector sim swarm mutants torture fuzz
 
@@ -34,11 +33,17 @@ build: ## build bin/leasehold
 dist: ## build archives, images and .deb files in dist/ (minutes)
 	go run ./scripts/dist $(VERSION)
 
-cluster: build ## start a local cluster (NODES=3 or 5)
-	scripts/cluster.sh start $(NODES)
+cluster: build ## start a local cluster (NODES=3 or 5; SLOW=1 or 0)
+	scripts/cluster.sh $(strip start $(NODES) $(if $(SLOW),$(if $(filter 0 no off false,$(SLOW)),--no-slow,--slow)))
+
+status: ## show the nodes of the local cluster, and any partition
+	@scripts/cluster.sh status
 
 stop: ## stop the local cluster (more: scripts/cluster.sh help)
 	scripts/cluster.sh stop
+
+wipe: stop ## stop the local cluster and delete its data
+	scripts/cluster.sh wipe
 
 demo: build ## show the main ideas on three real nodes (a few seconds)
 	scripts/demo.sh

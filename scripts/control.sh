@@ -15,7 +15,8 @@ command_control() {
   need_node "$2"
   case $1 in
     start) start_again "$2" ;;
-    kill | pause | resume) "command_$1" "${@:2}" ;;
+    kill | pause) "${1}_node" "${@:2}" ;;
+    resume) command_resume "$2" ;;
   esac
   state_of "$2"
 }
@@ -45,9 +46,7 @@ start_again() {
     die "$1 was not started, because the cluster has been stopped" # while this command was waiting
   fi
   [[ -x $binary ]] || die "$1 was not started, because $binary is not an executable file"
-  # The port of a killed process stays open until its last thread has exited.
-  deadline=$(($(now_ms) + 2000))
-  while listening "$(port_of "$1")" && (($(now_ms) < deadline)); do sleep 0.05; done
+  wait_for_port "$1"
   check_ports "$1"
   load_partition
   launch "$1" "$(running_fast_failover)"

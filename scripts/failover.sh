@@ -52,8 +52,7 @@ report_fast_failover() {
   on=$(nodes_with_fast_failover true)
   off=$(nodes_with_fast_failover false)
   if [[ $(fast_failover_in "$value") != true ]]; then value+="${value:+ }--fast-failover"; fi
-  [[ $value == --fast-failover ]] || value="'${value//\'/\'\\\'\'}'"
-  command="LEASEHOLD_SERVE_FLAGS=$value scripts/cluster.sh restart"
+  command="LEASEHOLD_SERVE_FLAGS=$(quoted "$value") scripts/cluster.sh restart"
   if [[ $on && $off ]]; then
     echo "fast failover is on for $on and off for $off; it works only if it is on for a majority of the nodes"
   elif [[ $on ]]; then

@@ -36,9 +36,9 @@ func TestCluster_FastFailoverIsOffByDefault(t *testing.T) {
 		t.Errorf("%d elections started early, want 0", got)
 	}
 
-	// The notice describes the running nodes, and its command keeps the other flags.
+	// A running cluster refuses other flags, and the suggested command contains all of them.
 	c.run(t, "env", "LEASEHOLD_SERVE_FLAGS=--lab --fast-failover", "./cluster.sh", "start").
-		expect(t, 0, "already running", "fast failover is off", "='--lab --fast-failover' scripts/cluster.sh restart")
+		expect(t, 1, "already running with other flags", "='--lab --fast-failover' scripts/cluster.sh restart")
 }
 
 func TestCluster_LaterNodesInheritFastFailover(t *testing.T) {

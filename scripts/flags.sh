@@ -95,3 +95,60 @@ value_of_flag() {
   local pattern=".* --?$1[= ]([^ ]*)"
   [[ ! " $2" =~ $pattern ]] || printf '%s\n' "${BASH_REMATCH[1]}"
 }
+
+# own_flags FLAGS: prints the flags without --lab and --fast-failover, which the script may add by
+# itself, and with single spaces.
+own_flags() {
+  local words=() word own=()
+  read -r -a words <<<"$1" || true
+  for word in ${words[@]+"${words[@]}"}; do
+    [[ $(fast_failover_in "$word")$(boolean_flag lab "$word") ]] || own+=("$word")
+  done
+  echo "${own[*]-}"
+}
+
+# runs_with NODE FLAGS: succeeds if starting the live node with FLAGS would change nothing.
+runs_with() {
+  local arguments name wanted actual
+  arguments=$(arguments_of "$(pid_of "$1")")
+  for name in lab fast-failover; do
+    wanted=$(boolean_flag "$name" "$2") actual=$(boolean_flag "$name" "$arguments")
+    [[ ! $wanted || $wanted == "${actual:-false}" ]] || return 1
+  done
+  if load_flags "$1"; then
+    [[ $(own_flags "$saved_flags") == "$(own_flags "$2")" ]]
+  else # an earlier version of this script has started the node
+    [[ $(own_flags "$arguments") == *"$(own_flags "$2")" ]]
+  fi
+}
+
+# need_same_flags: exits with an error if nodes are live and none has the flags of
+# LEASEHOLD_SERVE_FLAGS. A start would leave those nodes unchanged, which the user would not notice.
+need_same_flags() {
+  local node live flags=${LEASEHOLD_SERVE_FLAGS:-}
+  live=$(live_nodes)
+  [[ $live && $flags == *[![:space:]]* ]] || return 0
+  for node in $live; do
+    if runs_with "$node" "$flags"; then return 0; fi
+  done
+  die "nothing was started, because the cluster is already running with other flags than LEASEHOLD_SERVE_FLAGS.
+To apply the new flags to all nodes: LEASEHOLD_SERVE_FLAGS=$(quoted "$flags") scripts/cluster.sh restart
+To keep the current flags:           LEASEHOLD_SERVE_FLAGS= scripts/cluster.sh start"
+}
+
+# report_forgotten_flags: tells a user who stops the cluster how to get its flags back, unless the
+# environment still has flags.
+report_forgotten_flags() {
+  local flags
+  [[ ! ${LEASEHOLD_SERVE_FLAGS:-} ]] || return 0
+  load_shared_flags || return 0
+  flags=$saved_flags
+  [[ $saved_failover != true ]] || flags+="${flags:+ }--fast-failover"
+  [[ ! $flags ]] ||
+    echo "the next start uses the default flags; to get the previous flags back: LEASEHOLD_SERVE_FLAGS=$(quoted "$flags") scripts/cluster.sh restart"
+} >&2
+
+# quoted TEXT: prints the text as one word for a shell.
+quoted() {
+  if [[ $1 =~ ^[A-Za-z0-9_./:=,-]+$ ]]; then printf '%s\n' "$1"; else printf '%s\n' "'${1//\'/\'\\\'\'}'"; fi
+}

@@ -248,6 +248,15 @@ state_of() {
   fi
 }
 
+# live_nodes: prints the nodes that have a process, whether it is running or paused.
+live_nodes() {
+  local node list=()
+  for node in $nodes; do
+    if pid_of "$node" >/dev/null; then list+=("$node"); fi
+  done
+  echo "${list[*]-}"
+}
+
 # wait_gone SECONDS NODE...: waits for the nodes to exit, and prints those that are still running
 # after SECONDS.
 wait_gone() {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Starts nodes and waits until they are ready. Sourced by cluster.sh, after partition.sh.
+# Starts nodes and waits until they are ready. Sourced by cluster.sh, after slow.sh.
 # shellcheck disable=SC2154 # nodes, dir, binary and first_side come from the other files
 
 addresses() {
@@ -22,6 +22,7 @@ initial_members() {
 # the output of running_fast_failover. The caller holds the lock and has called load_partition.
 launch() {
   choose_flags "$1" "$2"
+  slow_flags
   partition_flags "$1"
   # Job control gives the node its own process group, so Ctrl-C in this terminal does not reach it.
   # The child writes its own pid file before it executes the node. If the parent wrote the file, the
@@ -53,6 +54,13 @@ check_ports() {
   [[ -f $size_file ]] && directory=" LEASEHOLD_CLUSTER_DIR=$(printf %q "$dir-2")"
   die "nothing was started, because ports on 127.0.0.1 are in use:
 ${taken}Free these ports, or use different ones: LEASEHOLD_BASE_PORT=$((base_port + 100))$directory scripts/cluster.sh start"
+}
+
+# wait_for_port NODE: waits briefly for the port of a node that has just exited. The port stays open
+# until the last thread of the process has exited.
+wait_for_port() {
+  local deadline=$(($(now_ms) + 2000))
+  while listening "$(port_of "$1")" && (($(now_ms) < deadline)); do sleep 0.05; done
 }
 
 # describe_listener ADDRESS: prints which process listens on ADDRESS and how to stop it.
@@ -98,16 +106,47 @@ fail_start() {
   exit 1
 } >&2
 
+# report_web_ui TEXT: prints the text and the address of the web UI on the first running node.
+report_web_ui() {
+  local node
+  for node in $nodes; do
+    [[ $(state_of "$node") == running ]] || continue
+    echo "$1 http://$(address_of "$node")/ (every running node serves it)"
+    return
+  done
+} >&2
+
+# lost_data_advice: prints what to do about members that wait because their data directory was lost.
+# It prints nothing if there are none.
+lost_data_advice() {
+  local node lost=()
+  for node in $nodes; do
+    [[ $(state_of "$node") == running ]] || continue
+    if [[ $(field "$(status_json "$node")" waiting || true) == *' members remove '* ]]; then lost+=("$node"); fi
+  done
+  if ((${#lost[@]} * 2 >= size)); then
+    echo "The data of ${lost[*]} is lost. The other nodes are not a majority, so they can neither elect a leader nor replace a member.
+To start again with an empty cluster: scripts/cluster.sh stop, then scripts/cluster.sh wipe, then scripts/cluster.sh start $size
+To keep the remaining data: see \"Back up and restore\" in docs/OPERATIONS.md"
+  elif ((${#lost[@]})); then
+    for node in "${lost[@]}"; do echo "The data of $node is lost. To make it a new member: scripts/cluster.sh replace $node"; done
+  fi
+}
+
 # wait_ready: waits until every node that this run started is ready and there is a leader. A node
 # that a partition separates from the majority cannot become ready, so it only has to respond.
 wait_ready() {
-  local deadline grace='' who node waiting why dead needs_leader=''
+  local deadline grace='' who node waiting why dead needs_leader='' seconds=15
   local -A probe=()
   for node in "${!started[@]}"; do
     probe[$node]=livez
     if [[ ! $first_side ]] || has_majority "$node"; then probe[$node]=readyz needs_leader=yes; fi
   done
-  deadline=$(($(now_ms) + 15000))
+  if is_slow; then
+    seconds=60
+    echo "waiting for the nodes, which takes several seconds in slow mode" >&2
+  fi
+  deadline=$(($(now_ms) + seconds * 1000))
   while (($(now_ms) < deadline)); do
     dead=$(dead_nodes)
     waiting=
@@ -123,6 +162,8 @@ wait_ready() {
       report_fast_failover
       echo "$who leads at http://$(address_of "$who")"
       report_partition
+      report_speed
+      report_web_ui "the web UI is at"
       # The command-line client only knows the default ports.
       if ((base_port != 8000)) && [[ ! ${LEASEHOLD_SERVER:-} ]]; then
         echo "to use this cluster with bin/leasehold: export LEASEHOLD_SERVER=$(addresses)"
@@ -139,13 +180,13 @@ wait_ready() {
       if (($(now_ms) >= grace)) || { [[ ! $waiting || $why ]] && leader >/dev/null; }; then
         # shellcheck disable=SC2086 # a list of names
         [[ ! $dead ]] || fail_start $dead
-        die "$why"
+        die "$why"$'\n'"$(lost_data_advice)"
       fi
     fi
     sleep 0.1
   done
   show_status >&2
-  die "the cluster is not ready after 15 seconds. The nodes are still running; see their logs in $dir/n?.log"
+  die "the cluster is not ready after $seconds seconds. The nodes are still running; see their logs in $dir/n?.log"
 }
 
 # start_nodes NODE...: starts the given nodes that are not running yet. The directory stays locked
@@ -164,7 +205,9 @@ start_nodes() {
   # Check before writing anything, so that a rejected start leaves no files behind.
   check_ports "${missing[@]}"
   [[ -f $size_file ]] || check_names
+  need_no_own_timeouts
   save_cluster
+  save_speed
   failover=$(running_fast_failover)
   load_partition
   for node in "${missing[@]}"; do
@@ -189,48 +232,78 @@ start_nodes() {
   wait_ready
 }
 
+# has_data: succeeds if any node of the cluster has a data directory.
+has_data() {
+  local node
+  for node in $nodes; do
+    if is_data_of "$node"; then return 0; fi
+  done
+  return 1
+}
+
 command_start() {
-  local wanted=${1:-} who
-  if [[ $wanted == leader || $wanted == follower ]]; then
+  parse_start_arguments start "$@"
+  if [[ $target == leader || $target == follower ]]; then
     need_cluster
-    need_node_id start "$wanted" dead stopped
+    need_node_id start "$target" dead stopped
   fi
-  [[ $wanted =~ ^$|^[345]$|^n[1-9]$ ]] || usage_error "invalid argument \"$wanted\": expected a cluster size (3, 4 or 5) or a node ID (n1, n2, …)"
+  [[ $target =~ ^$|^[345]$|^n[1-9]$ ]] || usage_error "invalid argument \"$target\": expected a cluster size (3, 4 or 5) or a node ID (n1, n2, …)"
   [[ $base_port =~ ^[1-9][0-9]{3,4}$ && $base_port -le 65000 ]] ||
     die "invalid LEASEHOLD_BASE_PORT \"$base_port\": must be a number from 1000 to 65000"
   build_if_missing
   lock_directory
-  if [[ $wanted == n* ]]; then
+  if [[ $target == n* ]]; then
     need_cluster
-    need_node "$wanted"
-    start_nodes "$wanted"
+    need_node "$target"
+    start_nodes "$target"
     return
   fi
 
   if load_cluster; then
-    if [[ $wanted && $wanted != "$size" ]]; then
-      die "the cluster in $dir has $size nodes and cannot be started with $wanted.
-To start it as it is: scripts/cluster.sh start
-To add a node:        scripts/cluster.sh add
-To delete it:         scripts/cluster.sh stop, then scripts/cluster.sh wipe"
+    if [[ $target && $target != "$size" ]]; then
+      die "the cluster in $dir has $size nodes and cannot be started with $target.
+To start it as it is:         scripts/cluster.sh start
+To add a node:                scripts/cluster.sh add
+To delete it and start again: make wipe, then make cluster NODES=$target"
     fi
+    need_same_speed
+    need_same_flags
+    [[ $(live_nodes) ]] || has_data || echo "no node has any data, so the cluster starts empty and its tokens begin again from the start" >&2
   else
     need_no_orphans
+    wanted_slow=${wanted_slow:-false}
     # shellcheck disable=SC2046 # a list of names
-    set_nodes $(first_nodes "${wanted:-3}")
+    set_nodes $(first_nodes "${target:-3}")
   fi
-  local node running=0
-  for node in $nodes; do
-    if pid_of "$node" >/dev/null; then running=$((running + 1)); fi
-  done
-  if ((running == size)); then
+  if [[ $(live_nodes) == "$nodes" ]]; then
     unlock_directory
     echo "the cluster is already running"
     report_fast_failover
-    show_status
-    report_faults
+    command_status
     return
   fi
   # shellcheck disable=SC2086 # a list of names
   start_nodes $nodes
+}
+
+command_restart() {
+  local node
+  parse_start_arguments restart "$@"
+  need_cluster
+  need_no_own_timeouts # before anything is stopped
+  [[ ! $target =~ ^[0-9]+$ ]] || usage_error "\"restart\" keeps the size of the cluster, so it takes a node ID or no argument"
+  if [[ ! $target ]]; then
+    command_stop
+    command_start ''
+    return
+  fi
+  build_if_missing
+  lock_directory
+  node=$(resolve "$target")
+  if pid_of "$node" >/dev/null; then
+    end_nodes "$node"
+    echo "stopped $node"
+  fi
+  wait_for_port "$node"
+  start_nodes "$node"
 }

@@ -1,0 +1,89 @@
+package scripts_test
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+)
+
+// make runs a target of the Makefile without building bin/leasehold.
+func (c *cluster) make(t *testing.T, args ...string) result {
+	t.Helper()
+	return c.run(t, "env", append([]string{"MAKEFLAGS=", "make", "-C", "..", "--assume-old=build"}, args...)...)
+}
+
+func TestMake_KeepsTheSizeAndTheSpeedOfTheCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for two elections in slow mode")
+	}
+	c := newCluster(t)
+	expectTimeout := func(node string, want int64) {
+		t.Helper()
+		if got := c.status(t, node).HeartbeatTimeoutMillis; got != want {
+			t.Errorf("the heartbeat timeout of %s is %d ms, want %d", node, got, want)
+		}
+	}
+	c.make(t, "cluster", "NODES=5", "SLOW=1").expect(t, 0, "slow mode is on")
+	c.make(t, "cluster", "SLOW=0").expect(t, 2, "scripts/cluster.sh restart --no-slow")
+	c.withFlags(t, "--heartbeat-timeout 1s", "restart").expect(t, 1, "both set the election timeouts")
+	base, _ := strconv.Atoi(c.port)
+	c.do(t, "kill", "n1").expect(t, 0, "still available at http://127.0.0.1:"+strconv.Itoa(base+2)+"/")
+	c.make(t, "status").expect(t, 0, " dead ", "slow mode is on")
+	c.control(t, "n2", "start", "n1").expect(t, 200)
+	expectTimeout("n1", 3000)
+
+	c.make(t, "stop").expect(t, 0)
+	c.make(t, "cluster").expect(t, 0)
+	expectTimeout("n5", 3000)
+	c.do(t, "restart", "--no-slow").expect(t, 0)
+	expectTimeout("n5", 500)
+	c.do(t, "start", "--slow").expect(t, 1, "scripts/cluster.sh restart --slow")
+	c.make(t, "wipe").expect(t, 0, "deleted the cluster")
+	if got := c.running(t); got != 0 {
+		t.Errorf("%d nodes are running after make wipe", got)
+	}
+	c.holdsOnly(t)
+}
+
+func TestStart_ExplainsOtherFlagsAndLostData(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts the cluster several times")
+	}
+	c := newCluster(t)
+	c.withFlags(t, "--max-waiters 7", "start").expect(t, 0)
+	c.withFlags(t, "--lab  --max-waiters 7", "start").expect(t, 0, "already running")
+	c.withFlags(t, "--max-waiters 8", "start").expect(t, 1, "='--max-waiters 8' scripts/cluster.sh restart")
+
+	line, before := c.commandLine(t, "n2"), c.pid(t, "n2")
+	c.do(t, "restart", "n2").expect(t, 0, "stopped n2", "n2 starts at ")
+	if got := c.commandLine(t, "n2"); got != line || c.pid(t, "n2") == before {
+		t.Errorf("want a new process with the same flags:\n got %s\nwant %s", got, line)
+	}
+	c.do(t, "stop").expect(t, 0, "previous flags back: LEASEHOLD_SERVE_FLAGS='--max-waiters 7'")
+
+	c.loseData(t, "n1", "n2")
+	c.do(t, "start").expect(t, 1, "The data of n1 n2 is lost", "scripts/cluster.sh wipe")
+	c.do(t, "status").expect(t, 0, "The data of n1 n2 is lost")
+	c.do(t, "stop").expect(t, 0)
+	c.loseData(t, "n1", "n2", "n3")
+	c.do(t, "start").expect(t, 0, "the cluster starts empty")
+}
+
+func (c *cluster) pid(t *testing.T, node string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(c.folder, node+".pid"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func (c *cluster) loseData(t *testing.T, nodes ...string) {
+	t.Helper()
+	for _, node := range nodes {
+		if err := os.RemoveAll(filepath.Join(c.folder, node)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
