@@ -121,6 +121,9 @@ func (p *program) config(c *urfave.Context, a *access) (client.Config, error) {
 		return client.Config{}, usagef(c, "--cluster-id is empty")
 	}
 	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration(), ClusterID: a.clusterID, DisableDiscovery: a.noDiscovery}
+	if err := checkServers(cfg.Servers); err != nil {
+		return client.Config{}, asUsageError(c, err)
+	}
 	return cfg, asUsageError(c, a.addTo(c.Context, &cfg, p.env))
 }
 

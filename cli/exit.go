@@ -167,10 +167,10 @@ func (p *program) report(err error) {
 	}
 }
 
-// hintServers explains how to name other servers if the default servers are unavailable.
+// hintServers explains what to do if the default servers are unavailable.
 func (p *program) hintServers(err error) {
 	if p.usesDefaults && errors.Is(err, client.ErrUnavailable) {
-		fmt.Fprintf(p.stderr, "the default servers were tried; use --server or %s to name others\n", serversVariable)
+		fmt.Fprintf(p.stderr, "the default servers were tried; if no cluster is running, start one with \"make cluster\", or name other servers with --server or %s\n", serversVariable)
 	}
 }
 

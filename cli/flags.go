@@ -195,7 +195,7 @@ func (g *grantFlags) flags() []urfave.Flag {
 
 // check validates the flags that identify a grant, and returns the name of the lease.
 func (g *grantFlags) check(c *urfave.Context) (name string, err error) {
-	if err := cmp.Or(required(c, "holder"), required(c, "token")); err != nil {
+	if err := cmp.Or(required(c, "holder"), requiredToken(c)); err != nil {
 		return "", err
 	}
 	if name, err = oneName(c); err != nil {

@@ -150,15 +150,17 @@ func configure(c *urfave.Command, above ...string) {
 // noCommand runs when the first argument is not a command.
 func (p *program) noCommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
-		return &usageError{message: fmt.Sprintf("unknown command %q", name)}
+		return &usageError{message: unknownCommand(name, c.App.Commands)}
 	}
+	urfave.HelpPrinter(p.stderr, urfave.AppHelpTemplate, c.App)
+	fmt.Fprintln(p.stderr)
 	return &usageError{message: "a command is missing"}
 }
 
 // noSubcommand runs when a command's subcommand is missing or unknown.
 func (p *program) noSubcommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
-		return usagef(c, "unknown command %q", name)
+		return usagef(c, "%s", unknownCommand(name, c.Command.Subcommands))
 	}
 	return usagef(c, "a command is missing")
 }

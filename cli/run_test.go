@@ -73,8 +73,14 @@ func TestRun_UsageErrors(t *testing.T) {
 	asked := false
 	server := handle(t, func(http.ResponseWriter, *http.Request) { asked = true })
 	for _, tt := range []struct{ line, stderr string }{
-		{"", "leasehold: a command is missing"},
-		{"nosuch", `leasehold: unknown command "nosuch"`},
+		{"nosuch", `leasehold: unknown command "nosuch"` + "\n"},
+		{"aquire a", `unknown command "aquire"; did you mean "acquire"?`},
+		{"Stauts", `did you mean "status"?`},
+		{"register pt a", `leasehold register: unknown command "pt"; did you mean "put"?`},
+		{"kill n1", "run: scripts/cluster.sh kill"},
+		{"get a --server n2", `server "n2" is a node ID, not an address; with the default ports, use 127.0.0.1:8002`},
+		{"fault cut --for 1s --server leader", `server "leader" is a role`},
+		{"status --server 8002", "use 127.0.0.1:8002"},
 		{"help nosuch", "nosuch"},
 		{"--nosuch", "leasehold: flag provided but not defined: --nosuch"},
 		{"acquire", "leasehold acquire: the NAME of a lease is missing"},
@@ -91,7 +97,7 @@ func TestRun_UsageErrors(t *testing.T) {
 		{"acquire a --value " + strings.Repeat("v", 4097), "leasehold acquire: value: "},
 		{"acquire a --server nowhere", `leasehold acquire: server "nowhere"`},
 		{"renew a --token 7", "leasehold renew: --holder is missing"},
-		{"renew a --holder h", "leasehold renew: --token is missing"},
+		{"renew a --holder h", `--token is missing; "leasehold acquire" prints the token, and "leasehold get NAME" shows it`},
 		{"release a --holder h --token 0", "flag --token: must be a positive whole number"},
 		{"release a --holder h --token 0x7", "flag --token: must be a positive whole number"},
 		{"release a --holder h --token -7", "flag --token: must be a positive whole number"},
@@ -117,6 +123,14 @@ func TestRun_UsageErrors(t *testing.T) {
 	}
 	if asked {
 		t.Error("a server was asked")
+	}
+}
+
+func TestRun_WithoutACommand_ListsTheCommands(t *testing.T) {
+	r := run(t, "")
+	r.expect(t, exitUsage, "", "leasehold: a command is missing")
+	if r.stdout != "" || !strings.Contains(r.stderr, "run one node of a cluster") {
+		t.Errorf("stdout %q, stderr %q; want the help on stderr", r.stdout, r.stderr)
 	}
 }
 

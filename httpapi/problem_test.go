@@ -17,6 +17,7 @@ import (
 	"leasehold/httpapi/internal/kubeapi"
 	"leasehold/httpapi/wire"
 	"leasehold/lease"
+	"leasehold/strictjson"
 )
 
 // refusal is what a node makes of a command that an entry refused.
@@ -190,6 +191,8 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 		&compactedError{}, &otherClusterError{}, &cluster.RenewedError{},
 		lease.ErrCooling, cluster.ErrWaitTimeout,
 		&cluster.Queued{Err: &cluster.Unavailable{}}, &cluster.Unsafe{}, control.ErrFailed,
+		&strictjson.FieldError{Field: "token", Detail: "is missing"},
+		refusal(nil, fakeLease, lease.Event{Cause: lease.ErrLost, Holder: fakeLease.Grant.Holder}),
 	}
 	for _, tc := range errorTable {
 		errs = append(errs, tc.err)

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	urfave "github.com/urfave/cli/v2"
+)
+
+// This file recognizes common mistakes in a command line, and says what to type instead.
+
+// unknownCommand returns the message for a name that is not one of the commands. It suggests the
+// most similar command, if the name could be a typing mistake.
+func unknownCommand(name string, commands []*urfave.Command) string {
+	message := fmt.Sprintf("unknown command %q", name)
+	switch name {
+	case "start", "stop", "restart", "kill", "pause", "resume", "partition", "isolate", "heal", "wipe":
+		return fmt.Sprintf("%s; to control a local cluster, run: scripts/cluster.sh %s", message, name)
+	}
+	best, limit := "", min(2, len(name)/2)
+	for _, c := range commands {
+		if d := editDistance(strings.ToLower(name), c.Name); d <= limit && !c.Hidden {
+			best, limit = c.Name, d-1
+		}
+	}
+	if best == "" {
+		return message
+	}
+	return fmt.Sprintf("%s; did you mean %q?", message, best)
+}
+
+// editDistance returns how many bytes must be inserted, deleted or replaced to turn a into b.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1) // row[j] is the distance between a[:i] and b[:j]
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0]++
+		for j := range len(b) {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}
+
+var (
+	localNodeID = regexp.MustCompile(`^n[1-9]$`)
+	barePort    = regexp.MustCompile(`^[0-9]{1,5}$`)
+)
+
+// checkServers returns an error if a server is a node ID, a role or a port instead of an address.
+// Package client checks all other forms.
+func checkServers(servers []string) error {
+	const list = `"scripts/cluster.sh status" lists the addresses of a local cluster`
+	for _, server := range servers {
+		switch {
+		case localNodeID.MatchString(server):
+			return fmt.Errorf("server %q is a node ID, not an address; with the default ports, use 127.0.0.1:800%s (%s)", server, server[1:], list)
+		case server == "leader", server == "follower":
+			return fmt.Errorf("server %q is a role, not an address; use HOST:PORT (%s)", server, list)
+		case barePort.MatchString(server):
+			return fmt.Errorf("server %q has no host; for a node on this machine, use 127.0.0.1:%[1]s", server)
+		}
+	}
+	return nil
+}
+
+// requiredToken returns a usage error if --token is not set.
+func requiredToken(c *urfave.Context) error {
+	if !c.IsSet("token") {
+		return usagef(c, `--token is missing; "leasehold acquire" prints the token, and "leasehold get NAME" shows it`)
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"strings"
+	"testing"
+	"unicode"
+
+	"leasehold/lease"
+)
+
+func TestInvalidJSON_ShowsTheBodyAndAnExample(t *testing.T) {
+	s := newServer(t, newFake())
+	for body, want := range map[string]string{
+		`{name:a,holder:alice}`:              "received: {name:a,holder:alice} (",
+		`{"name":"a","holder":"h","token":}`: `received: {"name":"a","holder":"h","token":} (`,
+		`name=a`:                             "received: name=a (",
+		"{\x1b[2J\n\u202e\xff":               "received: {\ufffd[2J \ufffd\ufffd (",
+		"{" + strings.Repeat("é", maxBody/3): "é\ufffd… (",
+	} {
+		p := problemIn(t, do(t, s, "POST", "/v1/renew", body))
+		if p.Code != "invalid_argument" || !strings.Contains(p.Detail, want) || !strings.Contains(p.Detail, exampleBodies["/v1/renew"]) {
+			t.Errorf("%.40q: got %s: %s; want %q and the example", body, p.Code, p.Detail, want)
+		}
+		if len(p.Detail) > 500 || strings.ContainsFunc(p.Detail, func(r rune) bool { return !unicode.IsPrint(r) }) {
+			t.Errorf("%.40q: the detail is too long or not printable: %q", body, p.Detail)
+		}
+	}
+
+	p := problemIn(t, do(t, s, "POST", "/v1/renew", `{"name":"a","holder":"h"}`))
+	if p.Field != "token" || strings.Contains(p.Detail, "received") || !strings.Contains(p.Detail, "GET /v1/leases/NAME") {
+		t.Errorf("valid JSON without a token: got %+v", p)
+	}
+}
+
+func TestExampleBodies_AreAccepted(t *testing.T) {
+	servers := map[string]*Server{"POST": newServer(t, newFake()), "PUT": newServer(t, newRegisterFake())}
+	tried := 0
+	for _, rt := range routes {
+		body, ok := exampleBodies[rt.pattern]
+		if !ok || rt.method == "GET" {
+			continue
+		}
+		tried++
+		if w := do(t, servers[rt.method], rt.method, strings.Replace(rt.pattern, "{name...}", "a", 1), body); w.Code != 200 {
+			t.Errorf("%s: got %d %s", rt.pattern, w.Code, w.Body)
+		}
+	}
+	if tried != len(exampleBodies) {
+		t.Errorf("only %d of %d examples belong to a route", tried, len(exampleBodies))
+	}
+}
+
+func TestWrongToken_IsCalledAMistakeOnlyIfTheSenderHoldsTheLease(t *testing.T) {
+	holder := fakeLease.Grant.Holder
+	for name, tc := range map[string]struct {
+		ended   *lease.Ended
+		holder  string
+		mistake bool
+	}{
+		"unknown token of the holder":     {nil, holder, true},
+		"ended grant of the holder":       {fakeEnded, holder, false},
+		"unknown token of another client": {nil, "other", false},
+	} {
+		p, _ := problem(refusal(tc.ended, fakeLease, lease.Event{Cause: lease.ErrLost, Token: 9, Holder: tc.holder}))
+		if p.Status != 410 || p.Code != "lease_lost" || !strings.Contains(p.Detail, "stop the work") ||
+			strings.Contains(p.Detail, "mistyped") != tc.mistake || strings.Contains(p.Detail, "lease is lost") == tc.mistake {
+			t.Errorf("%s: got %d %s: %s", name, p.Status, p.Code, p.Detail)
+		}
+	}
+}
