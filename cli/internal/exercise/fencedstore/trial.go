@@ -1,0 +1,175 @@
+package fencedstore
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"runtime"
+	"time"
+
+	"leasehold/cli/internal/exercise"
+	"leasehold/cli/internal/process"
+)
+
+// patience is how long the store may take to start, or to respond to a request.
+const patience = 15 * time.Second
+
+// trial is one run of a stage against a new store. As in package testing, the stage runs on a
+// goroutine of its own, which fail and stop end. Only that goroutine uses the trial.
+type trial struct {
+	ctx          context.Context
+	job          *exercise.Job
+	address, dir string
+	store        *process.Process
+	story        []string
+	err          error
+}
+
+func stage(name, about string, run func(*trial)) exercise.Stage {
+	return exercise.Stage{Name: name, About: about, Check: func(ctx context.Context, job *exercise.Job) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel() // ends the requests that are still in flight
+		t := &trial{ctx: ctx, job: job}
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			var err error
+			if t.dir, err = os.MkdirTemp(job.Scratch, "store"); err != nil {
+				t.stop(err)
+			}
+			t.start()
+			run(t)
+		}()
+		<-done
+		if t.store != nil {
+			t.store.Kill()
+		}
+		return t.err
+	}}
+}
+
+func (t *trial) stop(err error) {
+	t.err = err
+	runtime.Goexit()
+}
+
+func (t *trial) fail(rule int, explanation string) {
+	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Output: t.store.Output(12)})
+}
+
+func (t *trial) note(format string, args ...any) {
+	t.story = append(t.story, fmt.Sprintf(format, args...))
+}
+
+// forget begins a new story, because the earlier events cannot explain a later failure.
+func (t *trial) forget() {
+	if !t.job.Verbose {
+		t.story = nil
+	}
+}
+
+func (t *trial) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-t.ctx.Done():
+		t.stop(context.Cause(t.ctx))
+	}
+}
+
+// start starts the store and waits until it listens. Each start uses a new port, so that the store
+// does not depend on SO_REUSEADDR.
+func (t *trial) start() {
+	var err error
+	if t.address, err = process.FreeAddress(); err != nil {
+		t.stop(err)
+	}
+	store, err := process.Start(t.job.Cmd(t.address, t.dir))
+	if err != nil {
+		t.stop(&exercise.Failure{Explanation: fmt.Sprintf("The store could not be started: %v. A script must begin with a line such as #!/bin/sh, and have Unix line endings.", err)})
+	}
+	t.store = store
+	for begun := time.Now(); ; t.sleep(5 * time.Millisecond) {
+		if conn, err := net.DialTimeout("tcp", t.address, time.Second); err == nil {
+			conn.Close()
+			return
+		}
+		if t.store.Exited() {
+			t.fail(0, fmt.Sprintf("The store ended (%v) before it listened on its address.", t.store.State()))
+		}
+		if time.Since(begun) > patience {
+			t.fail(0, fmt.Sprintf("The store did not listen on %s, its first argument, within %v.", t.address, patience))
+		}
+	}
+}
+
+func (t *trial) restart(line string) {
+	t.note("%s", line)
+	t.store.Kill()
+	t.start()
+}
+
+// await returns the response to a call. what describes the request in the story of a failure.
+func (t *trial) await(c *call, what string) response {
+	select {
+	case <-c.done:
+	case <-time.After(patience):
+		t.note("%s → no response", what)
+		t.fail(0, fmt.Sprintf("The store did not respond within %v. Check that it releases its lock on every path, including the path that rejects a write, and that it does not take the same lock twice.", patience))
+	}
+	if c.err != nil {
+		t.sleep(200 * time.Millisecond) // the store may still be printing why it failed
+		t.note("%s → no valid response (%v)", what, c.err)
+		if t.store.Exited() {
+			t.fail(0, fmt.Sprintf("The store ended (%v) while it handled the request.", t.store.State()))
+		}
+		t.fail(0, "The store closed the connection without a valid HTTP response, probably because of a panic or an exception in your code.")
+	}
+	return c.response
+}
+
+// awaitWrite returns the response to a write, which is either an acceptance or a rejection.
+func (t *trial) awaitWrite(c *call, w write) response {
+	r := t.await(c, w.String())
+	if !r.accepted() && r.status != http.StatusPreconditionFailed {
+		t.note("%s → %s", w, r)
+		explanation := "The store must respond to a valid write with 204 or 412."
+		if r.status == http.StatusNotFound {
+			explanation += " If you load the file first, remember that it does not exist before the first write."
+		}
+		t.fail(ruleInterface, explanation)
+	}
+	return r
+}
+
+func (t *trial) write(w write) response {
+	r := t.awaitWrite(t.send(w.request()), w)
+	t.note("%s → %s", w, r)
+	return r
+}
+
+func (t *trial) read(file string) response {
+	what := fmt.Sprintf("a client reads %q", file)
+	r := t.await(t.send(getRequest(file)), what)
+	t.note("%s → %s", what, r)
+	return r
+}
+
+func (t *trial) mustAccept(w write, explanation string) {
+	if !t.write(w).accepted() {
+		t.fail(ruleAccept, explanation)
+	}
+}
+
+func (t *trial) mustReject(w write, rule int, explanation string) {
+	if t.write(w).accepted() {
+		t.fail(rule, explanation)
+	}
+}
+
+func (t *trial) mustRead(file, want string, rule int, explanation string) {
+	if r := t.read(file); r.status != http.StatusOK || r.body != want {
+		t.fail(rule, explanation)
+	}
+}

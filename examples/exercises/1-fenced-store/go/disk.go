@@ -1,0 +1,38 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+)
+
+// Disk keeps files in a directory. You do not need to change it.
+type Disk struct{ dir string }
+
+// Load returns the content of a file. If there is no such file, errors.Is(err, fs.ErrNotExist).
+func (d Disk) Load(file string) ([]byte, error) {
+	return os.ReadFile(filepath.Join(d.dir, file))
+}
+
+// Save replaces a file atomically and durably: a reader, even after a crash, finds either the old or
+// the new content, and finds the new content once Save has returned. Two calls are two separate
+// steps, and the process can crash between them.
+func (d Disk) Save(file string, content []byte) error {
+	f, err := os.CreateTemp(d.dir, ".unfinished-")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	if err := os.Rename(f.Name(), filepath.Join(d.dir, file)); err != nil {
+		return err
+	}
+	// The new name is durable only after the directory has been synced too.
+	dir, err := os.Open(d.dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
