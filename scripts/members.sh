@@ -48,12 +48,10 @@ show_members() {
 }
 
 command_add() {
-  local node deadline
+  local node
   build_if_missing
   lock_directory
   need_cluster
-  deadline=$(($(now_ms) + 5000))
-  until leader >/dev/null || (($(now_ms) > deadline)); do sleep 0.1; done # the leader may have just crashed
   resolve leader >/dev/null
   node=$(free_name)
   # shellcheck disable=SC2046,SC2086 # lists of names

@@ -151,7 +151,12 @@ func TestPartition_WithRolesAndNodesThatAreDown(t *testing.T) {
 	c.do(t, "isolate", "n1").expect(t, 0)
 	c.do(t, "restart").expect(t, 0, "the partition n1 | n2 n3 n4 n5 has ended")
 	c.expectCuts(t, "n1:", "n2:")
+
+	// The second kill waits for an election. After it, no side has a majority.
 	c.do(t, "isolate", "follower").expect(t, 0)
+	c.do(t, "kill", "leader").expect(t, 0)
+	c.do(t, "kill", "leader").expect(t, 0)
+	c.do(t, "kill", "leader").expect(t, 1, "no leader at the moment")
 	c.do(t, "stop").expect(t, 0)
 	c.do(t, "wipe").expect(t, 0)
 	c.holdsOnly(t)

@@ -31,12 +31,29 @@ count_running() {
 
 need_running() { (($(count_running))) || die "no node is running; start the cluster with: scripts/cluster.sh start"; }
 
+# await_leader: like leader, but waits for an election to finish if a majority can hold one.
+await_leader() {
+  local node possible='' deadline seconds=10
+  leader && return
+  load_partition
+  for node in $nodes; do
+    if has_majority "$node"; then possible=yes; fi
+  done
+  [[ $possible ]] || return 1
+  if is_slow; then seconds=30; fi
+  deadline=$(($(now_ms) + seconds * 1000))
+  until leader; do
+    (($(now_ms) < deadline)) || return 1
+    sleep 0.1
+  done
+}
+
 # followers: prints the running followers, best choice first. Followers that are in contact with the
 # leader come before the others. Within each group the order is from the last node to the first, so
 # that n1, whose address the documentation uses, is chosen last.
 followers() {
   local node json current='' others='' who
-  who=$(leader) || who=
+  who=$(await_leader) || who=
   load_partition
   for node in $nodes; do
     [[ $(state_of "$node") == running ]] || continue
@@ -58,7 +75,7 @@ resolve() {
   case $1 in
     leader)
       need_running
-      leader || die "the cluster has no leader at the moment; check the nodes with: scripts/cluster.sh status"
+      await_leader || die "the cluster has no leader at the moment; check the nodes with: scripts/cluster.sh status"
       ;;
     follower)
       need_running

@@ -116,13 +116,21 @@ report_web_ui() {
   done
 } >&2
 
+# lost_data_of NODE: prints the node's explanation if it waits for an operator because it has lost its
+# data directory.
+lost_data_of() {
+  local why
+  why=$(field "$(status_json "$1")" waiting) || return 0
+  [[ $why != *' members remove '* ]] || echo "$why"
+}
+
 # lost_data_advice: prints what to do about members that wait because their data directory was lost.
 # It prints nothing if there are none.
 lost_data_advice() {
   local node lost=()
   for node in $nodes; do
     [[ $(state_of "$node") == running ]] || continue
-    if [[ $(field "$(status_json "$node")" waiting || true) == *' members remove '* ]]; then lost+=("$node"); fi
+    if [[ $(lost_data_of "$node") ]]; then lost+=("$node"); fi
   done
   if ((${#lost[@]} * 2 >= size)); then
     echo "The data of ${lost[*]} is lost. The other nodes are not a majority, so they can neither elect a leader nor replace a member.
@@ -149,10 +157,12 @@ wait_ready() {
   deadline=$(($(now_ms) + seconds * 1000))
   while (($(now_ms) < deadline)); do
     dead=$(dead_nodes)
-    waiting=
+    waiting='' why=''
     for node in "${!started[@]}"; do
       [[ " $dead " == *" $node "* ]] && continue
-      ask --fail --output /dev/null "http://$(address_of "$node")/${probe[$node]}" || waiting=$node
+      ask --fail --output /dev/null "http://$(address_of "$node")/${probe[$node]}" && continue
+      waiting=$node
+      why=${why:-$(lost_data_of "$node")}
     done
     if [[ ! $dead && ! $waiting && ! $needs_leader ]]; then
       report_partition
@@ -170,17 +180,14 @@ wait_ready() {
       fi
       return
     fi
-    # A member that lost its data directory waits for an operator, so waiting longer does not help.
-    why=$([[ ! $waiting ]] || field "$(status_json "$waiting")" waiting || true)
-    [[ $why == *' members remove '* ]] || why=
-    # If a node has exited or needs an operator, give the other nodes a moment to elect a leader
+    # If a node has exited or has lost its data, give the other nodes a moment to elect a leader
     # without it, or to fail as well.
     if [[ $dead || $why ]]; then
       [[ $grace ]] || grace=$(($(now_ms) + 2500))
       if (($(now_ms) >= grace)) || { [[ ! $waiting || $why ]] && leader >/dev/null; }; then
         # shellcheck disable=SC2086 # a list of names
         [[ ! $dead ]] || fail_start $dead
-        die "$why"$'\n'"$(lost_data_advice)"
+        die "$(lost_data_advice)"$'\n'"The node reports: $why"
       fi
     fi
     sleep 0.1

@@ -51,7 +51,7 @@ func TestStart_ExplainsOtherFlagsAndLostData(t *testing.T) {
 		t.Skip("starts the cluster several times")
 	}
 	c := newCluster(t)
-	c.withFlags(t, "--max-waiters 7", "start").expect(t, 0)
+	c.withFlags(t, "--max-waiters 7", "start", "5").expect(t, 0)
 	c.withFlags(t, "--lab  --max-waiters 7", "start").expect(t, 0, "already running")
 	c.withFlags(t, "--max-waiters 8", "start").expect(t, 1, "='--max-waiters 8' scripts/cluster.sh restart")
 
@@ -62,11 +62,11 @@ func TestStart_ExplainsOtherFlagsAndLostData(t *testing.T) {
 	}
 	c.do(t, "stop").expect(t, 0, "previous flags back: LEASEHOLD_SERVE_FLAGS='--max-waiters 7'")
 
-	c.loseData(t, "n1", "n2")
-	c.do(t, "start").expect(t, 1, "The data of n1 n2 is lost", "scripts/cluster.sh wipe")
-	c.do(t, "status").expect(t, 0, "The data of n1 n2 is lost")
-	c.do(t, "stop").expect(t, 0)
 	c.loseData(t, "n1", "n2", "n3")
+	c.do(t, "start").expect(t, 1, "The data of n1 n2 n3 is lost", "scripts/cluster.sh wipe")
+	c.do(t, "status").expect(t, 0, "The data of n1 n2 n3 is lost")
+	c.do(t, "stop").expect(t, 0)
+	c.loseData(t, "n1", "n2", "n3", "n4", "n5")
 	c.do(t, "start").expect(t, 0, "the cluster starts empty")
 }
 
