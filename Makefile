@@ -45,7 +45,7 @@ stop: ## stop the local cluster (more: scripts/cluster.sh help)
 wipe: stop ## stop the local cluster and delete its data
 	scripts/cluster.sh wipe
 
-demo: build ## show the main ideas on three real nodes (a few seconds)
+demo: build ## show the main ideas on three real nodes, step by step
 	scripts/demo.sh
 
 # `make lab 3` means `make lab N=3`. To make, the number is another target, which does nothing.
