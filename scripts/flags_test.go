@@ -119,6 +119,7 @@ func TestCluster_LabModeCanBeTurnedOff(t *testing.T) {
 	c.do(t, "start", "n1").expect(t, 0)
 	c.send(t, "n1", "GET", "/v1/status", "").expect(t, 200, `"lab":false`, `"control":false`)
 	c.control(t, "n1", "kill", "n2").expect(t, 404, "not_found", "--lab-control")
+	c.do(t, "isolate", "n2").expect(t, 1, "n1 cannot inject faults: fault injection is off")
 	if r := c.send(t, "n1", "GET", "/", ""); r.status != 200 || strings.Contains(r.body, "/v1/control") {
 		t.Errorf("GET / responds with %d:\n%s", r.status, r.body)
 	}

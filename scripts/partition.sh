@@ -43,7 +43,7 @@ faults_request() {
     echo "it does not respond"
     return 1
   fi
-  [[ $json == '{"node":'* || $json == '{"id":'* ]] || { field "$json" message || echo "$json"; return 1; }
+  [[ $json == '{"node":'* || $json == '{"id":'* ]] || { field "$json" detail || echo "$json"; return 1; }
   echo "$json"
 }
 
