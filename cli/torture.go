@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,7 +129,10 @@ func (p *program) tortureConfig(c *urfave.Context, f *tortureFlags) (torture.Con
 	if cfg.Program, err = os.Executable(); err != nil {
 		return cfg, noVerdict(err)
 	}
-	if err := asUsageError(c, cfg.Validate()); err != nil || cfg.Out != "" {
+	// Validate requires a directory, but an invalid command line must not leave a new one behind.
+	planned := cfg
+	planned.Out = cmp.Or(cfg.Out, os.TempDir())
+	if err := asUsageError(c, planned.Validate()); err != nil || cfg.Out != "" {
 		return cfg, err
 	}
 	if cfg.Out, err = os.MkdirTemp("", fmt.Sprintf("leasehold-torture-%d-", cfg.Seed)); err != nil {
