@@ -1,142 +1,169 @@
 #!/usr/bin/env bash
-# Lab 10: Timeouts. Slow the network down, and find a heartbeat timeout that is short but still safe. Takes about five minutes.
+# Lab 10: Timeouts. Slow the network down, and find a heartbeat timeout that is short but still safe.
+#
+# The measurements take about three minutes.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-# slow NODE...: delays every message that these nodes send to other nodes by 120 to 160 ms.
+delay=("$binary" fault delay --delay 120ms --jitter 40ms --direction out --for "$all_day" --server)
+least=400 # ms: the slowest round trip, 320 ms, plus a fifth of the timeout
+most=2000 # ms: the longest timeout that the student may choose, which limits the time for the test
+
+address_of() { echo "127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
+status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
+is_slow() { [[ $(ask "$(url_of "$1")/v1/faults") == *'"fault":"delay"'* ]]; }
+n3_is_slow() { is_slow n3; }
+
+# slow NODE...: silently replaces the faults of these nodes with the lab's delay.
 slow() {
   local node
   for node; do
-    must curl -s "$(url_of "$node")/v1/faults" -d '{"fault":"delay","delay_ms":120,"jitter_ms":40,"direction":"out","duration_ms":600000}'
+    capture "$binary" fault heal --server "$(address_of "$node")"
+    capture "${delay[@]}" "$(address_of "$node")"
+    ((code == 0)) || not_as_expected "the delay on $node" "an active fault" "$output"
   done
 }
 
-# with_timeout MS: restarts the cluster with this heartbeat timeout and slow links. It fails if no
-# leader is elected.
-with_timeout() {
-  timeout=$1
-  export LEASEHOLD_SERVE_FLAGS="--heartbeat-timeout $1ms --election-timeout $1ms"
-  must scripts/cluster.sh stop
-  show "LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS' scripts/cluster.sh start"
-  scripts/cluster.sh start || return 1
-  slow n1 n2 n3 >/dev/null
-  say "(The network delay is injected again.)"
-}
+# flags_for MS: prints the flags for this timeout.
+flags_for() { echo "--heartbeat-timeout $1ms --election-timeout $1ms"; }
+
+# stop_cluster: stops the nodes silently. They forget their flags and their faults.
+stop_cluster() { scripts/cluster.sh stop >/dev/null 3>&-; }
 
 # alarms: prints how many times the nodes have timed out and tried to start an election.
 alarms() { cat "$LEASEHOLD_CLUSTER_DIR"/n?.log | grep -c 'timeout reached' || true; }
+
 # highest_term: prints the highest term of any node.
 highest_term() {
   local node term highest=0
-  for node in $(private_nodes); do
-    term=$(field "$(ask "$(url_of "$node")/v1/status" || true)" term) || continue
-    ((term <= highest)) || highest=$term
+  for node in n1 n2 n3; do
+    term=$(status_of "$node" term)
+    ((${term:-0} <= highest)) || highest=$term
   done
   echo "$highest"
 }
 
-# watch_idle SECONDS: observes the idle cluster, and sets $false_alarms and $new_terms.
+# watch_idle SECONDS: slows all links, observes the idle cluster, and sets $false_alarms and $new_terms.
 watch_idle() {
-  sleep 1 # let messages arrive that were in flight when the delay began
   local alarms_before term_before
+  slow n1 n2 n3
+  sleep 1 # messages that were in flight when the delay began must arrive first
   alarms_before=$(alarms) term_before=$(highest_term)
-  must sleep "$1"
+  say "We watch the idle cluster for $1 s."
+  sleep "$1"
   false_alarms=$(($(alarms) - alarms_before)) new_terms=$(($(highest_term) - term_before))
+  say "  timeouts that expired: $false_alarms   new terms: $new_terms"
 }
 
-# kill_leaders TIMES: kills the leader repeatedly, and stores the durations of the outages in
-# $outages, in milliseconds and in ascending order.
+stopwatch_is_ready() { [[ $(worker_said stopwatch leads) ]]; }
+has_new_outage() { (($(count_of stopwatch '^outage ') > seen)); }
+
+# kill_leaders TIMES: kills and restarts the leader repeatedly. It stores the durations of the outages
+# in $outages, in milliseconds and in ascending order.
 kill_leaders() {
-  local i killed
-  start_worker stopwatch "$binary" stopwatch --heartbeat-timeout "${timeout}ms"
-  measures() { [[ $(worker_said stopwatch leads) ]]; }
-  wait_until 20 measures || not_as_expected "the stopwatch" "a leader" "none"
-  show "for i in {1..$1}; do scripts/cluster.sh kill leader; $(typed "$binary") list; scripts/cluster.sh start; done"
-  say "(After each restart, the network delay is injected again on the restarted node.)"
-  for ((i = 1; i <= $1; i++)); do
+  local attempt measured=()
+  say "We kill the leader $1 times, and measure each outage with \`leasehold stopwatch\`."
+  start_worker stopwatch "$binary" stopwatch --heartbeat-timeout "${timeout}ms" >/dev/null
+  wait_until 60 stopwatch_is_ready || not_as_expected "the stopwatch" "a leader" "none"
+  # On a busy machine, the stopwatch can miss an outage.
+  for ((attempt = 0; attempt < 2 * $1 && ${#measured[@]} < $1; attempt++)); do
     find_leader
-    killed=$leader
-    scripts/cluster.sh kill "$killed" >/dev/null
-    "$binary" list --timeout 60s >/dev/null || true
-    seen() { (($(count_of stopwatch '^outage ') >= i)); }
-    wait_until 10 seen || not_as_expected "the stopwatch" "outage $i" "$(worker_said stopwatch '^outage')"
-    must scripts/cluster.sh start >/dev/null
-    slow "$killed" >/dev/null
-    worker_said stopwatch '^outage ' | tail -n 1
+    seen=$(count_of stopwatch '^outage ')
+    capture scripts/cluster.sh kill "$leader"
+    if wait_until 30 has_new_outage; then
+      measured+=("$(worker_said stopwatch '^outage ' | tail -n 1 | grep -oE '[0-9]+ ms' | sed -n '1s/ ms//p')")
+    fi
+    capture scripts/cluster.sh start "$leader"
+    slow "$leader"
   done
   end_worker stopwatch
-  read -ra outages < <(worker_said stopwatch '^outage ' | grep -oE '[0-9]+ ms' | sed 's/ ms//' | sort -n | tr '\n' ' ') || true
+  ((${#measured[@]} == $1)) || evidence "dead leaders" ${#measured[@]} "$1"
+  mapfile -t outages < <(printf '%s\n' "${measured[@]}" | sort -n)
+  say "  outages in ms: ${outages[*]}"
 }
 
-# is_good MS: tests the timeout that the student has chosen, and prints the result.
-is_good() {
-  with_timeout "$1" || { say "With $1 ms, no leader is elected." && return 1; }
-  watch_idle 30
-  if ((false_alarms > 0)); then
-    say "With $1 ms there were $false_alarms false alarms in 30 s."
-    return 1
-  fi
-  kill_leaders 10
-  median=${outages[4]}
-  say "" "With $1 ms there was no false alarm in 30 s. Half of the ten failovers took $median ms or less, and the longest ${outages[9]} ms."
-  ((median <= most))
+# timeout_is_chosen: succeeds if all nodes run with the same acceptable timeout, and sets $timeout.
+timeout_is_chosen() {
+  timeout=$(status_of n1 heartbeat_timeout_ms)
+  [[ $timeout && $(status_of n2 heartbeat_timeout_ms) == "$timeout" && $(status_of n3 heartbeat_timeout_ms) == "$timeout" ]] &&
+    ((timeout <= most))
 }
 
 chapter "Three nodes far from each other"
 timeout=200
 lab_cluster 3 --heartbeat-timeout ${timeout}ms --election-timeout ${timeout}ms
-say "" "From now on, every message between the nodes takes 120 to 160 ms, as it would between continents."
-slow n1 n2 n3
+unset LEASEHOLD_SERVE_FLAGS # a killed node restarts with its saved flags
+say "" "A follower tries to start an election if it has not heard from the leader for $timeout ms. Leasehold" \
+  "calls this the heartbeat timeout, and the Raft paper calls it the election timeout."
 
-chapter "Watch an idle cluster"
-predict "A follower waits ${timeout} ms for a heartbeat. A message takes 160 ms at most. No node fails. How many elections are there in 15 s?" \
-  "none: 200 is more than 160" \
-  "one, until the best node leads" \
-  "*many"
+chapter "Slow the network down"
+predict "Every message between the nodes will take 120 to 160 ms, and no node fails. How often will a node try to start an election in 15 s?" \
+  "Never, because every message takes less than 200 ms." \
+  "Once, and then the new leader stays." \
+  "*Many times."
+must "${delay[@]}" "$(address_of n1)"
+must "${delay[@]}" "$(address_of n2)"
+your_turn "Delay the messages of n3 in the same way. Its address is $(address_of n3)." \
+  "Use the command above with another --server." \
+  n3_is_slow "${delay[@]}" "$(address_of n3)"
+[[ ! $own_command ]] || say "The lab now sets exactly this delay on all three nodes, so that the results are comparable."
 watch_idle 15
-reveal "Followers suspected a leader failure and tried to start an election $false_alarms times, and the" \
-  "term rose by $new_terms. These were false alarms, because no node had failed. A leader sends the" \
-  "next heartbeat only after the response to the previous one. So the interval between heartbeats is a" \
-  "full round trip, 240 to 320 ms, plus a pause of 10 to 20% of the timeout."
 evidence "false alarms" "$false_alarms"
+reveal "These were false alarms, because no node had failed. In hashicorp/raft, a leader sends the next" \
+  "heartbeat only after the response to the previous one. The interval between heartbeats is therefore" \
+  "a round trip, 240 to 320 ms, plus a pause of 10 to 20% of the timeout." \
+  "Not every attempt begins a new term, because a node first asks whether it could win. That is" \
+  "Pre-Vote, an extension of Raft. With another extension, a leader steps down by itself when it has" \
+  "not heard from a majority for one timeout."
 if ! protected; then
   evidence "new terms without a reason" "$new_terms"
-  end_lab "With a timeout shorter than the round trip, healthy leaders are replaced again and again."
+  end_lab "With a timeout that is shorter than the round trip, healthy leaders are replaced again and again."
 fi
 
 chapter "Longer timeouts"
-predict "We double the timeout three times, and the false alarms stop. What does that cost?" \
-  "nothing" \
-  "every request takes longer" \
-  "*it takes longer to detect a real leader crash"
+predict "A much longer timeout stops the false alarms. What does it cost?" \
+  "It costs nothing." \
+  "*The cluster needs longer to replace a leader that has crashed." \
+  "Every request takes longer, because the leader waits for the timeout."
 rows=()
-for ms in 400 800 1600; do
-  say ""
-  with_timeout $ms || not_as_expected "the cluster" "a leader" "none"
+for timeout in 400 1600; do
+  stop_cluster
+  show "scripts/cluster.sh stop; LEASEHOLD_SERVE_FLAGS='$(flags_for $timeout)' scripts/cluster.sh start"
+  LEASEHOLD_SERVE_FLAGS=$(flags_for $timeout) capture scripts/cluster.sh start
+  find_leader
   watch_idle 10
   kill_leaders 3
-  rows+=("$(printf '%10d ms %12d    %s' $ms "$false_alarms" "${outages[*]}")")
+  rows+=("$(printf '%7d ms %15d %14d ms' $timeout "$false_alarms" "${outages[1]}")")
+  say ""
 done
-say "" "   timeout    false alarms    outages after a leader crash (ms)" "${rows[@]}"
-reveal "A follower detects the crash after one to three timeouts. The votes and the new leader's first" \
-  "entries then take several more round trips, regardless of the timeout."
+say "   timeout    false alarms     median outage" "${rows[@]}"
+reveal "A follower notices the silence after one to three timeouts. The votes and the new leader's first" \
+  "entries then take several round trips, regardless of the timeout. A short timeout also has a cost:" \
+  "two nodes more often become candidates at the same time. Such a split vote makes an outage longer."
 
 chapter "Your choice"
-most=4000
-say "Choose a timeout that causes no false alarm in 30 s, and with which at least five of ten crashed" \
-  "leaders are replaced within $most ms."
-until
-  predict_number "Which heartbeat timeout, in ms, is the smallest that is safe here?"
-  is_good "${guess:-600}"
-do
-  [[ ! $yes ]] || not_as_expected "$timeout ms" "a timeout that is good enough" "one that is not"
-  say "That is not good enough. Try another one."
+say "Choose a timeout that causes no false alarms and keeps the outages short."
+while :; do
+  stop_cluster
+  max_time=40 your_turn "The cluster is stopped. Restart it with the heartbeat timeout of your choice, at most $most ms." \
+    "LEASEHOLD_SERVE_FLAGS='--heartbeat-timeout Nms --election-timeout Nms' scripts/cluster.sh restart" \
+    timeout_is_chosen env "LEASEHOLD_SERVE_FLAGS=$(flags_for 600)" scripts/cluster.sh restart
+  say "The lab delays all messages again."
+  watch_idle 20
+  ((false_alarms > 0 && timeout <= least)) || break
+  say "With $timeout ms, the nodes still suspect a healthy leader. Choose a longer timeout."
 done
-evidence "dead leaders" ${#outages[@]} 10
-say "In theory, the timeout must exceed the slowest round trip, 320 ms, plus a fifth of the timeout" \
-  "itself. That gives 400 ms. Add a margin, because processes and disks are sometimes slow too." \
-  "If one failover took much longer than the others, the cause was a split vote: two nodes became" \
-  "candidates at the same time, and neither won."
-end_lab "A timeout of $timeout ms is longer than a round trip plus the pause between heartbeats, and a crashed leader is typically replaced within $median ms."
+if ((false_alarms > 0)); then
+  say "The network alone does not explain these false alarms, so the machine has probably stalled a node." \
+    "A timeout needs a margin for such stalls."
+fi
+predict_number "With your timeout of $timeout ms, how many ms will the median outage after a leader crash last?"
+kill_leaders 5
+evidence "dead leaders" ${#outages[@]} 5
+reveal_number "${outages[2]}" ms \
+  "In theory, the timeout must exceed the slowest round trip, 320 ms, plus a fifth of the timeout" \
+  "itself. That gives $least ms. In practice you add a margin, because processes and disks are sometimes" \
+  "slow too, and you pay for that margin in every outage."
+end_lab "With a timeout of $timeout ms, there were $false_alarms false alarms in 20 s, and a crashed leader was typically replaced within ${outages[2]} ms."
