@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lab 11: Snapshot and recovery. A node misses 500 entries, then all nodes crash at once, and the tokens keep increasing.
+# Lab 11: Snapshot and recovery. A node misses 500 entries, and then all nodes crash at the same time.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
@@ -7,134 +7,153 @@ begin_lab "$@"
 
 status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
 
-# first_in_log NODE: prints the index of the oldest entry in the node's log.
-first_in_log() { field "$(ask "$(url_of "$1")/v1/log?limit=1" || true)" first || true; }
-
-# all_at INDEX: succeeds if all nodes have applied that entry.
-all_at() {
-  local node
-  for node in n1 n2 n3; do (($(status_of "$node" applied_index) >= $1)) || return 1; done
+# entry_is_discarded: succeeds if no running node has the entry that $late needs next.
+entry_is_discarded() {
+  local node first
+  for node in $(private_nodes | grep -vxF "$late"); do
+    first=$(field "$(ask "$(url_of "$node")/v1/log?limit=1" || true)" first || true)
+    ((${first:-0} > last + 1)) || return 1
+  done
 }
 
-# same_state: succeeds if all nodes have the same state hash at the same index.
+late_is_running() { [[ $(status_of "$late" id) ]]; }
+
+# same_state: succeeds if all nodes have applied alice's grant, and have the same state hash at the
+# same index.
 same_state() {
-  local node json
-  (($(for node in n1 n2 n3; do
-    json=$(ask "$(url_of "$node")/v1/status")
-    echo "$(field "$json" applied_index) $(field "$json" state_hash)"
-  done | sort -u | wc -l) == 1))
+  local node json states=()
+  for node in n1 n2 n3; do
+    json=$(ask "$(url_of "$node")/v1/status") || return 1
+    (($(field "$json" applied_index) >= now)) || return 1
+    states+=("$(field "$json" applied_index) $(field "$json" state_hash)")
+  done
+  [[ ${states[0]} == "${states[1]}" && ${states[0]} == "${states[2]}" ]]
 }
 
-chapter "Start three nodes that keep a short log"
+all_are_dead() {
+  local pid
+  for pid in "${pids[@]}"; do [[ ! $(arguments_of "$pid") ]] || return 1; done
+}
+
+# write_as HOLDER TOKEN: writes to the register, and stores the verdict in $outcome.
+write_as() {
+  find_leader
+  showing "verdict code highest_token" curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by $1\",\"token\":$2}"
+  outcome=$(got verdict)$(got code)
+}
+
+acquire_as_alice=(acquire --json --holder alice --ttl "$all_day" --request-id alice-1 jobs/site)
+
+chapter "Three nodes with a short log"
 if ! protected; then
-  say "First we build a version of leasehold that counts tokens in the" \
-    "leader's memory. This may take a minute."
+  say "We first build a version of leasehold that counts tokens in the leader's memory. This may take a minute."
   use_mutant M2
 fi
-say "Every 50 entries, a node saves its state in a snapshot file and discards" \
-  "all but the last 16 entries of its log."
 lab_cluster 3 --snapshot-threshold 50 --snapshot-interval 500ms --trailing-logs 16
+say "" "After every 50 entries, each of these nodes saves its state in a snapshot file. It then discards all" \
+  "but the last 16 entries of its log."
 
 chapter "One node misses 500 entries"
+find_leader
 late=$(a_follower)
 must scripts/cluster.sh kill "$late"
+find_leader
 last=$(status_of "$leader" last_index)
-say "$late is down, and its log ends at entry $last at most. Now we make 500" \
-  "writes, each of which is a log entry:"
-must curl -sL -o /dev/null -X PUT "$(url_of "$leader")/v1/registers/parts/[1-500]" -d '{"value":"done"}'
-now=$(status_of "$leader" last_index)
+say "The log of $late ends at entry $last or earlier. We now write 500 registers, which adds 500 entries:"
+filter=true must curl -sL --retry 5 -o /dev/null -X PUT "$(url_of "$leader")/v1/registers/parts/[1-500]" -d '{"value":"done"}' # prints nothing
+say "Alice acquires a lease, and writes to a register with her token:"
+showing "holder token" "$binary" "${acquire_as_alice[@]}"
+hers=$(got token) now=$(got index)
+expect_above "alice's token" 0 "$hers"
 evidence "entries that $late has missed" $((now - last)) 500
-forgotten() { (($(first_in_log "$leader") > last + 1)); }
-wait_until 20 forgotten || not_as_expected "the log of $leader" "one that begins after entry $((last + 1))" "$(first_in_log "$leader")"
-run curl -s "$(url_of "$leader")/v1/log?limit=1"
-say "See \"first\" and \"last\": the log of $leader begins with entry $(got first) now."
+protected || evidence "alice's token, counted in the memory of $leader" "$hers" 100
+write_as alice "$hers"
+expect "the verdict on alice's write" accepted "$outcome"
+wait_until 30 entry_is_discarded || not_as_expected "the logs" "that they begin after entry $((last + 1))" "a longer log"
+say "These are the oldest and the newest entry in the leader's log:"
+showing "first last" curl -s "$(url_of "$leader")/v1/log?limit=1"
 
-predict "$late needs entry $((last + 1)) next, but no node has that entry any more. How does it catch up?" \
-  "it cannot: its data directory must be emptied first" \
-  "the 500 writes are done again" \
-  "*the leader sends it a snapshot instead of the entries"
-must scripts/cluster.sh start "$late"
-wait_until 20 all_at "$now" || not_as_expected "$late" "entry $now applied" "$(status_of "$late" applied_index)"
-wait_until 10 same_state || not_as_expected "the state of the nodes" "one hash" "several"
-must "$binary" status
+predict "$late needs entry $((last + 1)) next, but no node has that entry any more. How does $late catch up?" \
+  "It cannot catch up until an operator empties its data directory." \
+  "The clients send their 500 requests again." \
+  "*The leader sends it a snapshot instead of the entries."
+your_turn "Start $late again." "scripts/cluster.sh start NODE starts a node that has crashed." \
+  late_is_running scripts/cluster.sh start "$late"
+wait_until 60 same_state || not_as_expected "the nodes" "the same state at the same index" "different states"
+for node in n1 n2 n3; do
+  showing "id applied_index state_hash" curl -s "$(url_of "$node")/v1/status"
+done
 run grep -h 'Installed remote snapshot' "$LEASEHOLD_CLUSTER_DIR/$late.log"
-installed=$(grep -c 'Installed' <<<"$output" || true)
-reveal "$leader sent its snapshot (the InstallSnapshot RPC), followed by the remaining log entries. $late" \
-  "never received most of the 500 entries, but it has the same HASH at the" \
-  "same APPLIED index as the other nodes."
-evidence "snapshots sent to $late" "$installed"
+evidence "snapshots sent to $late" "$(grep -c 'Installed' <<<"$output" || true)"
+reveal "The leader sent its snapshot with the InstallSnapshot RPC, and then the entries that follow the" \
+  "snapshot. $late never received most of the 500 entries, but the hash of its state is the same as on the" \
+  "other nodes."
 
-chapter "Alice works"
+chapter "Kill all three nodes"
+predict "All nodes are killed with kill -9, and then restarted. Who holds the lease afterwards?" \
+  "Nobody holds it, because no node was left to remember it." \
+  "*Alice holds it, with the same token." \
+  "Alice holds it, but with a new token."
+mapfile -t pids < <(scripts/cluster.sh status | awk '$1 ~ /^n[1-3]$/ && $4 ~ /^[0-9]+$/ { print $4 }')
+asked=$(now_ms)
+your_turn "Crash all three nodes. Their process IDs are ${pids[*]}." \
+  "kill -9 PID PID PID ends several processes at the same time." \
+  all_are_dead kill -9 "${pids[@]}"
+[[ -e $LEASEHOLD_CLUSTER_DIR/n1.pid ]] || say "That was a graceful shutdown rather than a crash, but the nodes recover in the same way."
+must scripts/cluster.sh start
 find_leader
-request=$(json_body jobs/site alice '"ttl_ms":600000,"request_id":"alice-1"')
-run curl -sL "$(url_of "$leader")/v1/acquire" -d "$request"
-before=$(got token)
-expect_above "alice's token" 0 "$before"
-protected || evidence "alice's token, counted in the memory of $leader" "$before" 100
-say "She writes to a register, which rejects any token lower than the highest token it has seen."
-run curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by alice\",\"token\":$before}"
-expect "the verdict on alice's write" accepted "$(got verdict)"
-
-chapter "Kill all three"
-predict "All nodes are killed with kill -9 and restarted. Who holds the lease afterwards?" \
-  "nobody: no node was left to remember it" \
-  "*alice, with the same token" \
-  "alice, with a new token"
-killed=$(now_ms) reborn=0
-for node in n1 n2 n3; do must scripts/cluster.sh kill "$node"; done
-must scripts/cluster.sh start 3
-find_leader
-for node in n1 n2 n3; do (($(status_of "$node" uptime_ms) > $(now_ms) - killed)) || reborn=$((reborn + 1)); done
-evidence "nodes that have begun anew" "$reborn" 3
-say "Alice retries with the same request ID:"
-run curl -sL "$(url_of "$leader")/v1/acquire" -d "$request"
+restarted=0
+for node in n1 n2 n3; do (($(status_of "$node" uptime_ms) > $(now_ms) - asked)) || restarted=$((restarted + 1)); done
+evidence "nodes that have begun anew" "$restarted" 3
+say "Alice retries her request, with the same request ID:"
+showing "holder token replayed" "$binary" "${acquire_as_alice[@]}"
 expect "the holder" alice "$(got holder)"
-expect "her token" "$before" "$(got token)"
-expect "whether it is the grant from before" true "$(got replayed)"
-reveal "Every acknowledged write is on the disks of a majority. Each node loaded its latest snapshot and" \
-  "replayed the later log entries. That restored the lease, its token $before and its request ID."
+expect "her token" "$hers" "$(got token)"
+expect "the field replayed" true "$(got replayed)"
+reveal "The leader had responded to alice only after her entry was committed, so the entry was on the disks" \
+  "of a majority. Each node loaded its latest snapshot and applied the later entries again. That" \
+  "restored the lease, its token and its request ID."
 
 chapter "The next token"
-find_leader
-say "Now alice hangs. An operator revokes her lease, and bob acquires it."
-must curl -sL "$(url_of "$leader")/v1/revoke" -d "{\"name\":\"jobs/site\",\"token\":$before,\"reason\":\"alice hangs\"}"
+say "Alice's process now hangs, so an operator revokes her lease:"
+must "$binary" revoke --token "$hers" --reason "alice hangs" jobs/site
 if protected; then
-  predict "Alice had token $before. What will bob's token be?" "1: a new count" "$before, as it is the same lease" "*more than $before"
+  predict "Alice had token $hers. Bob now acquires the lease. Which token does he get?" \
+    "*He gets a token above $hers." \
+    "He gets token $hers, because it is the same lease." \
+    "He gets a small token, because the count began again after the crash."
 else
-  predict "Alice had token $before. This leasehold counts tokens in the memory of the leader. What will bob's be?" "*a small number" "$before" "more than $before"
+  predict "Alice had token $hers. This version counts tokens in the leader's memory. Which token does bob get?" \
+    "He gets a token above $hers." \
+    "He gets token $hers, because it is the same lease." \
+    "*He gets a token below $hers."
 fi
-run curl -sL "$(url_of "$leader")/v1/acquire" -d "$(json_body jobs/site bob '"ttl_ms":600000')"
-after=$(got token)
+showing "holder token index" "$binary" acquire --json --holder bob --ttl "$all_day" jobs/site
+his=$(got token)
 expect "the holder" bob "$(got holder)"
 if protected; then
-  expect_above "bob's token" "$before" "$after"
-  reveal "Bob has token $after. A token is the index of a log entry, and the log continued where it had" \
-    "stopped. A counter in memory would have restarted at a number" \
-    "lower than the register's highest token."
+  expect_above "bob's token" "$hers" "$his"
+  reveal "A token is the index of the log entry that made the grant, and the log continued where it had" \
+    "stopped. A counter in memory would have started again."
 else
-  expect_above "alice's token" "$after" "$before"
-  reveal "Bob has token $after, which is lower than $before. The counter" \
-    "was lost in the crash and started again."
+  expect_above "alice's token" "$his" "$hers"
+  reveal "The counter was lost in the crash and started again, so bob's token $his is lower than alice's."
 fi
 
 chapter "Alice resumes"
-find_leader
-say "Bob holds the lease and writes. Alice resumes without knowing" \
-  "that she was replaced, and also writes."
-run curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by bob\",\"token\":$after}"
-bob=$(got verdict)$(got code)
-run curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by alice, late\",\"token\":$before}"
-alice=$(got verdict)$(got code)
+say "Bob holds the lease, and writes to the register:"
+write_as bob "$his"
+bob=$outcome
+say "Alice resumes without knowing that she was replaced, and also writes:"
+write_as alice "$hers"
+showing "value refused" curl -sL "$(url_of "$leader")/v1/registers/site"
 if protected; then
   expect "the verdict on bob's write" accepted "$bob"
-  expect "the verdict on alice's late write" stale_token "$alice"
-  run curl -sL "$(url_of "$leader")/v1/registers/site"
+  expect "the verdict on alice's late write" stale_token "$outcome"
   evidence "late writes refused" "$(got refused)"
-  end_lab "A node that had missed log entries received a snapshot, and after all nodes crashed, the token still rose from $before to $after."
+  end_lab "A node that had missed log entries received a snapshot. After all nodes had crashed, the token still rose from $hers to $his, so fencing kept working."
 fi
-say "The register's highest token is $before, so it accepts alice's stale write and rejects the real holder."
 expect "the verdict on bob's write" stale_token "$bob"
-expect "the verdict on alice's late write" accepted "$alice"
-run curl -sL "$(url_of "$leader")/v1/registers/site"
+expect "the verdict on alice's late write" accepted "$outcome"
 evidence "writes refused to the holder of the lease" "$(got refused)"
-end_lab "With a counter in memory, token $after was issued after token $before, and fencing rejected the wrong client."
+end_lab "With a counter in memory, token $his was issued after token $hers. The register rejected the real holder and accepted the stale write."
