@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # Lab 14: Be the tester. Run the torture test on a leasehold with a secret bug, and identify the bug.
 #
-# The lab takes five minutes, mostly for building and waiting, and needs an otherwise idle machine.
+# The lab spends about three minutes building and testing, and works best on an otherwise idle machine.
 # LEASEHOLD_LAB_SEED=N selects the bug, so that a whole class can look for the same one.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-mutant=$private_dir/mutant
-verdict=$private_dir/verdict.txt
-report=$lab_results/$lab.html
+mutant=$private_dir/bin/mutant
+findings=$private_dir/findings.txt # the complete output of the latest torture test
+PATH=$private_dir/bin:$PATH
 
 # build_mutant WHICH: builds a mutant by its ID, or a secret mutant if WHICH is a number.
 build_mutant() {
@@ -18,95 +18,193 @@ build_mutant() {
     echo "This lab needs Go to build leasehold with a bug. Install Go (see go.mod for the version) and try again." >&2
     exit 3
   fi
-  say "We build leasehold with a deliberate bug, which takes a moment:"
   must go run ./torture/mutants/build "$1" "$mutant"
 }
 
-# torture PROGRAM FAULTS [FLAG...]: runs the torture test. It stores the exit code in $code, the
-# number of violated properties in $broken, and the number that hold in $holding.
-torture() {
-  local command=("$1" torture --faults "$2" --out "$private_dir/run" "${@:3}")
-  rm -rf -- "$private_dir/run"
-  show "$(typed "${command[@]}") > $(typed "$verdict")"
-  code=0
-  "${command[@]}" >"$verdict" || code=$?
-  ((code < 3)) || not_as_expected "the exit code of the torture" "0, 1 or 2" "$code"
-  must grep -E '^(P[0-9]|verdict)' "$verdict"
-  broken=$(grep -c '^P[0-9b]* *violated' "$verdict" || true)
-  holding=$(grep -c '^P[0-9b]* *ok' "$verdict" || true)
+# summary: reduces the output of a torture test to its verdict and the violated properties. Any other
+# text, such as an error message, passes unchanged.
+summary() {
+  local text
+  text=$(cat)
+  if [[ $text != *$'\n'verdict:* ]]; then
+    say "$text"
+    return
+  fi
+  grep -E '^(verdict:|P[0-9b]+ +violated)' <<<"$text" | cut -c 1-46 | sed 's/ *$//; s/^/  /'
 }
 
+# count_findings: stores the number of violated properties in $broken, and the number of properties
+# that hold in $holding.
+count_findings() {
+  ((code < 3)) || not_as_expected "the exit code of the torture test" "0, 1 or 2" "$code"
+  printf '%s\n' "$output" >"$findings"
+  broken=$(grep -cE '^P[0-9b]+ +violated' "$findings" || true)
+  holding=$(grep -cE '^P[0-9b]+ +ok' "$findings" || true)
+}
+
+# torture PROGRAM FLAG...: runs the torture test, and counts its findings.
+torture() {
+  filter=summary run "$1" torture "${@:2}"
+  count_findings
+  say "  $holding properties hold."
+}
+
+# ---- Without protection: a test without faults ---------------------------------------
+
+lease_is_free() { [[ $(field "$(ask -L "$(url_of "$leader")/v1/leases/$1")" state) == free ]]; }
+status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
+leader_is_gone() { [[ $(status_of "$leader" role) != leader ]]; }
+
 if ! protected; then
-  chapter "A program that works"
+  chapter "A program that seems to work"
+  say "We build leasehold with a bug that is no secret: only the first leader of a cluster expires leases."
   build_mutant M15
-  say "" "It starts, grants leases and expires them correctly:"
   export LEASEHOLD=$mutant
   lab_cluster 3
-  lease_is() { [[ $(field "$(ask -L "$(url_of "$leader")/v1/leases/$1")" state) == "$2" ]]; }
-  must "$binary" acquire --ttl 1s --holder alice jobs/a
-  wait_until 20 lease_is jobs/a free || not_as_expected "the lease of alice" free held
-  must "$binary" get jobs/a
+  # The mutant recognizes the first leader by its term, which a split vote would increase.
+  evidence "clusters whose first election succeeded" $(($(status_of "$leader" term) == 2))
+  say "" "Alice acquires a lease for 1 s, and it expires correctly:"
+  showing "holder token" "$binary" acquire --json --ttl 1s --holder alice jobs/a
+  wait_until 20 lease_is_free jobs/a || evidence "leases that the first leader expired" 0
+  showing "name state" "$binary" get --json jobs/a
 
   chapter "A test without faults"
-  predict "We run 15 clients against it for 25 s and check every property. What will the test find?" "the bug" "*nothing"
-  torture "$mutant" none --duration 25s
+  predict "Many clients use this program for 25 s, and every response is checked. No node fails. What will the test find?" \
+    "It finds the bug, because some of the leases must expire." \
+    "*It finds no violation."
+  torture mutant --faults none --duration 25s
   evidence "promises that seem to hold" $((broken ? 0 : holding)) 10
-  reveal "Most test suites would pass now. This test reports \"inconclusive\": no fault was injected, so the" \
-    "run proves nothing about failures."
+  reveal "The first leader was never replaced, so the wrong code never ran. Most test suites would now report" \
+    "success. This test reports \"inconclusive\", because a run without faults proves nothing about failures."
 
   chapter "The first failure"
-  must scripts/cluster.sh kill leader
+  before=find_leader your_turn "Expose the bug: make the current leader lose its leadership." \
+    "scripts/cluster.sh kill NODE crashes a node, and NODE can be the word leader." \
+    leader_is_gone scripts/cluster.sh kill leader
+  predict "Bob acquires a lease for 1 s from the new leader, and never renews it. When is the lease free again?" \
+    "It is free after 1 s." \
+    "It is free after about 3 s, because of the leader change." \
+    "*It stays held indefinitely."
   find_leader
-  predict "Bob gets a lease for 1 s from the new leader, and his machine crashes. When is the lease free?" "after 1 s" "after 3 s: a leader change takes time" "*never"
-  must "$binary" acquire --ttl 1s --holder bob jobs/b
-  if wait_until 10 lease_is jobs/b free; then held=0; else held=10; fi
-  must "$binary" get jobs/b
-  reveal "The bug: only the first leader expires leases. It stays invisible until that leader crashes."
+  showing "holder token" "$binary" acquire --json --ttl 1s --holder bob --server "$(url_of "$leader" | sed 's|.*/||')" jobs/b
+  expect "the holder" bob "$(got holder)"
+  say "We wait for 10 s."
+  if wait_until 10 lease_is_free jobs/b; then held=0; else held=10; fi
+  showing "state holder ttl_ms" curl -sL "$(url_of "$leader")/v1/leases/jobs/b"
   evidence "seconds for which a lease of 1 s was held" "$held"
+  reveal "The new leader does not expire leases. One injected fault has exposed a bug that thousands of" \
+    "requests did not."
   end_lab "A test without faults missed a bug that the first real failure exposed."
 fi
 
-chapter "A secret bug"
-seed=${LEASEHOLD_LAB_SEED:-$((RANDOM + 1))}
-build_mutant "$seed"
-answer=$(base64 -d <"$mutant.answer")
-say "" "The program has one of these bugs:"
-faults=()
-while read -r line; do faults+=("$line"); done < <(sed -n 's/^| M[0-9]* | \([^|]*[^ |]\) *|.*/\1/p' docs/MUTANTS.md)
-printf '  %s\n' "${faults[@]}"
+# ---- A secret bug --------------------------------------------------------------------
 
-chapter "Torture"
-say "15 clients use three nodes for 40 s, while the nodes are killed, paused, partitioned and disturbed" \
-  "in other ways. The responses that the clients received are then" \
-  "checked against leasehold's guarantees."
+# choose_suspects MUTANT: sets $suspects to five descriptions of bugs, and marks the description of
+# MUTANT with a star. It must know every mutant that torture/mutants/build selects by number. M1 and
+# M2 share a description, and M4 and M14 never appear together, because their symptoms are similar.
+choose_suspects() {
+  local release=$((seed / 5 % 2 ? 4 : 14)) entry wrong=0
+  [[ $1 != M4 && $1 != M14 ]] || release=${1#M}
+  local -A releases=([4]="A release succeeds even if its token belongs to an earlier grant."
+    [14]="The leader responds to a release before the entry is committed.")
+  suspects=()
+  for entry in \
+    "M12:A retried acquire is treated as a new request." \
+    "M3:The state machine reads the clock of its own node." \
+    "M$release:${releases[$release]}" \
+    "M1 M2:Tokens come from a counter in memory, which can start again." \
+    "M16:A register accepts a token that is lower than one it has seen." \
+    "M5:A renewal revives a grant that has already ended."; do
+    if [[ " ${entry%%:*} " == *" $1 "* ]]; then
+      bug=${entry#*:}
+      suspects+=("*$bug")
+    elif ((wrong++ != seed % 5)); then
+      suspects+=("${entry#*:}")
+    fi
+  done
+  ((wrong == 5)) || not_as_expected "the secret bug" "a bug that this lab can describe" "$1"
+}
+
+# mutant_was_tested: succeeds if a torture test of the mutant has finished since the task was given,
+# and stores its directory in $run_dir. Without --out, the test creates a directory in $TMPDIR.
+mutant_was_tested() {
+  local directories=("$private_dir"/leasehold-torture-*) named='--out[= ]+([^ ]+)'
+  [[ ! $answer =~ $named ]] || directories+=("${BASH_REMATCH[1]//[\'\"]/}")
+  for run_dir in "${directories[@]}"; do
+    run_dir=${run_dir/#\~/$HOME}
+    [[ $run_dir/verdict.json -nt $private_dir/asked ]] && grep -qs '"version": "mutant-' "$run_dir/verdict.json" && return
+  done
+  return 1
+}
+
+# first_violations: prints the first violation of each property, with the requests and log entries
+# that show it.
+first_violations() {
+  awk '/^P[0-9b]+ +violated/ { print substr($0, 1, 46); cases = 0; details = 0; inside = 1; next }
+    /^[^ ]/ { inside = 0 }
+    inside && /^       [^ ]/ { cases++ }
+    inside && cases == 1 && details++ < 3 { print (length($0) > 190 ? substr($0, 5, 186) " ..." : substr($0, 5)) }' "$findings" |
+    sed 's/ *$//' | fold -s -w 100 | sed '/^[^P ]/s/^/       /'
+}
+
+seed=${LEASEHOLD_LAB_SEED:-$((RANDOM + 1))}
+[[ $seed =~ ^[0-9]{1,9}$ ]] || { echo "$lab: invalid LEASEHOLD_LAB_SEED \"$seed\": must be a number with at most 9 digits" >&2 && exit 3; }
+seed=$((10#$seed))
+
+chapter "A secret bug"
+say "We build a version of leasehold with one hidden bug, and call it mutant. The number selects the bug."
+build_mutant "$seed"
+secret=$(base64 -d <"$mutant.answer") # the mutant's ID, its property and its name, then an explanation
+choose_suspects "${secret%% *}"
+say "" "The program has one of these bugs:"
+printf '  - %s\n' "${suspects[@]#\*}"
+
+chapter "Run the torture test"
+port=$((LEASEHOLD_BASE_PORT + 1))
+say "The torture test starts three nodes and many clients, and injects faults for 40 s. It then checks" \
+  "the responses and the log against the properties in docs/VERIFICATION.md. These are some of its" \
+  "fault sets:" "" \
+  "  kill      Nodes crash and restart." \
+  "  pause     Nodes are frozen for a few seconds." \
+  "  split     The network is partitioned." \
+  "  replies   Requests are applied, but their responses are lost." \
+  "  mixed     All kinds of faults are combined." "" \
+  "Web UI: $(url_of n1)/#cluster (only while a test runs with --port $port)"
+from_page "In the web UI"
 for set in mixed kill pause replies; do
-  if [[ ! $yes ]]; then
-    "$binary" torture --help | sed -n '/Fault sets:/,/^ *none/p'
-    read -r -p "Which fault set? ($set) " wanted || no_answer
-    set=${wanted:-$set}
-  fi
-  torture "$mutant" "$set" --seed "$seed"
+  touch "$private_dir/asked"
+  max_time=300 filter=summary your_turn "Test the program mutant with a fault set of your choice. The result appears after about a minute." \
+    "mutant torture --faults SET --port $port" \
+    mutant_was_tested mutant torture --faults "$set" --port "$port"
+  # The student's command may have sent its output elsewhere, so check the saved history again.
+  capture mutant torture check "$run_dir"
+  count_findings
   ((broken == 0)) || break
-  say "No violation was found, but the bug is there. Try another fault set."
+  say "" "This run found no violation, but the bug is there. Try another fault set."
 done
 evidence "promises that were broken" "$broken"
-cp "$private_dir/run/report.html" "$report"
+cp "$run_dir/report.html" "$(result_file html)"
+read -r -a same_faults < <(sed -n 's/^ *"command": ".* torture \(.*\)",\{0,1\}$/\1/p' "$run_dir/verdict.json")
 
 chapter "Read the report"
-say "docs/VERIFICATION.md explains each property. Here is the first violation of each:"
-must grep -A 3 '^P[0-9b]* *violated' "$verdict"
-say "" "The full report, with diagrams, is in ${report#"$repo"/}" \
-  "One bug can violate many properties. Look for the violation that explains the others."
-read -r _ _ fault <<<"$answer" # the mutant, the property and its name
-for i in "${!faults[@]}"; do [[ ${faults[i]} != "$fault" ]] || faults[i]="*$fault"; done
-predict "What is wrong with this program?" "${faults[@]}"
-reveal "${answer#*$'\n\n'}"
+say "This is the first violation of each property. One bug can violate many properties, so look for the" \
+  "violation that explains the others." ""
+first_violations
+say "" "Open $(typed "$(result_file html)") in a browser to see the full report."
+predict "Which bug does this program have?" "${suspects[@]}"
+reveal "${secret#*$'\n\n'}"
 
-chapter "Is it the program, or the tester?"
-predict "Now we inject the same faults into the unmodified program. What will the test find?" "*nothing" "the same violations, but fewer"
-torture "$binary" "$set" --seed "$seed"
-expect "the properties that the unmodified program violated" 0 "$broken"
-reveal "You can trust a test that fails for a program with a bug and passes for the same program without it."
+chapter "Is it the program, or the test?"
+predict "We now inject the same faults into the unmodified program. What will the test find?" \
+  "It finds the same violations, because the faults cause them." \
+  "It finds fewer violations, but still some." \
+  "*It finds no violation."
+say "This takes another minute."
+torture "$binary" "${same_faults[@]}"
+own_command='' # a violation in the unmodified program is a failure, whatever the student has typed
+expect "the number of properties that the unmodified program violated" 0 "$broken"
+reveal "Faults may make the cluster unavailable, but they must never make it wrong. The test fails with the" \
+  "bug and finds nothing without it, so the bug caused the violations, and the faults only exposed it."
 evidence "promises that hold" "$holding" 10
 
-end_lab "The bug was: ${fault,}. The torture test found it, and found nothing in the unmodified program."
+end_lab "The torture test exposed the bug, and found nothing in the unmodified program. ${bug}"
