@@ -68,6 +68,9 @@ run() {
 # print_output: prints $output. If $filter names a function, that function shortens the text first.
 print_output() { [[ ! $output ]] || "${filter:-cat}" <<<"$output"; }
 
+# wrap: a filter for long messages.
+wrap() { fold -s -w 100; }
+
 # showing "FIELD..." COMMAND...: like run, but prints only these fields of the JSON response, after
 # the HTTP status.
 showing() {
