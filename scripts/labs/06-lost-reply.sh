@@ -5,103 +5,128 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-# acquire_without_response BODY: sends an acquire whose response is dropped.
-acquire_without_response() {
+# lose_response BODY: sends an acquire whose response the leader drops.
+lose_response() {
   find_leader
-  must curl -s "$(url_of "$leader")/v1/faults" -d '{"fault":"drop_reply","path":"/v1/acquire","count":1,"duration_ms":60000}'
-  say "$leader will apply the next acquire, and then close the connection without responding."
-  predict "Alice sends an acquire, and the connection closes without a response. What does she know now?" \
-    "the lease is not hers: an error means that nothing has happened" \
-    "the lease is hers: the server had her request" \
-    "*she cannot know whether the lease is hers"
-  run curl -s "$(url_of "$leader")/v1/acquire" -d "$1"
-  evidence "answers lost" $((code == 52)) # 0 if another node leads by now
-  reveal "Curl's exit code 52 means an empty reply. We know that $leader applied her request, because we" \
-    "injected the fault. But alice would see the same error if $leader" \
-    "had crashed before reading the request."
+  local url
+  url=$(url_of "$leader")
+  must "$binary" fault drop_reply --path /v1/acquire --count 1 --for "$all_day" --server "${url#http://}"
+  run curl -s "$url/v1/acquire" -d "$1"
+  lost=$((code == 52)) # 0 if another node has become the leader in the meantime
 }
 
-# requests_in_log: stores in $intents how many distinct requests of alice the log has, starting at
-# entry $token.
-requests_in_log() {
-  run curl -sL "$(url_of "$leader")/v1/log?from=$token&limit=20"
-  intents=$(grep -o '"kind":"acquire","name":"jobs/invoices","holder":"alice","request_id":"[^"]*"' <<<"$output" | sort -u | wc -l)
-  intents=$((intents)) # wc of macOS prints spaces
+# read_lease NAME: leaves the lease in $output, without showing it.
+read_lease() {
+  capture "$binary" get --json "$1"
+  expect "the exit code of get" 0 "$code"
 }
 
-chapter "Start three nodes in lab mode"
-lab_cluster 3
+# acquires NAME INDEX: prints alice's acquires of that lease, one log entry per line, from INDEX on.
+acquires() {
+  ask --max-time 3 "$(url_of "$(wait_for_leader 2 || echo "$leader")")/v1/log?from=$2&limit=200" |
+    grep -o "{[^{}]*\"kind\":\"acquire\",\"name\":\"$1\",\"holder\":\"alice\"[^{}]*}"
+}
+
+# These checks look at the log entries after entry $seen.
+sent_new_request() { (($(acquires jobs/invoices $((seen + 1)) | grep -cvF "\"request_id\":\"$id\"") > 0)); }
+sent_same_request() { [[ $(acquires jobs/invoices $((seen + 1))) == *"\"request_id\":\"$id\""* ]]; }
+
+# show_log NAME INDEX: prints alice's acquires, and stores the number of different IDs in $requests.
+show_log() {
+  local entry entries
+  find_leader
+  entries=$(acquires "$1" "$2") || not_as_expected "the log" "alice's requests" "none"
+  say "" "These are alice's acquires of $1 in the log:"
+  while read -r entry; do say "  $(pick "index request_id" "$entry")"; done <<<"$entries"
+  requests=$(grep -o '"request_id":"[^"]*"' <<<"$entries" | sort -u | grep -c .)
+}
 
 chapter "Lose a response"
-if ! protected; then
-  say "Alice wants to send the invoices exactly once. Her script sends the lease name, the holder and the" \
-    "TTL, but no request ID."
-  body=$(json_body jobs/invoices alice '"ttl_ms":3000')
-  acquire_without_response "$body"
+lab_cluster 3
+say "" "Alice needs the lease jobs/invoices to send today's invoices."
+id=alice-invoices-1
+if protected; then
+  say "She identifies her request with the request ID $id."
+  fields="\"ttl_ms\":$all_day_ms,\"request_id\":\"$id\""
+else
+  say "Her script sends the name of the lease, the holder and the TTL, but no request ID."
+  fields="\"ttl_ms\":$all_day_ms"
+fi
+predict "Alice sends an acquire, and the connection closes without a response. What does she know?" \
+  "She knows that the request failed, so she does not hold the lease." \
+  "She knows that the server received the request, so she holds the lease." \
+  "*She cannot know whether she holds the lease."
+lose_response "$(json_body jobs/invoices alice "$fields")"
+evidence "answers lost" "$lost"
+reveal "We know that $leader applied her request, because we told it to drop only the response. Alice could" \
+  "see the same error if $leader had crashed before it wrote anything to its log."
+read_lease jobs/invoices
+token=$(got token) seen=$(got index)
+expect "the holder" alice "$(got holder)"
 
-  chapter "Retry"
-  predict "Her script retries, and is willing to wait for 10 s. When will it get the lease?" \
-    "immediately: alice has it already" \
-    "*when her own first grant has expired" \
-    "not at all: it will be refused after 10 s"
-  asked=$(now_ms)
-  max_time=15 run curl -sL "$(url_of "$leader")/v1/acquire" -d "${body%\}},\"wait_ms\":10000}"
-  waited=$(($(now_ms) - asked)) second=$(got token)
+chapter "Retry as a new request"
+say "Alice tries again, as most scripts would. Nothing connects this request with her first request."
+predict "How does the cluster respond to the second acquire by alice?" \
+  "It returns her existing token, because the holder name is the same." \
+  "*It refuses the request, because the lease is held." \
+  "It replaces her grant with a new grant that has a higher token."
+filter=wrap your_turn "Acquire jobs/invoices as the holder alice, without giving a request ID." \
+  "bin/leasehold acquire --holder HOLDER NAME" \
+  sent_new_request "$binary" acquire --holder alice jobs/invoices
+read_lease jobs/invoices
+expect "the token of the lease" "$token" "$(got token)"
+reveal "Alice is blocked by her own grant. The holder name does not prove that this is the same client." \
+  "Two processes might both call themselves alice, and then both would hold the lease."
+
+if ! protected; then
+  chapter "Wait for the lease"
+  say "That grant lasts a day, so we repeat the experiment with jobs/reminders and a TTL of 4 s. This time," \
+    "her retry waits in the queue for up to a minute."
+  predict "The response to her first acquire is lost again. When does her retry get the lease?" \
+    "*It gets the lease when her first grant has expired." \
+    "It gets the lease immediately, because she is already the holder." \
+    "It does not get the lease, and gives up after a minute."
+  began=$(now_ms)
+  lose_response "$(json_body jobs/reminders alice '"ttl_ms":4000')"
+  ((lost)) || evidence "answers lost" 0
+  showing "holder token" "$binary" acquire --json --holder alice --ttl "$all_day" --wait 1m jobs/reminders
+  waited=$(($(now_ms) - began)) second=$(got token)
   expect_above "the second token" 0 "$second"
-  must curl -sL "$(url_of "$leader")/v1/leases/jobs/invoices"
-  last=${output#*\"last\":}
-  expect "the holder before alice" alice "$(field "$last" holder || true)"
-  expect "how the grant before ended" expired "$(field "$last" how || true)"
-  token=$(field "$last" token || true)
-  reveal "She waited $waited ms for her own grant to expire. Token $token was also hers, but she never learned" \
-    "that. No client could work in the meantime. With a TTL of ten minutes," \
-    "the delay would have been ten minutes."
-  requests_in_log
-  say "The log has $intents separate requests from alice, so there were two grants: $token and $second."
-  evidence "requests in the log for one wish" "$intents" 2
+  read_lease jobs/reminders
+  first=$(got last.token)
+  expect "the previous holder" alice "$(got last.holder)"
+  expect "the end of the previous grant" expired "$(got last.how)"
+  show_log jobs/reminders "$first"
+  reveal "She needed $waited ms to get a lease that no other client wanted. Token $first was hers too, but she" \
+    "never learned that, and no client could work until it expired. Her new token is $second."
+  evidence "requests in the log for one wish" "$requests" 2
   evidence "milliseconds that alice waited for herself" "$waited" 500
-  end_lab "Without a request ID, a retry is a new request. Alice got two grants, and the first one blocked the lease without being used."
+  end_lab "Without a request ID, a retry is a new request. Alice got two grants, and the first grant blocked the lease without being used."
 fi
 
-say "Alice wants to send the invoices exactly once. She identifies her request with the request_id" \
-  "alice-invoices-1."
-named=$(json_body jobs/invoices alice '"ttl_ms":60000,"request_id":"alice-invoices-1"')
-acquire_without_response "$named"
-
-chapter "Retry without the request ID"
-predict "She retries, but forgets the request_id. How does $leader respond?" \
-  "200: alice has it already, here is her token" \
-  "200: a new grant, with a new token" \
-  "*409: the lease is held, by alice"
-run curl -sL "$(url_of "$leader")/v1/acquire" -d "$(json_body jobs/invoices alice '"ttl_ms":60000')"
-expect "the status" 409 "$(got status)"
-held=${output#*\"lease\":}
-expect "who holds the lease" alice "$(field "$held" holder || true)"
-token=$(field "$held" token || true)
-expect_above "the token of the first request" 0 "$token"
-reveal "Her own grant blocks her. The holder name cannot prove that this is the same client: two processes" \
-  "might both call themselves alice, and then both would hold the lease."
-
 chapter "Retry with the request ID"
-say "She can look up the outcome of her first request:"
-run curl -sL "$(url_of "$leader")/v1/requests/alice-invoices-1"
-expect "the state of the request" granted "$(got state)"
-predict "Now she sends exactly the same request as the first time. Which token will she get?" "*$token" "a higher one"
-run curl -sL "$(url_of "$leader")/v1/acquire" -d "$named"
-expect "the token" "$token" "$(got token)"
-expect "replayed" true "$(got replayed)"
-reveal "The request ID is the same, so she receives the same grant. \"replayed\" marks the response as a" \
-  "repetition. The TTL has been running since the first attempt, so she" \
-  "renews the lease before she relies on it:"
-must curl -sL "$(url_of "$leader")/v1/renew" -d "$(json_body jobs/invoices alice "\"token\":$token")"
+say "Alice can look up the outcome of her first request by its ID:"
+must "$binary" requests "$id"
+[[ $output == *granted* ]] || not_as_expected "the state of the request" granted "$output"
+read_lease jobs/invoices
+seen=$(got index)
+predict "She can also send the acquire again with the same request ID. What does she receive?" \
+  "*She receives the grant that her first request made, with token $token." \
+  "She receives a new grant with a higher token, because this is a new log entry." \
+  "She receives an error, because a request ID can be used only once."
+your_turn "Acquire jobs/invoices as the holder alice, with the request ID $id." \
+  "bin/leasehold acquire --holder HOLDER --request-id ID NAME" \
+  sent_same_request showing "holder token replayed" \
+  "$binary" acquire --json --holder alice --ttl "$all_day" --request-id "$id" jobs/invoices
+read_lease jobs/invoices
+expect "the token of the lease" "$token" "$(got token)"
+expect "the request that made the grant" "$id" "$(got request_id)"
+show_log jobs/invoices "$token"
+evidence "requests in the log" "$requests" 2
+reveal "Raft does not detect duplicates, so every attempt became a log entry. The state machine recognized" \
+  "the ID of entry $token and returned the same grant. The refused request had a random ID." \
+  "The TTL has been running since the first attempt, so alice renews before she relies on the lease:"
+showing "token remaining_ms" "$binary" renew --json --holder alice --token "$token" jobs/invoices
 expect "the token after the renewal" "$token" "$(got token)"
 
-chapter "Did my request happen?"
-requests_in_log
-expect "the requests of alice in the log" 2 "$intents"
-say "Every attempt that reached the leader is in the log. There are two distinct requests." \
-  "alice-invoices-1 was sent twice and granted once. The other request got" \
-  "an ID from the server and was refused."
-evidence "requests in the log" "$intents" 2
-
-end_lab "An error does not tell you whether a request was applied. A retry with the same request_id does, and it never creates a second grant."
+end_lab "A lost response does not tell you whether the request was applied. A retry with the same request ID does, and it does not create a second grant."
