@@ -8,11 +8,11 @@ exec 3<>"/dev/tcp/${server%:*}/${server##*:}"
 LC_ALL=C
 printf '*%d\r\n' $# >&3
 for word; do printf '$%d\r\n%s\r\n' ${#word} "$word" >&3; done
-IFS=$'\r' read -r -t 10 answer <&3
-case $answer in
+IFS=$'\r' read -r -t 10 response <&3
+case $response in
   '$-1') echo '(nil)' ;;
-  '$'*) IFS=$'\r' read -r answer <&3 && echo "\"$answer\"" ;;
-  :*) echo "(integer) ${answer#:}" ;;
-  -*) echo "(error) ${answer#-}" && exit 1 ;;
-  *) echo "${answer#+}" ;;
+  '$'*) IFS=$'\r' read -r response <&3 && echo "\"$response\"" ;;
+  :*) echo "(integer) ${response#:}" ;;
+  -*) echo "(error) ${response#-}" && exit 1 ;;
+  *) echo "${response#+}" ;;
 esac
