@@ -8,66 +8,76 @@ begin_lab "$@"
 # Three versions of the replicas' crontab line.
 alone='scripts/labs/report.sh MINUTE'
 leased='bin/leasehold exec --ttl 5s --holder REPLICA jobs/report -- scripts/labs/report.sh MINUTE'
-recorded='bin/leasehold exec --ttl 5s --holder REPLICA --wait 1m jobs/report -- scripts/labs/report-once.sh MINUTE'
+recorded='bin/leasehold exec --ttl 5s --holder REPLICA --wait 5m jobs/report -- scripts/labs/report-once.sh MINUTE'
 
-# start_replica NUMBER LINE: a faster start_worker. The first replica must not finish before the
-# last one has started.
-start_replica() {
-  local words
-  read -ra words <<<"${2//REPLICA/r$1}"
-  [[ ${words[0]} != bin/leasehold ]] || words[0]=$binary
-  "${words[@]}" >"$private_dir/r$1.jsonl" 2>"$private_dir/r$1.err" 3>&- </dev/null &
-  workers[r$1]=$!
-}
-
-# replicas COUNT MINUTE LINE: starts the job for MINUTE on the first COUNT replicas.
+# replicas COUNT MINUTE LINE: starts the job for MINUTE on the first COUNT replicas. It avoids
+# start_worker, which is too slow: the last replica must start before the first replica finishes.
 replicas() {
-  local i line=${3//MINUTE/$2}
+  local i words line=${3//MINUTE/$2}
   show "for i in {1..$1}; do ${line//REPLICA/r\$i} & done"
-  for ((i = 1; i <= $1; i++)); do start_replica "$i" "$line"; done
+  for ((i = 1; i <= $1; i++)); do
+    read -ra words <<<"${line//REPLICA/r$i}"
+    [[ ${words[0]} != bin/leasehold ]] || words[0]=$binary
+    "${words[@]}" >"$private_dir/r$i.jsonl" 2>"$private_dir/r$i.err" 3>&- </dev/null &
+    workers[r$i]=$!
+  done
 }
 
-all_end() {
+wait_for_replicas() {
   local name
   for name in "${!workers[@]}"; do
-    wait "${workers[$name]}" || true # it exits with an error if the lease was held
+    wait "${workers[$name]}" || true # a replica exits with an error if the lease was held
     unset "workers[$name]"
   done
 }
 
 # count_reports MINUTE: stores in $reports how many times the report's register was written.
 count_reports() {
-  must "$binary" register get "reports/$1"
-  [[ $output =~ writes\ +([0-9]+)\ accepted ]] || not_as_expected "the register of $1" "a count" "$output"
-  reports=${BASH_REMATCH[1]}
-  say "Reports of $1: $reports."
+  showing accepted "$binary" register get --json "reports/$1"
+  expect "the exit code of register get" 0 "$code"
+  reports=$(got accepted)
+  say "Number of reports for $1: $reports"
 }
 
-# the_late_one MINUTE LINE: runs the job on r10 after all other replicas have finished.
-the_late_one() {
-  local line=${2//MINUTE/$1}
-  all_end
-  say "(The other nine replicas have finished. Now the clock of r10 also reaches $1.)"
-  show "${line//REPLICA/r10} &"
-  start_replica 10 "$line"
-  all_end
+# last_token: prints the token of the latest grant, and fails unless the lease is free.
+last_token() {
+  local lease
+  lease=$("$binary" get --json --timeout 2s jobs/report) && [[ $(field "$lease" state) == free ]] &&
+    nested_field "$lease" last.token
 }
 
-# kill_winner MINUTE: kills the replica that is creating this report. The job takes only two
+# late_replica SCRIPT MINUTE CHECK: lets the student run the job as r10, after the other nine.
+late_replica() {
+  wait_until 30 last_token || not_as_expected "the lease" "that it is free" "a holder"
+  previous=$(last_token) || not_as_expected "the cluster" "a response" "none"
+  your_turn "Act as the late replica r10, and run \"$1 $2\" under the lease jobs/report." \
+    "bin/leasehold exec LEASE -- COMMAND holds the lease while the command runs." \
+    "$3" "$binary" exec jobs/report -- "$1" "$2"
+}
+lease_was_used() {
+  local latest
+  latest=$(last_token) && ((latest > previous))
+}
+report_was_repeated() {
+  lease_was_used && (($(field "$("$binary" register get --json --timeout 2s reports/12:01)" accepted || echo 0) > reports))
+}
+
+# kill_holder MINUTE: kills the replica that is creating this report. The job takes only two
 # seconds, so this function starts as few processes as possible.
-kill_winner() {
-  wait_until 60 somebody_makes "$1" || not_as_expected "the report of $1" "a replica that creates it" "nobody"
-  say "$winner holds the lease and is creating the report. Now its machine crashes:"
-  run kill -KILL "${workers[$winner]}"
-  wait "${workers[$winner]}" 2>/dev/null || true
-  unset "workers[$winner]"
+kill_holder() {
+  wait_until 60 find_holder "$1" || not_as_expected "the report for $1" "a replica that creates it" "none"
+  kill -KILL "${workers[$holder]}" 2>/dev/null || true
+  wait "${workers[$holder]}" 2>/dev/null || true
+  say "$holder holds the lease and is creating the report. Now it crashes:"
+  show "kill -KILL ${workers[$holder]}"
+  unset "workers[$holder]"
 }
 
-# somebody_makes MINUTE: finds the replica that is creating the report, and sets $winner and $token.
-somebody_makes() {
+# find_holder MINUTE: finds the replica that is creating the report, and sets $holder and $token.
+find_holder() {
   local line
-  for winner in "${!workers[@]}"; do
-    if read -r line <"$private_dir/$winner.jsonl" && [[ $line == "making the report of $1"* ]]; then
+  for holder in "${!workers[@]}"; do
+    if read -r line <"$private_dir/$holder.jsonl" && [[ $line == "creating the report for $1"* ]]; then
       token=${line##* }
       return
     fi
@@ -75,73 +85,86 @@ somebody_makes() {
   return 1
 }
 
-chapter "Start three nodes, and ten replicas"
+chapter "Ten replicas, one crontab"
 lab_cluster 3
-say "" "Ten replicas of a service have the same crontab. Exactly one report must be created every minute." \
-  "This is the job:"
+say "" "Ten replicas of a service have the same crontab, which starts a job every minute. Exactly one" \
+  "report must be created for each minute. The job writes its report to a register, which counts writes:"
 must cat scripts/labs/report.sh
 
 if protected; then
   chapter "12:00, no coordination"
+  say "Every replica runs the job."
   replicas 10 12:00 "$alone"
-  all_end
+  wait_for_replicas
   count_reports 12:00
   evidence "reports of 12:00" "$reports" 10
 fi
 
 chapter "12:01, a lease around the job"
-say "A replica that does not get the lease skips the job. The clock of r10 is slightly behind."
-predict "How many reports of 12:01 will there be?" "1: only one can hold the lease" "*more than 1" "10"
+say "Now a replica runs the job only if it gets the lease, and skips the job otherwise. Nine replicas" \
+  "start on time. The clock of r10 is a few seconds behind."
 replicas 9 12:01 "$leased"
-the_late_one 12:01 "$leased"
+wait_for_replicas
+count_reports 12:01
+predict "The nine replicas have finished, and now the clock of r10 reaches 12:01. What does r10 do?" \
+  "It skips the job, because the lease has already been used for 12:01." \
+  "*It gets the lease and creates the report again." \
+  "It gets the lease, but the register rejects its report."
+late_replica scripts/labs/report.sh 12:01 report_was_repeated
 count_reports 12:01
 evidence "reports of 12:01" "$reports" 2
 doubled=$reports
-reveal "Only one replica worked at a time. But the first replica released the lease when it finished, and" \
-  "r10 then found the lease free. A free lease means that no replica is working now. It does not mean" \
-  "that the work has been done."
+reveal "Only one replica worked at a time. But the first holder released the lease when it finished, so r10" \
+  "found the lease free. A free lease means that no replica is working now. It does not mean that the" \
+  "work has been done."
 
 if ! protected; then
-  chapter "12:02, the lease holder crashes"
-  predict "The replica that holds the lease is killed during the job. How many reports of 12:02 will there be?" \
-    "1: another one takes over" "*0" "2"
+  chapter "12:02, a crash without a record"
+  predict "All ten replicas start on time. The holder crashes during the job. How many reports are created for 12:02?" \
+    "*No report is created." \
+    "One report is created, because another replica takes over." \
+    "Nine reports are created, one by each remaining replica."
   replicas 10 12:02 "$leased"
-  kill_winner 12:02
-  all_end
+  kill_holder 12:02
+  wait_for_replicas
   count_reports 12:02
   evidence "reports that are missing" $((reports == 0)) # 0 if the kill came too late, or a replica started after the TTL
-  reveal "The other nine replicas found the lease held and skipped the job." \
-    "Nothing records that this report is missing."
-  end_lab "With a lease and nothing else: $doubled reports of 12:01, and none of 12:02."
+  reveal "The other nine replicas found the lease held and skipped the job. The lease expires a few seconds" \
+    "later, but no replica tries again, and nothing records that the report is missing."
+  end_lab "With only a lease, the replicas created $doubled reports for 12:01 and no report for 12:02."
 fi
 
 chapter "12:02, the lease holder crashes"
-predict "A replica's lease ends both when it finishes and when it crashes. What must outlive the lease?" \
-  "the replica" "*the record of what is done" "the token"
-reveal "With a record, the next holder can see what is left to do. This version of the job checks the record" \
-  "first. Here, the report itself is the record:"
+predict "A grant ends whether its holder finishes or crashes. What does the next holder need in order to know whether to run the job?" \
+  "It needs the fencing token of the previous holder." \
+  "It needs a clock that agrees with the clocks of the other replicas." \
+  "*It needs a record of the work that has been done."
+reveal "The record must outlive the lease. Here the report itself is the record, and the new job checks it:"
 must cat scripts/labs/report-once.sh
-say "" "No replica skips the job now: with --wait, they all queue for the lease."
-predict "The replica that holds the lease is killed during the job. How many reports of 12:02 will there be?" \
-  "0: nobody knows how far it got" "*1" "2"
+say "" "The replicas now use --wait, so they queue for the lease instead of skipping the job."
+predict "All ten replicas start on time. The holder crashes during the job. How many reports are created for 12:02?" \
+  "No report is created, because the crashed replica never releases the lease." \
+  "*One report is created." \
+  "Nine reports are created, one by each remaining replica."
 replicas 10 12:02 "$recorded"
-kill_winner 12:02
-all_end
+kill_holder 12:02
+wait_for_replicas
 count_reports 12:02
-expect "the reports of 12:02" 1 "$reports"
-[[ $output =~ highest\ token\ +([0-9]+) ]] || not_as_expected "the register" "a token" "$output"
-evidence "reports whose maker was killed" $((BASH_REMATCH[1] != token))
-reveal "After the TTL, the next waiter got the lease. It found no report and created one. All later holders" \
-  "found that report."
-say "" "What if $winner had only been paused? It would now write with its old token $token:"
-run "$binary" register put --token "$token" --lease jobs/report reports/12:02 "by $winner"
-expect "the exit code of a write with token $token" 1 "$code"
-[[ $output == *stale_token* ]] || not_as_expected "the refusal" "stale_token" "$output"
+expect "the reports for 12:02" 1 "$reports"
+evidence "reports whose maker was killed" $(($(got highest_token) != token))
+reveal "After the TTL, the next waiter got the lease, found no report and created it. All later holders" \
+  "found that report. If $holder had only been paused, it would now write with its old token:"
+filter=wrap run "$binary" register put --token "$token" --lease jobs/report reports/12:02 "by $holder"
+[[ $code == 1 && $output == *stale_token* ]] || not_as_expected "the write with token $token" stale_token "$output"
 
 chapter "12:03, one replica is late"
+say "We repeat the experiment of 12:01 with the new job. Nine replicas start on time."
 replicas 9 12:03 "$recorded"
-the_late_one 12:03 "$recorded"
+wait_for_replicas
 count_reports 12:03
-expect "the reports of 12:03" 1 "$reports"
+late_replica scripts/labs/report-once.sh 12:03 lease_was_used
+count_reports 12:03
+expect "the reports for 12:03" 1 "$reports"
+say "The late replica got the lease again, but it found the report and did nothing."
 
-end_lab "10 reports without a lease, $doubled with one, and exactly 1 with a lease and a record, even when the lease holder crashes."
+end_lab "The replicas created 10 reports without a lease, and $doubled with a lease. With a lease and a record, they created exactly one report, even when the holder crashed."
