@@ -98,6 +98,7 @@ func (c *cluster) start(n *node) {
 
 func (c *cluster) kill(n *node) {
 	c.t.story.Notef("fault", "node %s is killed", n.id)
+	c.t.record(Incident{Kind: NodeKilled, Node: n.id})
 	n.process.Kill()
 	for _, p := range n.proxies {
 		p.close() // the port of a dead node refuses connections
@@ -106,6 +107,7 @@ func (c *cluster) kill(n *node) {
 
 func (c *cluster) pause(n *node) {
 	c.t.story.Notef("fault", "node %s is paused: it accepts connections and never responds", n.id)
+	c.t.record(Incident{Kind: NodePaused, Node: n.id})
 	n.paused = true
 	n.process.Pause()
 }

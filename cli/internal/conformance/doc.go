@@ -16,5 +16,8 @@
 // cluster has granted a lease to a rival, and only then asks the driver for the state of its own
 // grant. Any reply other than "lost" proves that there were two holders, however slow the machine.
 //
+// A failure has a message for the client's author. The checker of the lease client exercise writes
+// its own explanation instead, from the [Violation] and the [Evidence].
+//
 // Start at scenarios.go, which lists the scenarios, and read one of them in holding.go.
 package conformance

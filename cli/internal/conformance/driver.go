@@ -23,6 +23,7 @@ type driver struct {
 	process *process.Process
 	stdin   io.WriteCloser
 	sent    []command // the command with the ID n is at index n-1
+	calls   []Call    // the same commands, for the evidence
 	states  map[int]string
 
 	renewsWhileBlocked bool
@@ -30,8 +31,9 @@ type driver struct {
 	mu      sync.Mutex // guards the fields below
 	partial []byte     // the beginning of the next line
 	replies map[int][]reply
-	unread  int    // number of replies that the trial has not taken
-	broken  string // the first violation of the protocol
+	history []reply // all replies, for the evidence
+	unread  int     // number of replies that the trial has not taken
+	broken  string  // the first violation of the protocol
 }
 
 // These limits stop a driver that writes without end.
@@ -56,6 +58,7 @@ func (t *trial) launchDriver(argv []string, open command, variables ...string) *
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env, cmd.Stdout = append(process.Environment(), variables...), d
+	cmd.Dir = t.config.Dir
 	var err error
 	d.stdin, err = cmd.StdinPipe()
 	t.must(err, "create a pipe")
@@ -99,7 +102,7 @@ func (d *driver) receive(line string) {
 	if line == "" {
 		return
 	}
-	r := reply{line: story.OneLine(line)}
+	r := reply{at: d.t.story.Elapsed(), line: story.OneLine(line)}
 	switch err := json.Unmarshal([]byte(line), &r); {
 	case err != nil:
 		d.broken = fmt.Sprintf("The driver wrote %q, which is not a valid reply: %v. Write everything except replies to standard error.", r.line, err)
@@ -109,6 +112,7 @@ func (d *driver) receive(line string) {
 		d.broken = fmt.Sprintf("The driver wrote more than %d replies that no command asked for.", maxUnread)
 	default:
 		d.replies[r.ID] = append(d.replies[r.ID], r)
+		d.history = append(d.history, r)
 		d.unread++
 		if r.Type != "state" { // stateFrom notes only the changes
 			d.t.story.Notef(d.name, "%s", line)
@@ -119,7 +123,12 @@ func (d *driver) receive(line string) {
 // send writes a command and returns its ID.
 func (d *driver) send(c command) int {
 	c.ID = len(d.sent) + 1
-	d.sent = append(d.sent, c)
+	call := Call{At: d.t.story.Elapsed(), Op: c.Op, Lease: c.Name, TTL: time.Duration(c.TTLMillis) * time.Millisecond}
+	if c.Of != 0 {
+		call.Lease = d.sent[c.Of-1].Name
+	}
+	d.sent, d.calls = append(d.sent, c), append(d.calls, call)
+	d.t.focus(call.Lease)
 	line, _ := json.Marshal(c) // a command contains only strings and numbers
 	if c.Op != "state" {
 		d.t.story.Notef("suite", "to %s: %s", d.name, line)
@@ -147,10 +156,11 @@ func (d *driver) take(id int) (r reply, ok bool) {
 
 // await waits for the next reply to a command, and reports whether it came within the timeout.
 func (d *driver) await(timeout time.Duration, id int) (r reply, ok bool) {
+	d.t.focus(d.calls[id-1].Lease)
 	d.t.poll(timeout, func() bool {
 		exited := d.process.Exited() // read first, so that no output can follow the take
 		if r, ok = d.take(id); !ok && exited {
-			d.t.failf("The driver ended (%v) before it replied to %s.", d.process.State(), d.describe(id))
+			d.t.violatef(Crashed, "The driver ended (%v) before it replied to %s.", d.process.State(), d.describe(id))
 		}
 		return ok
 	})
@@ -161,7 +171,7 @@ func (d *driver) await(timeout time.Duration, id int) (r reply, ok bool) {
 func (d *driver) next(id int) reply {
 	r, ok := d.await(patience, id)
 	if !ok {
-		d.t.failf("The driver did not reply to %s within %v. Either the client's call has not ended, for example because a request has no timeout, or another command blocks this one, or the reply was not flushed.", d.describe(id), patience)
+		d.t.violatef(Hangs, "The driver did not reply to %s within %v. Either the client's call has not ended, for example because a request has no timeout, or another command blocks this one, or the reply was not flushed.", d.describe(id), patience)
 	}
 	return r
 }
@@ -173,7 +183,7 @@ func (d *driver) expect(id int, replyType string) reply {
 
 func (d *driver) mustHaveType(r reply, replyType string) reply {
 	if r.Type != replyType {
-		d.t.failf("The reply to %s must have the type %q, but the driver wrote %s.", d.describe(r.ID), replyType, r.line)
+		d.t.violatef(CallFailed, "The reply to %s must have the type %q, but the driver wrote %s.", d.describe(r.ID), replyType, r.line)
 	}
 	return r
 }
@@ -182,7 +192,7 @@ func (d *driver) mustHaveType(r reply, replyType string) reply {
 func (d *driver) expectError(id int, name, because string) reply {
 	r := d.next(id)
 	if r.Type != "error" || r.Error != name {
-		d.t.failf("The reply to %s must be the error %s, because %s. The driver wrote %s.", d.describe(id), name, because, r.line)
+		d.t.violatef(WrongError, "The reply to %s must be the error %s, because %s. The driver wrote %s.", d.describe(id), name, because, r.line)
 	}
 	return r
 }
@@ -194,9 +204,10 @@ func (d *driver) describe(id int) string {
 // expectExit closes the driver's input, after which the driver must exit without help.
 func (d *driver) expectExit() {
 	d.t.story.Notef("suite", "closes the standard input of %s", d.name)
+	d.t.record(Incident{Kind: InputClosed})
 	d.stdin.Close()
 	if !d.t.poll(patience, d.process.Exited) {
-		d.t.failf("The driver was still running %v after the end of its input. The client must leave no thread, timer or socket that keeps a program alive.", patience)
+		d.t.violatef(KeepsRunning, "The driver was still running %v after the end of its input. The client must leave no thread, timer or socket that keeps a program alive.", patience)
 	}
 	if state := d.process.State(); !state.Success() {
 		d.t.failf("At the end of its input, the driver must exit with 0, but it ended with %v.", state)

@@ -20,7 +20,9 @@ func holdThroughFailover(fail func(*cluster, *node)) func(*trial) {
 		d := t.startDriverOn(t.newNetwork(nodes), t.config.Driver, command{})
 		g := d.hold(job, ttl)
 		fail(t.cluster, t.cluster.leader())
-		t.story.Notef("cluster", "%s is the new leader", t.cluster.leader().id)
+		leader := t.cluster.leader()
+		t.story.Notef("cluster", "%s is the new leader", leader.id)
+		t.record(Incident{Kind: NewLeader, Node: leader.id})
 		g.mustLast(ttl+time.Second, "When a node does not respond, or responds with 503 or 504, send the request to the other nodes until the deadline. Limit each attempt, because a paused node never responds.")
 		g.release()
 	}
@@ -39,7 +41,7 @@ func lostAcquireResponse(t *trial) {
 	r := d.next(id)
 	mustKeepRequestID(d)
 	if r.Type != "acquired" {
-		t.failf("The cluster granted %s, the response was lost, and the driver wrote %s. After a broken connection, send the same request again.", job, r.line)
+		t.violatef(CallFailed, "The cluster granted %s, the response was lost, and the driver wrote %s. After a broken connection, send the same request again.", job, r.line)
 	}
 	g := d.confirm(r)
 	g.release()
@@ -53,9 +55,9 @@ func mustKeepRequestID(d *driver) {
 	for _, r := range sent {
 		switch {
 		case r.requestID == "":
-			d.t.failf("The client sent an acquire without a request_id. Send a random ID, so that the server can recognize a retry and return the grant that it has already made.")
+			d.t.violatef(BadRequestID, "The client sent an acquire without a request_id. Send a random ID, so that the server can recognize a retry and return the grant that it has already made.")
 		case r.requestID != sent[0].requestID:
-			d.t.failf("The client retried an acquire with a new request ID (first %q, then %q), so the server treated the retry as another request. Choose the request_id once per call, and keep it for every retry.",
+			d.t.violatef(BadRequestID, "The client retried an acquire with a new request ID (first %q, then %q), so the server treated the retry as another request. Choose the request_id once per call, and keep it for every retry.",
 				story.OneLine(sent[0].requestID), story.OneLine(r.requestID))
 		}
 	}
@@ -68,6 +70,21 @@ func lostRenewalResponse(t *trial) {
 	t.awaitFault(d.network, "renewal")
 	g.mustLast(shortTTL+time.Second, "A renewal without a response is not a loss. Retry it until the deadline.")
 	g.release()
+}
+
+// finalLoss lets renewals take effect without the client learning that they did. The grant thus
+// outlives the client's deadline, and a renewal after the loss would succeed.
+func finalLoss(t *trial) {
+	d := t.startDriver(command{})
+	g := d.hold(job, shortTTL)
+	d.network.inject("the responses to all renewals are lost", func(r request) fate { return fate{drop: r.succeeded("renew")} })
+	g.expectLoss()
+	d.network.heal()
+	for end := time.Now().Add(shortTTL); time.Now().Before(end); t.sleep(200 * time.Millisecond) {
+		if state := g.state(); believesHeld(state) {
+			t.violatef(Revived, "The client reported the loss of %s, and later said that it is %s. %s", job, state, ruleLossIsFinal)
+		}
+	}
 }
 
 func lostReleaseResponse(t *trial) {
@@ -83,7 +100,7 @@ func lostReleaseResponse(t *trial) {
 		return loseResult(r)
 	})
 	if r := d.next(d.send(command{Op: "release", Of: g.id})); r.Type != "done" {
-		t.failf("The connection of a release broke, and the driver wrote %s. Send the release again; the server responds with 200 even if an earlier attempt has ended the grant.", r.line)
+		t.violatef(CallFailed, "The connection of a release broke, and the driver wrote %s. Send the release again; the server responds with 200 even if an earlier attempt has ended the grant.", r.line)
 	}
 	g.mustBeReleased("The first release was lost, and the driver reported that the release was done")
 }
@@ -150,7 +167,7 @@ func giveUp(t *trial) {
 	d.network.heal()
 	t.sleep(4 * time.Second)
 	if late := d.network.sentSince("acquire", returned); len(late) > 0 {
-		t.failf("The client sent an acquire after the call had failed. Nobody would use or release its grant, so stop all retries before you return.")
+		t.violatef(LateRetry, "The client sent an acquire after the call had failed. Nobody would use or release its grant, so stop all retries before you return.")
 	}
 }
 
@@ -170,7 +187,7 @@ func falseGrant(t *trial) {
 			return fate{status: http.StatusOK, body: forge(r)}
 		})
 		if r := d.next(d.acquire(job, shortTTL, 0)); r.Type != "error" {
-			t.failf("The cluster never received the acquire, but the driver wrote %s. %s", r.line, ruleFitsRequest)
+			t.violatef(FalseGrant, "The cluster never received the acquire, but the driver wrote %s. %s", r.line, ruleFitsRequest)
 		}
 		t.awaitFault(d.network, "acquire")
 	}

@@ -29,7 +29,7 @@ func (d *driver) granted(id int) grant {
 	r := d.next(id)
 	if r.Type == "error" && d.network != nil {
 		if sent := d.network.sent("acquire"); len(sent) > 0 && sent[len(sent)-1].status == http.StatusTemporaryRedirect {
-			d.t.failf("A follower redirected the acquire, and the driver wrote %s. After a 307, send the same request, with its body, to the URL in the Location header.", r.line)
+			d.t.violatef(CallFailed, "A follower redirected the acquire, and the driver wrote %s. After a 307, send the same request, with its body, to the URL in the Location header.", r.line)
 		}
 	}
 	return d.confirm(d.mustHaveType(r, "acquired"))
@@ -39,7 +39,7 @@ func (d *driver) granted(id int) grant {
 func (d *driver) confirm(r reply) grant {
 	g := d.grantOf(r)
 	if l := d.t.lease(g.name); l.Token == 0 || l.Token != r.Token || l.Holder != r.Holder {
-		d.t.failf("The driver reported token %d and holder %q for %s, but in the cluster the lease is %s.", r.Token, r.Holder, g.name, describeLease(l))
+		d.t.violatef(WrongGrant, "The driver reported token %d and holder %q for %s, but in the cluster the lease is %s.", r.Token, r.Holder, g.name, describeLease(l))
 	}
 	return g
 }
@@ -63,7 +63,7 @@ func (g grant) stateFrom(id int) string {
 	case !slices.Contains([]string{held, uncertain, lost, released}, r.State):
 		d.t.failf("The driver wrote %s, but a state must be held, uncertain, lost or released.", r.line)
 	case before == lost && believesHeld(r.State):
-		d.t.failf("The client said that %s was lost, and later that it is %s. A loss is final, because the program has already stopped its work.", g.name, r.State)
+		d.t.violatef(Revived, "The client said that %s was lost, and later that it is %s. %s", g.name, r.State, ruleLossIsFinal)
 	}
 	return r.State
 }
@@ -73,19 +73,20 @@ func (g grant) release() {
 	g.d.expect(g.d.send(command{Op: "release", Of: g.id}), "done")
 	g.mustBeReleased("The driver reported that the release was done")
 	if state := g.state(); state != released {
-		g.d.t.failf("After a release, the state of %s must be released, but the client says %s.", g.name, state)
+		g.d.t.violatef(WrongState, "After a release, the state of %s must be released, but the client says %s.", g.name, state)
 	}
 }
 
 // mustBeReleased checks that a release has ended the grant. when begins the explanation.
 func (g grant) mustBeReleased(when string) {
 	t := g.d.t
+	t.focus(g.name)
 	for _, e := range t.events(g.name, 0) {
 		if e.Kind == "released" && e.Token == g.token {
 			return
 		}
 	}
-	t.failf("%s, but the log has no release of token %d, and %s is %s.", when, g.token, g.name, describeLease(t.lease(g.name)))
+	t.violatef(NotReleased, "%s, but the log has no release of token %d, and %s is %s.", when, g.token, g.name, describeLease(t.lease(g.name)))
 }
 
 // mustLast checks that both the client and the cluster keep the grant for a duration. rule explains
@@ -96,13 +97,13 @@ func (g grant) mustLast(duration time.Duration, rule string) {
 		l := t.lease(g.name)
 		switch state := g.state(); {
 		case !believesHeld(state):
-			t.failf("The client says that %s is %s, although it could have kept the lease. %s", g.name, state, rule)
+			t.violatef(GaveUp, "The client says that %s is %s, although it could have kept the lease. %s", g.name, state, rule)
 		case l.Token != g.token:
-			t.failf("The client says that %s is %s with token %d, but in the cluster the lease is %s. %s", g.name, state, g.token, describeLease(l), rule)
+			t.violatef(Expired, "The client says that %s is %s with token %d, but in the cluster the lease is %s. %s", g.name, state, g.token, describeLease(l), rule)
 		case state == held && time.Now().After(end):
 			return
 		case time.Since(end) > patience:
-			t.failf("The client keeps saying that %s is uncertain. A confirmed renewal makes a lease held again.", g.name)
+			t.violatef(StaysUncertain, "The client keeps saying that %s is uncertain. A confirmed renewal makes a lease held again.", g.name)
 		}
 	}
 }
@@ -114,14 +115,33 @@ func (g grant) mustBeLostBeforeRival(rule string) {
 	g.mustBeLost(g.state(), rival.Token, rule)
 }
 
+// mustBeLostByDeadline is mustBeLostBeforeRival for a client to which the network confirms nothing
+// more. It also reads the state at the latest time that the client's deadline can have, which shows
+// a deadline that is only slightly late. A slow machine delays that check, which cannot fail a
+// correct client.
+func (g grant) mustBeLostByDeadline(ttl time.Duration, rule string) {
+	var confirmed time.Time // the client sent its last confirmed request before this time
+	for _, r := range slices.Concat(g.d.network.sent("acquire"), g.d.network.sent("renew")) {
+		if r.status == http.StatusOK && r.at.After(confirmed) {
+			confirmed = r.at
+		}
+	}
+	g.d.t.sleep(time.Until(confirmed.Add(ttl - ttl/20)))
+	atDeadline := g.state()
+	g.mustBeLostBeforeRival(rule)
+	if believesHeld(atDeadline) {
+		g.d.t.violatef(NoMargin, "The client said that %s is %s during the last twentieth of the TTL. Give up a lease that much earlier, because the server's clock may run faster than the client's. %s", g.name, atDeadline, rule)
+	}
+}
+
 // mustBeLost checks a state that the driver reported after a rival had received rivalToken.
 func (g grant) mustBeLost(state string, rivalToken uint64, rule string) {
 	if believesHeld(state) {
-		g.d.t.failf("Two holders: the cluster had granted %s to a rival (token %d), and afterwards the client still said that its token %d is %s. %s",
+		g.d.t.violatef(TwoHolders, "Two holders: the cluster had granted %s to a rival (token %d), and afterwards the client still said that its token %d is %s. %s",
 			g.name, rivalToken, g.token, state, rule)
 	}
 	if state != lost {
-		g.d.t.failf("The grant of %s has ended without a release, so its state must be lost, but the client says %s.", g.name, state)
+		g.d.t.violatef(WrongState, "The grant of %s has ended without a release, so its state must be lost, but the client says %s.", g.name, state)
 	}
 }
 
@@ -133,7 +153,7 @@ func (g grant) expectLoss() {
 func (g grant) expectLossWithin(timeout time.Duration, rule string) reply {
 	r, ok := g.d.await(timeout, g.id)
 	if !ok || r.Type != "lost" {
-		g.d.t.failf("The grant of %s has ended, but the driver did not write a reply of the type \"lost\" for %s within %v. %s",
+		g.d.t.violatef(SilentLoss, "The grant of %s has ended, but the driver did not write a reply of the type \"lost\" for %s within %v. %s",
 			g.name, g.d.describe(g.id), timeout, rule)
 	}
 	return r

@@ -15,12 +15,12 @@ func hold(t *trial) {
 	d := t.startDriver(command{})
 	g := d.hold(job, shortTTL)
 	if l := t.lease(job); l.TTLMillis != shortTTL.Milliseconds() {
-		t.failf("The command asked for a TTL of %v, but the grant has ttl_ms %d.", shortTTL, l.TTLMillis)
+		t.violatef(WrongTTL, "The command asked for a TTL of %v, but the grant has ttl_ms %d.", shortTTL, l.TTLMillis)
 	}
 	g.mustLast(3*shortTTL, ruleRenew)
 	// A correct client sends about nine renewals, and perhaps copies of them to each node.
 	if n := len(d.network.sent("renew")); n > 100 {
-		t.failf("The client sent %d renewals in three TTLs. %s", n, ruleRenew)
+		t.violatef(RenewsFast, "The client sent %d renewals in three TTLs. %s", n, ruleRenew)
 	}
 	g.release()
 }
@@ -33,11 +33,11 @@ func refusals(t *trial) {
 
 	r := d.expectError(d.acquire("taken", shortTTL, 0), "NotAcquired", "a rival holds the lease")
 	if r.Code != "held" || r.Holder != rivalHolder {
-		t.failf("The error must have the code \"held\" and the holder %q from the server's response, but the driver wrote %s.", rivalHolder, r.line)
+		t.violatef(WrongError, "The error must have the code \"held\" and the holder %q from the server's response, but the driver wrote %s.", rivalHolder, r.line)
 	}
 	r = d.expectError(d.acquire("cooling", shortTTL, 0), "NotAcquired", "the lease is in its lock delay")
 	if r.Code != "cooling" {
-		t.failf("The error must have the code \"cooling\" from the server's response, but the driver wrote %s.", r.line)
+		t.violatef(WrongError, "The error must have the code \"cooling\" from the server's response, but the driver wrote %s.", r.line)
 	}
 	d.expectError(d.acquire("not a name", shortTTL, 0), "InvalidArgument", "a name must not contain spaces")
 
@@ -48,7 +48,8 @@ func refusals(t *trial) {
 			continue
 		}
 		if refused[r.name] {
-			t.failf("The client repeated the acquire of %q after the status %d. A refusal is the result of the call, so do not retry it.", r.name, r.status)
+			t.focus(r.name)
+			t.violatef(RetriedRefusal, "The client repeated the acquire of %q after the status %d. A refusal is the result of the call, so do not retry it.", r.name, r.status)
 		}
 		refused[r.name] = true
 	}
@@ -68,7 +69,7 @@ func revoke(t *trial) {
 	victim := grants[2]
 	t.revoke(victim.name, victim.token)
 	if r := victim.expectLossWithin(ttl*3/4, rule); !strings.Contains(r.Message, revokeReason) {
-		t.failf("The message of the loss must contain the operator's reason, %q, but the driver wrote %s. %s", revokeReason, r.line, rule)
+		t.violatef(NoReason, "The message of the loss must contain the operator's reason, %q, but the driver wrote %s. %s", revokeReason, r.line, rule)
 	}
 	victim.mustBeLostBeforeRival("A lease is lost as soon as the server refuses to renew it.")
 	duration := ttl * 3 / 4 // beyond the first deadline
@@ -81,22 +82,16 @@ func revoke(t *trial) {
 }
 
 func cutOff(t *trial) {
-	const margin = shortTTL / 20
 	d := t.startDriver(command{})
 	g := d.hold(job, shortTTL)
 	// Every confirmed request was sent before the cut. A slow machine only makes the checks later,
 	// which cannot fail a correct client.
 	d.network.cutOff()
-	cut := time.Now()
 	t.sleep(shortTTL / 2)
-	if g.state() == held {
-		t.failf("The client says that %s is held, although no renewal has been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
-	}
-	t.sleep(shortTTL - margin - time.Since(cut))
-	inMargin := g.state()
-	g.mustBeLostBeforeRival("A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
-	if believesHeld(inMargin) {
-		t.failf("The client said that %s is %s during the last twentieth of the TTL. Give up a lease that much earlier, because the server's clock may run faster than the client's.", job, inMargin)
+	atHalf := g.state()
+	g.mustBeLostByDeadline(shortTTL, "A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
+	if atHalf == held {
+		t.violatef(NotUncertain, "The client said that %s is held, although no renewal had been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
 	}
 	g.expectLossWithin(shortTTL/2, "Report the loss at the deadline, even while a renewal is still in flight.")
 	d.network.heal()
@@ -104,12 +99,13 @@ func cutOff(t *trial) {
 	g.state() // fails if the loss was not final
 }
 
-// A client that counts from a slow response is caught if the delay exceeds its margin plus the time
-// that the suite needs to notice an expiry. slowResponse does that even on a busy machine. The
-// shorter delay is for a client that abandons an attempt before such a response arrives.
+// A client that counts from a slow response is caught if the delay exceeds the time that the suite
+// needs to read the state. slowResponse does that even on a busy machine. The shorter delay is for
+// a client that abandons an attempt before such a response arrives. It comes first, because a
+// failure without a retry is easier to understand.
 const slowResponse = 1200 * time.Millisecond
 
-var responseDelays = []time.Duration{slowResponse, 400 * time.Millisecond}
+var responseDelays = []time.Duration{400 * time.Millisecond, slowResponse}
 
 func slowAcquire(t *trial) {
 	d := t.startDriver(command{})
@@ -119,8 +115,9 @@ func slowAcquire(t *trial) {
 		if delay == slowResponse && r.Error == "OutcomeUnknown" {
 			continue // level 1 requires no retry
 		}
+		d.mustHaveType(r, "acquired")
 		d.network.cutOff()
-		d.confirm(d.mustHaveType(r, "acquired")).mustBeLostBeforeRival(ruleCountFromSend)
+		d.confirm(r).mustBeLostByDeadline(shortTTL, ruleCountFromSend)
 		d.network.heal()
 	}
 }
@@ -141,7 +138,7 @@ func slowRenewal(t *trial) {
 			return fate{}
 		})
 		t.awaitFault(d.network, "renewal")
-		g.mustBeLostBeforeRival(ruleCountFromSend)
+		g.mustBeLostByDeadline(shortTTL, ruleCountFromSend)
 		d.network.heal()
 	}
 }
@@ -151,11 +148,13 @@ func pausedClient(t *trial) {
 	g := d.hold(job, shortTTL)
 	d.network.cutOff()
 	t.story.Notef("fault", "the client's process is paused")
+	t.record(Incident{Kind: ClientPaused})
 	d.process.Pause()
 	rival := t.rivalWaits(job)
 	// The command is in the pipe when the process resumes, so it races with the client's timers.
 	id := d.send(command{Op: "state", Of: g.id})
 	t.story.Notef("fault", "the client's process resumes")
+	t.record(Incident{Kind: ClientResumed})
 	d.process.Resume()
 	g.mustBeLost(g.stateFrom(id), rival.Token, "Compare the deadline with a monotonic clock whenever the state is read, because a timer may not have fired yet.")
 	g.expectLoss()
@@ -185,7 +184,7 @@ func closeClient(t *trial) {
 	for _, g := range grants {
 		g.mustBeReleased("The driver reported that the client was closed")
 		if state := g.state(); believesHeld(state) {
-			t.failf("Closing the client has released %s, but the client still says that it is %s. %s", g.name, state, ruleEndFirst)
+			t.violatef(WrongState, "Closing the client has released %s, but the client still says that it is %s. %s", g.name, state, ruleEndFirst)
 		}
 	}
 	d.expectExit()

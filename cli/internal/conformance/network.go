@@ -18,6 +18,7 @@ import (
 // If the rule changes while a request is in flight, the old rule has applied to the request, and
 // the new rule applies to its response.
 type network struct {
+	t        *trial
 	story    *story.Story
 	proxies  []*proxy
 	upstream *http.Transport
@@ -25,7 +26,7 @@ type network struct {
 	// cannot bypass the network by following a redirect or by discovering the members.
 	rewrite *strings.Replacer
 
-	mu       sync.Mutex // guards the fields below, and the status of each request
+	mu       sync.Mutex // guards the fields below, and the outcome of each request
 	rule     rule
 	requests []*request
 	faults   int           // how often the current rule has interfered
@@ -55,7 +56,7 @@ type fate struct {
 const maxRequests = 20_000
 
 func (t *trial) newNetwork(nodes []*node) *network {
-	n := &network{story: t.story, upstream: &http.Transport{DisableKeepAlives: true, DisableCompression: true}, healed: make(chan struct{})}
+	n := &network{t: t, story: t.story, upstream: &http.Transport{DisableKeepAlives: true, DisableCompression: true}, healed: make(chan struct{})}
 	var pairs []string
 	for _, target := range nodes {
 		l, err := process.Listen()
@@ -91,6 +92,7 @@ func (n *network) inject(description string, r rule) {
 
 // cutOff swallows everything from now on.
 func (n *network) cutOff() {
+	n.t.record(Incident{Kind: CutOff})
 	n.inject("the client is cut off from all nodes", func(request) fate { return fate{swallow: true} })
 }
 
@@ -99,6 +101,7 @@ func (n *network) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.story.Notef("fault", "the network works again")
+	n.t.record(Incident{Kind: Healed})
 	n.rule = nil
 	close(n.healed)
 	n.healed = make(chan struct{})
@@ -128,9 +131,19 @@ func (n *network) decide(r *request, status int) (_ fate, healed <-chan struct{}
 		f = n.rule(*r)
 	}
 	if f != (fate{}) {
+		r.fate = f
 		n.faults++
 	}
 	return f, n.healed
+}
+
+// finish records the end of a request. Only the first call for a request has an effect.
+func (n *network) finish(r *request, answered bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if r.ended == 0 {
+		r.ended, r.answered = n.story.Elapsed(), answered
+	}
 }
 
 // interfered reports whether the current rule has affected a request or a response.

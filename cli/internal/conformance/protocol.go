@@ -1,5 +1,7 @@
 package conformance
 
+import "time"
+
 // command is one line of a driver's standard input. docs/CONFORMANCE.md defines the protocol.
 type command struct {
 	ID int    `json:"id"`
@@ -40,7 +42,8 @@ type reply struct {
 	Kind  string `json:"kind"`
 	Name  string `json:"name"`
 
-	line string // the text from which the reply was decoded
+	at   time.Duration // in the story
+	line string        // the text from which the reply was decoded
 }
 
 // The states of a lease, as a driver reports them.

@@ -55,6 +55,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	}
 	r := &request{at: time.Now(), node: p.node, method: in.Method, uri: in.RequestURI, header: in.Header.Clone(), body: body}
 	r.parse(in.URL.Path)
+	defer p.network.finish(r, false)
 	// The story omits health checks and other reads, which would hide the requests that matter.
 	notef := func(string, ...any) {}
 	if r.op != "" {
@@ -82,6 +83,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 		return
 	}
 	notef("%s", res.Status)
+	p.network.finish(r, true)
 	if !p.relay(w, res, f.cutEntry) {
 		notef("the connection is closed")
 		disconnect(w)

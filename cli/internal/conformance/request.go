@@ -28,7 +28,11 @@ type request struct {
 	requestID string
 	wait      time.Duration
 
-	status int // of the node's response; 0 while there is none
+	// The network's mutex guards the remaining fields.
+	status   int           // of the node's response; 0 while there is none
+	fate     fate          // the network's latest interference
+	answered bool          // whether the node's response was passed on
+	ended    time.Duration // in the story; 0 while the request is in flight
 }
 
 // parse fills in op and the fields that follow it.

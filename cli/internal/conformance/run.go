@@ -16,6 +16,8 @@ type Config struct {
 	Program string
 	// Driver is the command line of the driver.
 	Driver []string
+	// Dir is the working directory of the driver. If it is empty, the driver inherits it.
+	Dir string
 	// Parallel is the number of scenarios that run at the same time.
 	Parallel int
 }
@@ -25,6 +27,9 @@ type Result struct {
 	Scenario Scenario
 	// Failure explains which rule the client has broken. It is empty if the client has passed.
 	Failure string
+	// Violation and Evidence describe the failure for a caller that explains it in its own words.
+	Violation Violation
+	Evidence  Evidence
 	// Timeline lists the commands, replies, HTTP requests and faults in order.
 	Timeline []string
 	// Stderr is the end of what the drivers wrote to standard error.

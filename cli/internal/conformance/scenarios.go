@@ -34,6 +34,7 @@ func Scenarios() []Scenario {
 		{Level: 2, Name: "leader-paused", run: holdThroughFailover((*cluster).pause), About: "a lease survives a pause of the leader"},
 		{Level: 2, Name: "lost-acquire-response", run: lostAcquireResponse, About: "an acquire is retried with the same request ID"},
 		{Level: 2, Name: "lost-renewal-response", run: lostRenewalResponse, About: "a renewal without a response is not a loss"},
+		{Level: 2, Name: "final-loss", run: finalLoss, About: "a lost lease stays lost, even if it could still be renewed"},
 		{Level: 2, Name: "lost-release-response", run: lostReleaseResponse, About: "a release is retried"},
 		{Level: 2, Name: "unconfirmed-release", run: unconfirmedRelease, About: "a lease is not held after a release without a response"},
 		{Level: 2, Name: "hanging-renewal", run: hangingRenewal, About: "a renewal that hangs is repeated before the deadline"},
@@ -80,6 +81,7 @@ const (
 const (
 	ruleRenew         = "Renew a lease every third of its TTL."
 	ruleCountFromSend = "Count the TTL from the time before the request was sent, not from the response: the server's timer may start at any moment between the two."
+	ruleLossIsFinal   = "A loss is final, because the program has already stopped its work."
 	ruleEndFirst      = "Stop counting a lease as held before you send its release, because another client may get it at any moment afterwards."
 	ruleFitsRequest   = "Believe a 200 only if its body has the name, holder and token that fit the request, because proxies and other services respond with 200 too."
 )

@@ -52,6 +52,9 @@ func runTrial(ctx context.Context, config Config, s Scenario) Result {
 	}()
 	<-done
 	t.result.Timeline, t.result.Took = t.story.Timeline(), t.story.Elapsed()
+	if len(t.drivers) > 0 {
+		t.drivers[0].collect(&t.result.Evidence)
+	}
 	for _, cleanup := range slices.Backward(t.cleanups) {
 		cleanup()
 	}
@@ -71,6 +74,19 @@ func (t *trial) onCleanup(f func()) { t.cleanups = append(t.cleanups, f) }
 func (t *trial) failf(format string, args ...any) {
 	t.result.Failure = fmt.Sprintf(format, args...)
 	runtime.Goexit()
+}
+
+// violatef is failf for a failure that has a class.
+func (t *trial) violatef(v Violation, format string, args ...any) {
+	t.result.Violation = v
+	t.failf(format, args...)
+}
+
+// focus names the lease that the next checks concern.
+func (t *trial) focus(name string) {
+	if name != "" {
+		t.result.Evidence.Lease = name
+	}
 }
 
 // abortf ends the trial because the suite itself cannot continue.
@@ -149,10 +165,11 @@ func (t *trial) rivalAcquires(a wire.AcquireRequest) wire.Grant {
 	a.Holder, a.TTLMillis = rivalHolder, time.Hour.Milliseconds()
 	g, err := t.cluster.api.Acquire(t.ctx, a)
 	if refusal, ok := err.(*client.Error); ok && refusal.Holder() != "" {
-		t.failf("A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up. On an overloaded machine, repeated changes of leader can also cause this, because each restarts the TTL.", a.Name, describeLease(*refusal.Lease))
+		t.violatef(BlocksRival, "A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up. On an overloaded machine, repeated changes of leader can also cause this, because each restarts the TTL.", a.Name, describeLease(*refusal.Lease))
 	}
 	t.must(err, "acquire "+a.Name+" as the rival")
 	t.story.Notef("cluster", "grants %s to a rival, with token %d", a.Name, g.Token)
+	t.record(Incident{Kind: RivalGranted, Lease: a.Name, Token: g.Token})
 	return g
 }
 
@@ -166,6 +183,7 @@ const revokeReason = "revoked by the suite"
 
 func (t *trial) revoke(name string, token uint64) {
 	t.story.Notef("fault", "an operator revokes %s (token %d)", name, token)
+	t.record(Incident{Kind: Revoked, Lease: name, Token: token})
 	_, err := t.cluster.api.Revoke(t.ctx, wire.RevokeRequest{Name: name, Token: token, Reason: revokeReason})
 	t.must(err, "revoke "+name)
 }
@@ -191,6 +209,6 @@ func (t *trial) awaitQueue(name string, n int) wire.Waiter {
 // failed to send if that does not happen.
 func (t *trial) awaitFault(n *network, missing string) {
 	if !t.poll(patience, n.interfered) {
-		t.failf("The client sent no %s that a node could serve within %v.", missing, patience)
+		t.violatef(NotSent, "The client sent no %s that a node could serve within %v.", missing, patience)
 	}
 }
