@@ -3,6 +3,7 @@ package cli
 import (
 	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/exercise/fencedstore"
+	"leasehold/cli/internal/exercise/leaseclient"
 )
 
 // exercises returns the exercises of the course, in order.
@@ -10,7 +11,7 @@ func exercises() []exercise.Exercise {
 	return []exercise.Exercise{
 		fencedstore.Exercise,
 
-		// 2
+		leaseclient.Exercise(),
 
 		// 3
 

@@ -1,0 +1,104 @@
+package leaseclient
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"leasehold/cli/internal/conformance"
+)
+
+// failedCase is a failed scenario. Its lists contain only the evidence that concerns the lease of the
+// failure, from the latest call to acquire that lease on.
+type failedCase struct {
+	conformance.Result
+	acquire   conformance.Call // zero if the scenario did not get that far
+	calls     []conformance.Call
+	replies   []conformance.Reply
+	attempts  []conformance.Attempt
+	incidents []conformance.Incident
+}
+
+func newCase(r conformance.Result) failedCase {
+	c, e := failedCase{Result: r}, r.Evidence
+	c.acquire, _ = last(e.Calls, func(call conformance.Call) bool { return call.Op == "acquire" && call.Lease == e.Lease })
+	matters := func(at time.Duration, lease string) bool {
+		return at >= c.acquire.At && (lease == "" || lease == e.Lease)
+	}
+	c.calls = filter(e.Calls, func(call conformance.Call) bool { return matters(call.At, call.Lease) })
+	c.replies = filter(e.Replies, func(r conformance.Reply) bool { return matters(r.Call.At, r.Call.Lease) })
+	c.attempts = filter(e.Attempts, func(a conformance.Attempt) bool { return matters(a.Sent, a.Lease) })
+	c.incidents = filter(e.Incidents, func(i conformance.Incident) bool {
+		// What happened to a node or to this lease before the acquire still has an effect.
+		return matters(i.At, i.Lease) || i.Node != "" || i.Lease != "" && i.Lease == e.Lease
+	})
+	return c
+}
+
+// lastCall returns the call that the scenario made last.
+func (c failedCase) lastCall() conformance.Call {
+	call, _ := last(c.calls, func(conformance.Call) bool { return true })
+	return call
+}
+
+// sent returns the attempts of an operation.
+func (c failedCase) sent(op string) []conformance.Attempt {
+	return filter(c.attempts, func(a conformance.Attempt) bool { return a.Op == op })
+}
+
+// reply returns the last reply of a type.
+func (c failedCase) reply(replyType string) (conformance.Reply, bool) {
+	return last(c.replies, func(r conformance.Reply) bool { return r.Type == replyType })
+}
+
+// incident returns the last incident of a kind.
+func (c failedCase) incident(kind conformance.IncidentKind) (conformance.Incident, bool) {
+	return last(c.incidents, func(i conformance.Incident) bool { return i.Kind == kind })
+}
+
+// start returns the time from which the client must count the TTL: that of its last confirmed
+// renewal, or else that of the acquire that made the grant.
+func (c failedCase) start() (at time.Duration, ok bool) {
+	if a, ok := last(c.sent("renew"), confirmed); ok {
+		return a.Sent, true
+	}
+	for _, a := range c.sent("acquire") {
+		if a.Status == http.StatusOK {
+			return a.Sent, true
+		}
+	}
+	return 0, false
+}
+
+// validity is how long a confirmed request lets the client hold the lease.
+func (c failedCase) validity() time.Duration { return c.acquire.TTL - c.acquire.TTL/20 }
+
+// waited returns how long the client waited for the response to an attempt.
+func (c failedCase) waited(a conformance.Attempt) time.Duration {
+	if a.Ended == 0 {
+		return c.Took - a.Sent
+	}
+	return a.Ended - a.Sent
+}
+
+func confirmed(a conformance.Attempt) bool { return responded(a, http.StatusOK) }
+
+func redirected(a conformance.Attempt) bool { return responded(a, http.StatusTemporaryRedirect) }
+
+func responded(a conformance.Attempt, status int) bool { return a.Answered && a.Status == status }
+
+func seconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
+
+func last[T any](all []T, matches func(T) bool) (found T, ok bool) {
+	for _, v := range slices.Backward(all) {
+		if matches(v) {
+			return v, true
+		}
+	}
+	return found, false
+}
