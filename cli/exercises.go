@@ -4,6 +4,7 @@ import (
 	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/exercise/fencedstore"
 	"leasehold/cli/internal/exercise/leaseclient"
+	"leasehold/cli/internal/exercise/plantedbug"
 )
 
 // exercises returns the exercises of the course, in order.
@@ -15,6 +16,6 @@ func exercises() []exercise.Exercise {
 
 		// 3
 
-		// 4
+		plantedbug.Exercise,
 	}
 }

@@ -53,7 +53,7 @@ var arrows = map[string][]string{
 
 	"cli/internal/exercise/leaseserver": {"cli/internal/exercise", "torture/check"},
 
-	"cli/internal/exercise/plantedbug": {"cli/internal/exercise", "torture/check", "torture/mutants"},
+	"cli/internal/exercise/plantedbug": {"cli/internal/exercise", "torture/check"},
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},

@@ -43,6 +43,12 @@ type result struct {
 // check runs "leasehold exercise" with these arguments. It uses the binary of `make build`.
 func check(t *testing.T, args ...string) result {
 	t.Helper()
+	return checkIn(t, "", args...)
+}
+
+// checkIn is like check, but runs the command in dir, which may be another copy of the repository.
+func checkIn(t *testing.T, dir string, args ...string) result {
+	t.Helper()
 	program, err := filepath.Abs(filepath.Join(root, "bin", "leasehold"))
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +58,7 @@ func check(t *testing.T, args ...string) result {
 	cmd := exec.CommandContext(ctx, program, append([]string{"exercise", "--json"}, args...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	var text bytes.Buffer
-	cmd.Stderr = &text
+	cmd.Dir, cmd.Stderr = dir, &text
 	out, err := cmd.Output()
 	r := result{text: text.String()}
 	if json.Unmarshal(out, &r) != nil || (err == nil) != (r.Failure == nil) {

@@ -1,0 +1,119 @@
+package plantedbug
+
+// If you are solving the exercise, stop reading: this file contains the answers.
+
+// edit replaces a text that occurs exactly once in a file.
+type edit struct{ file, before, after string }
+
+// bugs holds the edits of each bug. A seed selects a bug by its remainder, so adding or moving a
+// bug changes what the seeds of a running course mean.
+//
+// An edit also removes the comments that would contradict the new code.
+var bugs = [][]edit{
+	{
+		{"lease/apply.go", `	// request already holds the lease, is in the queue, or had a grant that has ended. The retry
+	// reports which of these is true.
+`, `	// request has already taken effect, and the retry reports its outcome.
+`},
+		{"lease/apply.go", `	if ended := t.ended.byRequest(c.Name, c.Holder, c.RequestID); ended != nil {
+		r.Ended = ended
+		return r.refuse(e, ErrRequestEnded, c.Holder, ended.Token, ended.Index)
+	}
+`, ""},
+	},
+	{
+		{"cluster/expiry/propose.go", `		if due := max(d.at, d.notBefore); due > now { // the key is outdated, usually after a renewal
+			d.key = due
+`, `		if d.notBefore > now {
+			d.key = d.notBefore
+`},
+		{"cluster/expiry/deadline.go", `	// key is the heap's sort key, a lease time. A renewal postpones the deadline without updating
+	// key, because reordering the heap would be more expensive. So key may be earlier than the real
+	// deadline, but never later. When an outdated key is reached, popDueLocked corrects it.
+`, `	// key is the heap's sort key, a lease time.
+`},
+	},
+	{
+		{"lease/snapshot.go", `		t.waiters.add(w)
+`, `		t.waiters.byPlace.Set(placeKey(w.Name, w.Place), w)
+		t.waiters.bytes += w.size()
+`},
+	},
+	{
+		{"cluster/expiry/takeover.go", `	if _, freed := k.freed[l.Name]; !freed {
+		k.armLocked(l, k.beganAt)
+	}
+`, `	if _, freed := k.freed[l.Name]; freed {
+		return
+	}
+	if l.Grant != nil {
+		g := *l.Grant
+		g.TTL -= time.Duration(k.inherited.Applied.At-g.RenewedAt) * time.Millisecond
+		l = &lease.Lease{Name: l.Name, Grant: &g}
+	}
+	k.armLocked(l, k.beganAt)
+`},
+		{"cluster/expiry/takeover.go", `// inheritLocked gives an inherited lease its full TTL or lock delay, counted from the call of
+// Begin. It does nothing if Observe has already seen the lease end or has restarted its timer.
+`, `// inheritLocked sets the deadline of an inherited lease. It does nothing if Observe has already
+// seen the lease end or has restarted its timer.
+`},
+		{"cluster/expiry/takeover.go", `// Deadlines are not replicated, and the clocks of different nodes cannot be compared. A new leader
+// therefore does not know how much of a TTL or lock delay has passed. It restarts every timer at
+// its full duration, which can make an expiry late but never early.
+`, `// Deadlines are not replicated, so a new leader has to set them again.
+`},
+	},
+	{
+		{"lease/queue.go", `	for w := range waitersOf(&q.byPlace, name) {
+		return w
+	}
+`, `	for r, w := range q.byRequest {
+		if r.name == name {
+			return w
+		}
+	}
+`},
+	},
+	{
+		{"cluster/expiry/keeper.go", `	for _, item := range r.Each { // an entry can concern several leases
+		k.observeLocked(item, now)
+	}
+`, ""},
+	},
+	{
+		{"lease/register.go", `	switch {
+	case c.Token != 0 && c.Token < reg.HighestToken:
+		write.Verdict, r.Err, ev.Other = StaleToken, ErrStaleToken, reg.HighestToken
+	case c.Lease != "" && t.Get(c.Lease).Live(c.Token) == nil:
+`, `	switch {
+	case c.Token == 0, c.Lease == "":
+	case c.Token < reg.HighestToken:
+		write.Verdict, r.Err, ev.Other = StaleToken, ErrStaleToken, reg.HighestToken
+	case t.Get(c.Lease).Live(c.Token) == nil:
+`},
+	},
+	{
+		{"cluster/expiry/takeover.go", `		k.inheritLocked(l)
+	}
+	k.inherited, k.freed = nil, nil
+`, `		if l.Waiters > 0 {
+			k.inheritLocked(l)
+		}
+	}
+	k.inherited, k.freed = nil, nil
+`},
+		{"cluster/expiry/takeover.go", `// those entries. Begin receives the state as of the first entry of the new term. Arm sets a
+// deadline for every lease in that state (the inherited leases), and Observe handles all later
+// entries.
+`, `// those entries. Begin receives the state as of the first entry of the new term. Arm handles the
+// leases in that state (the inherited leases), and Observe handles all later entries.
+`},
+		{"cluster/expiry/takeover.go", `// Arm sets the deadlines of all leases in the state that was passed to [Keeper.Begin]. It returns
+// early if ctx ends.
+`, `// Arm sets deadlines from the state that was passed to [Keeper.Begin]. It returns early if ctx ends.
+`},
+	},
+}
+
+func bugOf(seed uint64) []edit { return bugs[seed%uint64(len(bugs))] }

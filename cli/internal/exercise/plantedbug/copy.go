@@ -1,0 +1,212 @@
+package plantedbug
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"leasehold/cli/internal/exercise"
+)
+
+// A working copy is a module named leasehold with a few of the repository's packages. An editor can
+// navigate it, "go test" runs the student's own tests in it, and the tools of the surrounding
+// modules skip it.
+var (
+	// editable lists the packages that the check takes from the working copy.
+	editable = []string{"lease", "cluster/expiry"}
+	// imported lists the packages that are in the working copy only so that it compiles.
+	imported = []string{"faults", "faults/lab", "strictjson", "utf8text"}
+)
+
+const seedFile = "seed"
+
+const explanationTemplate = `# Explanation
+
+Answer each question in a few sentences. Your instructor reads this file; the check does not.
+
+1. Where was the bug, and how did you find it?
+2. How did the bug cause the story that the check printed?
+3. What harm could the bug do to a program that uses leasehold?
+4. Why is your fix correct, even if the leader crashes?
+`
+
+// openCopy makes sure that job.Dir is a working copy of the requested seed. It creates the default
+// directory if that is missing or empty, and never changes an existing copy.
+func openCopy(job *exercise.Job) error {
+	if entries, _ := os.ReadDir(job.Dir); job.IsDefault && len(entries) == 0 {
+		seed := job.Seed
+		if !job.SeedGiven {
+			seed = 1 + rand.Uint64N(9999)
+		}
+		if err := createCopy(job.Root, job.Dir, seed); err != nil {
+			return fmt.Errorf("create the working copy: %w", err)
+		}
+		job.Notef("Created your working copy with the bug of seed %d. Edit the code in %s.", seed, shown(job, job.Dir))
+		return nil
+	}
+	seed, err := readSeed(job.Dir)
+	if err != nil {
+		return &exercise.Failure{Explanation: fmt.Sprintf("%s is not a working copy of this exercise: %v. "+
+			"A working copy is the whole directory that \"make exercise N=4\" creates.", shown(job, job.Dir), err)}
+	}
+	if job.SeedGiven && job.Seed != seed {
+		return fmt.Errorf("the working copy has the bug of seed %d, not of seed %d; omit the seed to continue, "+
+			"or move or delete %s to start over", seed, job.Seed, shown(job, job.Dir))
+	}
+	job.Notef("Your working copy has the seed %d.", seed)
+	return nil
+}
+
+func readSeed(dir string) (uint64, error) {
+	text, err := os.ReadFile(filepath.Join(dir, seedFile))
+	if err != nil {
+		return 0, errors.New("it has no readable file named seed")
+	}
+	seed, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+	if err != nil {
+		return 0, errors.New("its file seed does not contain a number")
+	}
+	return seed, nil
+}
+
+// createCopy writes a working copy next to dir and then renames it, so that an interrupted command
+// leaves no partial copy.
+func createCopy(root, dir string, seed uint64) error {
+	files, err := freshCopy(root, seed)
+	if err != nil {
+		return err
+	}
+	parent, err := os.MkdirTemp(filepath.Dir(dir), ".creating-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(parent)
+	partial := filepath.Join(parent, "go")
+	if err := writeFiles(partial, files); err != nil {
+		return err
+	}
+	_ = os.Remove(dir) // succeeds only if the directory exists and is empty
+	return os.Rename(partial, dir)
+}
+
+// freshCopy returns the contents of a new working copy by their paths.
+func freshCopy(root string, seed uint64) (map[string][]byte, error) {
+	names, err := sourcesOf(root, slices.Concat(editable, imported))
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{seedFile: fmt.Appendln(nil, seed), "EXPLANATION.md": []byte(explanationTemplate)}
+	for _, name := range append(names, "go.mod", "go.sum") {
+		if files[name], err = os.ReadFile(filepath.Join(root, name)); err != nil {
+			return nil, err
+		}
+	}
+	for _, e := range bugOf(seed) {
+		if bytes.Count(files[e.file], []byte(e.before)) != 1 {
+			return nil, fmt.Errorf("the bug cannot be planted, because the repository's own sources were changed; restore them with: git restore %s", strings.Join(editable, " "))
+		}
+		files[e.file] = bytes.Replace(files[e.file], []byte(e.before), []byte(e.after), 1)
+	}
+	return files, nil
+}
+
+func writeFiles(dir string, files map[string][]byte) error {
+	for name, text := range files {
+		file := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(file, text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sourcesOf lists the Go files of some packages below dir, without their tests.
+func sourcesOf(dir string, packages []string) (names []string, err error) {
+	for _, pkg := range packages {
+		entries, err := os.ReadDir(filepath.Join(dir, pkg))
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range entries {
+			if name := entry.Name(); isGoFile(name) && !strings.HasSuffix(name, "_test.go") {
+				names = append(names, path.Join(pkg, name))
+			}
+		}
+	}
+	return names, nil
+}
+
+// isGoFile ignores hidden files, such as the backups of editors, as the go command does.
+func isGoFile(name string) bool {
+	return strings.HasSuffix(name, ".go") && !strings.ContainsAny(name[:1], "._")
+}
+
+func overlayFile(job *exercise.Job) string { return filepath.Join(job.Scratch, "overlay.json") }
+
+// writeOverlay makes the go command see the student's sources of the editable packages instead of
+// the repository's sources.
+func writeOverlay(job *exercise.Job) error {
+	originals, err := sourcesOf(job.Root, editable)
+	if err != nil {
+		return err
+	}
+	edited, err := sourcesOf(job.Dir, editable)
+	if err != nil {
+		return &exercise.Failure{Explanation: fmt.Sprintf("The working copy is incomplete: %v.", err)}
+	}
+	replace := make(map[string]string)
+	for _, name := range originals {
+		replace[filepath.Join(job.Root, name)] = "" // hides the file
+	}
+	for _, name := range edited {
+		replace[filepath.Join(job.Root, name)] = filepath.Join(job.Dir, name)
+	}
+	text, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(overlayFile(job), text, 0o600)
+}
+
+// changes lists the Go files that the student has changed or added, divided by whether the check
+// uses them. It only improves an explanation, so it skips what it cannot read.
+func changes(job *exercise.Job) (used, ignored []string) {
+	seed, _ := readSeed(job.Dir)
+	fresh, err := freshCopy(job.Root, seed)
+	if err != nil {
+		return nil, nil
+	}
+	dir := os.DirFS(job.Dir)
+	_ = fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() || !isGoFile(entry.Name()) {
+			return nil
+		}
+		text, err := fs.ReadFile(dir, name)
+		switch {
+		case err != nil || bytes.Equal(text, fresh[name]):
+		case slices.Contains(editable, path.Dir(name)) && !strings.HasSuffix(name, "_test.go"):
+			used = append(used, name)
+		default:
+			ignored = append(ignored, name)
+		}
+		return nil
+	})
+	return used, ignored
+}
+
+// shown shortens a path that lies in the repository.
+func shown(job *exercise.Job, file string) string {
+	return strings.TrimPrefix(file, job.Root+string(filepath.Separator))
+}

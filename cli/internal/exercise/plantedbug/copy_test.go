@@ -1,0 +1,133 @@
+package plantedbug
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"go/format"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"leasehold/cli/internal/exercise"
+)
+
+const root = "../../../.."
+
+func newJob(t *testing.T, seed uint64) *exercise.Job {
+	return &exercise.Job{Root: root, Dir: filepath.Join(t.TempDir(), "go"), IsDefault: true, Seed: seed, SeedGiven: seed != 0, Notef: t.Logf}
+}
+
+// A change of lease or cluster/expiry can outdate the edits in bugs.go, or add an import that the
+// working copy lacks.
+func TestFreshCopy_EveryBugStillApplies(t *testing.T) {
+	packages := slices.Concat(editable, imported)
+	for seed := range uint64(len(bugs)) {
+		files, err := freshCopy(root, seed)
+		if err != nil {
+			t.Fatalf("update bug %d in bugs.go: %v", seed, err)
+		}
+		for _, e := range bugOf(seed) {
+			if formatted, err := format.Source(files[e.file]); err != nil || !bytes.Equal(formatted, files[e.file]) {
+				t.Errorf("bug %d leaves %s unformatted, which gives it away (%v)", seed, e.file, err)
+			}
+		}
+		for name, text := range files {
+			if !isGoFile(name) {
+				continue
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, spec := range file.Imports {
+				if pkg, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "leasehold/"); own && !slices.Contains(packages, pkg) {
+					t.Fatalf("%s imports %s, which is not in the working copy", name, pkg)
+				}
+			}
+		}
+	}
+}
+
+func TestOpenCopy_NeverOverwritesWork(t *testing.T) {
+	job := newJob(t, 17)
+	if err := openCopy(job); err != nil {
+		t.Fatal(err)
+	}
+	if used, ignored := changes(job); len(used)+len(ignored) > 0 {
+		t.Errorf("a fresh copy has changes: %v, %v", used, ignored)
+	}
+	work := []byte("package lease\n")
+	if err := writeFiles(job.Dir, map[string][]byte{"lease/apply.go": work, "lease/my_test.go": work}); err != nil {
+		t.Fatal(err)
+	}
+	if err := openCopy(job); err != nil {
+		t.Errorf("with the same seed: %v", err)
+	}
+	job.Seed, job.SeedGiven = 1, false
+	if err := openCopy(job); err != nil {
+		t.Errorf("without a seed: %v", err)
+	}
+	job.Seed, job.SeedGiven = 18, true
+	if err := openCopy(job); err == nil || !strings.Contains(err.Error(), "to start over") {
+		t.Errorf("with another seed: %v", err)
+	}
+	if used, ignored := changes(job); !slices.Equal(used, []string{"lease/apply.go"}) || !slices.Equal(ignored, []string{"lease/my_test.go"}) {
+		t.Errorf("the changes are %v and %v", used, ignored)
+	}
+}
+
+func TestOpenCopy_PicksASeedAtRandom(t *testing.T) {
+	seeds := make(map[uint64]bool)
+	for range 4 {
+		job := newJob(t, 0)
+		if err := openCopy(job); err != nil {
+			t.Fatal(err)
+		}
+		seed, err := readSeed(job.Dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		seeds[seed] = true
+	}
+	if len(seeds) == 1 {
+		t.Errorf("four copies have the same seed: %v", seeds)
+	}
+}
+
+func TestOpenCopy_OnlyReadsASubmission(t *testing.T) {
+	job := newJob(t, 17)
+	job.Dir, job.IsDefault = t.TempDir(), false
+	if f, ok := errors.AsType[*exercise.Failure](openCopy(job)); !ok || !strings.Contains(f.Explanation, "is not a working copy") {
+		t.Errorf("an empty submission gives %v", f)
+	}
+	if entries, err := os.ReadDir(job.Dir); err != nil || len(entries) > 0 {
+		t.Errorf("the submission contains %v (%v)", entries, err)
+	}
+}
+
+func TestCopy_RunsTheTestOfTheREADME(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compiles the working copy")
+	}
+	readme, err := os.ReadFile(filepath.Join(root, exercise.WorkDir, Exercise.Name, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	job := newJob(t, 17)
+	example := regexp.MustCompile("(?m)^package lease\n[^`]*").Find(readme)
+	if err := cmp.Or(openCopy(job), writeFiles(job.Dir, map[string][]byte{"lease/story_test.go": example})); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-v", "./...")
+	cmd.Dir = job.Dir
+	if out, err := cmd.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("entry 4: refused")) {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}

@@ -1,0 +1,94 @@
+// Package plantedbug is exercise 4, in which a student finds and fixes a bug in leasehold itself.
+//
+//	repository + bug ──▶ working copy ──▶ the student's edits
+//	 (bugs.go)            (copy.go)               │ go test -overlay
+//	                                              ▼
+//	                                 torture/sim records a run (simulate.go)
+//	                                              │ history, and the effects of each log entry
+//	                                              ▼
+//	                                 diagnose (diagnose.go, table.go, timers.go)
+//
+// The simulation only records. This process checks the history, and replays the log with its own
+// package lease, which the student's edits do not reach. That replay is the reference with which
+// the student's table is compared. The check does not depend on which bug was planted.
+package plantedbug
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"leasehold/cli/internal/exercise"
+	"leasehold/faults"
+)
+
+// The numbers of the rules.
+const (
+	ruleEndedToken = iota + 1
+	ruleFencing
+	ruleRetry
+	ruleQueue
+	ruleDeterminism
+	ruleSnapshot
+	ruleNeverEarly
+	ruleTakeover
+	ruleNeverLate
+	ruleUnchanged
+)
+
+// Exercise is exercise 4.
+var Exercise = exercise.Exercise{
+	Number: 4, Name: "4-find-the-bug", Title: "Find and fix a planted bug",
+	Rules: []string{
+		"A token has an effect on a lease only while its grant is live, and only for its holder.",
+		"A register refuses a write whose token is lower than a token that it has accepted.",
+		"A request creates at most one grant, no matter how often or how late it is retried.",
+		"Waiters receive a lease in the order in which they joined its queue.",
+		"Nodes that have applied the same log entries have the same state.",
+		"A node that has restored a snapshot behaves like a node that has applied the whole log.",
+		"A grant does not expire until a full TTL after its last renewal, and a lock delay is never shortened.",
+		"A new leader restarts every TTL and every lock delay at its full length.",
+		"While the leader is healthy, a grant or lock delay ends as soon as its time has passed.",
+		"Everything else works as it does in leasehold without the bug.",
+	},
+	Prepare: prepare,
+	Stages: []exercise.Stage{
+		{Name: crashes.name, About: "three nodes keep the rules while the leader crashes twice", Check: crashes.check},
+		{Name: manyFaults.name, About: "five nodes keep the rules under overlapping faults", Check: manyFaults.check},
+		{Name: "unit-tests", About: "leasehold's own tests of the two packages pass", Check: checkUnitTests},
+	},
+}
+
+// crashes shows every bug. With its seed, the clients reach the rarest cases, such as a stale write,
+// before the first crash, while runs still hardly differ. An odd seed would make one node slow.
+var crashes = scenario{
+	name: "crashes", exactTimes: true,
+	Seed: 12, Nodes: 3, Duration: 14 * time.Second,
+	Schedule: faults.Schedule{killLeader(5 * time.Second), killLeader(9 * time.Second)},
+}
+
+// manyFaults has partitions, pauses, failing disks and wrong clocks during its first 30 seconds.
+var manyFaults = scenario{name: "many-faults", Seed: 4, Nodes: 5, Duration: 45 * time.Second}
+
+func killLeader(at time.Duration) faults.Step {
+	return faults.Step{AtMillis: at.Milliseconds(), Node: faults.Leader, Fault: faults.Fault{Kind: faults.Kill, DurationMillis: 1000}}
+}
+
+// prepare creates the working copy if necessary, and compiles the simulation with its sources.
+func prepare(ctx context.Context, job *exercise.Job) error {
+	if err := openCopy(job); err != nil {
+		return err
+	}
+	if err := writeOverlay(job); err != nil {
+		return err
+	}
+	job.Command = []string{filepath.Join(job.Scratch, "sim.test")}
+	return compileTests(ctx, job, "torture/sim", job.Command[0])
+}
+
+// compileTests compiles the repository's tests of a package with the student's sources. An edit of
+// package lease recompiles most of leasehold, so the flags favor a fast build over a fast binary.
+func compileTests(ctx context.Context, job *exercise.Job, pkg, binary string) error {
+	return exercise.Compile(ctx, job, "test", "-c", "-trimpath", "-vet=off", "-gcflags=leasehold/...=-l -dwarf=false -c=1", "-ldflags=-s -w",
+		"-overlay", overlayFile(job), "-o", binary, "./"+pkg)
+}

@@ -1,0 +1,222 @@
+package plantedbug
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"leasehold/cli/internal/exercise"
+	"leasehold/cli/internal/process"
+	"leasehold/faults"
+	"leasehold/torture/check"
+	"leasehold/torture/history"
+)
+
+// scenario is a simulation. Its exported fields are those of the Config of torture/sim, which must
+// not be linked into the leasehold binary.
+type scenario struct {
+	Seed     uint64
+	Nodes    int
+	Duration time.Duration
+	Schedule faults.Schedule // nil selects the schedule of the seed
+
+	name string
+	// exactTimes is set if no fault distorts a clock or slows a leader down. The timestamps in the
+	// log then show exactly how long each timer ran.
+	exactTimes bool
+}
+
+// recording is what TestRecord in torture/sim saves.
+type recording struct {
+	History  *history.History `json:"-"`
+	Params   check.Params
+	Failures []string            // of the simulation's own checks, such as Raft's invariants
+	Effects  map[uint64][]effect // of each log entry, when the student's table replays the log
+}
+
+// reportsDir holds the files of the last run of each stage. Git ignores it.
+const reportsDir = "bin/exercise-4"
+
+// check runs the scenario with the student's code, and explains the first thing that went wrong.
+func (s scenario) check(ctx context.Context, job *exercise.Job) error {
+	config, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(job.Scratch, s.name)
+	if err := writeFiles(dir, map[string][]byte{"config.json": config}); err != nil {
+		return err
+	}
+	output, _, err := runTests(ctx, dir, job.Command[0], "-test.run=^TestRecord$", "-record", dir)
+	if err != nil {
+		return err
+	}
+	files := map[string][]byte{"output.txt": bytes.TrimSuffix(output, []byte("PASS\n"))}
+	var failure *exercise.Failure
+	if rec, err := readRecording(dir); err != nil {
+		failure = explainCrash(output)
+	} else {
+		r := newRun(rec, job.Verbose)
+		r.hashChanged = hashChanged(job)
+		failure = r.diagnose(s.exactTimes)
+		files["log.txt"], files["report.txt"] = r.logText(), r.reportText()
+	}
+	return finish(job, s.name, files, failure)
+}
+
+func readRecording(dir string) (rec recording, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, "outcome.json"))
+	if err != nil {
+		return rec, err
+	}
+	if err := json.Unmarshal(text, &rec); err != nil {
+		return rec, err
+	}
+	file, err := os.Open(filepath.Join(dir, "history.jsonl"))
+	if err != nil {
+		return rec, err
+	}
+	defer file.Close()
+	rec.History, err = history.Read(file)
+	return rec, err
+}
+
+func hashChanged(job *exercise.Job) bool {
+	used, _ := changes(job)
+	return slices.Contains(used, "lease/hash.go")
+}
+
+// finish saves the files of a stage, and completes its failure if there is one.
+func finish(job *exercise.Job, stage string, files map[string][]byte, failure *exercise.Failure) error {
+	dir := filepath.Join(reportsDir, stage)
+	if job.IsDefault {
+		if err := os.RemoveAll(filepath.Join(job.Root, dir)); err != nil {
+			return err
+		}
+		if err := writeFiles(filepath.Join(job.Root, dir), files); err != nil {
+			return err
+		}
+	}
+	if failure == nil {
+		return nil
+	}
+	if used, ignored := changes(job); len(used) == 0 && len(ignored) > 0 {
+		failure.Explanation += fmt.Sprintf(" You have changed only files that the check does not use, such as %s. "+
+			"It brings its own tests and its own checker, so the fix must be in the code of lease or cluster/expiry.", ignored[0])
+	}
+	if job.IsDefault && files["log.txt"] != nil {
+		failure.Explanation += fmt.Sprintf(" The directory %s has the whole log of this run (log.txt), "+
+			"the full report (report.txt) and the output of your print statements (output.txt).", dir)
+	} else if job.IsDefault {
+		failure.Explanation += fmt.Sprintf(" The whole output is in %s.", filepath.Join(dir, "output.txt"))
+	}
+	return failure
+}
+
+// checkUnitTests runs the repository's tests of the editable packages against the student's code.
+func checkUnitTests(ctx context.Context, job *exercise.Job) error {
+	var all []byte
+	var failure *exercise.Failure
+	for _, pkg := range editable {
+		binary := filepath.Join(job.Scratch, "unit.test")
+		if err := compileTests(ctx, job, pkg, binary); err != nil {
+			if f, ok := err.(*exercise.Failure); ok {
+				f.Explanation = "The tests of " + pkg + " do not compile with your code. They use unexported names too, so do not rename or remove any."
+			}
+			return err
+		}
+		output, passed, err := runTests(ctx, filepath.Join(job.Root, pkg), binary, "-test.short", "-test.failfast")
+		if err != nil {
+			return err
+		}
+		if all = append(all, output...); !passed {
+			failure = explainFailedTest(pkg, output)
+			break
+		}
+	}
+	return finish(job, "unit-tests", map[string][]byte{"output.txt": all}, failure)
+}
+
+// runTests runs a test binary in a directory. Its timeout is shorter than exercise.TimeLimit, so
+// that code that hangs prints its stack.
+func runTests(ctx context.Context, dir, binary string, args ...string) (output []byte, passed bool, err error) {
+	// The shell merges the two outputs, because a student may print to either.
+	cmd := exec.Command("sh", append([]string{"-c", `exec "$@" 2>&1`, "sh", binary, "-test.timeout=90s"}, args...)...)
+	var out lastBytes
+	cmd.Dir, cmd.Stdout = dir, &out
+	// With one thread, the simulation needs half the CPU time and its runs differ less.
+	cmd.Env = append(process.Environment(), "GOMAXPROCS=1", "GOGC=400", "RAPID_NOFAILFILE=true")
+	p, err := process.Start(cmd)
+	if err != nil {
+		return nil, false, err
+	}
+	p.Wait(ctx)
+	return out, p.State().Success(), ctx.Err()
+}
+
+// lastBytes is a writer that keeps at least the last 16 MiB of its input.
+type lastBytes []byte
+
+func (b *lastBytes) Write(text []byte) (int, error) {
+	const keep = 16 << 20
+	if *b = append(*b, text...); len(*b) > 2*keep {
+		*b = append([]byte("[earlier output was dropped]\n"), (*b)[len(*b)-keep:]...)
+	}
+	return len(text), nil
+}
+
+var (
+	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+	// busyStack matches the stack of a goroutine that is running or waiting for a mutex.
+	busyStack  = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|sync\.Mutex).*\n(.+\n)+`)
+	ownFrame   = regexp.MustCompile(`(?m)^\tleasehold/((lease|cluster/expiry)/\w+\.go:\d+)`)
+	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+).*\n(\s.*\n)*`)
+)
+
+// explainCrash explains a test binary that ended before it had a result.
+func explainCrash(output []byte) *exercise.Failure {
+	crash := string(crashLine.Find(output))
+	if crash == "" {
+		lines := strings.Split(strings.TrimSpace(string(output[max(len(output)-2000, 0):])), "\n")
+		return &exercise.Failure{
+			Output:      lines[max(len(lines)-10, 0):],
+			Explanation: "The simulation ended before it had recorded its run. Your code must not exit the process.",
+		}
+	}
+	f := &exercise.Failure{Story: []string{crash}, Explanation: "Your code crashed. On a real node, a panic ends the process."}
+	if strings.Contains(crash, "test timed out") {
+		f.Explanation = "The run did not finish, although it normally takes a few seconds. " +
+			"Look for an endless loop, or for a mutex that is locked twice or never unlocked."
+	}
+	for _, stack := range busyStack.FindAll(output, -1) {
+		for _, frame := range ownFrame.FindAllSubmatch(stack, 5) {
+			f.Story = append(f.Story, "    at "+string(frame[1]))
+		}
+		if len(f.Story) > 1 {
+			break
+		}
+	}
+	return f
+}
+
+func explainFailedTest(pkg string, output []byte) *exercise.Failure {
+	found := failedTest.FindSubmatch(output)
+	if found == nil || crashLine.Match(output) {
+		return explainCrash(output)
+	}
+	lines := strings.Split(strings.TrimSpace(string(found[0])), "\n")
+	name, _, _ := strings.Cut(string(found[1]), "/")
+	return &exercise.Failure{
+		Story: lines[:min(len(lines), 10)], Rule: ruleUnchanged,
+		Explanation: fmt.Sprintf("The simulations passed, but %s fails. Either your fix misses a case that they do not reach, "+
+			"or it changes something that was correct. Read that test in the repository's own directory %s.", name, pkg),
+	}
+}
