@@ -75,7 +75,8 @@ func TestLab_Next(t *testing.T) {
 		}
 	}
 	c.dir = clone
-	c.run(t, "bash", "-c", "yes 1 | scripts/lab.sh next").expect(t, 0, "Lab 0: ", "You said: ")
+	// The answers alternate between a choice and an empty line, which lets the lab type a command.
+	c.run(t, "bash", "-c", "yes $'a\\n' | scripts/lab.sh next").expect(t, 0, "Lab 0: ", "You said: ")
 	c.run(t, "bash", "-c", "scripts/lab.sh next </dev/null").expect(t, 3, "Lab 1: ", "Cannot read an answer")
 	c.run(t, "scripts/lab.sh", "list").expect(t, 0, "  0  passed ")
 	c.dir = ""

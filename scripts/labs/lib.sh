@@ -237,6 +237,39 @@ use_mutant() {
 # a_follower: prints the first node that is not the leader.
 a_follower() { private_nodes | grep -vxF "$leader" | head -n 1; }
 
+# restore_cluster: undoes every crash, pause and partition that a student may have caused before
+# finding the right command, and then calls find_leader. It prints nothing if all is well.
+restore_cluster() {
+  local table node state
+  table=$(scripts/cluster.sh status)
+  if grep -qE '^n. .* (dead|stopped|paused) |cluster.sh heal' <<<"$table"; then
+    say "The lab first repairs the cluster, because this step begins with all nodes working."
+    while read -r node _ state _; do
+      [[ $state != paused ]] || capture scripts/cluster.sh resume "$node"
+    done <<<"$table"
+    capture scripts/cluster.sh heal
+    capture scripts/cluster.sh start
+  fi
+  find_leader
+}
+
+# cut_off_from NODE: prints the nodes whose link to NODE is cut, one per line.
+cut_off_from() {
+  local node faults urls=()
+  for node in $(private_nodes); do urls+=("$(url_of "$node")/v1/faults"); done
+  { ask "${urls[@]}" || true; } | while read -r faults; do
+    [[ $faults == *'"fault":"cut"'* ]] || continue
+    for node in $(private_nodes); do
+      [[ $faults == "{\"node\":\"$1\""* || $faults == "{\"node\":\"$node\""* ]] || continue
+      # The fault is on one end of the link. It must name the other end, or apply to all peers.
+      if [[ $node != "$1" && ($faults != *'"peers"'* || ($faults == *"\"$1\""* && $faults == *"\"$node\""*)) ]]; then echo "$node"; fi
+    done
+  done | sort -u
+}
+
+# log_entry NODE INDEX: prints that entry of the node's log as JSON, or nothing if there is none.
+log_entry() { ask --max-time 10 "$(url_of "$1")/v1/log?from=$2&limit=1" | sed -n 's/.*"entries":\[\(.*\)\]}$/\1/p' || true; }
+
 # start_worker NAME COMMAND...: runs a command in the background and saves its output in
 # $private_dir/NAME.jsonl.
 start_worker() {
