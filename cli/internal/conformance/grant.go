@@ -115,18 +115,29 @@ func (g grant) mustBeLostBeforeRival(rule string) {
 	g.mustBeLost(g.state(), rival.Token, rule)
 }
 
-// mustBeLostByDeadline is mustBeLostBeforeRival for a client to which the network confirms nothing
-// more. It also reads the state at the latest time that the client's deadline can have, which shows
-// a deadline that is only slightly late. A slow machine delays that check, which cannot fail a
-// correct client.
-func (g grant) mustBeLostByDeadline(ttl time.Duration, rule string) {
-	var confirmed time.Time // the client sent its last confirmed request before this time
-	for _, r := range slices.Concat(g.d.network.sent("acquire"), g.d.network.sent("renew")) {
-		if r.status == http.StatusOK && r.at.After(confirmed) {
-			confirmed = r.at
+// started returns a time by which the cluster had last started the TTL of the grant. A retried
+// acquire does not restart it.
+func (g grant) started() time.Time {
+	var at time.Time
+	for _, r := range g.d.network.sent("acquire") {
+		if r.succeeded("acquire") && r.name == g.name && at.IsZero() {
+			at = r.responded
 		}
 	}
-	g.d.t.sleep(time.Until(confirmed.Add(ttl - ttl/20)))
+	for _, r := range g.d.network.sent("renew") {
+		if r.succeeded("renew") && r.responded.After(at) {
+			at = r.responded
+		}
+	}
+	return at
+}
+
+// mustBeLostByDeadline is mustBeLostBeforeRival for a grant with the short TTL, for which nothing
+// has been confirmed that was sent after start. It also reads the state at the latest time that the
+// client's deadline can have, which shows a deadline that is only slightly late. A slow machine
+// delays that check, which cannot fail a correct client.
+func (g grant) mustBeLostByDeadline(start time.Time, rule string) {
+	g.d.t.sleep(time.Until(start.Add(shortTTL - shortTTL/20)))
 	atDeadline := g.state()
 	g.mustBeLostBeforeRival(rule)
 	if believesHeld(atDeadline) {

@@ -87,9 +87,10 @@ func cutOff(t *trial) {
 	// Every confirmed request was sent before the cut. A slow machine only makes the checks later,
 	// which cannot fail a correct client.
 	d.network.cutOff()
+	cut := time.Now()
 	t.sleep(shortTTL / 2)
 	atHalf := g.state()
-	g.mustBeLostByDeadline(shortTTL, "A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
+	g.mustBeLostByDeadline(cut, "A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
 	if atHalf == held {
 		t.violatef(NotUncertain, "The client said that %s is held, although no renewal had been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
 	}
@@ -117,7 +118,8 @@ func slowAcquire(t *trial) {
 		}
 		d.mustHaveType(r, "acquired")
 		d.network.cutOff()
-		d.confirm(r).mustBeLostByDeadline(shortTTL, ruleCountFromSend)
+		g := d.confirm(r)
+		g.mustBeLostByDeadline(g.started(), ruleCountFromSend)
 		d.network.heal()
 	}
 }
@@ -138,7 +140,7 @@ func slowRenewal(t *trial) {
 			return fate{}
 		})
 		t.awaitFault(d.network, "renewal")
-		g.mustBeLostByDeadline(shortTTL, ruleCountFromSend)
+		g.mustBeLostByDeadline(g.started(), ruleCountFromSend)
 		d.network.heal()
 	}
 }

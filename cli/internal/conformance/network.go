@@ -123,7 +123,9 @@ func once(matches func(request) bool, f fate) rule {
 func (n *network) decide(r *request, status int) (_ fate, healed <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if r.status = status; status == 0 && len(n.requests) < maxRequests {
+	if r.status = status; status != 0 {
+		r.responded = time.Now()
+	} else if len(n.requests) < maxRequests {
 		n.requests = append(n.requests, r)
 	}
 	var f fate

@@ -29,10 +29,11 @@ type request struct {
 	wait      time.Duration
 
 	// The network's mutex guards the remaining fields.
-	status   int           // of the node's response; 0 while there is none
-	fate     fate          // the network's latest interference
-	answered bool          // whether the node's response was passed on
-	ended    time.Duration // in the story; 0 while the request is in flight
+	status    int           // of the node's response; 0 while there is none
+	responded time.Time     // when the network received that response
+	fate      fate          // the network's latest interference
+	answered  bool          // whether the node's response was passed on
+	ended     time.Duration // in the story; 0 while the request is in flight
 }
 
 // parse fills in op and the fields that follow it.

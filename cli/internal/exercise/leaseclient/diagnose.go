@@ -214,7 +214,7 @@ func (c failedCase) countsTooLate() (int, string) {
 	const why = "The server's timer was already running while the response was in transit. Read the clock before you send the request, and use that time when the 200 arrives."
 	grants := filter(c.sent("acquire"), func(a conformance.Attempt) bool { return a.Status == http.StatusOK })
 	switch {
-	case c.Scenario.Name == "slow-renewal":
+	case slices.ContainsFunc(c.sent("renew"), confirmed):
 		return ruleCountFromSend, "Your client counts the TTL from the response to a renewal. " + why
 	case len(grants) > 1:
 		return ruleFirstAttempt, "Your client counts the TTL from the retry of the acquire, or from the response to it. The retry only returned the grant that the first attempt had made, and did not restart the TTL. Read the clock once, before the first attempt."
