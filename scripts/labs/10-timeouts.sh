@@ -30,7 +30,7 @@ slow() {
 flags_for() { echo "--heartbeat-timeout $1ms --election-timeout $1ms"; }
 
 # stop_cluster: stops the nodes silently. They forget their flags and their faults.
-stop_cluster() { scripts/cluster.sh stop >/dev/null 3>&-; }
+stop_cluster() { capture scripts/cluster.sh stop; }
 
 # alarms: prints how many times the nodes have timed out and tried to start an election.
 alarms() { cat "$LEASEHOLD_CLUSTER_DIR"/n?.log | grep -c 'timeout reached' || true; }

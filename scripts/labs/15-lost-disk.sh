@@ -19,9 +19,6 @@ lost_is_removed() {
   ! grep -qE "^$lost .* voter +no " <<<"$members"
 }
 
-# wrapped: breaks long messages into lines.
-wrapped() { fold -s -w 100; }
-
 # alice_still_holds: shows the lease, and checks that it has not changed.
 alice_still_holds() {
   showing "holder token" "$binary" get --json jobs/report
@@ -63,7 +60,7 @@ granted="He gets the lease, because two of three nodes are a majority." refused=
 if protected; then refused="*$refused"; else granted="*$granted"; fi
 predict "$lost restarts with an empty disk, so two of the three nodes are running. Bob then requests alice's lease. What does he get?" \
   "$granted" "$refused" "He gets the response that alice holds the lease."
-filter=wrapped your_turn "Start $lost with its empty disk, and leave $old down." \
+filter=wrap your_turn "Start $lost with its empty disk, and leave $old down." \
   "scripts/cluster.sh start NODE starts one node." \
   lost_is_running scripts/cluster.sh start "$lost"
 expect "the role of $old, which should still be down" "" "$(status_of "$old" role)"
@@ -99,14 +96,14 @@ chapter "Remove the wrong node"
 say "$old gets its power back. It still has alice's grant, and it forms a majority with $late."
 must scripts/cluster.sh start "$old"
 alice_still_holds
-filter=wrapped must "$binary" members
+filter=wrap must "$binary" members
 predict "The operator wants to remove $lost, but makes a typo and removes the healthy follower. What happens?" \
   "The leader continues alone, as a cluster of one node." \
   "The follower is removed, and the cluster stops." \
   "*The leader refuses to remove the follower."
 find_leader
 other=$(printf '%s\n' "$old" "$late" | grep -vxF "$leader")
-filter=wrapped run "$binary" members remove "$other"
+filter=wrap run "$binary" members remove "$other"
 expect "the exit code" 1 "$code"
 [[ $output == *unsafe_change* ]] || not_as_expected "the error code" unsafe_change "$output"
 reveal "Only $leader and $lost would remain, and a majority of two nodes is two. The cluster could then commit" \
@@ -117,14 +114,14 @@ predict "Once the old $lost is removed, the process with the empty disk joins as
   "*It gets a vote after it has caught up with the log." \
   "It gets a vote immediately, because the cluster needs a third voter." \
   "It gets a vote when the next election begins."
-filter=wrapped your_turn "Remove $lost from the members of the cluster." "bin/leasehold members remove NODE" \
+filter=wrap your_turn "Remove $lost from the members of the cluster." "bin/leasehold members remove NODE" \
   lost_is_removed "$binary" members remove "$lost"
 if [[ $(private_nodes) != *"$lost"* ]]; then
   say "Your command has also stopped the new process, so we start it again."
-  filter=wrapped must scripts/cluster.sh add
+  filter=wrap must scripts/cluster.sh add
 fi
 wait_until 60 votes "$lost" || not_as_expected "$lost" "a voter" "$("$binary" members)"
-filter=wrapped must "$binary" members
+filter=wrap must "$binary" members
 reveal "The new process had been trying to join all along. Once its node ID was free, it joined without a" \
   "vote and received the log. It became a voter after it had been up to date for 3 s. That is safe," \
   "because nothing was committed with the help of this new member before."
@@ -133,14 +130,14 @@ chapter "Keep a spare"
 predict "A fourth node joins the cluster. How many node failures can the cluster then tolerate at the same time?" \
   "It can tolerate two failures instead of one." \
   "*It can tolerate one failure, as before."
-filter=wrapped must scripts/cluster.sh add
+filter=wrap must scripts/cluster.sh add
 expect "the number of voters" 3 "$("$binary" members | grep -cE ' voter +(yes|no) ')"
 reveal "Four voters would need a majority of three, so a fourth vote does not help (see lab 4). The new node" \
   "therefore gets no vote. It replicates the log as a spare, and replaces the next voter that is removed:"
 find_leader
 dead=$(a_follower)
 must scripts/cluster.sh kill "$dead"
-filter=wrapped must scripts/cluster.sh remove "$dead"
+filter=wrap must scripts/cluster.sh remove "$dead"
 wait_until 30 votes n4 || not_as_expected "n4" "a voter" "$("$binary" members)"
 alice_still_holds
 
