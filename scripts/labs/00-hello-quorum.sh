@@ -83,7 +83,7 @@ evidence "redirects followed" "$redirects"
 evidence "nodes with the entry of the grant" "$copies" 2
 
 chapter "The first three entries"
-say "This was the first grant, yet its token is $token. These entries came before it:" ""
+say "No grant has a token below 4, because the log begins with these entries:" ""
 find_leader
 show "$(typed curl -s "$(url_of "$leader")/v1/log?from=1&limit=3")"
 kinds=()

@@ -101,7 +101,7 @@ say "A stopwatch will send a request that needs a quorum every 2 ms, and report 
   "One commit takes a few milliseconds. The nodes have a heartbeat timeout of 500 ms, which is the name" \
   "that hashicorp/raft uses for the election timeout of the paper."
 predict_number "The leader crashes. For how many milliseconds is the cluster unavailable?"
-before=prepare_crash your_turn "Crash the leader." \
+max_time=90 before=prepare_crash your_turn "Crash the leader." \
   "scripts/cluster.sh kill NODE crashes a node with kill -9. NODE is an ID, leader or follower." \
   leader_is_down scripts/cluster.sh kill leader
 await_gap 0

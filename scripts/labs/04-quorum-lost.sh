@@ -75,7 +75,7 @@ if ! protected; then
     "Nobody else holds the lease now." \
     "*She held the lease at some time in the past." \
     "She holds the lease for one more TTL."
-  before=prepare_isolation your_turn "Isolate the leader from the other two nodes." \
+  max_time=90 before=prepare_isolation your_turn "Isolate the leader from the other two nodes." \
     "scripts/cluster.sh isolate NODE cuts the links of a node. NODE is an ID, leader or follower." \
     leader_is_isolated scripts/cluster.sh isolate leader
   await_no_quorum "$leader"
@@ -115,7 +115,7 @@ predict "The last node has every grant on its disk, and may even be the leader. 
   "It can renew existing leases, but it cannot grant new leases." \
   "It can report the current holder, but it cannot change anything." \
   "*It can only report its last known state."
-before=prepare_second_crash your_turn "Crash the other follower, so that only one node is left." \
+max_time=90 before=prepare_second_crash your_turn "Crash the other follower, so that only one node is left." \
   "scripts/cluster.sh kill NODE crashes a node with kill -9. NODE is an ID, leader or follower." \
   one_node_runs scripts/cluster.sh kill follower
 survivor=$(nodes_in running)
@@ -173,7 +173,7 @@ predict "One node restarts, and a leader is elected. What happens to alice's lea
   "It continues with the time that was left at the crash." \
   "*It continues with a full TTL."
 crashed=$(nodes_in 'dead|stopped' | head -n 1)
-before=prepare_restart your_turn "Restart the crashed node $crashed." \
+max_time=90 before=prepare_restart your_turn "Restart the crashed node $crashed." \
   "scripts/cluster.sh start NODE starts one node with the data on its disk." \
   two_nodes_run scripts/cluster.sh start "$crashed"
 wait_until 120 test -s "$private_dir/first-read" || not_as_expected "two of three nodes" "a leader" none

@@ -14,7 +14,7 @@ is_healed() {
 # partition_by_student: lets the student cut the leader off. It stores that node in $old_leader, and
 # the nodes on its side in $minority.
 partition_by_student() {
-  your_turn "Separate the leader and one follower from the other three nodes." \
+  max_time=90 your_turn "Separate the leader and one follower from the other three nodes." \
     "scripts/cluster.sh partition NODE,NODE splits the network. NODE is an ID, leader or follower." \
     leader_is_in_minority scripts/cluster.sh partition leader,follower
   old_leader=$leader
@@ -89,7 +89,7 @@ fi
 # Bob's request must arrive after the cut, but before the leader steps down 2 s later. The student's
 # command can take longer than that, so a worker watches for the cut while the command runs. If the
 # command makes no such cut, the worker sends nothing, and the next attempt replaces it.
-send_after_cut() { wait_until 60 leader_is_in_minority && send_request; }
+send_after_cut() { wait_until 90 leader_is_in_minority && send_request; }
 prepare_bob() {
   [[ ! ${workers[bob]:-} ]] || end_worker bob
   restore_cluster
@@ -142,7 +142,7 @@ predict "The partition heals. What happens to bob's entry?" \
   "It moves to the end of the log, and bob gets his lease late." \
   "*It is overwritten." \
   "It replaces the majority's entry, because it is older."
-your_turn "End the partition." \
+max_time=90 your_turn "End the partition." \
   "scripts/cluster.sh heal ends all injected faults." \
   is_healed scripts/cluster.sh heal
 wait_until 60 logs_agree || not_as_expected "the log of $old_leader" "the entries of the majority" "its old entries"

@@ -255,11 +255,12 @@ restore_cluster() {
 
 # cut_off_from NODE: prints the nodes whose link to NODE is cut, one per line.
 cut_off_from() {
-  local node faults urls=()
-  for node in $(private_nodes); do urls+=("$(url_of "$node")/v1/faults"); done
+  local node nodes faults urls=()
+  nodes=$(private_nodes)
+  for node in $nodes; do urls+=("$(url_of "$node")/v1/faults"); done
   { ask "${urls[@]}" || true; } | while read -r faults; do
     [[ $faults == *'"fault":"cut"'* ]] || continue
-    for node in $(private_nodes); do
+    for node in $nodes; do
       [[ $faults == "{\"node\":\"$1\""* || $faults == "{\"node\":\"$node\""* ]] || continue
       # The fault is on one end of the link. It must name the other end, or apply to all peers.
       if [[ $node != "$1" && ($faults != *'"peers"'* || ($faults == *"\"$1\""* && $faults == *"\"$node\""*)) ]]; then echo "$node"; fi
