@@ -4,6 +4,7 @@ import (
 	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/exercise/fencedstore"
 	"leasehold/cli/internal/exercise/leaseclient"
+	"leasehold/cli/internal/exercise/leaseserver"
 	"leasehold/cli/internal/exercise/plantedbug"
 )
 
@@ -11,11 +12,8 @@ import (
 func exercises() []exercise.Exercise {
 	return []exercise.Exercise{
 		fencedstore.Exercise,
-
 		leaseclient.Exercise(),
-
-		// 3
-
+		leaseserver.Exercise,
 		plantedbug.Exercise,
 	}
 }

@@ -1,0 +1,294 @@
+package leaseserver
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"leasehold/torture/history"
+)
+
+// long is the TTL of grants that must not expire during an experiment.
+const long = time.Hour
+
+// request is a call of the API.
+type request struct {
+	kind      history.Kind
+	Name      string `json:"name"`
+	Holder    string `json:"holder"`
+	Token     uint64 `json:"token,omitempty"`
+	TTLMillis int64  `json:"ttl_ms,omitempty"`
+}
+
+func acquire(holder, name string, ttl time.Duration) request {
+	return request{kind: history.Acquire, Name: name, Holder: holder, TTLMillis: ttl.Milliseconds()}
+}
+
+// renew and release take the response that made the grant.
+func renew(g reply) request {
+	return request{kind: history.Renew, Name: g.to.Name, Holder: g.Holder, Token: g.Token}
+}
+
+func release(g reply) request {
+	return request{kind: history.Release, Name: g.to.Name, Holder: g.Holder, Token: g.Token}
+}
+
+func get(name string) request { return request{kind: history.Get, Name: name, Holder: "reader"} }
+
+func (q request) by(holder string) request {
+	q.Holder = holder
+	return q
+}
+
+func (q request) ttl() time.Duration { return time.Duration(q.TTLMillis) * time.Millisecond }
+
+func (q request) path() string {
+	if q.kind == history.Get {
+		return "/v1/leases/" + q.Name
+	}
+	return "/v1/" + string(q.kind)
+}
+
+// describe returns the request as a part of a story, such as `renew "jobs" with token 4 at n1`.
+func (q request) describe(at string) string {
+	text := fmt.Sprintf("%s %q", q.kind, q.Name)
+	if q.Token != 0 {
+		text += fmt.Sprintf(" with token %d", q.Token)
+	} else if q.ttl() == long {
+		text += " for 1h"
+	} else if q.TTLMillis != 0 {
+		text += fmt.Sprintf(" for %v", q.ttl())
+	}
+	return fmt.Sprintf("%s at %s", text, at)
+}
+
+// reply is the outcome of a request.
+type reply struct {
+	to             request
+	node           *node
+	sent, received time.Time
+	status         int // 0 if there was no response
+	location       string
+	err            error // why there was no response, or why its body is invalid
+
+	State     string `json:"state"`
+	Holder    string `json:"holder"`
+	Token     uint64 `json:"token"`
+	TTLMillis int64  `json:"ttl_ms"`
+	Code      string `json:"code"`
+	Detail    string `json:"detail"`
+}
+
+func (r *reply) decode(response *http.Response, body []byte, err error) {
+	if r.err = err; err != nil {
+		return
+	}
+	r.status, r.location = response.StatusCode, response.Header.Get("Location")
+	if json.Unmarshal(body, r) != nil {
+		r.err = fmt.Errorf("invalid body %.60q", body)
+	}
+}
+
+func (r reply) ok() bool { return r.status == http.StatusOK && r.err == nil }
+
+// shows reports whether r describes the grant g.
+func (r reply) shows(g reply) bool {
+	return r.ok() && r.Holder == g.Holder && r.Token == g.Token && r.TTLMillis == g.TTLMillis
+}
+
+func (r reply) isFree() bool { return r.ok() && r.State == "free" }
+
+// deadline returns the earliest time at which the grant that r made or renewed may expire.
+func (r reply) deadline() time.Time {
+	return r.sent.Add(time.Duration(r.TTLMillis) * time.Millisecond)
+}
+
+// outcome returns the response as a part of a story.
+func (r reply) outcome() string {
+	switch {
+	case errors.Is(r.err, context.DeadlineExceeded):
+		return "no response"
+	case r.status == 0:
+		return "the connection fails"
+	case r.err != nil:
+		return fmt.Sprintf("%d, %v", r.status, r.err)
+	case r.status == http.StatusTemporaryRedirect:
+		return "307 to " + r.location
+	case r.status == http.StatusInternalServerError:
+		return "500 " + r.Detail
+	case !r.ok():
+		return fmt.Sprintf("%d %s", r.status, r.Code)
+	case r.isFree():
+		return "free"
+	case r.to.kind == history.Get:
+		return fmt.Sprintf("held by %s with token %d", r.Holder, r.Token)
+	case r.to.kind == history.Acquire:
+		return fmt.Sprintf("granted with token %d", r.Token)
+	}
+	return "ok"
+}
+
+func newClient() *http.Client {
+	return &http.Client{
+		// With a connection for each request, a refused connection proves that nothing was sent.
+		Transport:     &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// exchange makes an HTTP request, and returns the response with the beginning of its body.
+func (t *trial) exchange(method string, n *node, path string, body []byte, timeout time.Duration) (*http.Response, []byte, error) {
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	q, err := http.NewRequestWithContext(ctx, method, "http://"+n.http+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	response, err := t.client.Do(q)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer response.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<20))
+	return response, body, err
+}
+
+// send sends a request to a node once.
+func (t *trial) send(n *node, q request, timeout time.Duration) reply {
+	method, body := http.MethodGet, []byte(nil)
+	if q.kind != history.Get {
+		method = http.MethodPost
+		body, _ = json.Marshal(q) // Strings and numbers can always be encoded.
+	}
+	r := reply{to: q, node: n, sent: time.Now()}
+	r.decode(t.exchange(method, n, q.path(), body, timeout))
+	r.received = time.Now()
+	return r
+}
+
+// sendLater sends a request whose response is expected to be delayed.
+func (t *trial) sendLater(n *node, q request) <-chan reply {
+	t.notef(q.Holder, "sends %s", q.describe(n.name))
+	pending := make(chan reply, 1)
+	t.tasks.Go(func() { pending <- t.send(n, q, patience) })
+	return pending
+}
+
+// receive waits for the response to sendLater.
+func (t *trial) receive(pending <-chan reply) reply {
+	r := <-pending
+	t.notef(r.to.Holder, "receives from %s: %s", r.node, r.outcome())
+	return r
+}
+
+// tell adds a request and its response to the story.
+func (t *trial) tell(r reply) reply {
+	t.notef(r.to.Holder, "%s → %s", r.to.describe(r.node.name), r.outcome())
+	return r
+}
+
+// ask sends a request to the leader, and returns a success or a refusal. It retries while the leader
+// says that it is not ready. Unless it fails, it adds nothing to the story.
+func (t *trial) ask(q request) (r reply) {
+	t.within(directedTimeout/2, func() bool {
+		r = t.send(t.leader, q, patience)
+		return r.status != http.StatusServiceUnavailable && r.status != http.StatusTemporaryRedirect
+	})
+	if r.err == nil && (r.ok() || r.status == http.StatusConflict || r.status == http.StatusGone) {
+		return r
+	}
+	t.failUnusable(t.tell(r))
+	return r
+}
+
+// failUnusable explains a response that is neither a success nor a refusal.
+func (t *trial) failUnusable(r reply) {
+	switch {
+	case r.status == http.StatusNotImplemented:
+		t.failf(ruleAPI, "The method %s in server.go is not written yet. Define a command, pass it to s.raft.Apply, and execute it "+
+			"in Apply in table.go. The README has a hint for each stage.", r.to.kind)
+	case errors.Is(r.err, context.DeadlineExceeded):
+		t.failf(ruleAPI, "%s did not respond within %v. Look for a deadlock: a mutex that is not unlocked, a method that holds the "+
+			"table's mutex while it waits for Raft, or an Apply that waits for Raft or for a channel.", r.node, patience)
+	case r.status == 0:
+		t.within(time.Second, func() bool { return false }) // If the node is crashing, this reports the crash.
+		t.failWithOutput(r.node, fmt.Sprintf("%s closed the connection without a response. Go's HTTP server does that when a handler panics.", r.node))
+	}
+	t.retry = r.status == http.StatusGatewayTimeout // The solution's own timeout may have expired during a stall.
+	t.failf(ruleAPI, "%s is the leader and can reach a majority, so it must accept or refuse the request, but it responded: %s.", r.node, r.outcome())
+}
+
+// do is like ask, and adds the request to the story.
+func (t *trial) do(q request) reply { return t.tell(t.ask(q)) }
+
+// grant acquires a lease that is free.
+func (t *trial) grant(holder, name string, ttl time.Duration) reply {
+	return t.checkGrant(t.ask(acquire(holder, name, ttl)), true)
+}
+
+// writeSpare acquires a lease that is of no other use. Afterwards the leader has applied all earlier
+// entries, so the experiment can trust a get even before the student has reached the stage "reads".
+func (t *trial) writeSpare() {
+	t.spares++
+	t.checkGrant(t.ask(acquire("carol", fmt.Sprint("spare-", t.spares), long)), t.job.Verbose)
+}
+
+// checkGrant checks the response to an acquire of a free lease. The response is added to the story
+// if it matters for the experiment or is wrong.
+func (t *trial) checkGrant(r reply, matters bool) reply {
+	complete := r.Holder == r.to.Holder && r.TTLMillis == r.to.TTLMillis && r.Token > 0
+	if matters || !r.ok() || !complete || r.Token <= t.highest.Token {
+		t.tell(r)
+	}
+	switch {
+	case !r.ok():
+		t.failf(ruleOneHolder, "The lease %q was free, but the acquire was refused.", r.to.Name)
+	case !complete:
+		t.failf(ruleAPI, "The grant must have the holder %q, a TTL of %d ms and a token above 0, but it has the holder %.40q, a TTL of %d ms "+
+			"and the token %d. If a field is empty, check that it is exported in your command, because encoding/json skips the others.",
+			r.to.Holder, r.to.TTLMillis, r.Holder, r.TTLMillis, r.Token)
+	case r.Token <= t.highest.Token:
+		t.failf(ruleTokens, "%s received token %d, although %s had already received token %d for %q. %s",
+			r.Holder, r.Token, t.highest.Holder, t.highest.Token, t.highest.to.Name, t.tokenAdvice)
+	}
+	t.highest = r
+	return r
+}
+
+// expect sends a request to the leader, and fails unless the response has the given error code. The
+// empty code stands for success.
+func (t *trial) expect(q request, code string, rule int, explanation string) reply {
+	r := t.do(q)
+	if r.Code != code {
+		t.failf(rule, "%s", explanation)
+	}
+	return r
+}
+
+// release ends a grant that has a long TTL.
+func (t *trial) release(g reply) {
+	t.expect(release(g), "", ruleCurrentToken, "The release had the token and the holder of the current grant, but it was refused.")
+}
+
+// expectHeld fails unless a get shows the grant g.
+func (t *trial) expectHeld(g reply, rule int, explanation string) {
+	r := t.do(get(g.to.Name))
+	if r.Token == g.Token && r.TTLMillis != g.TTLMillis {
+		explanation = fmt.Sprintf("The get returned a TTL of %d ms instead of %d ms. %s", r.TTLMillis, g.TTLMillis, explanation)
+	}
+	if !r.shows(g) {
+		t.failf(rule, "%s", explanation)
+	}
+}
+
+// expectFree fails unless a get shows that the lease is free.
+func (t *trial) expectFree(name string, rule int, explanation string) {
+	if !t.do(get(name)).isFree() {
+		t.failf(rule, "%s", explanation)
+	}
+}

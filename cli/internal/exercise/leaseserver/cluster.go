@@ -1,0 +1,221 @@
+package leaseserver
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"leasehold/cli/internal/exercise"
+	"leasehold/cli/internal/process"
+)
+
+// node is one copy of the student's program. Only the experiment's goroutine uses process.
+type node struct {
+	name       string
+	http, raft string // the addresses on which it listens; http is also its Raft ID
+	args       []string
+	process    *process.Process // nil while the node is down on purpose
+}
+
+func (n *node) String() string { return n.name }
+
+// stats is the response to GET /debug/raft.
+type stats struct {
+	State     string `json:"state"`
+	Term      uint64 `json:"term,string"`
+	LastIndex uint64 `json:"last_log_index,string"`
+	LastTerm  uint64 `json:"last_log_term,string"`
+	Applied   uint64 `json:"applied_index,string"`
+	Pending   uint64 `json:"fsm_pending,string"`
+}
+
+// startCluster starts three nodes, which have no leader yet.
+func (t *trial) startCluster() {
+	dir, err := os.MkdirTemp(t.job.Scratch, "cluster-")
+	t.must(err)
+	for _, name := range []string{"n1", "n2", "n3"} {
+		n := &node{name: name}
+		n.http, err = process.FreeAddress()
+		t.must(err)
+		n.raft, err = process.FreeAddress()
+		t.must(err)
+		t.nodes = append(t.nodes, n)
+	}
+	t.network = newNetwork(t.ctx, t.nodes)
+	var peers []string
+	for _, n := range t.nodes {
+		proxy, err := t.network.listen(n)
+		t.must(err)
+		peers = append(peers, n.http+"="+proxy)
+	}
+	for _, n := range t.nodes {
+		n.args = []string{
+			"--http", n.http, "--raft", n.raft, "--data", filepath.Join(dir, n.name),
+			"--peers", strings.Join(peers, ","), "--election-timeout", t.timeout.String(),
+		}
+	}
+	t.term = 1 // the term of the entry that lists the members
+	t.start(t.nodes...)
+	t.forget()
+}
+
+func (t *trial) stopCluster() {
+	for _, n := range t.nodes {
+		if n.process != nil {
+			n.process.Kill()
+		}
+	}
+	if t.network != nil {
+		t.network.close()
+	}
+}
+
+// start starts nodes, and waits until they respond.
+func (t *trial) start(nodes ...*node) {
+	for _, n := range nodes {
+		var err error
+		n.process, err = process.Start(t.job.Cmd(n.args...))
+		t.must(err)
+	}
+	for _, n := range nodes {
+		deadline := time.Now().Add(patience)
+		for t.stats(n).State == "" {
+			t.checkRunning()
+			if time.Now().After(deadline) {
+				t.failWithOutput(n, fmt.Sprintf("%s did not respond to GET /debug/raft within %v of its start. The given main.go serves "+
+					"that route after newTable, Restore and newServer have returned, so none of them may wait.", n, patience))
+			}
+			t.sleepUntil(time.Now().Add(pollInterval))
+		}
+		t.network.setUp(n, true)
+	}
+}
+
+func (t *trial) kill(nodes ...*node) {
+	t.checkRunning()
+	for _, n := range nodes {
+		t.network.setUp(n, false)
+		n.process.Kill()
+		n.process = nil
+	}
+}
+
+// restartAll kills all nodes and starts them again. They then have no leader.
+func (t *trial) restartAll() {
+	t.awaitReplication()
+	t.kill(t.nodes...)
+	t.notef("check", "kills all three nodes and starts them again")
+	t.start(t.nodes...)
+}
+
+// checkRunning fails if a node has exited by itself.
+func (t *trial) checkRunning() {
+	for _, n := range t.nodes {
+		if n.process == nil || !n.process.Exited() {
+			continue
+		}
+		output := strings.Join(n.process.Output(100), "\n")
+		t.retry = strings.Contains(output, "address already in use") // Another program may have taken the port.
+		t.notef(n, "exits (%v)", n.process.State())
+		advice := "Its output should show why."
+		if strings.Contains(output, "failed to load any existing snapshots") {
+			advice = "Your Restore returned an error for the bytes that your Persist had written."
+		}
+		t.failWithOutput(n, fmt.Sprintf("%s stopped by itself. %s", n, advice))
+	}
+}
+
+// failWithOutput ends the experiment with the output of a node. Of a panic it shows the beginning,
+// which names the cause and the line.
+func (t *trial) failWithOutput(n *node, explanation string) {
+	const shown = 10
+	lines := n.process.Output(100)
+	first := slices.IndexFunc(lines, func(line string) bool {
+		return strings.Contains(line, "panic") || strings.HasPrefix(line, "fatal error:")
+	})
+	if first < 0 {
+		first = max(len(lines)-shown, 0)
+	}
+	lines = lines[first:min(first+shown, len(lines))]
+	t.stop(&exercise.Failure{Story: t.story.Timeline(), Rule: ruleAPI, Explanation: explanation, Output: lines})
+}
+
+// stats returns the state of Raft on a node, or the zero value if the node does not respond.
+func (t *trial) stats(n *node) (s stats) {
+	_, body, err := t.exchange(http.MethodGet, n, "/debug/raft", nil, 3*time.Second)
+	if err != nil || json.Unmarshal(body, &s) != nil {
+		return stats{}
+	}
+	return s
+}
+
+// elect makes a node the leader. Its log must be up to date.
+func (t *trial) elect(n *node) {
+	t.campaign(n)
+	t.notef(n, "is elected leader")
+}
+
+// campaign is like elect, but adds nothing to the story.
+func (t *trial) campaign(n *node) {
+	if err := t.network.timeoutNow(n); err != nil {
+		t.checkRunning()
+		t.inconclusive(fmt.Sprintf("%s could not be told to start an election (%v)", n, err))
+	}
+	t.await(n.name+" is elected", func() bool {
+		s := t.stats(n)
+		if s.State != "Leader" || s.Term <= t.term {
+			return false
+		}
+		t.leader, t.term = n, s.Term
+		return true
+	})
+}
+
+// begin elects n1, which is how most experiments start, and returns the three nodes.
+func (t *trial) begin() (n1, n2, n3 *node) {
+	t.campaign(t.nodes[0])
+	t.forget()
+	return t.nodes[0], t.nodes[1], t.nodes[2]
+}
+
+// successor returns the follower with the most up-to-date log, which can win an election.
+func (t *trial) successor() *node {
+	followers := slices.DeleteFunc(slices.Clone(t.nodes), func(n *node) bool { return n == t.leader })
+	return slices.MaxFunc(followers, func(a, b *node) int {
+		x, y := t.stats(a), t.stats(b)
+		return cmp.Or(cmp.Compare(x.LastTerm, y.LastTerm), cmp.Compare(x.LastIndex, y.LastIndex))
+	})
+}
+
+// awaitReplication waits until all nodes have applied the entries that the leader has now.
+func (t *trial) awaitReplication() {
+	last := t.stats(t.leader).LastIndex
+	for _, n := range t.nodes {
+		t.await(n.name+" has applied the leader's log", func() bool {
+			s := t.stats(n)
+			return s.Applied >= last && s.Pending == 0
+		})
+	}
+}
+
+// snapshot makes a node take a snapshot, and returns the beginning of its content.
+func (t *trial) snapshot(n *node) []byte {
+	r := reply{node: n}
+	response, body, err := t.exchange(http.MethodPost, n, "/debug/snapshot", nil, patience)
+	if r.decode(response, body, err); r.status == http.StatusOK {
+		return body
+	}
+	t.notef(n, "is told to take a snapshot → %s", r.outcome())
+	if strings.Contains(r.Detail, "not implemented yet") {
+		t.failf(ruleDurable, "Snapshot is not written yet. Write Snapshot and Restore in table.go.")
+	}
+	t.checkRunning()
+	t.failWithOutput(n, fmt.Sprintf("%s could not take a snapshot. Your Snapshot or Persist returned an error or did not return.", n))
+	return nil
+}
