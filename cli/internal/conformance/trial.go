@@ -58,8 +58,12 @@ func runTrial(ctx context.Context, config Config, s Scenario) Result {
 	for _, cleanup := range slices.Backward(t.cleanups) {
 		cleanup()
 	}
+	lines := 12
+	if t.result.Violation == Crashed {
+		lines = 30 // the cause of a panic comes before its stack trace
+	}
 	for _, d := range t.drivers {
-		for _, line := range d.process.Output(12) {
+		for _, line := range d.process.Output(lines) {
 			t.result.Stderr = append(t.result.Stderr, story.OneLine(line))
 		}
 	}
@@ -149,7 +153,7 @@ func (t *trial) events(prefix string, since uint64) []wire.Event {
 }
 
 // The rival is another holder, which the suite plays itself.
-const rivalHolder = "rival"
+const rivalHolder = "bob"
 
 // rivalHolds makes the rival the holder of a free lease.
 func (t *trial) rivalHolds(name string) wire.Grant {
