@@ -2,6 +2,7 @@
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
+SOLUTIONS := examples/exercises/solutions
 
 # scripts/lint.sh reads these three variables.
 export GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
@@ -18,9 +19,9 @@ WAITING = ./cli ./scripts ./torture
 # This command lists the tests that -short shortens or skips.
 SHORTENED = scripts/tests.sh shortened
 
-.PHONY: help build dist cluster stop status wipe demo lab labs exercise bench lint fmt clean \
+.PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-packages test-processes test-examples \
-	check check-shortened check-others clients apidiff kube-elector sim swarm mutants torture fuzz
+	check check-shortened check-others clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
@@ -66,6 +67,9 @@ labs: build ## run all short labs, with and without their safety mechanisms
 exercise: build ## list the exercises, or check your solution (N=1 IN=python)
 	@bin/leasehold exercise $(if $(IN),--in '$(IN)') $(if $(STAGE),--stage '$(STAGE)') $(if $(SEED),--seed '$(SEED)') $(ARGS) $(N)
 
+submission: ## pack your results and solutions to hand them in (NAME=alice)
+	@scripts/submission.sh "$$NAME"
+
 bench: build ## benchmark a local cluster of three nodes (90 seconds)
 	scripts/bench.sh
 
@@ -93,7 +97,7 @@ test-examples:
 check: ## run the slow tests in full, and the compatibility checks
 	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others apidiff kube-elector
 	go test -count=1 -run TestUpgrade ./torture -upgrade
-	@$(MAKE) --no-print-directory clients
+	@$(MAKE) --no-print-directory -k clients solutions
 
 check-shortened:
 	$(SHORTENED) | scripts/tests.sh only -timeout 20m
@@ -113,6 +117,10 @@ clients: build ## test the Python and TypeScript clients, and run conformance
 	scripts/client-python.sh test
 	scripts/client-typescript.sh test
 	scripts/clients.sh
+
+# An instructor may have deleted the solutions.
+solutions: build ## test the exercises with right and wrong solutions (minutes)
+	$(if $(wildcard $(SOLUTIONS)),go -C $(SOLUTIONS) test -count=1 -parallel 3 -timeout 2h . $(ARGS))
 
 apidiff: ## check that the Go API is compatible with the releases
 	scripts/apidiff.sh

@@ -15,7 +15,8 @@ import (
 const (
 	maxKeyFile = 4 << 10
 	maxCAFile  = 1 << 20
-	maxRecord  = 256 << 20 // the output of hold, or the result of a lab
+	maxResult  = 1 << 20   // the result of a lab or an exercise
+	maxRecord  = 256 << 20 // the output of hold
 )
 
 // readFile reads a text file of at most limit bytes, and removes its byte-order mark. The file may

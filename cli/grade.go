@@ -1,57 +1,160 @@
 package cli
 
 import (
+	"context"
+	"encoding/csv"
 	"fmt"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/grade"
 )
 
+type gradeFlags struct{ run, csv, json bool }
+
 func (p *program) gradeCommand() *urfave.Command {
-	var asJSON bool
+	f := new(gradeFlags)
 	return &urfave.Command{
 		Name:      "grade",
 		Category:  labs,
-		Usage:     "summarize the lab results of students",
-		UsageText: "leasehold grade [--json] DIR…",
-		Description: `Each DIR holds the results of one student, and its name is used as the student's name. The
-labs write their results to data/labs, so copy that directory from each student under a
-different name.
+		Usage:     "grade the labs and exercises of a class",
+		UsageText: "leasehold grade [--run] [--csv | --json] DIR…",
+		Description: `Each DIR is the submission of one student, and its name is used as the student's name. It may
+be the extracted archive of "make submission", a copy of the student's repository, or a copy of
+data/labs. docs/INSTRUCTORS.md explains the points.
 
-Students can edit the result files. Use this command for an overview, not for an exam.`,
-		Flags:  []urfave.Flag{&urfave.BoolFlag{Name: "json", Destination: &asJSON, Usage: "print one JSON object with all details"}},
-		Action: func(c *urfave.Context) error { return p.grade(c, asJSON) },
+Students can edit their result files. With --run, the command ignores the submitted results of the
+exercises and checks the submitted code instead. That runs the students' code with your
+permissions, so use a container or a virtual machine. Predictions cannot be verified.
+
+A missing or malformed submission does not stop the others. The command reports it and exits with
+code 1 after it has printed all grades.`,
+		Flags: []urfave.Flag{
+			&urfave.BoolFlag{Name: "run", Destination: &f.run, Usage: "check the exercises by running the students' code, which is not sandboxed"},
+			&urfave.BoolFlag{Name: "csv", Destination: &f.csv, Usage: "print the points as CSV, one row per student"},
+			&urfave.BoolFlag{Name: "json", Destination: &f.json, Usage: "print one JSON object with all details"},
+		},
+		Action: func(c *urfave.Context) error { return p.grade(c, f) },
 	}
 }
 
-func (p *program) grade(c *urfave.Context, asJSON bool) error {
-	if !c.Args().Present() {
+func (p *program) grade(c *urfave.Context, f *gradeFlags) error {
+	switch {
+	case !c.Args().Present():
 		return usagef(c, "the DIR with a student's results is missing; the labs write their results to data/labs")
+	case f.csv && f.json:
+		return usagef(c, "--csv and --json cannot be combined")
 	}
-	read := func(name string) ([]byte, error) { return readFile(c.Context, name, maxRecord) }
-	var all []grade.Student
-	for _, dir := range c.Args().Slice() {
-		g, err := grade.Read(dir, read)
+	grader := grade.Grader{
+		Exercises: exercises(),
+		ReadFile:  func(name string) ([]byte, error) { return readFile(c.Context, name, maxResult) },
+	}
+	if f.run {
+		job, err := newJob()
 		if err != nil {
 			return err
 		}
-		all = append(all, g)
-	}
-	if asJSON {
-		return p.printJSON(struct {
-			Students []grade.Student `json:"students"`
-		}{all})
-	}
-	t := newTable(p.stdout)
-	t.row("STUDENT", "LAB", "RESULT", "WITHOUT PROTECTION", "GUESSED")
-	for _, g := range all {
-		for _, r := range g.Results {
-			if r.Protection {
-				right, asked := r.Guessed()
-				t.row(g.Name, r.Lab, r.Verdict, g.WithoutProtection(r.Lab), fmt.Sprintf("%d of %d", right, asked))
-			}
+		fmt.Fprintln(p.stderr, "warning: --run executes the students' code with your permissions, without a sandbox")
+		grader.Check = func(student string, e exercise.Exercise, dir string) (exercise.Result, error) {
+			job.Dir = dir
+			return p.checkSubmitted(c.Context, student, e, job)
 		}
 	}
+	var class []grade.Student
+	for _, dir := range c.Args().Slice() {
+		class = append(class, grader.Grade(dir))
+		if err := context.Cause(c.Context); err != nil {
+			return err
+		}
+	}
+
+	var err error
+	switch {
+	case f.json:
+		err = p.printJSON(struct {
+			Students []grade.Student `json:"students"`
+		}{class})
+	case f.csv:
+		err = p.printGradesAsCSV(class)
+	default:
+		err = p.printGrades(class)
+	}
+	if err != nil {
+		return err
+	}
+	for _, s := range class {
+		for _, problem := range s.Problems {
+			fmt.Fprintf(p.stderr, "leasehold: %s: %s\n", printable(s.Name), printable(problem))
+			err = &exitStatus{code: exitError}
+		}
+	}
+	return err
+}
+
+// checkSubmitted checks one solution, and reports the progress.
+func (p *program) checkSubmitted(ctx context.Context, student string, e exercise.Exercise, job exercise.Job) (exercise.Result, error) {
+	r, err := e.Check(ctx, job, func(exercise.Stage, bool, time.Duration) {})
+	if err == nil {
+		fmt.Fprintf(p.stderr, "%s: exercise %d in %s: %d of %d stages passed\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), r.Passed, r.Stages)
+	}
+	return r, err
+}
+
+func (p *program) printGrades(class []grade.Student) error {
+	t := newTable(p.stdout)
+	t.row("STUDENT", "LAB", "RESULT", "WITHOUT PROTECTION", "GUESSED")
+	for _, s := range class {
+		for _, lab := range s.Labs() {
+			t.row(s.Name, lab.Name, lab.Verdict, lab.WithoutProtection, fmt.Sprintf("%d of %d", lab.Right, lab.Asked))
+		}
+	}
+	t.gap()
+	header := []string{"STUDENT", "LABS", "PREDICTIONS"}
+	for _, e := range exercises() {
+		header = append(header, fmt.Sprintf("EXERCISE %d", e.Number))
+	}
+	t.row(append(header, "TOTAL")...)
+	for _, s := range class {
+		row := []string{s.Name, strconv.Itoa(s.Completed), fmt.Sprintf("%d of %d", s.Guessed, s.Asked)}
+		for _, e := range s.Exercises {
+			cell := "-"
+			if e.Submitted {
+				cell = fmt.Sprintf("%d of %d", e.Points, grade.ExercisePoints)
+			}
+			row = append(row, cell)
+		}
+		t.row(append(row, strconv.Itoa(s.Total))...)
+	}
 	return t.flush()
+}
+
+func (p *program) printGradesAsCSV(class []grade.Student) error {
+	header := []string{"student", "labs_completed", "predictions_right", "predictions_made"}
+	for _, e := range exercises() {
+		header = append(header, fmt.Sprintf("exercise_%d", e.Number))
+	}
+	rows := [][]string{append(header, "total", "exercises_verified", "problems")}
+	for _, s := range class {
+		row := []string{spreadsheetText(s.Name), strconv.Itoa(s.Completed), strconv.Itoa(s.Guessed), strconv.Itoa(s.Asked)}
+		for _, e := range s.Exercises {
+			row = append(row, strconv.Itoa(e.Points))
+		}
+		rows = append(rows, append(row, strconv.Itoa(s.Total), strconv.FormatBool(s.Verified), spreadsheetText(strings.Join(s.Problems, " | "))))
+	}
+	return csv.NewWriter(p.stdout).WriteAll(rows)
+}
+
+// formulaStart matches where a spreadsheet may see the start of a formula: at the start of a cell,
+// and after a semicolon, which separates the cells in many locales.
+var formulaStart = regexp.MustCompile(`(^|;)([ "]*[-=+@])`)
+
+// spreadsheetText inserts the apostrophe that makes a spreadsheet treat a formula as text.
+func spreadsheetText(text string) string {
+	return formulaStart.ReplaceAllString(printable(text), "$1'$2")
 }

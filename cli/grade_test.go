@@ -1,27 +1,33 @@
 package cli
 
 import (
+	"encoding/csv"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"leasehold/cli/internal/grade"
 )
 
-// results writes what labs have left into a folder of that name.
+// results writes the files of a submission into a directory with the name of the student.
 func results(t *testing.T, student string, files map[string]string) string {
 	t.Helper()
-	folder := filepath.Join(t.TempDir(), student)
-	if err := os.Mkdir(folder, 0o700); err != nil {
+	dir := filepath.Join(t.TempDir(), student)
+	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return folder
+	return dir
 }
 
 const (
@@ -31,15 +37,34 @@ const (
 	withoutLab = `{"lab":"03-pause","protection":false,"verdict":"inconclusive"}`
 )
 
-// The labs of several students become one table, or one object.
-func TestGrade(t *testing.T) {
+// labWith returns the result of a passed lab with two equal predictions.
+func labWith(guess string, right bool) string {
+	g := fmt.Sprintf(`{"question":"q","guess":%q,"right":%v}`, guess, right)
+	return `{"lab":"03-pause","protection":true,"verdict":"passed","guesses":[` + g + `,` + g + `]}`
+}
+
+func storeResult(passed int) string {
+	return fmt.Sprintf(`{"exercise":"1-fenced-store","stages_passed":%d,"stages":6}`, passed)
+}
+
+func TestGrade_PrintsLabsAndTotals(t *testing.T) {
 	alice := results(t, "alice", map[string]string{"03-pause.json": passedLab, "03-pause.no-protection.json": withoutLab, "04-quorum.json": failedLab})
-	bob := results(t, "bob", map[string]string{"03-pause.json": passedLab, "notes.txt": "not a result"})
-	run(t, "", "grade", alice, bob).expect(t, 0, ""+
+	bob := results(t, "bob", map[string]string{
+		"labs/03-pause.json": passedLab, "notes.txt": "not a result",
+		"exercises/1-fenced-store.go.json": storeResult(0), "exercises/1-fenced-store.python.json": storeResult(3),
+	})
+	carol := results(t, "carol", map[string]string{"03-pause.no-protection.json": withoutLab})
+	run(t, "", "grade", alice, bob, carol).expect(t, 0, ""+
 		"STUDENT  LAB        RESULT  WITHOUT PROTECTION  GUESSED\n"+
 		"alice    03-pause   passed  inconclusive        1 of 2\n"+
 		"alice    04-quorum  failed  -                   0 of 0\n"+
-		"bob      03-pause   passed  -                   1 of 2\n", "")
+		"bob      03-pause   passed  -                   1 of 2\n"+
+		"carol    03-pause   -       inconclusive        0 of 0\n"+
+		"\n"+
+		"STUDENT  LABS  PREDICTIONS  EXERCISE 1  EXERCISE 2  EXERCISE 3  EXERCISE 4  TOTAL\n"+
+		"alice    1     1 of 2       -           -           -           -           2\n"+
+		"bob      1     1 of 2       12 of 25    -           -           -           14\n"+
+		"carol    0     0 of 0       -           -           -           -           0\n", "")
 
 	var all struct{ Students []grade.Student }
 	if err := json.Unmarshal([]byte(run(t, "", "grade", "--json", alice, bob).stdout), &all); err != nil {
@@ -51,20 +76,88 @@ func TestGrade(t *testing.T) {
 	}
 }
 
-// What is not a result is refused by the name of its file, and nothing is graded.
-func TestGrade_Refuses(t *testing.T) {
-	for _, tt := range []struct {
-		files map[string]string
-		code  int
-		says  string
-	}{
-		{nil, 1, "contains no lab results"},
-		{map[string]string{"a.json": `{"lab":`}, 1, "a.json"},
-		{map[string]string{"a.json": `{"name":"package"}`}, 1, "a.json: not a lab result"},
-		{map[string]string{"a.json": `{"lab":"x","verdict":"excellent"}`}, 1, "a.json: not a lab result"},
-	} {
-		run(t, "", "grade", results(t, "x", tt.files)).expect(t, tt.code, "", tt.says)
+// gradeAsCSV returns the rows after the header.
+func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr string) {
+	t.Helper()
+	r := run(t, "", append([]string{"grade", "--csv"}, args...)...)
+	rows, err := csv.NewReader(strings.NewReader(r.stdout)).ReadAll()
+	const header = "student,labs_completed,predictions_right,predictions_made,exercise_1,exercise_2,exercise_3,exercise_4,total,exercises_verified,problems"
+	if err != nil || r.code != code || len(rows) == 0 || strings.Join(rows[0], ",") != header {
+		t.Fatalf("got %+v (%v)", r, err)
 	}
+	return rows[1:], r.stderr
+}
+
+// The columns of the CSV that the tests read.
+const studentColumn, totalColumn, verifiedColumn, problemsColumn = 0, 8, 9, 10
+
+func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
+	type files = map[string]string
+	right := labWith("yes", true)
+	class := []struct {
+		student        string
+		files          files
+		total, problem string
+	}{
+		{"empty", nil, "0", "contains no lab results"},
+		{"malformed", files{"a.json": `{"lab":`, "b.json": right}, "3", "a.json: unexpected end"},
+		{"other file", files{"a.json": `{"name":"package"}`}, "0", "a.json: not a lab result"},
+		{"other verdict", files{"a.json": `{"lab":"x","verdict":"excellent"}`}, "0", "a.json: not a lab result"},
+		{"huge", files{"a.json": strings.Repeat(" ", maxResult+1)}, "0", "too large"},
+		{"directory", files{"labs/a.json/b": ""}, "0", "a.json: not a regular file"},
+		{"copied", files{"a.json": right, "a copy.json": right}, "3", "a result of the same lab"},
+		{"too good", files{"exercises/a.json": storeResult(600)}, "0", "not a result of one of these exercises"},
+		{"no stages", files{"exercises/a.json": `{"exercise":"1-fenced-store"}`}, "0", "not a result of one of these exercises"},
+		{"right", files{"a.json": right}, "3", ""},
+		{"wrong", files{"a.json": labWith("no", false)}, "1", ""},
+		{"unattended", files{"a.json": labWith("", false)}, "0", ""},
+		{"repository", files{"data/labs/a.json": right, "data/exercises/a.json": storeResult(6)}, "28", ""},
+		{"zipped", files{"erin/labs/a.json": "\ufeff" + right, "erin/labs/._a.json": "\x00", "__MACOSX/x": ""}, "3", ""},
+	}
+	var dirs []string
+	for _, s := range class {
+		dirs = append(dirs, results(t, s.student, s.files))
+	}
+	rows, stderr := gradeAsCSV(t, 1, append(dirs, filepath.Join(t.TempDir(), "nobody"))...)
+	if len(rows) != len(class)+1 || !strings.Contains(stderr, "leasehold: nobody: ") {
+		t.Fatalf("got %q and %s", rows, stderr)
+	}
+	for i, s := range class {
+		row := rows[i]
+		if row[studentColumn] != s.student || row[totalColumn] != s.total ||
+			!strings.Contains(row[problemsColumn], s.problem) || (s.problem == "") != (row[problemsColumn] == "") {
+			t.Errorf("got %q, want %s points and the problem %q", row, s.total, s.problem)
+		}
+	}
+}
+
+func TestGrade_TextStaysTextInASpreadsheet(t *testing.T) {
+	for name, want := range map[string]string{
+		"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@SUM(A1)": "'@SUM(A1)", " =1": "' =1", "a;=1+1": "a;'=1+1",
+		"\t=1": `"\t=1"`, `O'Brien, "Al"`: `O'Brien, "Al"`, "Zoë-Li": "Zoë-Li",
+	} {
+		rows, _ := gradeAsCSV(t, 1, results(t, name, map[string]string{"=2.json": "{"}))
+		if got := rows[0]; got[studentColumn] != want || !strings.HasPrefix(got[problemsColumn], "'=2.json") {
+			t.Errorf("%q became %q, want the name %q", name, got, want)
+		}
+	}
+}
+
+func TestGrade_RunIgnoresSubmittedResults(t *testing.T) {
+	cheater := results(t, "cheater", map[string]string{"exercises/a.json": storeResult(6), "exercises/1-fenced-store/go/main.go": "not Go"})
+	for _, flags := range [][]string{nil, {"--run"}} {
+		want := []string{"25", "false"}
+		if flags != nil {
+			want = []string{"0", "true"}
+		}
+		rows, stderr := gradeAsCSV(t, 0, append(flags, cheater)...)
+		if !slices.Equal(rows[0][totalColumn:verifiedColumn+1], want) || strings.Contains(stderr, "executes the students' code") != (flags != nil) {
+			t.Errorf("with %q: got %q and %q, want %q", flags, rows[0], stderr, want)
+		}
+	}
+}
+
+func TestGrade_RejectsInvalidCommandLines(t *testing.T) {
 	run(t, "", "grade").expect(t, 2, "", "the DIR with a student's results is missing")
-	run(t, "", "grade", filepath.Join(t.TempDir(), "nobody")).expect(t, 1, "", "nobody")
+	run(t, "", "grade", "--csv", "--json", "alice").expect(t, 2, "", "cannot be combined")
 }

@@ -62,7 +62,7 @@ var arrows = map[string][]string{
 	"httpapi/internal/control": {},
 
 	// The logic of the commands that the labs use. Their flags and output are in cli.
-	"cli/internal/grade":     {},
+	"cli/internal/grade":     {"cli/internal/exercise"},
 	"cli/internal/hold":      {"client", "supervise", "timeline"},
 	"cli/internal/schedule":  {"client"},
 	"cli/internal/stopwatch": {"client", "cluster"},

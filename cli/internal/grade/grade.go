@@ -1,112 +1,71 @@
-// Package grade reads the result files that the labs write, for "leasehold grade".
+// Package grade computes the points of a student from a submission, for "leasehold grade". Start
+// reading at [Grader.Grade].
 package grade
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
+
+	"leasehold/cli/internal/exercise"
 )
-
-// Result is the result file that a lab writes; see scripts/labs/lib.sh.
-type Result struct {
-	Lab        string           `json:"lab"`
-	Protection bool             `json:"protection"`
-	Verdict    string           `json:"verdict"` // passed, failed or inconclusive
-	Conclusion string           `json:"conclusion"`
-	TookMillis int64            `json:"took_ms"`
-	At         string           `json:"at"`
-	Evidence   map[string]int64 `json:"evidence"`
-	Guesses    []Guess          `json:"guesses"`
-}
-
-// Guess is a student's prediction. The field Guess is empty if the lab ran without questions.
-type Guess struct {
-	Question string `json:"question"`
-	Guess    string `json:"guess"`
-	Measured *int64 `json:"measured,omitempty"` // set if the question asked for a number
-	Right    bool   `json:"right"`
-}
 
 // Student holds the results of one student.
 type Student struct {
-	Name    string   `json:"student"`
-	Passed  int      `json:"passed"`  // labs passed with protection
-	Guessed int      `json:"guessed"` // guesses that were right
-	Asked   int      `json:"asked"`   // guesses that were made
-	Results []Result `json:"results"`
+	Name      string   `json:"student"`
+	Passed    int      `json:"passed"`    // labs passed with protection
+	Completed int      `json:"completed"` // labs passed with protection and with predictions
+	Guessed   int      `json:"guessed"`   // predictions that were right
+	Asked     int      `json:"asked"`     // predictions that were made
+	Results   []Result `json:"results"`
+
+	Exercises []Exercise `json:"exercises"` // one for each exercise of the course
+	// Verified reports whether the exercises were checked again, rather than read from the
+	// submitted results.
+	Verified bool `json:"verified"`
+
+	// Total is one point for each completed lab and each right prediction, plus the points of the
+	// exercises.
+	Total int `json:"total"`
+	// Problems lists the parts of the submission that could not be graded.
+	Problems []string `json:"problems,omitempty"`
 }
 
-// Read reads one student's results from dir, in the order of the labs. It opens files with
-// readFile.
-func Read(dir string, readFile func(name string) ([]byte, error)) (Student, error) {
-	path, err := filepath.Abs(dir) // resolves "." to the directory's name
+func (s *Student) problem(err error) { s.Problems = append(s.Problems, err.Error()) }
+
+// Grader grades submissions.
+type Grader struct {
+	Exercises []exercise.Exercise
+	// ReadFile reads a result file.
+	ReadFile func(name string) ([]byte, error)
+	// Check checks the solution in a directory. If it is nil, the submitted results are trusted.
+	Check func(student string, e exercise.Exercise, dir string) (exercise.Result, error)
+}
+
+// Grade grades the submission in dir. Whatever cannot be graded earns no points and is listed in
+// [Student.Problems].
+func (g Grader) Grade(dir string) Student {
+	sub, err := openSubmission(dir, g.ReadFile)
+	s := Student{Name: sub.student, Results: []Result{}, Verified: g.Check != nil}
+	for _, e := range g.Exercises {
+		s.Exercises = append(s.Exercises, Exercise{Result: exercise.Result{Exercise: e.Name, Stages: len(e.Stages)}})
+	}
 	if err != nil {
-		return Student{}, err
+		s.problem(err)
+		return s
 	}
-	g := Student{Name: filepath.Base(path)}
-	files, err := os.ReadDir(dir)
-	if err != nil {
-		return g, err
+	s.gradeLabs(sub)
+	if g.Check != nil {
+		g.checkExercises(&s, sub)
+	} else {
+		s.readExercises(sub)
 	}
-	for _, file := range files { // sorted by name, which begins with the lab's number
-		if !strings.HasSuffix(file.Name(), ".json") {
-			continue
-		}
-		r, err := readResult(readFile, filepath.Join(dir, file.Name()))
-		if err != nil {
-			return g, err
-		}
-		right, asked := r.Guessed()
-		g.Guessed, g.Asked = g.Guessed+right, g.Asked+asked
-		if r.Protection && r.Verdict == "passed" {
-			g.Passed++
-		}
-		g.Results = append(g.Results, r)
+	s.Total = s.Completed + s.Guessed
+	empty := len(s.Results) == 0 && len(s.Problems) == 0
+	for _, e := range s.Exercises {
+		s.Total += e.Points
+		empty = empty && !e.Submitted
 	}
-	if len(g.Results) == 0 {
-		return g, fmt.Errorf("%s contains no lab results", dir)
+	if empty {
+		s.problem(errors.New("the directory contains no lab results and no exercise results"))
 	}
-	return g, nil
-}
-
-func readResult(readFile func(name string) ([]byte, error), file string) (r Result, err error) {
-	text, err := readFile(file)
-	if err != nil {
-		return r, err
-	}
-	if err := json.Unmarshal(text, &r); err != nil {
-		return r, fmt.Errorf("%s: %w", file, err)
-	}
-	if r.Lab == "" || !slices.Contains([]string{"passed", "failed", "inconclusive"}, r.Verdict) {
-		return r, fmt.Errorf("%s: %w", file, errors.New("not a lab result"))
-	}
-	return r, nil
-}
-
-// Guessed returns the number of correct guesses and the number of guesses made.
-func (r Result) Guessed() (right, asked int) {
-	for _, g := range r.Guesses {
-		if g.Guess != "" {
-			asked++
-		}
-		if g.Right {
-			right++
-		}
-	}
-	return right, asked
-}
-
-// WithoutProtection returns the verdict of the lab's run without protection, or "-" if there was no
-// such run.
-func (g Student) WithoutProtection(lab string) string {
-	for _, r := range g.Results {
-		if r.Lab == lab && !r.Protection {
-			return r.Verdict
-		}
-	}
-	return "-"
+	return s
 }

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"leasehold/cli/internal/exercise"
+)
+
+// The tests in examples/exercises/solutions check right and wrong solutions.
+
+func TestExercise_ReadmeStatesItsRulesAndStages(t *testing.T) {
+	plain := strings.NewReplacer("`", "", "**", "")
+	for _, e := range exercises() {
+		text, err := os.ReadFile(filepath.Join("..", exercise.WorkDir, e.Name, "README.md"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		readme := plain.Replace(string(text))
+		for i, rule := range e.Rules {
+			if want := "\n" + strconv.Itoa(i+1) + ". " + plain.Replace(rule); !strings.Contains(readme, want) {
+				t.Errorf("the README of %s lacks the rule %s", e.Name, want)
+			}
+		}
+		for _, s := range e.Stages {
+			if !strings.Contains(string(text), "`"+s.Name+"`") {
+				t.Errorf("the README of %s does not mention the stage %s", e.Name, s.Name)
+			}
+		}
+	}
+}
+
+func TestExercise_RejectsInvalidCommandLines(t *testing.T) {
+	for says, args := range map[string][]string{
+		`there is no exercise "9"`:  {"9"},
+		"its stages are late-write": {"--stage", "nothing", "1"},
+		"1-fenced-store/cobol does": {"--in", "cobol", "1"},
+		`invalid language "../x"`:   {"--in", "../x", "1"},
+		"cannot be combined":        {"--in", "python", "1", "."},
+		`unexpected argument "b"`:   {"1", "a", "b"},
+	} {
+		run(t, "", append([]string{"exercise"}, args...)...).expect(t, 2, "", says)
+	}
+}
+
+func TestExercise_ExplainsAProgramThatDoesNotStart(t *testing.T) {
+	for _, tt := range []struct {
+		file, text string
+		mode       os.FileMode
+		says       string
+	}{
+		{"notes.txt", "", 0o600, "There is no program"},
+		{"run", "#!/bin/sh\n", 0o600, "chmod +x run"},
+		{"run", "#!/bin/sh\nprintf 'oops\\033[2J\\n'; exit 7\n", 0o700, "oops [2J"},
+		{"main.go", `package main; import "leasehold/fence"`, 0o600, "imports leasehold/fence"},
+		{"main.go", "package main\nfunc main() { x }", 0o600, "undefined: x"},
+	} {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, tt.file), []byte(tt.text), tt.mode); err != nil {
+			t.Fatal(err)
+		}
+		r := run(t, "", "exercise", "1", dir)
+		if text := strings.Join(strings.Fields(r.stdout), " "); r.code != 1 || !strings.Contains(text, tt.says) || !strings.Contains(text, "0 of 6 stages") {
+			t.Errorf("%s: got %+v, want a failure that contains %q", tt.file, r, tt.says)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package grade
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"leasehold/cli/internal/exercise"
+)
+
+// A submission may be the archive of `make submission`, a copy of the student's whole repository, or
+// a copy of data/labs. These lists say where each of them keeps its parts.
+var (
+	labDirs            = []string{"labs", "data/labs", "."}
+	exerciseResultDirs = []string{"exercises", exercise.ResultsDir}
+	solutionDirs       = []string{"exercises", exercise.WorkDir}
+)
+
+// submission is the directory of one student. The paths that its methods return are relative to it.
+type submission struct {
+	student  string
+	dir      string
+	readFile func(name string) ([]byte, error)
+}
+
+// openSubmission sets the student's name even if it returns an error.
+func openSubmission(dir string, readFile func(string) ([]byte, error)) (submission, error) {
+	sub := submission{student: filepath.Base(dir), readFile: readFile}
+	var err error
+	if sub.dir, err = filepath.Abs(dir); err != nil {
+		return sub, err
+	}
+	sub.student = filepath.Base(sub.dir) // resolves "." to the directory's name
+	if _, err := os.ReadDir(dir); err != nil {
+		return sub, err
+	}
+	// Extracting an archive often adds a directory around the submission.
+	if all := sub.list("."); len(all) == 1 && all[0].IsDir() && !slices.Contains([]string{"labs", "data", "exercises", "examples"}, all[0].Name()) {
+		sub.dir = sub.path(all[0].Name())
+	}
+	return sub, nil
+}
+
+func (sub submission) path(name string) string { return filepath.Join(sub.dir, name) }
+
+// list returns the entries of a directory, without the hidden files that archives and editors add.
+// Every part of a submission is optional, so a missing directory is empty.
+func (sub submission) list(dir string) []fs.DirEntry {
+	entries, _ := os.ReadDir(sub.path(dir))
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return strings.ContainsAny(e.Name()[:1], "._") })
+}
+
+func (sub submission) jsonFiles(dirs []string) []string {
+	var files []string
+	for _, dir := range dirs {
+		for _, entry := range sub.list(dir) {
+			if strings.HasSuffix(entry.Name(), ".json") {
+				files = append(files, filepath.Join(dir, entry.Name()))
+			}
+		}
+	}
+	return files
+}
+
+// solutions returns the directories with the code of an exercise, one for each language.
+func (sub submission) solutions(name string) []string {
+	var dirs []string
+	for _, parent := range solutionDirs {
+		for _, entry := range sub.list(filepath.Join(parent, name)) {
+			if entry.IsDir() {
+				dirs = append(dirs, filepath.Join(parent, name, entry.Name()))
+			}
+		}
+	}
+	return dirs
+}
+
+func (sub submission) readJSON(file string, v any) error {
+	// Reading a named pipe would block the whole class.
+	if info, err := os.Stat(sub.path(file)); err == nil && !info.Mode().IsRegular() {
+		return errors.New("not a regular file")
+	}
+	text, err := sub.readFile(sub.path(file))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
+}

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Packs a student's lab results and exercises into data/NAME.tar.gz, for `leasehold grade`.
+set -euo pipefail
+# shellcheck source=scripts/lib.sh
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
+
+name=${1:-}
+[[ $name ]] || die "your name is missing; use for example: make submission NAME=alice"
+[[ $name != */* && $name != .* ]] || die "invalid name \"$name\": must not contain a slash or begin with a dot"
+need tar
+
+work=$(mktemp -d)
+trap 'rm -rf -- "$work"' EXIT
+mkdir -p "$work/$name/labs" "$work/$name/exercises" "$repo/data"
+shopt -s nullglob
+labs=("${LEASEHOLD_LAB_RESULTS:-$repo/data/labs}"/*.json) checks=("$repo"/data/exercises/*.json)
+((${#labs[@]} == 0)) || cp -- "${labs[@]}" "$work/$name/labs"
+cp -R -- ${checks[@]+"${checks[@]}"} "$repo"/examples/exercises/[0-9]-* "$work/$name/exercises"
+tar -C "$work" -czf - "./$name" >"$repo/data/$name.tar.gz"
+
+echo "Hand in data/$name.tar.gz. It contains your code, ${#labs[@]} results of labs and ${#checks[@]} results of exercises."
+if [[ -x $binary ]]; then
+  echo
+  "$binary" grade "$work/$name" || true # it has printed the problems
+fi
