@@ -25,9 +25,6 @@ partition_by_student() {
 await_successor() { wait_until 60 has_successor || not_as_expected "the majority" "a new leader" none; }
 has_successor() { leader=$(wait_for_leader 1) && [[ $leader != "$old_leader" ]]; }
 
-# status_of NODE FIELD
-status_of() { field "$(ask --max-time 10 "$(url_of "$1")/v1/status")" "$2"; }
-
 # show_entries INDEX: shows that entry in the log of each node.
 show_entries() {
   local node entry

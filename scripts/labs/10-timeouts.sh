@@ -11,8 +11,6 @@ delay=("$binary" fault delay --delay 120ms --jitter 40ms --direction out --for "
 least=400 # ms: the slowest round trip, 320 ms, plus a fifth of the timeout
 most=2000 # ms: the longest timeout that the student may choose, which limits the time for the test
 
-address_of() { echo "127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
-status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
 is_slow() { [[ $(ask "$(url_of "$1")/v1/faults") == *'"fault":"delay"'* ]]; }
 n3_is_slow() { is_slow n3; }
 

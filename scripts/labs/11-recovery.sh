@@ -5,8 +5,6 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
-
 # entry_is_discarded: succeeds if no running node has the entry that $late needs next.
 entry_is_discarded() {
   local node first

@@ -7,7 +7,6 @@ begin_lab "$@"
 
 ttl=6 # seconds; longer than a leader change
 
-address_of() { echo "127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
 old_leads() { [[ $(private_leader) == "$old" ]]; }
 
 # renew TTL: renews alice's lease at the leader. The paused node would accept the connection and then

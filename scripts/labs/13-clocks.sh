@@ -45,7 +45,6 @@ start_over() {
   heal
 }
 
-address_of() { url_of "$1" | sed 's|^http://||'; }
 faults_of() { ask --max-time 2 "$(url_of "$1")/v1/faults"; }
 
 # inject KIND FLAG...: injects a fault into the leader.

@@ -52,7 +52,6 @@ torture() {
 # ---- Without protection: a test without faults ---------------------------------------
 
 lease_is_free() { [[ $(field "$(ask -L "$(url_of "$leader")/v1/leases/$1")" state) == free ]]; }
-status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
 leader_is_gone() { [[ $(status_of "$leader" role) != leader ]]; }
 
 if ! protected; then

@@ -5,7 +5,6 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-status_of() { field "$(ask "$(url_of "$1")/v1/status" || true)" "$2" || true; }
 lost_is_running() { [[ $(status_of "$lost" id) ]]; }
 
 # votes NODE: succeeds if the node is a voter and responds.

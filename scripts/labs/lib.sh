@@ -214,13 +214,22 @@ lab_cluster() {
   [[ ! $LEASEHOLD_SERVE_FLAGS ]] || exports+=" LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS'"
   say "To explore the cluster from a second terminal, change to $repo and run this export command:"
   show "$exports"
-  must scripts/cluster.sh start "$1"
+  filter=without_advice must scripts/cluster.sh start "$1"
   find_leader
   view=$(grep -o -m 1 '8001/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
   say "" "Web UI: $(url_of n1)/${view#8001/} (every node serves it, if n1 is down)"
   [[ $web_ui_explained ]] || from_page "In the web UI"
   web_ui_explained=1
 }
+
+# without_advice: a filter that removes the advice of cluster.sh, which does not apply to a lab.
+without_advice() { grep -v '^fast failover is off\|^the web UI is at ' || true; }
+
+# status_of NODE FIELD: prints a field of the node's status, or nothing if the node does not respond.
+status_of() { field "$(ask --max-time 5 "$(url_of "$1")/v1/status" || true)" "$2" || true; }
+
+# address_of NODE: prints the node's address without the scheme.
+address_of() { echo "127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
 
 # find_leader: waits for a leader and stores its ID in $leader. On a busy machine, the leader can
 # change at any time.
