@@ -27,6 +27,26 @@ for module in . examples web/browser bench/peers; do
   check "staticcheck in $module" "$module" "${staticcheck[@]}" ./...
 done
 
+# A solution consists only of the files that a student changes, so it is checked on top of a copy of
+# its skeleton. An instructor may have deleted the solutions.
+solutions=examples/exercises/solutions
+assembled=$(mktemp -d)
+trap 'rm -rf -- "$assembled"' EXIT
+shopt -s nullglob
+for solution in "$solutions"/[1-3]-*/go "$solutions"/[1-3]-*/python; do
+  name=${solution#"$solutions"/}
+  mkdir -p "$assembled/$name"
+  cp -R "examples/exercises/$name/." "$assembled/$name" && cp -R "$solution/." "$assembled/$name"
+done
+for solution in "$assembled"/*/go; do
+  check "vet in the solution ${solution#"$assembled"/}" . go vet "$solution"/*.go
+  check "staticcheck in the solution ${solution#"$assembled"/}" . "${staticcheck[@]}" "$solution"/*.go
+done
+if [[ -d $solutions ]]; then
+  check "vet in $solutions" "$solutions" go vet .
+  check "staticcheck in $solutions" "$solutions" "${staticcheck[@]}" .
+fi
+
 check 'imports and calls' . go run ./scripts/lint
 
 if command -v shellcheck >/dev/null; then
@@ -39,6 +59,11 @@ interpreter=${PYTHON:-python3}
 if "$interpreter" -c 'import mypy, ruff' 2>/dev/null; then
   check ruff . "$interpreter" -m ruff check --no-cache "${python[@]}"
   check mypy . "$interpreter" -m mypy --strict --cache-dir /dev/null "${python[@]}"
+  # Each exercise has a module named main, so mypy must check them separately.
+  for program in examples/exercises/[1-3]-*/python "$assembled"/*/python; do
+    check "ruff in ${program#"$assembled"/}" "$program" "$interpreter" -m ruff check --no-cache --target-version py39 .
+    check "mypy in ${program#"$assembled"/}" "$program" "$interpreter" -m mypy --strict --cache-dir "$assembled/cache" .
+  done
 else
   echo 'lint: ruff or mypy is not installed, so the Python code is not checked'
 fi
