@@ -109,7 +109,7 @@ typed_pid=''   # the process group of the student's command, while it runs
 #
 # If $before names a function, that function runs between the prompt and each command.
 your_turn() {
-  local task=$1 hint=$2 check=$3 runner=(run) solution
+  local task=$1 hint=$2 check=$3 runner=(run) solution attempts=0
   shift 3
   if [[ $1 == showing ]]; then runner=("${@:1:2}") && shift 2; fi
   solution=$(typed "$@")
@@ -117,7 +117,11 @@ your_turn() {
   [[ $yes ]] || say "Hint: $hint" "Type ? to see the whole command, or press Enter to have it typed for you."
   while :; do
     answer=''
-    [[ $yes ]] || prompt "Your command"
+    if ((++attempts > 20)); then # the input may be endless, as in `yes 1 | lab.sh`
+      say "The lab now types the command for you."
+    elif [[ ! $yes ]]; then
+      prompt "Your command"
+    fi
     answer=${answer#\$ } # copied together with the shell's prompt
     if [[ $answer == '?' ]]; then
       show "$solution"
@@ -139,7 +143,7 @@ your_turn() {
 # run_own_command LINE: runs what the student typed, and prints its output. It sets $output and $code.
 # A command that does not end by itself is stopped, because Ctrl-C would end the whole lab.
 run_own_command() {
-  local limit=${max_time:-20}
+  local limit=${max_time:-30}
   set -m # a process group of its own, so that all parts of a pipeline can be stopped
   PATH=$repo/bin:$PATH no_proxy=127.0.0.1,localhost bash -c "$1" >"$private_dir/typed" 2>&1 </dev/null 3>&- &
   typed_pid=$!
