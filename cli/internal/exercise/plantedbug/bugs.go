@@ -94,24 +94,17 @@ var bugs = [][]edit{
 `},
 	},
 	{
-		{"cluster/expiry/takeover.go", `		k.inheritLocked(l)
-	}
-	k.inherited, k.freed = nil, nil
-`, `		if l.Waiters > 0 {
-			k.inheritLocked(l)
-		}
-	}
-	k.inherited, k.freed = nil, nil
+		{"lease/apply.go", `	if err := l.checkToken(c.Holder, c.Token); err != nil {
+		ended := t.ended.byToken(c.Token)
+`, `	if l.State() != Held {
+		ended := t.ended.byToken(c.Token)
 `},
-		{"cluster/expiry/takeover.go", `// those entries. Begin receives the state as of the first entry of the new term. Arm sets a
-// deadline for every lease in that state (the inherited leases), and Observe handles all later
-// entries.
-`, `// those entries. Begin receives the state as of the first entry of the new term. Arm handles the
-// leases in that state (the inherited leases), and Observe handles all later entries.
-`},
-		{"cluster/expiry/takeover.go", `// Arm sets the deadlines of all leases in the state that was passed to [Keeper.Begin]. It returns
-// early if ctx ends.
-`, `// Arm sets deadlines from the state that was passed to [Keeper.Begin]. It returns early if ctx ends.
+		{"lease/apply.go", `		return t.refuseToken(e, r, err, c.Holder, c.Token)
+	}
+	return t.grantNext(e, t.end(e, r, Released, ""), l.Waiters)
+`, `		return t.refuseToken(e, r, ErrLost, c.Holder, c.Token)
+	}
+	return t.grantNext(e, t.end(e, r, Released, ""), l.Waiters)
 `},
 	},
 }

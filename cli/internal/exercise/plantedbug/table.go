@@ -209,8 +209,12 @@ func (r *run) explainEffects(i int) exercise.Failure {
 		causes = []uint64{r.lastWrite(i, highest)}
 		f.Rule, f.Explanation = ruleFencing, fmt.Sprintf("The register had accepted token %d, and then accepted the lower token %d. "+
 			"A former holder has overwritten the data of its successor.", highest, want[0].Token)
-	case (err == lease.ErrLost || err == lease.ErrNotLive || err == lease.ErrNotHolder) && !refuses(got):
-		f.Rule, f.Explanation = ruleEndedToken, "Your table accepted a token that gives no right to the lease: "+s.result.Events[0].Why()+"."
+	case (err == lease.ErrLost || err == lease.ErrNotLive || err == lease.ErrNotHolder || s.result.Already) && len(got) > 0 && !refuses(got):
+		f.Rule, f.Explanation = ruleEndedToken, "The token in the last entry gives no right to the lease, but your table let the command take effect."
+		if l := s.result.Lease; l.State() == lease.Held {
+			causes = append(causes, l.Grant.Token)
+			f.Explanation += fmt.Sprintf(" The lease belonged to %s, with token %d.", l.Grant.Holder, l.Grant.Token)
+		}
 	case grantIn(want).Place != 0 && grantIn(got).Place != 0 && grantIn(got).Place != grantIn(want).Place:
 		causes = []uint64{grantIn(want).Place, grantIn(got).Place}
 		f.Rule, f.Explanation = ruleQueue, "All nodes choose the same waiter, but it is not the waiter that joined the queue first. The order of a queue is the order of the log."

@@ -26,6 +26,9 @@ type timer struct {
 	length time.Duration
 	start  *step // the grant, the last renewal, or the entry that began the lock delay
 	lead   *step // the Lead entry that has restarted the timer since then, or nil
+	// serving is the time of the entry after lead. A leader starts its timers when lead has been
+	// committed, which may take long, but happens before it appends another entry.
+	serving time.Duration
 	// disturbed is set if a later entry concerns the lease without restarting the timer. Such an
 	// entry can make a leader start a timer that it had missed.
 	disturbed bool
@@ -34,7 +37,9 @@ type timer struct {
 // from returns the time from which the timer counts.
 func (t timer) from() time.Duration { return cmp.Or(t.lead, t.start).time }
 
-func (t timer) overdueAt(s *step) bool { return s.time-t.from()-lateMargin > t.length }
+func (t timer) overdueAt(s *step) bool {
+	return s.time-max(t.from(), t.serving)-lateMargin > t.length
+}
 
 // timerOf returns the timer of a lease, and the index of the entry that started it.
 func timerOf(l *lease.Lease) (t timer, start uint64) {
@@ -52,7 +57,7 @@ func (r *run) checkTimers() (late *finding) {
 		s := &r.steps[i]
 		for name, t := range timers {
 			if _, lead := s.Command.(lease.Lead); lead {
-				t.lead, t.disturbed = s, false
+				t.lead, t.serving, t.disturbed = s, r.steps[min(i+1, len(r.steps)-1)].time, false
 				timers[name] = t
 			} else if late == nil && t.overdueAt(s) {
 				late = &finding{s.Index, r.explainLate(t, i)}
@@ -97,10 +102,16 @@ func (r *run) timerStory(t timer) []event {
 	if t.lead == nil {
 		return events
 	}
+	// Find the crash of the previous leader.
 	var crash []event
-	for _, f := range r.History.Faults {
-		if f.Client == "" && len(f.Nodes) == 1 && f.From <= t.lead.time && f.Kind == "kill" {
-			crash = []event{{max(f.From, t.start.time), "the leader " + f.Nodes[0] + " crashes"}}
+	for _, s := range r.steps {
+		if c, ok := s.Command.(lease.Lead); ok && s.Index < t.lead.Index {
+			crash = nil
+			for _, f := range r.History.Faults {
+				if slices.Contains(f.Nodes, c.Node) && f.Kind == "kill" && s.time < f.From && f.From <= t.lead.time {
+					crash = []event{{max(f.From, t.start.time), "the leader " + c.Node + " crashes"}}
+				}
+			}
 		}
 	}
 	return slices.Concat(events, crash, []event{t.lead.event(t.name)})
