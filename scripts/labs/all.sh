@@ -33,7 +33,10 @@ fi
 try_lab() {
   local name code attempt begun command=("$1" --yes) verdicts=(passed FAILED inconclusive)
   name=$(basename "$1" .sh)$2
-  [[ ! $delay ]] || command=("$repo/scripts/labs/student.sh" "$delay" "$1")
+  if [[ $delay ]]; then
+    command=("$repo/scripts/labs/student.sh" "$delay" "$1")
+    sleep $((RANDOM % delay)) # otherwise all labs would do their work at the same moments
+  fi
   for attempt in 1 2; do
     begun=$(now_ms) code=0
     LEASEHOLD_BASE_PORT=$(free_base_port 5) LEASEHOLD_LAB_RESULTS=$log/results "${command[@]}" ${2:+"$2"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
