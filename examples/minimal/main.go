@@ -265,7 +265,8 @@ func (n *node) serve(call func(message) (message, error)) http.HandlerFunc {
 			return
 		}
 		status, code := classify(err)
-		if _, leader := n.raft.LeaderWithID(); errors.Is(err, raft.ErrNotLeader) && leader != "" {
+		_, leader := n.raft.LeaderWithID() // This node may have been elected since it returned the error.
+		if errors.Is(err, raft.ErrNotLeader) && leader != "" && string(leader) != n.id {
 			w.Header().Set("Location", "http://"+string(leader)+r.URL.RequestURI())
 			status, code = http.StatusTemporaryRedirect, "not_leader"
 		}

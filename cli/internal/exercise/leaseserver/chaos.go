@@ -239,7 +239,7 @@ var properties = []struct {
 	{"P3", ruleTokens, "Compute the token inside Apply, and only from replicated state."},
 	{"P4", ruleTokens, "Compute the token inside Apply, and only from replicated state."},
 	{"P10", ruleCurrentToken, "Either a node responded from an outdated table, or the token is checked before the command is proposed instead of inside Apply."},
-	{"P8", ruleNeverEarly, "Either an outdated expire command or release ended the grant, or a node responded from an outdated table."},
+	{"P8", ruleNeverEarly, "Either Apply let an outdated command end or replace the grant, or a node responded from an outdated table."},
 	{"P5b", ruleOneHolder, "Look for a decision that is made outside Apply, and for a 307 or 503 after the command was proposed."},
 }
 

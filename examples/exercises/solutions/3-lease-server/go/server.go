@@ -74,7 +74,7 @@ func (s *server) clientError(err error) error {
 		return fmt.Errorf("%w: %v", errUnknown, err)
 	}
 	_, leader := s.raft.LeaderWithID()
-	if leader == "" {
+	if leader == "" || string(leader) == *httpAddress { // This node may have been elected just now.
 		return errNoLeader
 	}
 	return redirectError{Leader: string(leader)}
