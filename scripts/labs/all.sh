@@ -29,7 +29,7 @@ if ((${#scripts[@]} == 0)); then
   done
 fi
 
-# try_lab SCRIPT OPTION: runs a lab and prints a one-line result. An inconclusive lab is retried once.
+# try_lab SCRIPT OPTION BASE-PORT: runs a lab and prints a one-line result. An inconclusive lab is retried once.
 try_lab() {
   local name code attempt begun command=("$1" --yes) verdicts=(passed FAILED inconclusive)
   name=$(basename "$1" .sh)$2
@@ -39,7 +39,7 @@ try_lab() {
   fi
   for attempt in 1 2; do
     begun=$(now_ms) code=0
-    LEASEHOLD_BASE_PORT=$(free_base_port 5) LEASEHOLD_LAB_RESULTS=$log/results "${command[@]}" ${2:+"$2"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
+    LEASEHOLD_BASE_PORT=$3 LEASEHOLD_LAB_RESULTS=$log/results "${command[@]}" ${2:+"$2"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
     ((code == 2 && attempt == 1)) || break
     mv "$log/$name.txt" "$log/$name.first-attempt.txt"
   done
@@ -58,8 +58,14 @@ log=$repo/data/labs/all${delay:+/delay-$delay} # separate from the student's res
 mkdir -p "$log"
 rm -f -- "$log"/*.failed "$log"/*.txt
 runs=()
-for script in "${scripts[@]}"; do runs+=("$script" '' "$script" --no-protection); done
-export -f try_lab free_base_port listening die now_ms
+for script in "${scripts[@]}"; do
+  for option in '' --no-protection; do
+    # A port looks free until its node has started, so no two runs may choose theirs independently.
+    while port=$(free_base_port 5) && [[ " ${runs[*]-} " == *" $port "* ]]; do :; done
+    runs+=("$script" "$option" "$port")
+  done
+done
+export -f try_lab now_ms
 export repo log delay
-printf '%s\0' "${runs[@]}" | xargs -0 -n 2 -P "$jobs" bash -c 'try_lab "$@"' lab
+printf '%s\0' "${runs[@]}" | xargs -0 -n 3 -P "$jobs" bash -c 'try_lab "$@"' lab
 ! compgen -G "$log/*.failed" >/dev/null || die "some labs failed; their output is in $log"
