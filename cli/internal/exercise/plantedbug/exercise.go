@@ -67,8 +67,8 @@ var crashes = scenario{
 	Schedule: faults.Schedule{killLeader(5 * time.Second), killLeader(9 * time.Second)},
 }
 
-// manyFaults has partitions, pauses, failing disks and wrong clocks during its first 30 seconds.
-var manyFaults = scenario{name: "many-faults", Seed: 4, Nodes: 5, Duration: 45 * time.Second}
+// manyFaults has partitions, pauses, failing disks and wrong clocks during its first 20 seconds.
+var manyFaults = scenario{name: "many-faults", Seed: 4, Nodes: 5, Duration: 35 * time.Second}
 
 func killLeader(at time.Duration) faults.Step {
 	return faults.Step{AtMillis: at.Milliseconds(), Node: faults.Leader, Fault: faults.Fault{Kind: faults.Kill, DurationMillis: 1000}}
