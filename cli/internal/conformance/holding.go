@@ -68,7 +68,17 @@ func revoke(t *trial) {
 	}
 	victim := grants[2]
 	t.revoke(victim.name, victim.token)
-	if r := victim.expectLossWithin(ttl*3/4, rule); !strings.Contains(r.Message, revokeReason) {
+	r := victim.expectLossWithin(ttl*3/4, rule)
+	refused := 0
+	for _, renewal := range d.network.sent("renew") {
+		if renewal.status == http.StatusGone && renewal.answered {
+			refused++
+		}
+	}
+	if refused > len(t.cluster.nodes) { // a client may send a copy of a renewal to each node
+		t.violatef(SilentLoss, "The client reported the loss only after %d renewals had been refused. %s", refused, rule)
+	}
+	if !strings.Contains(r.Message, revokeReason) {
 		t.violatef(NoReason, "The message of the loss must contain the operator's reason, %q, but the driver wrote %s. %s", revokeReason, r.line, rule)
 	}
 	victim.mustBeLostBeforeRival("A lease is lost as soon as the server refuses to renew it.")

@@ -68,7 +68,7 @@ func (c failedCase) silentLoss() (int, string) {
 		if !slices.ContainsFunc(renewals, func(a conformance.Attempt) bool { return responded(a, http.StatusGone) }) {
 			return ruleRenew, "Your client holds several leases here, and it did not renew this one in time, so it did not learn that the lease was revoked. Each lease needs renewals of its own."
 		}
-		return ruleGone, "The leader refused the renewal with 410, but your client did not call the callback. A 410 is not a failed attempt to retry: the grant has ended, and bob can have the lease immediately."
+		return ruleGone, "The leader refused the renewal with 410, but your client did not call the callback immediately. A 410 is not a failed attempt to retry: the grant has ended, and bob can have the lease immediately."
 	}
 	if a, ok := last(renewals, func(a conformance.Attempt) bool { return a.Ended == 0 && c.waited(a) > c.acquire.TTL/2 }); ok {
 		return ruleReportLoss, fmt.Sprintf("The deadline passed, but your client did not call the callback, because a renewal had been waiting for %s. The attempt has no timeout, or one that reaches beyond the deadline, and a node that is paused or cut off never responds. End every attempt by the deadline at the latest.", seconds(c.waited(a)))
