@@ -28,7 +28,7 @@ say "A lease is a named lock that expires unless its holder renews it within a t
   "Alice wants the lease jobs/report, with a TTL of one day."
 predict "Alice sends her request to a follower instead of the leader. What does the follower do?" \
   "It grants the lease and informs the other nodes." \
-  "*It redirects her to the leader." \
+  "*It responds with a redirect to the address of the leader." \
   "It forwards the request to the leader and returns the leader's response."
 find_leader
 follower=$(a_follower)
@@ -45,7 +45,7 @@ if ! protected; then
   predict "That curl command exited with code $code, which means success. Who holds the lease now?" \
     "Alice holds it." \
     "$follower holds it on her behalf." \
-    "*Nobody holds it."
+    "*Nobody holds the lease yet."
   find_leader
   showing "name state holder" curl -sL "$(url_of "$follower")/v1/leases/jobs/report"
   expect "the state of the lease" free "$(got state)"

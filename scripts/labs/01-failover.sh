@@ -119,9 +119,9 @@ filter=only_leader must scripts/cluster.sh start "$leader"
 reveal_number "${BASH_REMATCH[1]}" ms
 
 predict "What took most of that time?" \
-  "The two remaining nodes exchanged votes." \
+  "*The followers waited for their timers." \
   "The new leader copied the log to its follower." \
-  "*The followers waited for their timers."
+  "The two followers exchanged votes."
 say "The nodes logged these lines, in $LEASEHOLD_CLUSTER_DIR/n?.log:" "$election"
 reveal "Nothing tells a follower whether a silent leader has crashed or is only slow, so a timeout is a" \
   "guess. A follower gives up on the leader after 500 ms of silence, but it checks only at random" \
@@ -132,7 +132,7 @@ reveal "Nothing tells a follower whether a silent leader has crashed or is only 
 chapter "Ten crashes in a row"
 say "Alice will hold a lease with a TTL of 10 s and renew it, while the leader crashes ten times."
 predict "What happens to alice's lease?" \
-  "*She keeps the lease and her token." \
+  "*She keeps the lease, and her token stays the same." \
   "She keeps the lease, but gets a new token from each leader." \
   "She loses the lease at the first crash."
 restore_cluster

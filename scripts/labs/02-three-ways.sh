@@ -83,7 +83,7 @@ chapter "The holder releases the lease"
 say "Alice holds the lease jobs/report with a TTL of one day. Bob waits in the lease's queue."
 start_both "$all_day"
 predict "Alice releases the lease. When does bob get it?" \
-  "*He gets it immediately." \
+  "*He gets it immediately, without another request." \
   "He gets it when her TTL has passed." \
   "He gets it when he sends his next request."
 before=start_clock your_turn "Release the lease jobs/report for the holder alice. Her token is $token." \

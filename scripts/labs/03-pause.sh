@@ -68,12 +68,12 @@ say "" "Alice was paused in the middle of a round. She read the counter before t
 if protected; then
   predict "The workers send their fencing token with each write. What happens to alice's write?" \
     "It is accepted, and bob's increments are lost." \
-    "She does not send it, because she knows that her lease has expired." \
+    "It waits until she has acquired the lease again." \
     "*It is rejected, because the register has seen a higher token."
 else
   predict "These workers write without a token. What happens to alice's write?" \
-    "*It is accepted, and bob's increments are lost." \
-    "She does not send it, because she knows that her lease has expired." \
+    "*It is accepted, and overwrites the number that bob has written." \
+    "It waits until she has acquired the lease again." \
     "It is rejected, because she does not hold the lease."
 fi
 your_turn "Let alice's process continue. Its process ID is ${workers[alice]}." \
@@ -107,8 +107,8 @@ fi
 
 chapter "What went wrong?"
 predict "Did the lease server do anything wrong?" \
-  "Yes. Two workers believed at the same time that they held the lease." \
-  "*No. It granted the lease to one worker at a time, and cannot control what a process believes."
+  "Yes. It should have made sure that alice had stopped before it granted the lease to bob." \
+  "*No. It granted the lease to one worker at a time."
 must "$binary" timeline --name jobs/report --svg "$(result_file svg)" "$private_dir/alice.jsonl" "$private_dir/bob.jsonl"
 overlap=$(sed -n 's/^belief_overlap_ms //p' <<<"$output")
 reveal "For $overlap ms, both workers believed that they held the lease. No lease server can prevent that." \

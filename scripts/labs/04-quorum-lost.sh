@@ -114,7 +114,7 @@ predict "The last node has every grant on its disk, and may even be the leader. 
   "It can grant and renew leases as before." \
   "It can renew existing leases, but it cannot grant new leases." \
   "It can report the current holder, but it cannot change anything." \
-  "*It can only report its last known state."
+  "*It can only report the last state that it knows."
 max_time=90 before=prepare_second_crash your_turn "Crash the other follower, so that only one node is left." \
   "scripts/cluster.sh kill NODE crashes a node with kill -9. NODE is an ID, leader or follower." \
   one_node_runs scripts/cluster.sh kill follower
@@ -147,7 +147,7 @@ expect "the applied index of $survivor" "$frozen" "$(got applied_index)"
 reveal "$survivor has applied nothing since entry $frozen: no grant, no renewal and no expiry."
 
 predict "Alice does not know why her renewals fail. May she continue the work that the lease protects?" \
-  "*No. She must stop when her TTL has passed." \
+  "*No. She must stop when her TTL has passed on her own clock." \
   "Yes, for as long as $survivor shows her as the holder." \
   "Yes, until a node tells her that the lease has expired."
 reveal "For all she knows, the other two nodes have elected a leader, expired her lease and granted it to" \
@@ -169,9 +169,9 @@ prepare_restart() {
 
 chapter "Restore the quorum"
 predict "One node restarts, and a leader is elected. What happens to alice's lease?" \
-  "It expires immediately, because its TTL passed during the outage." \
+  "*It continues with a full TTL, because the new leader restarts it." \
   "It continues with the time that was left at the crash." \
-  "*It continues with a full TTL."
+  "It expires immediately, because its TTL passed during the outage."
 crashed=$(nodes_in 'dead|stopped' | head -n 1)
 max_time=90 before=prepare_restart your_turn "Restart the crashed node $crashed." \
   "scripts/cluster.sh start NODE starts one node with the data on its disk." \

@@ -137,7 +137,7 @@ logs_agree() {
 chapter "Heal the partition"
 predict "The partition heals. What happens to bob's entry?" \
   "It moves to the end of the log, and bob gets his lease late." \
-  "*It is overwritten." \
+  "*It is overwritten by the majority's entry." \
   "It replaces the majority's entry, because it is older."
 max_time=90 your_turn "End the partition." \
   "scripts/cluster.sh heal ends all injected faults." \

@@ -53,9 +53,9 @@ else
   fields="\"ttl_ms\":$all_day_ms"
 fi
 predict "Alice sends an acquire, and the connection closes without a response. What does she know?" \
-  "She knows that the request failed, so she does not hold the lease." \
+  "*She cannot know whether she holds the lease." \
   "She knows that the server received the request, so she holds the lease." \
-  "*She cannot know whether she holds the lease."
+  "She knows that the request failed, so she does not hold the lease."
 lose_response "$(json_body jobs/invoices alice "$fields")"
 evidence "answers lost" "$lost"
 reveal "We know that $leader applied her request, because we told it to drop only the response. Alice could" \
@@ -83,7 +83,7 @@ if ! protected; then
   say "That grant lasts a day, so we repeat the experiment with jobs/reminders and a TTL of 4 s. This time," \
     "her retry waits in the queue for up to a minute."
   predict "The response to her first acquire is lost again. When does her retry get the lease?" \
-    "*It gets the lease when her first grant has expired." \
+    "*It gets the lease after 4 s, because her first grant has to expire." \
     "It gets the lease immediately, because she is already the holder." \
     "It does not get the lease, and gives up after a minute."
   began=$(now_ms)

@@ -65,7 +65,7 @@ say "Bob holds the lock and is working. Alice finishes, and her program deletes 
 predict "What does her DEL do?" \
   "It does nothing, because her lock has already expired." \
   "It fails, because the key belongs to another client." \
-  "*It deletes bob's lock."
+  "*It deletes bob's lock, because the key has the same name."
 redis GET lab7:lock
 owner=$output
 your_turn "Act as alice, and delete the key lab7:lock." \
@@ -115,7 +115,7 @@ say "Ten pods (copies of one program) push 30 batches to another company's accou
 predict "The pods use the lock in Redis. How many of the 30 batches are marked more than once?" \
   "None, because the lock lets only one pod work." \
   "One or two, because such an accident is rare." \
-  "*Ten or more."
+  "*Ten or more, because one accident causes more."
 job redis --redis "redis://$REDIS"
 doubled=$(cell "batches marked twice")
 evidence "batches marked twice" "$doubled" 10

@@ -121,7 +121,7 @@ reveal "Only one replica worked at a time. But the first holder released the lea
 if ! protected; then
   chapter "12:02, a crash without a record"
   predict "All ten replicas start on time. The holder crashes during the job. How many reports are created for 12:02?" \
-    "*No report is created." \
+    "*No report is created, because the other replicas have skipped the job." \
     "One report is created, because another replica takes over." \
     "Nine reports are created, one by each remaining replica."
   replicas 10 12:02 "$leased"
@@ -136,15 +136,15 @@ fi
 
 chapter "12:02, the lease holder crashes"
 predict "A grant ends whether its holder finishes or crashes. What does the next holder need in order to know whether to run the job?" \
-  "It needs the fencing token of the previous holder." \
+  "*It needs a record of the work that has been done." \
   "It needs a clock that agrees with the clocks of the other replicas." \
-  "*It needs a record of the work that has been done."
+  "It needs the fencing token of the previous holder."
 reveal "The record must outlive the lease. Here the report itself is the record, and the new job checks it:"
 must cat scripts/labs/report-once.sh
 say "" "The replicas now use --wait, so they queue for the lease instead of skipping the job."
 predict "All ten replicas start on time. The holder crashes during the job. How many reports are created for 12:02?" \
   "No report is created, because the crashed replica never releases the lease." \
-  "*One report is created." \
+  "*One report is created, by the next replica in the queue." \
   "Nine reports are created, one by each remaining replica."
 replicas 10 12:02 "$recorded"
 kill_holder 12:02

@@ -93,7 +93,7 @@ say "A hundred clients want the same lease again and again. In each turn, one cl
 predict "How many requests does the cluster receive per turn, on average?" \
   "It receives two: one acquire and one release." \
   "It receives three or four." \
-  "*It receives five or more."
+  "*It receives five or more, and refuses most of them."
 bench poll --poll-every 200ms
 show_rows requests
 polled=$requests unlucky=$fewest lucky=$most
@@ -101,7 +101,7 @@ evidence "requests for each turn" "$polled" 5
 reveal "One request acquired the lease, one released it, and the rest were refused. Even a refused acquire" \
   "is a log entry, which a majority of the nodes must write to disk."
 predict "All clients ran the same program. How were the turns divided among them?" \
-  "*Unevenly, and by chance." \
+  "*Unevenly, because the first request after a release wins." \
   "Evenly, because all clients retry equally often." \
   "Unevenly, because the server prefers the clients that have waited longest."
 show_rows "turns of a client"

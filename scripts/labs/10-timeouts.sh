@@ -98,9 +98,9 @@ say "" "A follower tries to start an election if it has not heard from the leade
 
 chapter "Slow the network down"
 predict "Every message between the nodes will take 120 to 160 ms, and no node fails. How often will a node try to start an election in 15 s?" \
-  "Never, because every message takes less than 200 ms." \
+  "*Many times, because the heartbeats arrive too rarely." \
   "Once, and then the new leader stays." \
-  "*Many times."
+  "Never, because every message takes less than 200 ms."
 must "${delay[@]}" "$(address_of n1)"
 must "${delay[@]}" "$(address_of n2)"
 your_turn "Delay the messages of n3 in the same way. Its address is $(address_of n3)." \

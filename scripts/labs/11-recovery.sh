@@ -117,7 +117,7 @@ say "Alice's process now hangs, so an operator revokes her lease:"
 must "$binary" revoke --token "$hers" --reason "alice hangs" jobs/site
 if protected; then
   predict "Alice had token $hers. Bob now acquires the lease. Which token does he get?" \
-    "*He gets a token above $hers." \
+    "*He gets a token above $hers, because the log has continued." \
     "He gets token $hers, because it is the same lease." \
     "He gets a small token, because the count began again after the crash."
 else

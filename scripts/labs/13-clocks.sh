@@ -99,7 +99,7 @@ if ! protected; then
   predict "The leader's wall clock is an hour ahead. Ten seconds after alice's acquire, who believes that they hold the lease?" \
     "Only alice believes it, because her grant lasts an hour longer." \
     "Only bob believes it, because alice's TTL has passed." \
-    "*Both believe it."
+    "*Both believe it, because alice and the leader have different deadlines."
   student_injects "Set the leader's wall clock ahead by 1h." '"shift_ms":3600000' wall_shift --shift 1h
   alice_acquires
   compare_clocks
@@ -117,7 +117,7 @@ fi
 chapter "The wall clock"
 predict "Just after alice's acquire, the leader's wall clock jumps an hour ahead. When does bob get the lease?" \
   "He gets it immediately, because her TTL has passed on that clock." \
-  "*He gets it after $seconds s, as usual." \
+  "*He gets it after $seconds s, because that clock does not measure the TTL." \
   "He gets it after an hour."
 find_leader
 alice_acquires
@@ -163,7 +163,7 @@ say "All clocks are correct again."
 predict "The leader crashes 1 s after alice's acquire. How long does her lease last in total?" \
   "It lasts $seconds s, because the followers have counted the time too." \
   "It ends with the crash, because only the old leader knew her deadline." \
-  "*It lasts more than $((seconds + 1)) s, and then expires." \
+  "*It lasts more than $((seconds + 1)) s, because the new leader starts to count again." \
   "It lasts forever, because no node knows when it should end."
 find_leader
 alice_acquires

@@ -83,7 +83,7 @@ if ! protected; then
   predict "Bob acquires a lease for 1 s from the new leader, and never renews it. When is the lease free again?" \
     "It is free after 1 s." \
     "It is free after about 3 s, because of the leader change." \
-    "*It stays held indefinitely."
+    "*It stays held until somebody releases or revokes it."
   find_leader
   showing "holder token" "$binary" acquire --json --ttl 1s --holder bob --server "$(url_of "$leader" | sed 's|.*/||')" jobs/b
   expect "the holder" bob "$(got holder)"
@@ -197,7 +197,7 @@ chapter "Is it the program, or the test?"
 predict "We now inject the same faults into the unmodified program. What will the test find?" \
   "It finds the same violations, because the faults cause them." \
   "It finds fewer violations, but still some." \
-  "*It finds no violation."
+  "*It finds no violation, because the program tolerates the faults."
 say "This takes another minute."
 torture "$binary" "${same_faults[@]}"
 own_command='' # a violation in the unmodified program is a failure, whatever the student has typed

@@ -97,9 +97,9 @@ must scripts/cluster.sh start "$old"
 alice_still_holds
 filter=wrap must "$binary" members
 predict "The operator wants to remove $lost, but makes a typo and removes the healthy follower. What happens?" \
-  "The leader continues alone, as a cluster of one node." \
+  "*The leader refuses to remove the follower, and nothing changes." \
   "The follower is removed, and the cluster stops." \
-  "*The leader refuses to remove the follower."
+  "The leader continues alone, as a cluster of one node."
 find_leader
 other=$(printf '%s\n' "$old" "$late" | grep -vxF "$leader")
 filter=wrap run "$binary" members remove "$other"
