@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lab 0: Hello, quorum. Send a request to a follower, acquire a lease, and find its token in the Raft log.
+# Lab 0: Hello, quorum. Send a request to a follower, acquire a lease, and find out where its token comes from.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
@@ -56,7 +56,7 @@ if ! protected; then
   end_lab "A response is not necessarily a grant: alice's script would have run without a lease."
 fi
 
-chapter "Follow the redirect"
+chapter "Acquire the lease"
 before=find_leader your_turn "Acquire the lease jobs/report for alice." \
   "Repeat the curl command above with the option -L, which makes curl follow redirects." \
   lease_is_held showing "name holder token" curl -sL "$(url_of "$follower")/v1/acquire" -d "$request"

@@ -142,8 +142,8 @@ printf '  After %-9s bob waited %5d ms.\n' "a release" "$gap_released" "a crash"
 predict "A TTL of 400 ms would shorten the wait after a crash. What would be its disadvantage?" \
   "It would have no disadvantage." \
   "A release would take longer, because it must wait for the next renewal." \
-  "*A healthy holder would lose its lease during an election."
-reveal "A holder must stop when it has not been able to renew for a whole TTL, and an election takes about" \
+  "*A healthy holder would lose its lease during a failover."
+reveal "A holder must stop when it has not been able to renew for a whole TTL, and a failover takes about" \
   "a second. A short TTL also needs more renewals, and each renewal is a log entry. A long TTL leaves" \
   "the lease unused for longer after a crash."
 evidence "grants that were given back" "$(count_of watch ' \(released\|revoked\) .* alice ')"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lab 3: The pause, and the stale write. A worker is paused beyond its TTL, another takes over, and the first worker resumes.
+# Lab 3: The pause, and the stale write. Pause a worker for longer than its TTL, and then let it continue.
 set -euo pipefail
 # shellcheck source=scripts/labs/lib.sh
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
@@ -63,8 +63,8 @@ reveal "A paused process can neither release nor renew its lease, which is why l
 chapter "Resume alice"
 show_counter
 counted=$(got value)
-say "" "Alice was paused in the middle of a round. She read the counter before the pause, and will now" \
-  "write that old number plus one."
+say "" "Alice was paused in the middle of a round. She read the counter before the pause, and her next" \
+  "step is to write that old number plus one."
 if protected; then
   predict "The workers send their fencing token with each write. What happens to alice's write?" \
     "It is accepted, and bob's increments are lost." \

@@ -157,10 +157,10 @@ evidence "nodes that had to throw away what had no majority" "$copies"
 chapter "Pause a leader"
 say "The lab will pause the leader's process, as can happen when a virtual machine is migrated. During" \
   "the pause, dave sends an acquire to that node."
-predict "The other nodes elect a new leader, and then the old leader resumes. At that moment, how many nodes believe that they are the leader?" \
-  "No node believes it." \
-  "One node believes it." \
-  "*Two nodes believe it."
+predict "The other nodes elect a new leader, and then the old leader resumes. What is its role at that moment?" \
+  "It is a follower, because it had to step down before the election could end." \
+  "It is a candidate, because its timer has expired." \
+  "*It is still a leader, because it has not read any message yet."
 restore_cluster
 old_leader=$leader
 old_term=$(status_of "$old_leader" term)

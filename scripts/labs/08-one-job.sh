@@ -115,8 +115,8 @@ count_reports 12:01
 evidence "reports of 12:01" "$reports" 2
 doubled=$reports
 reveal "Only one replica worked at a time. But the first holder released the lease when it finished, so r10" \
-  "found the lease free. A free lease means that no replica is working now. It does not mean that the" \
-  "work has been done."
+  "found the lease free. A free lease only means that no replica holds it now. It does not say whether" \
+  "the work has been done."
 
 if ! protected; then
   chapter "12:02, a crash without a record"

@@ -93,8 +93,8 @@ chapter "Three nodes far from each other"
 timeout=200
 lab_cluster 3 --heartbeat-timeout ${timeout}ms --election-timeout ${timeout}ms
 unset LEASEHOLD_SERVE_FLAGS # a killed node restarts with its saved flags
-say "" "A follower tries to start an election if it has not heard from the leader for $timeout ms. Leasehold" \
-  "calls this the heartbeat timeout, and the Raft paper calls it the election timeout."
+say "" "A follower tries to start an election if it has not heard from the leader for $timeout ms. Here this" \
+  "is called the heartbeat timeout, and the Raft paper calls it the election timeout."
 
 chapter "Slow the network down"
 predict "Every message between the nodes will take 120 to 160 ms, and no node fails. How often will a node try to start an election in 15 s?" \

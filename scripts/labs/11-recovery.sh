@@ -49,7 +49,7 @@ if ! protected; then
 fi
 lab_cluster 3 --snapshot-threshold 50 --snapshot-interval 500ms --trailing-logs 16
 say "" "After every 50 entries, each of these nodes saves its state in a snapshot file. It then discards all" \
-  "but the last 16 entries of its log."
+  "but the last 16 entries of its log, which then grows again until the next snapshot."
 
 chapter "One node misses 500 entries"
 find_leader

@@ -101,7 +101,7 @@ expect "the token" "$token" "$(got token)"
 reveal "The entry was committed like any other entry, because Raft does not look at the content of entries." \
   "The state machine then refused to end the grant."
 
-chapter "Why does alice keep her lease?"
+chapter "Inside the state machine"
 predict "How does the state machine know that this expiry is outdated?" \
   "*It compares the entry with the last renewal of the lease." \
   "It reads the node's clock and sees that the TTL has not passed." \

@@ -123,9 +123,9 @@ wait_until 60 votes "$lost" || not_as_expected "$lost" "a voter" "$("$binary" me
 filter=wrap must "$binary" members
 reveal "The new process had been trying to join all along. Once its node ID was free, it joined without a" \
   "vote and received the log. It became a voter after it had been up to date for 3 s. That is safe," \
-  "because nothing was committed with the help of this new member before."
+  "because no earlier entry or election has relied on this new member."
 
-chapter "Keep a spare"
+chapter "Add a fourth node"
 predict "A fourth node joins the cluster. How many node failures can the cluster then tolerate at the same time?" \
   "It can tolerate two failures instead of one." \
   "*It can tolerate one failure, as before."
