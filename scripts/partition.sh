@@ -164,6 +164,8 @@ command_partition() {
   local words=() chosen node why
   read -r -a words <<<"${*//,/ }"
   ((${#words[@]})) || usage_error "\"partition\" needs the nodes of one side, for example: partition n1,n2"
+  [[ $# != 2 || $1 != ?*,?* || $2 != ?*,?* ]] ||
+    usage_error "\"partition\" takes only one side, and the other nodes form the second side: partition $1"
   lock_directory
   need_cluster
   need_running

@@ -117,6 +117,7 @@ func TestPartition_WithRolesAndNodesThatAreDown(t *testing.T) {
 		c.do(t, strings.Fields(line)...).expect(t, 1, message)
 	}
 	c.do(t, "partition", ",").expect(t, 2, "needs the nodes of one side")
+	c.do(t, "partition", "n1,n2", "n3,n4").expect(t, 2, "takes only one side")
 	c.do(t, "isolate", "n1,n2").expect(t, 2, "use: partition n1,n2")
 	c.expectCuts(t, "n1:", "n5:")
 
