@@ -66,7 +66,10 @@ run() {
 }
 
 # print_output: prints $output. If $filter names a function, that function shortens the text first.
-print_output() { [[ ! $output ]] || "${filter:-cat}" <<<"$output"; }
+# It omits the advice that cluster.sh gives after a start, which does not apply to a temporary cluster.
+print_output() {
+  [[ ! $output ]] || "${filter:-cat}" <<<"$(grep -avE '^(fast failover is off, |the web UI is at )' <<<"$output" || true)"
+}
 
 # wrap: a filter for long messages.
 wrap() { fold -s -w 100; }

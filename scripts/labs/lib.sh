@@ -214,16 +214,13 @@ lab_cluster() {
   [[ ! $LEASEHOLD_SERVE_FLAGS ]] || exports+=" LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS'"
   say "To explore the cluster from a second terminal, change to $repo and run this export command:"
   show "$exports"
-  filter=without_advice must scripts/cluster.sh start "$1"
+  must scripts/cluster.sh start "$1"
   find_leader
   view=$(grep -o -m 1 '8001/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
-  say "" "Web UI: $(url_of n1)/${view#8001/} (every node serves it, if n1 is down)"
+  say "" "Web UI: $(url_of n1)/${view#8001/} (if n1 is down, use the port of another node)"
   [[ $web_ui_explained ]] || from_page "In the web UI"
   web_ui_explained=1
 }
-
-# without_advice: a filter that removes the advice of cluster.sh, which does not apply to a lab.
-without_advice() { grep -v '^fast failover is off\|^the web UI is at ' || true; }
 
 # status_of NODE FIELD: prints a field of the node's status, or nothing if the node does not respond.
 status_of() { field "$(ask --max-time 5 "$(url_of "$1")/v1/status" || true)" "$2" || true; }

@@ -44,6 +44,7 @@ predict() {
   (($# <= ${#letters[@]})) || die "a question has at most ${#letters[@]} choices"
   choices=("${@#\*}")
   local i range="a to ${letters[$# - 1]}"
+  (($# > 2)) || range="a or b"
   for ((i = 1; i <= $#; i++)); do
     [[ ${!i} != \** ]] || right=$i
     say "  ${letters[i - 1]}) ${choices[i - 1]}"
@@ -54,7 +55,7 @@ predict() {
     for ((i = 1; i <= $#; i++)); do
       if [[ $answer == "${letters[i - 1]}" || $answer == "$i" ]]; then guess=$i; fi
     done
-    [[ $guess ]] || say "Type one letter from $range, and then press Enter."
+    [[ $guess ]] || say "Type one letter ($range), and then press Enter."
   done
   say ""
 }
@@ -125,6 +126,7 @@ your_turn() {
     answer=${answer#\$ } # copied together with the shell's prompt
     if [[ $answer == '?' ]]; then
       show "$solution"
+      history -s -- "$solution"
       continue
     fi
     [[ ! ${before:-} ]] || "$before"
@@ -134,29 +136,41 @@ your_turn() {
       return
     fi
     own_command=$answer
+    history -s -- "$answer" # the up arrow key recalls it, so that a typing mistake is easy to correct
     run_own_command "$answer"
     if "$check" >/dev/null 2>&1 || wait_until 1 "$check"; then return; fi
-    say "" "The lab checked, and this is still to do: $task"
+    say "" "$(wrap <<<"That did not complete the task: $task")"
   done
 }
 
 # run_own_command LINE: runs what the student typed, and prints its output. It sets $output and $code.
-# A command that does not end by itself is stopped, because Ctrl-C would end the whole lab.
+# A command that does not end by itself is stopped, because Ctrl-C would end the whole lab. Its
+# background jobs count as part of the command, so that none of them outlives the lab.
 run_own_command() {
-  local limit=${max_time:-30}
   set -m # a process group of its own, so that all parts of a pipeline can be stopped
-  PATH=$repo/bin:$PATH no_proxy=127.0.0.1,localhost bash -c "$1" >"$private_dir/typed" 2>&1 </dev/null 3>&- &
+  PATH=$repo/bin:$PATH no_proxy=127.0.0.1,localhost bash -c "trap wait EXIT; $1" >"$private_dir/typed" 2>&1 </dev/null 3>&- &
   typed_pid=$!
   set +m
-  if ! wait_until "$limit" own_command_ended; then
+  if ! await_own_command "${max_time:-30}"; then
     kill -KILL -- "-$typed_pid" 2>/dev/null || true
-    say "The command was stopped after $limit s. Use a second terminal for commands that keep running."
+    say "The lab has stopped the command. Use a second terminal for commands that keep running."
   fi
   code=0
   wait "$typed_pid" 2>/dev/null || code=$?
   typed_pid=''
   output=$(head -c 20000 "$private_dir/typed" | tr -d '\0')
   print_output
+}
+
+# await_own_command SECONDS: fails if the command takes longer, or if the student stops waiting.
+await_own_command() {
+  local deadline=$(($(now_ms) + $1 * 1000))
+  [[ -t 0 ]] || { wait_until "$1" own_command_ended; return; }
+  wait_until 5 own_command_ended && return
+  say "The command is still running. Wait for its output, or press Enter to stop it. Ctrl-C ends the lab."
+  until own_command_ended 2>/dev/null; do
+    if (($(now_ms) >= deadline)) || read -r -t 0.1; then return 1; fi
+  done
 }
 
 own_command_ended() { ! kill -0 "$typed_pid"; }
