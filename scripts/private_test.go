@@ -78,7 +78,9 @@ func TestLab_Next(t *testing.T) {
 	// The answers alternate between a choice and an empty line, which lets the lab type a command.
 	c.run(t, "bash", "-c", "yes $'a\\n' | scripts/lab.sh next").expect(t, 0, "Lab 0: ", "You said: ")
 	c.run(t, "bash", "-c", "scripts/lab.sh next </dev/null").expect(t, 3, "Lab 1: ", "Cannot read an answer")
-	c.run(t, "scripts/lab.sh", "list").expect(t, 0, "  0  passed ")
+	// A repetition that ends after its first prediction does not cost the earlier result.
+	c.run(t, "bash", "-c", "printf '\\na\\n' | scripts/lab.sh 0").expect(t, 3, "You said: ", "Cannot read an answer")
+	c.run(t, "scripts/lab.sh", "list").expect(t, 0, "  0  passed ", "  1                Failover")
 	c.dir = ""
 }
 

@@ -125,8 +125,9 @@ for node in $minority; do
   [[ $(log_entry "$node" "$late") != *'"bob-1"'* ]] || copies=$((copies + 1))
 done
 say "" "The majority has elected $leader, which granted carol a lease. The two sides disagree about entry $late." \
-  "In the minority, a candidate stays in term $late_term. Unlike in the paper, it increases its term only after" \
-  "a majority has said that it would vote for it. This extension is called Pre-Vote."
+  "A node in the minority becomes a candidate when its timer expires, but it stays in term $late_term. Unlike" \
+  "in the paper, a candidate first asks whether a majority would vote for it, and only then increases" \
+  "its term. This extension is called Pre-Vote."
 
 # logs_agree: succeeds if the minority has committed an entry at the index of bob's entry.
 logs_agree() {

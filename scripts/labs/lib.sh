@@ -133,7 +133,7 @@ close_lab() {
   fi
   ((code != 2)) || verdict=inconclusive
   if ((code < 128)); then
-    save_result
+    ((code == 3)) || save_result # a lab that could not run, or was left with Ctrl-D, has no result
     [[ ! $json ]] || result_json >&3
   fi
   if ((code == 1)) && tail -n 50 "$LEASEHOLD_CLUSTER_DIR"/n?.log >"$private_dir/logs" 2>/dev/null; then
@@ -147,12 +147,13 @@ close_lab() {
 # result_file EXTENSION: prints the path of a file that this run leaves for the student.
 result_file() { echo "$lab_results/$lab$([[ $protection ]] || echo .no-protection).$1"; }
 
-# save_result: writes the result file. A run without any prediction does not replace a passed run
-# with predictions, because the student would lose the credit for them.
+# save_result: writes the result file. A passed run with predictions is replaced only by another such
+# run, because the student would otherwise lose the credit for it.
 save_result() {
   local file
   file=$(result_file json)
-  if [[ ${guesses[*]-} != *'"guess":"'[!\"]* ]] && grep -qs '"verdict":"passed".*"guess":"[^"]' "$file"; then return; fi
+  if [[ $verdict != passed || ${guesses[*]-} != *'"guess":"'[!\"]* ]] &&
+    grep -qs '"verdict":"passed".*"guess":"[^"]' "$file"; then return; fi
   result_json >"$file"
 }
 
