@@ -5,8 +5,8 @@ set -euo pipefail
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 begin_lab "$@"
 
-unfenced=()
-protected || unfenced=(--unfenced)
+unfenced=() write_fields="value token"
+protected || unfenced=(--unfenced) write_fields=value
 
 # worker NAME OPTION...: starts a worker that increments the register while it holds the lease. It
 # reads the number, works, and writes the number plus one.
@@ -42,7 +42,7 @@ worker alice
 wait_until 20 has_written alice 1 || not_as_expected "alice" "a write" "none"
 worker bob --wait "$all_day"
 wait_until 20 has_written alice 3 || not_as_expected "alice" "three writes" "$(count_of alice wrote)"
-show_worker alice '"event":"wrote"' "value token" 3
+show_worker alice '"event":"wrote"' "$write_fields" 3
 
 chapter "Pause alice"
 predict "Alice's process is paused for longer than her TTL. What does bob do?" \
@@ -55,7 +55,7 @@ before=await_read your_turn "Pause alice's process. Its process ID is ${workers[
 wait_until 30 has_written bob 4 || not_as_expected "bob" "four writes" "$(count_of bob wrote)"
 end_worker bob
 show_worker bob '"event":"held"' token
-show_worker bob '"event":"wrote"' "value token" 5
+show_worker bob '"event":"wrote"' "$write_fields" 5
 reveal "A paused process can neither release nor renew its lease, which is why leases have a TTL. Garbage" \
   "collection, a suspended laptop or the migration of a virtual machine can have the same effect as" \
   "kill -STOP. Bob has now finished his work and released the lease."
@@ -89,7 +89,7 @@ if [[ ! $late ]] || { [[ $(field "$late" event) == wrote ]] && ((landed < $(fiel
   evidence "late writes" 0
 fi
 show_worker alice '"event":"woke"' pause_ms
-show_worker alice '"event":"\(wrote\|refused\)"' "value token"
+show_worker alice '"event":"\(wrote\|refused\)"' "$write_fields"
 show_counter
 if protected; then
   expect "the outcome of the late write" refused "$(field "$late" event)"
