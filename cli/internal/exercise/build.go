@@ -75,8 +75,9 @@ func buildGo(ctx context.Context, job *Job, sources []string) error {
 // messages if the command fails.
 func Compile(ctx context.Context, job *Job, args ...string) error {
 	cmd := exec.Command("go", args...)
-	// An interrupted build leaves its files in the temporary directory.
-	cmd.Dir, cmd.Env = job.Root, append(os.Environ(), "GOTMPDIR="+job.Scratch)
+	// Without PWD, the go command resolves the symbolic links in job.Root, and then silently ignores
+	// an overlay whose paths contain them. An interrupted build leaves its files in GOTMPDIR.
+	cmd.Dir, cmd.Env = job.Root, append(os.Environ(), "PWD="+job.Root, "GOTMPDIR="+job.Scratch)
 	p, err := process.Start(cmd)
 	if err != nil {
 		return fmt.Errorf("start the Go compiler: %w", err)

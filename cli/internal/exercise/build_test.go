@@ -1,0 +1,43 @@
+package exercise
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// newModule returns a job whose repository is a module with these files.
+func newModule(t *testing.T, files map[string]string) *Job {
+	t.Helper()
+	job := &Job{Root: t.TempDir(), Scratch: t.TempDir()}
+	for name, text := range files {
+		writeFile(t, filepath.Join(job.Root, name), text)
+	}
+	return job
+}
+
+func writeFile(t *testing.T, name, text string) {
+	t.Helper()
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// If the overlay had no effect, exercise 4 would check the repository's correct code instead of the
+// student's code.
+func TestCompile_AppliesAnOverlayBelowASymbolicLink(t *testing.T) {
+	job := newModule(t, map[string]string{"go.mod": "module m\n", "m.go": "package m\n"})
+	link, edited, overlay := filepath.Join(job.Scratch, "link"), filepath.Join(job.Scratch, "m.go"), filepath.Join(job.Scratch, "overlay.json")
+	if err := os.Symlink(job.Root, link); err != nil {
+		t.Fatal(err)
+	}
+	job.Root = link
+	writeFile(t, edited, "package m\nnot Go\n")
+	writeFile(t, overlay, fmt.Sprintf(`{"Replace":{%q:%q}}`, filepath.Join(link, "m.go"), edited))
+	err := Compile(t.Context(), job, "build", "-overlay", overlay, ".")
+	if _, failed := errors.AsType[*Failure](err); !failed {
+		t.Errorf("got %v, want the syntax error of the edited file", err)
+	}
+}
