@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"leasehold/cli/internal/process"
+	"leasehold/cli/internal/story"
 )
 
 // Build finds the student's program in job.Dir, compiles it if necessary, and sets job.Command. The
@@ -74,18 +75,34 @@ func buildGo(ctx context.Context, job *Job, sources []string) error {
 // Compile runs the go command in the repository, and returns a [*Failure] with the compiler's
 // messages if the command fails.
 func Compile(ctx context.Context, job *Job, args ...string) error {
+	output, ok, err := runGo(ctx, job, args)
+	if err == nil && !ok && slices.ContainsFunc(output, isDownload) {
+		// Either the download failed or the code is wrong. Only a failed download is repeated.
+		output, ok, err = runGo(ctx, job, args)
+	}
+	switch {
+	case err != nil || ok:
+		return err
+	case slices.ContainsFunc(output, isDownload):
+		return fmt.Errorf("a Go module could not be downloaded (%s); with a network connection, run \"go mod download\" in %s",
+			story.OneLine(output[len(output)-1]), job.Root)
+	}
+	return &Failure{Explanation: "Your code does not compile.", Output: output[max(len(output)-20, 0):]}
+}
+
+func isDownload(line string) bool { return strings.HasPrefix(line, "go: downloading ") }
+
+func runGo(ctx context.Context, job *Job, args []string) (output []string, ok bool, err error) {
 	cmd := exec.Command("go", args...)
 	// Without PWD, the go command resolves the symbolic links in job.Root, and then silently ignores
 	// an overlay whose paths contain them. An interrupted build leaves its files in GOTMPDIR.
 	cmd.Dir, cmd.Env = job.Root, append(os.Environ(), "PWD="+job.Root, "GOTMPDIR="+job.Scratch)
 	p, err := process.Start(cmd)
 	if err != nil {
-		return fmt.Errorf("start the Go compiler: %w", err)
+		return nil, false, fmt.Errorf("start the Go compiler: %w", err)
 	}
-	if p.Wait(ctx); !p.State().Success() {
-		return &Failure{Explanation: "Your code does not compile.", Output: p.Output(20)}
-	}
-	return nil
+	p.Wait(ctx)
+	return p.Output(100), p.State().Success(), nil
 }
 
 // Cmd returns the command that runs the student's program with these arguments.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -39,5 +40,18 @@ func TestCompile_AppliesAnOverlayBelowASymbolicLink(t *testing.T) {
 	err := Compile(t.Context(), job, "build", "-overlay", overlay, ".")
 	if _, failed := errors.AsType[*Failure](err); !failed {
 		t.Errorf("got %v, want the syntax error of the edited file", err)
+	}
+}
+
+func TestCompile_DoesNotBlameTheStudentForAFailedDownload(t *testing.T) {
+	t.Setenv("GOPROXY", "off")
+	job := newModule(t, map[string]string{
+		"go.mod": "module m\ngo 1.21\nrequire example.com/absent v1.0.0\n",
+		"go.sum": "example.com/absent v1.0.0 h1:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n",
+		"m.go":   "package m\nimport _ \"example.com/absent\"\n",
+	})
+	err := Compile(t.Context(), job, "build", ".")
+	if _, failed := errors.AsType[*Failure](err); failed || err == nil || !strings.Contains(err.Error(), "go mod download") {
+		t.Errorf("got %#v, want an error that is not the student's failure", err)
 	}
 }
