@@ -97,7 +97,8 @@ const (
 )
 
 // Check prepares the job and runs the stages until one fails. It calls report after each stage. It
-// returns an error only if the check could not run.
+// returns an error only if the check could not finish, and the result then counts the stages that
+// had passed.
 func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, passed bool, took time.Duration)) (Result, error) {
 	result := Result{Exercise: e.Name, Stages: len(e.Stages)}
 	if !process.Supported {

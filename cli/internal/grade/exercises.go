@@ -54,9 +54,11 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			dirs = dirs[:maxLanguages]
 		}
 		for _, dir := range dirs {
-			if r, err := g.Check(s.Name, e, sub.path(dir)); err != nil {
-				s.problem(fmt.Errorf("%s: the check could not run: %w", dir, err))
-			} else if s.Exercises[i].keepBest(r); r.Passed == r.Stages {
+			r, err := g.Check(s.Name, e, sub.path(dir))
+			if err != nil { // the stages that passed before the error still count
+				s.problem(fmt.Errorf("%s: the check could not finish: %w", dir, err))
+			}
+			if s.Exercises[i].keepBest(r); r.Passed == r.Stages {
 				break
 			}
 		}
