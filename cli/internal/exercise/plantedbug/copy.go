@@ -42,7 +42,8 @@ Answer each question in a few sentences. Your instructor reads this file; the ch
 // openCopy makes sure that job.Dir is a working copy of the requested seed. It creates the default
 // directory if that is missing or empty, and never changes an existing copy.
 func openCopy(job *exercise.Job) error {
-	if entries, _ := os.ReadDir(job.Dir); job.IsDefault && len(entries) == 0 {
+	entries, err := os.ReadDir(job.Dir)
+	if job.IsDefault && len(entries) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) {
 		seed := job.Seed
 		if !job.SeedGiven {
 			seed = 1 + rand.Uint64N(9999)
@@ -71,11 +72,16 @@ func readSeed(dir string) (uint64, error) {
 	if err != nil {
 		return 0, errors.New("it has no readable file named seed")
 	}
-	seed, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+	seed, err := strconv.ParseUint(string(bytes.TrimSpace(plain(text))), 10, 64)
 	if err != nil {
 		return 0, errors.New("its file seed does not contain a number")
 	}
 	return seed, nil
+}
+
+// plain removes what an editor on Windows may add to a file: a byte-order mark and carriage returns.
+func plain(text []byte) []byte {
+	return bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("\r\n"), []byte("\n"))
 }
 
 // createCopy writes a working copy next to dir and then renames it, so that an interrupted command
@@ -94,7 +100,7 @@ func createCopy(root, dir string, seed uint64) error {
 	if err := writeFiles(partial, files); err != nil {
 		return err
 	}
-	_ = os.Remove(dir) // succeeds only if the directory exists and is empty
+	_ = os.Remove(dir) // it is missing or an empty directory
 	return os.Rename(partial, dir)
 }
 
@@ -195,7 +201,7 @@ func changes(job *exercise.Job) (used, ignored []string) {
 		}
 		text, err := fs.ReadFile(dir, name)
 		switch {
-		case err != nil || bytes.Equal(text, fresh[name]):
+		case err != nil || bytes.Equal(plain(text), plain(fresh[name])):
 		case slices.Contains(editable, path.Dir(name)) && !strings.HasSuffix(name, "_test.go"):
 			used = append(used, name)
 		default:

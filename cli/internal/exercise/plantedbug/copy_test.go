@@ -131,3 +131,31 @@ func TestCopy_RunsTheTestOfTheREADME(t *testing.T) {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }
+
+func TestOpenCopy_KeepsAFileInItsPlace(t *testing.T) {
+	job := newJob(t, 17)
+	if err := os.WriteFile(job.Dir, []byte("notes"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := openCopy(job)
+	if text, _ := os.ReadFile(job.Dir); err == nil || string(text) != "notes" {
+		t.Errorf("got %v, and the file contains %q", err, text)
+	}
+}
+
+func TestOpenCopy_AcceptsFilesSavedOnWindows(t *testing.T) {
+	job := newJob(t, 17)
+	files, err := freshCopy(root, job.Seed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range files {
+		files[name] = append([]byte("\ufeff"), bytes.ReplaceAll(text, []byte("\n"), []byte("\r\n"))...)
+	}
+	if err := errors.Join(writeFiles(job.Dir, files), openCopy(job)); err != nil {
+		t.Error(err)
+	}
+	if used, ignored := changes(job); len(used)+len(ignored) > 0 {
+		t.Errorf("the line endings count as changes of %d files", len(used)+len(ignored))
+	}
+}
