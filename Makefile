@@ -67,8 +67,9 @@ labs: build ## run all short labs, with and without their safety mechanisms
 exercise: build ## list the exercises, or check your solution (N=1 IN=python)
 	@bin/leasehold exercise $(if $(IN),--in '$(IN)') $(if $(STAGE),--stage '$(STAGE)') $(if $(SEED),--seed '$(SEED)') $(ARGS) $(N)
 
+# NAME must be on the command line, because WSL sets it to the name of the machine.
 submission: ## pack your results and solutions to hand them in (NAME=alice)
-	@scripts/submission.sh "$$NAME"
+	@scripts/submission.sh $(if $(filter command,$(origin NAME)),"$$NAME")
 
 bench: build ## benchmark a local cluster of three nodes (90 seconds)
 	scripts/bench.sh
