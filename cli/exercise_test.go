@@ -54,6 +54,8 @@ func TestExercise_ExplainsAProgramThatDoesNotStart(t *testing.T) {
 	}{
 		{"notes.txt", "", 0o600, "There is no program"},
 		{"run", "#!/bin/sh\n", 0o600, "chmod +x run"},
+		{"run", "#!/bin/sh\r\n", 0o700, "Unix line endings (LF)"},
+		{"run", "\ufeff#!/bin/sh\n", 0o700, "without a byte-order mark"},
 		{"run", "#!/bin/sh\nprintf 'oops\\033[2J\\n'; exit 7\n", 0o700, "oops [2J"},
 		{"main.go", `package main; import "leasehold/fence"`, 0o600, "imports leasehold/fence"},
 		{"main.go", "package main\nfunc main() { x }", 0o600, "undefined: x"},

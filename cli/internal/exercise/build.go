@@ -1,11 +1,13 @@
 package exercise
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"go/parser"
 	"go/token"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,10 +37,7 @@ func Build(ctx context.Context, job *Job) error {
 	switch {
 	case slices.Contains(names, "run"):
 		job.Command = []string{filepath.Join(job.Dir, "run")}
-		if _, err := exec.LookPath(job.Command[0]); err != nil {
-			return &Failure{Explanation: "The file run is not executable. Make it executable with: chmod +x run"}
-		}
-		return nil
+		return checkExecutable(job.Command[0])
 	case len(sources) > 0:
 		return buildGo(ctx, job, sources)
 	case slices.Contains(names, "main.py"):
@@ -51,6 +50,28 @@ func Build(ctx context.Context, job *Job) error {
 		return nil
 	}
 	return &Failure{Explanation: "There is no program in " + job.Dir + ". The directory must contain Go files, main.py, or an executable file named run."}
+}
+
+// checkExecutable explains the mistakes for which the system would only report "no such file" or
+// "exec format error".
+func checkExecutable(file string) error {
+	if _, err := exec.LookPath(file); err != nil {
+		return &Failure{Explanation: "The file run is not executable. Make it executable with: chmod +x run"}
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	start, err := io.ReadAll(io.LimitReader(f, 256))
+	if err != nil || bytes.Contains(start, []byte{0}) { // a compiled program contains zero bytes
+		return err
+	}
+	if line, _, _ := strings.Cut(string(start), "\n"); !strings.HasPrefix(line, "#!") || strings.HasSuffix(line, "\r") {
+		return &Failure{Explanation: "The script run must begin with a line such as #!/bin/sh. " +
+			"Save it with Unix line endings (LF) and without a byte-order mark."}
+	}
+	return nil
 }
 
 // buildGo compiles the files in the module of the repository, so that they can import the libraries

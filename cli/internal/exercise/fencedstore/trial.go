@@ -87,7 +87,7 @@ func (t *trial) start() {
 	}
 	store, err := process.Start(t.job.Cmd(t.address, t.dir))
 	if err != nil {
-		t.stop(&exercise.Failure{Explanation: fmt.Sprintf("The store could not be started: %v. A script must begin with a line such as #!/bin/sh, and have Unix line endings.", err)})
+		t.stop(fmt.Errorf("start the store: %w", err))
 	}
 	t.store = store
 	for begun := time.Now(); ; t.sleep(5 * time.Millisecond) {
