@@ -101,7 +101,11 @@ func (p *program) grade(c *urfave.Context, f *gradeFlags) error {
 func (p *program) checkSubmitted(ctx context.Context, student string, e exercise.Exercise, job exercise.Job) (exercise.Result, error) {
 	r, err := e.Check(ctx, job, func(exercise.Stage, bool, time.Duration) {})
 	if err == nil {
-		fmt.Fprintf(p.stderr, "%s: exercise %d in %s: %d of %d stages passed\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), r.Passed, r.Stages)
+		outcome := fmt.Sprintf("%d of %d stages passed", r.Passed, r.Stages)
+		if r.FailedStage != "" {
+			outcome += ", then " + r.FailedStage + " failed"
+		}
+		fmt.Fprintf(p.stderr, "%s: exercise %d in %s: %s\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), outcome)
 	}
 	return r, err
 }

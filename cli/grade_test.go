@@ -89,7 +89,7 @@ func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr
 }
 
 // The columns of the CSV that the tests read.
-const studentColumn, totalColumn, verifiedColumn, problemsColumn = 0, 8, 9, 10
+const studentColumn, totalColumn, problemsColumn = 0, 8, 10
 
 func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 	type files = map[string]string
@@ -100,14 +100,14 @@ func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 		total, problem string
 	}{
 		{"empty", nil, "0", "contains no lab results"},
-		{"malformed", files{"a.json": `{"lab":`, "b.json": right}, "3", "a.json: unexpected end"},
+		{"malformed", files{"a.json": `{"lab":`, "b.json": right}, "3", "a.json: invalid result file"},
 		{"other file", files{"a.json": `{"name":"package"}`}, "0", "a.json: not a lab result"},
 		{"other verdict", files{"a.json": `{"lab":"x","verdict":"excellent"}`}, "0", "a.json: not a lab result"},
 		{"huge", files{"a.json": strings.Repeat(" ", maxResult+1)}, "0", "too large"},
 		{"directory", files{"labs/a.json/b": ""}, "0", "a.json: not a regular file"},
 		{"copied", files{"a.json": right, "a copy.json": right}, "3", "a result of the same lab"},
-		{"too good", files{"exercises/a.json": storeResult(600)}, "0", "not a result of one of these exercises"},
-		{"no stages", files{"exercises/a.json": `{"exercise":"1-fenced-store"}`}, "0", "not a result of one of these exercises"},
+		{"too good", files{"exercises/a.json": storeResult(600)}, "0", "claims 600 of 6 stages"},
+		{"no stages", files{"exercises/a.json": `{"exercise":"1-fenced-store"}`}, "0", "claims 0 of 0 stages"},
 		{"right", files{"a.json": right}, "3", ""},
 		{"wrong", files{"a.json": labWith("no", false)}, "1", ""},
 		{"unattended", files{"a.json": labWith("", false)}, "0", ""},
@@ -145,15 +145,13 @@ func TestGrade_TextStaysTextInASpreadsheet(t *testing.T) {
 
 func TestGrade_RunIgnoresSubmittedResults(t *testing.T) {
 	cheater := results(t, "cheater", map[string]string{"exercises/a.json": storeResult(6), "exercises/1-fenced-store/go/main.go": "not Go"})
-	for _, flags := range [][]string{nil, {"--run"}} {
-		want := []string{"25", "false"}
-		if flags != nil {
-			want = []string{"0", "true"}
-		}
-		rows, stderr := gradeAsCSV(t, 0, append(flags, cheater)...)
-		if !slices.Equal(rows[0][totalColumn:verifiedColumn+1], want) || strings.Contains(stderr, "executes the students' code") != (flags != nil) {
-			t.Errorf("with %q: got %q and %q, want %q", flags, rows[0], stderr, want)
-		}
+	if rows, _ := gradeAsCSV(t, 0, cheater); !slices.Equal(rows[0][totalColumn:], []string{"25", "false", ""}) {
+		t.Errorf("without --run: got %q", rows[0])
+	}
+	rows, stderr := gradeAsCSV(t, 1, "--run", cheater)
+	const problems = "exercises/1-fenced-store/go: Your code does not compile. | 1-fenced-store: the submitted result claims 25 points, but the code earns 0"
+	if !slices.Equal(rows[0][totalColumn:], []string{"0", "true", problems}) || !strings.Contains(stderr, "executes the students' code") {
+		t.Errorf("with --run: got %q and %q", rows[0], stderr)
 	}
 }
 

@@ -19,6 +19,13 @@ cp -R -- ${checks[@]+"${checks[@]}"} "$repo"/examples/exercises/[0-9]-* "$work/$
 tar -C "$work" -czf - "./$name" >"$repo/data/$name.tar.gz"
 
 echo "Hand in data/$name.tar.gz. It contains your code, ${#labs[@]} results of labs and ${#checks[@]} results of exercises."
+for check in ${checks[@]+"${checks[@]}"}; do
+  solution=$(basename "$check" .json) # for example 1-fenced-store.go
+  solution=examples/exercises/${solution/./\/}
+  if [[ $(find "$repo/$solution" -type f -newer "$check" ! -name '*.md' 2>/dev/null) ]]; then
+    echo "Warning: $solution has changed since its last check, so its points below may be out of date."
+  fi
+done
 if [[ -x $binary ]]; then
   echo
   "$binary" grade "$work/$name" || true # it has printed the problems

@@ -21,6 +21,10 @@ type Exercise struct {
 	Points    int  `json:"points"`
 }
 
+func notSubmitted(e exercise.Exercise) Exercise {
+	return Exercise{Result: exercise.Result{Exercise: e.Name, Stages: len(e.Stages)}}
+}
+
 // keepBest counts a result, unless the student has a better one in another language.
 func (e *Exercise) keepBest(r exercise.Result) {
 	if points := ExercisePoints * r.Passed / r.Stages; !e.Submitted || points > e.Points {
@@ -31,23 +35,33 @@ func (e *Exercise) keepBest(r exercise.Result) {
 // readExercises counts the results that the student has submitted.
 func (s *Student) readExercises(sub submission) {
 	for _, file := range sub.jsonFiles(exerciseResultDirs) {
-		var r exercise.Result
-		err := sub.readJSON(file, &r)
-		i := slices.IndexFunc(s.Exercises, func(e Exercise) bool { return e.Exercise == r.Exercise })
-		if err == nil && (i < 0 || r.Stages != s.Exercises[i].Stages || r.Passed < 0 || r.Passed > r.Stages) {
-			err = errors.New("not a result of one of these exercises")
-		}
-		if err != nil {
+		if err := s.readExercise(sub, file); err != nil {
 			s.problem(fmt.Errorf("%s: %w", file, err))
-			continue
 		}
-		s.Exercises[i].keepBest(r)
 	}
 }
 
-// checkExercises checks the submitted code, and ignores the submitted results.
+func (s *Student) readExercise(sub submission, file string) error {
+	var r exercise.Result
+	if err := sub.readJSON(file, &r); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(s.Exercises, func(e Exercise) bool { return e.Exercise == r.Exercise })
+	if i < 0 {
+		return errors.New("not the result of an exercise")
+	}
+	if stages := s.Exercises[i].Stages; r.Stages != stages || r.Passed < 0 || r.Passed > stages {
+		return fmt.Errorf("claims %d of %d stages, but the exercise has %d", r.Passed, r.Stages, stages)
+	}
+	s.Exercises[i].keepBest(r)
+	return nil
+}
+
+// checkExercises checks the submitted code, and replaces the submitted results.
 func (g Grader) checkExercises(s *Student, sub submission) {
 	for i, e := range g.Exercises {
+		claimed := s.Exercises[i].Points
+		s.Exercises[i] = notSubmitted(e)
 		dirs := sub.solutions(e.Name)
 		if len(dirs) > maxLanguages {
 			s.problem(fmt.Errorf("%s: only the first %d of %d directories were checked", e.Name, maxLanguages, len(dirs)))
@@ -57,10 +71,15 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			r, err := g.Check(s.Name, e, sub.path(dir))
 			if err != nil { // the stages that passed before the error still count
 				s.problem(fmt.Errorf("%s: the check could not finish: %w", dir, err))
+			} else if r.Failure != nil && r.FailedStage == "" { // it may be an accident of packing
+				s.problem(fmt.Errorf("%s: %w", dir, r.Failure))
 			}
 			if s.Exercises[i].keepBest(r); r.Passed == r.Stages {
 				break
 			}
+		}
+		if points := s.Exercises[i].Points; points < claimed {
+			s.problem(fmt.Errorf("%s: the submitted result claims %d points, but the code earns %d", e.Name, claimed, points))
 		}
 	}
 }

@@ -46,17 +46,16 @@ func (g Grader) Grade(dir string) Student {
 	sub, err := openSubmission(dir, g.ReadFile)
 	s := Student{Name: sub.student, Results: []Result{}, Verified: g.Check != nil}
 	for _, e := range g.Exercises {
-		s.Exercises = append(s.Exercises, Exercise{Result: exercise.Result{Exercise: e.Name, Stages: len(e.Stages)}})
+		s.Exercises = append(s.Exercises, notSubmitted(e))
 	}
 	if err != nil {
 		s.problem(err)
 		return s
 	}
 	s.gradeLabs(sub)
+	s.readExercises(sub)
 	if g.Check != nil {
 		g.checkExercises(&s, sub)
-	} else {
-		s.readExercises(sub)
 	}
 	s.Total = s.Completed + s.Guessed
 	empty := len(s.Results) == 0 && len(s.Problems) == 0
@@ -65,7 +64,7 @@ func (g Grader) Grade(dir string) Student {
 		empty = empty && !e.Submitted
 	}
 	if empty {
-		s.problem(errors.New("the directory contains no lab results and no exercise results"))
+		s.problem(errors.New("the directory contains no lab results and no exercise results; it must be the submission of one student"))
 	}
 	return s
 }

@@ -3,6 +3,7 @@ package grade
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -35,6 +36,9 @@ func openSubmission(dir string, readFile func(string) ([]byte, error)) (submissi
 		return sub, err
 	}
 	sub.student = filepath.Base(sub.dir) // resolves "." to the directory's name
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return sub, errors.New("not a directory; extract an archive before you grade it")
+	}
 	if _, err := os.ReadDir(dir); err != nil {
 		return sub, err
 	}
@@ -88,5 +92,8 @@ func (sub submission) readJSON(file string, v any) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(text, v)
+	if err := json.Unmarshal(text, v); err != nil {
+		return fmt.Errorf("invalid result file: %w", err)
+	}
+	return nil
 }

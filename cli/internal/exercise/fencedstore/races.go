@@ -87,6 +87,8 @@ func (t *trial) bobMustWin(alice, bob write, toBob response, explanation string)
 	}
 }
 
+const halfWritten = "The crash has probably left a file half written. Write to a temporary file and then rename it, as the skeleton's Disk does."
+
 func crash(t *trial) {
 	random := rand.New(rand.NewPCG(t.job.Seed, 0))
 	token := uint64(10)
@@ -114,6 +116,7 @@ func crash(t *trial) {
 		t.forget()
 		t.note("%s → 204 accepted", acknowledged)
 		t.note("bob gets the lease again, and writes %s with token %d", quote(interrupted.value), interrupted.token)
+		t.crashed = true
 		t.restart("during that write, the store is killed with kill -9, and started again")
 
 		current := acknowledged
@@ -124,7 +127,7 @@ func crash(t *trial) {
 		case r.status == http.StatusOK && isLongValue(r.body):
 			t.fail(ruleDurable, "The store has lost a write that it had acknowledged. It responds before the value is on the disk.")
 		default:
-			t.fail(ruleDurable, "The file has neither the old value nor the new one, so the crash left it half written. Write to a temporary file and then rename it, as the skeleton's Disk does.")
+			t.fail(ruleDurable, "The file has neither the old value nor the new one. "+halfWritten)
 		}
 		t.mustReject(write{"alice", report, current.token - 1, "an old page"}, ruleDurable,
 			"After the crash, the store has bob's value but not the token that wrote it, so alice could overwrite it with a lower token. "+

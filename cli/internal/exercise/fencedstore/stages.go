@@ -74,7 +74,7 @@ func tokens(t *trial) {
 	t.mustAccept(write{"bob", report, large, "pages 1 to 30"}, tooSmall)
 	t.mustReject(write{"alice", report, large - 1, "pages 1 to 3"}, ruleReject, tooSmall)
 
-	for _, token := range []string{"", "seven"} {
+	for _, token := range []string{"", "seven", "12abc", "-1"} {
 		t.forget()
 		r := t.await(t.send(putRequest("other", token, "page 1")), "a write with an invalid token")
 		t.note("a client writes with the token %q → %s", token, r)
@@ -91,15 +91,19 @@ func files(t *trial) {
 	t.mustRead(report, "page 1", ruleInterface, "A write to one file has changed another file.")
 	t.mustReject(write{"carol", report, 5, "an old page"}, ruleReject, "The store forgot token 7 when another file was written. It keeps one token for all files, but needs one for each file.")
 
+	for _, name := range []string{"report-token", "token-report", "tokens", "report-meta"} {
+		t.forget()
+		t.note("only %q and %q have been written", report, "invoices")
+		if r := t.read(name); r.status != http.StatusNotFound {
+			t.fail(ruleInterface, "Reading a file that was never written must return the status 404. If the store keeps tokens in files of their own, "+
+				"give those files names that a client cannot use, such as names with a dot.")
+		}
+	}
+
 	for _, value := range []string{"line 1\n\n12 line 3:\r\n", "\x00\xff\x80", ""} {
 		t.forget()
 		t.mustAccept(write{"bob", report, 7, value}, "A value can be any sequence of bytes.")
 		t.mustRead(report, value, ruleInterface, "The store changed the value. A value can be any sequence of bytes: it may be empty, be invalid as text, or contain the character that you use as a separator.")
-	}
-
-	t.forget()
-	if r := t.read("unknown"); r.status != http.StatusNotFound {
-		t.fail(ruleInterface, "Reading a file that was never written must return the status 404.")
 	}
 }
 

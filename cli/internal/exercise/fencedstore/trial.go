@@ -24,6 +24,7 @@ type trial struct {
 	address, dir string
 	store        *process.Process
 	story        []string
+	crashed      bool // the store was killed in the middle of a write
 	err          error
 }
 
@@ -56,6 +57,10 @@ func (t *trial) stop(err error) {
 }
 
 func (t *trial) fail(rule int, explanation string) {
+	if rule <= ruleInterface && t.crashed {
+		rule, explanation = ruleDurable, explanation+" "+halfWritten
+	}
+	t.store.Kill() // this also waits until all its output has been read
 	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Output: t.store.Output(12)})
 }
 

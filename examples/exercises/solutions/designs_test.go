@@ -8,7 +8,7 @@ import (
 	"leasehold/torture/mutants"
 )
 
-// The check of exercise 3 must accept correct designs that differ from the reference solution. They
+// A check must accept correct designs that differ from the reference solution. They
 // are stored in the directory right, as edits of the reference.
 func TestOtherDesigns(t *testing.T) {
 	each(t, *runs, func(t *testing.T, number, file string) {
