@@ -52,14 +52,17 @@ func concurrentAcquires(t *trial) {
 	t.await("an acquire is delayed", func() bool { return t.network.isHolding() || len(pending[0])+len(pending[1]) > 0 })
 	// A solution may handle one request at a time, so the second entry need not appear.
 	t.within(time.Second, func() bool { return t.stats(n1).LastIndex >= before+2 })
+	responded := false
 	for _, p := range pending {
 		if len(p) == 0 {
 			continue
 		}
-		if t.receive(p).ok() {
+		if responded = true; t.receive(p).ok() {
 			t.failf(ruleDurable, "n1 acknowledged a grant that no other node has stored, so a crash of n1 would lose it. Change the "+
 				"table only in Apply, and respond only after the future's Error method has returned nil.")
 		}
+	}
+	if responded {
 		return // The solution's own timeout has expired.
 	}
 	t.network.heal()
