@@ -74,7 +74,7 @@ func (p *program) exercise(c *urfave.Context, f *exerciseFlags) error {
 		return err
 	}
 	job.Notef = func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
-	fmt.Fprintf(out, "Exercise %d: %s (%s)\n", e.Number, e.Title, printable(relativeTo(job.Root, job.Dir)))
+	fmt.Fprintf(out, "Exercise %d: %s (%s)\n", e.Number, e.Title, printable(job.ShortDir()))
 	result, err := e.Check(c.Context, job, func(s exercise.Stage, passed bool, took time.Duration) {
 		verdict := "ok"
 		if !passed {
@@ -158,7 +158,7 @@ func (f *exerciseFlags) job(c *urfave.Context, e exercise.Exercise) (exercise.Jo
 	}
 	// An exercise may create its directory for Go when it is checked for the first time.
 	if _, err := os.Stat(job.Dir); errors.Is(err, fs.ErrNotExist) && !(job.IsDefault && f.language == "go") {
-		return job, usagef(c, "there is no solution to check, because the directory %s does not exist", relativeTo(job.Root, job.Dir))
+		return job, usagef(c, "there is no solution to check, because the directory %s does not exist", job.ShortDir())
 	}
 	return job, nil
 }
@@ -229,9 +229,4 @@ func saveResult(root, language string, result exercise.Result) error {
 		return err
 	}
 	return os.WriteFile(filepath.Join(dir, result.Exercise+"."+language+".json"), append(text, '\n'), 0o644)
-}
-
-// relativeTo shortens a path that lies below root.
-func relativeTo(root, path string) string {
-	return strings.TrimPrefix(path, root+string(filepath.Separator))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // Directories of the repository: the skeletons that students edit, and the results of their checks.
@@ -24,6 +25,11 @@ func FindRoot(paths ...string) (string, error) {
 		}
 	}
 	return "", errors.New("the exercises need the leasehold repository; change to its directory and run the command again")
+}
+
+// ShortDir returns job.Dir for a message: relative to the repository if it lies there.
+func (job *Job) ShortDir() string {
+	return strings.TrimPrefix(job.Dir, job.Root+string(filepath.Separator))
 }
 
 func exists(path string) bool {

@@ -139,7 +139,7 @@ func firstFailure(ctx context.Context, run runner, scenarios []conformance.Scena
 
 // repeatCommand returns the shell command that runs one scenario from the root of the repository.
 func repeatCommand(job *exercise.Job, scenario string) string {
-	dir := quote(strings.TrimPrefix(job.Dir, job.Root+string(filepath.Separator)))
+	dir := quote(job.ShortDir())
 	suite := "conformance --only " + scenario + " --verbose --"
 	switch filepath.Base(job.Command[len(job.Command)-1]) {
 	case "run":

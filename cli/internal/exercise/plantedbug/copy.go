@@ -51,17 +51,17 @@ func openCopy(job *exercise.Job) error {
 		if err := createCopy(job.Root, job.Dir, seed); err != nil {
 			return fmt.Errorf("create the working copy: %w", err)
 		}
-		job.Notef("Created your working copy with the bug of seed %d. Edit the code in %s.", seed, shown(job, job.Dir))
+		job.Notef("Created your working copy with the bug of seed %d. Edit the code in %s.", seed, job.ShortDir())
 		return nil
 	}
 	seed, err := readSeed(job.Dir)
 	if err != nil {
 		return &exercise.Failure{Explanation: fmt.Sprintf("%s is not a working copy of this exercise: %v. "+
-			"A working copy is the whole directory that \"make exercise N=4\" creates.", shown(job, job.Dir), err)}
+			"A working copy is the whole directory that \"make exercise N=4\" creates.", job.ShortDir(), err)}
 	}
 	if job.SeedGiven && job.Seed != seed {
 		return fmt.Errorf("the working copy has the bug of seed %d, not of seed %d; omit the seed to continue, "+
-			"or move or delete %s to start over", seed, job.Seed, shown(job, job.Dir))
+			"or move or delete %s to start over", seed, job.Seed, job.ShortDir())
 	}
 	job.Notef("Your working copy has the seed %d.", seed)
 	return nil
@@ -210,9 +210,4 @@ func changes(job *exercise.Job) (used, ignored []string) {
 		return nil
 	})
 	return used, ignored
-}
-
-// shown shortens a path that lies in the repository.
-func shown(job *exercise.Job, file string) string {
-	return strings.TrimPrefix(file, job.Root+string(filepath.Separator))
 }
