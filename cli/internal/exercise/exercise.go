@@ -96,6 +96,10 @@ const (
 	prepareLimit = 10 * time.Minute
 )
 
+// ErrOutOfTime is the failure of a check that has reached its time limit.
+var ErrOutOfTime = &Failure{Explanation: "The check ran out of time. Either the program is very slow or waits forever, " +
+	"or this machine is overloaded. Close other programs and run the check again."}
+
 // Check prepares the job and runs the stages until one fails. It calls report after each stage. It
 // returns an error only if the check could not finish, and the result then counts the stages that
 // had passed.
@@ -140,8 +144,7 @@ func runUntil(ctx context.Context, deadline time.Time, step func(context.Context
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case limited.Err() != nil:
-		return &Failure{Explanation: "The check ran out of time. Either your program is very slow or waits forever, " +
-			"or this machine is overloaded. Close other programs and run the check again."}, nil
+		return ErrOutOfTime, nil
 	case failed:
 		return failure, nil
 	}

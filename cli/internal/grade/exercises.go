@@ -71,7 +71,8 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			r, err := g.Check(s.Name, e, sub.path(dir))
 			if err != nil { // the stages that passed before the error still count
 				s.problem(fmt.Errorf("%s: the check could not finish: %w", dir, err))
-			} else if r.Failure != nil && r.FailedStage == "" { // it may be an accident of packing
+			} else if r.Failure == exercise.ErrOutOfTime || r.Failure != nil && r.FailedStage == "" {
+				// The cause may be a busy machine, or a file that was damaged when it was handed in.
 				s.problem(fmt.Errorf("%s: %w", dir, r.Failure))
 			}
 			if s.Exercises[i].keepBest(r); r.Passed == r.Stages {
