@@ -211,9 +211,6 @@ func printFailure(out io.Writer, e exercise.Exercise, f *exercise.Failure, repea
 		section(fmt.Sprintf("This breaks rule %d:", f.Rule), wrapWords(e.Rules[f.Rule-1], width)...)
 	}
 	section("What went wrong:", wrapWords(f.Explanation, width)...)
-	if f.Repeat != "" {
-		repeat = f.Repeat
-	}
 	if repeat != "" {
 		fmt.Fprintf(out, "\nTo repeat this failure:\n  %s\n", printable(repeat))
 	}

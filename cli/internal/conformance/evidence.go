@@ -24,6 +24,7 @@ const (
 	Revived      Violation = "a lost lease counted as held again"
 	FalseGrant   Violation = "a forged grant was believed"
 	BadRequestID Violation = "a request ID was missing, or changed in a retry"
+	ExtraLoss    Violation = "a loss was reported twice, or after a release"
 )
 
 // A correct client can commit these violations if the machine stalls for seconds.
@@ -41,13 +42,14 @@ const (
 	RetriedRefusal Violation = "a refused acquire was retried"
 	LateRetry      Violation = "an acquire was retried after its call had failed"
 	BlocksRival    Violation = "a lease did not expire"
+	StateBlocks    Violation = "reading the state waited for a renewal"
 )
 
 // MayBeStall reports whether an overloaded machine can cause the violation.
 func (v Violation) MayBeStall() bool {
 	switch v {
 	case CallFailed, WrongError, WrongGrant, WrongState, NotReleased, NotSent, GaveUp, StaysUncertain,
-		SilentLoss, NoReason, RetriedRefusal, LateRetry, BlocksRival:
+		SilentLoss, NoReason, RetriedRefusal, LateRetry, BlocksRival, StateBlocks:
 		return true
 	}
 	return false

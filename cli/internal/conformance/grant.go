@@ -77,6 +77,21 @@ func (g grant) release() {
 	}
 }
 
+// releaseEnded releases a grant that the cluster has already ended. The client may report the loss.
+func (g grant) releaseEnded() {
+	if r := g.d.next(g.d.send(command{Op: "release", Of: g.id})); r.Type != "done" && r.Error != "LeaseLost" {
+		g.d.t.violatef(WrongError, "The grant of %s had already ended, so its release must succeed or fail with LeaseLost, but the driver wrote %s.", g.name, r.line)
+	}
+}
+
+// mustReportNothing checks that the driver has written no further reply for a grant that has ended.
+func (g grant) mustReportNothing(rule string) {
+	if r, ok := g.d.take(g.id); ok {
+		g.d.t.focus(g.name)
+		g.d.t.violatef(ExtraLoss, "The client already knew that the grant of %s had ended, but the driver wrote %s. %s", g.name, r.line, rule)
+	}
+}
+
 // mustBeReleased checks that a release has ended the grant. when begins the explanation.
 func (g grant) mustBeReleased(when string) {
 	t := g.d.t

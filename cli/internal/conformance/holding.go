@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +18,12 @@ func hold(t *trial) {
 	if l := t.lease(job); l.TTLMillis != shortTTL.Milliseconds() {
 		t.violatef(WrongTTL, "The command asked for a TTL of %v, but the grant has ttl_ms %d.", shortTTL, l.TTLMillis)
 	}
+	// This lease ends early, so that its renewal loop and its timers have time to report a false loss.
+	early := d.hold("jobs/brief", shortTTL)
+	early.release()
+	early.release()
 	g.mustLast(3*shortTTL, ruleRenew)
+	early.mustReportNothing("A release is not a loss.")
 	// A correct client sends about nine renewals, and perhaps copies of them to each node.
 	if n := len(d.network.sent("renew")); n > 100 {
 		t.violatef(RenewsFast, "The client sent %d renewals in three TTLs. %s", n, ruleRenew)
@@ -89,6 +95,15 @@ func revoke(t *trial) {
 			duration = 0
 		}
 	}
+	victim.releaseEnded()
+	if state := victim.state(); state != lost {
+		t.violatef(WrongState, "The program released %s after its loss, and the client then said that it is %s. %s", victim.name, state, ruleLossIsFinal)
+	}
+	victim.mustReportNothing("Report each loss only once.")
+
+	unnoticed := d.hold("jobs/unnoticed", longTTL)
+	t.revoke(unnoticed.name, unnoticed.token)
+	unnoticed.releaseEnded()
 }
 
 func cutOff(t *trial) {
@@ -98,16 +113,44 @@ func cutOff(t *trial) {
 	// which cannot fail a correct client.
 	d.network.cutOff()
 	cut := time.Now()
-	t.sleep(shortTTL / 2)
-	atHalf := g.state()
+	heldAfterHalf := readStateWhileCutOff(g, cut)
 	g.mustBeLostByDeadline(cut, "A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
-	if atHalf == held {
+	if heldAfterHalf {
 		t.violatef(NotUncertain, "The client said that %s is held, although no renewal had been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
 	}
 	g.expectLossWithin(shortTTL/2, "Report the loss at the deadline, even while a renewal is still in flight.")
 	d.network.heal()
 	t.sleep(time.Second)
 	g.state() // fails if the loss was not final
+}
+
+// readStateWhileCutOff reads the state repeatedly until three quarters of the TTL have passed since
+// the cut, and reports whether it was still held after half of the TTL.
+//
+// It fails a client whose state waits for a renewal. A slow reply alone does not prove that, because
+// the machine may have stalled. The client therefore passes if even one reply arrives while a
+// renewal hangs, which cannot happen if it holds a lock during the request.
+func readStateWhileCutOff(g grant, cut time.Time) (heldAfterHalf bool) {
+	t, n := g.d.t, g.d.network
+	var waited time.Duration
+	independent := false
+	for asked := cut; asked.Sub(cut) < shortTTL*3/4; {
+		hanging := slices.IndexFunc(n.sentSince("renew", cut), func(r request) bool { return r.ended == 0 })
+		asked = time.Now()
+		if g.state() == held && asked.Sub(cut) >= shortTTL/2 {
+			heldAfterHalf = true
+		}
+		took := time.Since(asked)
+		t.sleep(100 * time.Millisecond) // also lets the proxy notice a connection that was closed before the reply
+		if hanging >= 0 {
+			waited = max(waited, took)
+			independent = independent || n.sentSince("renew", cut)[hanging].ended == 0
+		}
+	}
+	if !independent && waited > shortTTL/8 {
+		t.violatef(StateBlocks, "Reading the state of %s took %v, and never returned while a renewal was in flight. Do not hold a lock during a request, because the program must learn in time that its lease is uncertain.", g.name, waited.Round(time.Millisecond))
+	}
+	return heldAfterHalf
 }
 
 // A client that counts from a slow response is caught if the delay exceeds the time that the suite

@@ -20,7 +20,7 @@ const Levels = 3
 // Scenarios returns all scenarios, ordered by level.
 func Scenarios() []Scenario {
 	return []Scenario{
-		{Level: 1, Name: "hold", run: hold, About: "a lease is held for three TTLs and then released"},
+		{Level: 1, Name: "hold", run: hold, About: "a lease is held for three TTLs, and a release is not a loss"},
 		{Level: 1, Name: "refusals", run: refusals, About: "a refusal is reported as the right error and is not retried"},
 		{Level: 1, Name: "revoke", run: revoke, About: "a revoked lease is lost, and the other leases stay held"},
 		{Level: 1, Name: "cut-off", run: cutOff, About: "a client that reaches no node stops before its lease expires"},

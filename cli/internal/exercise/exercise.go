@@ -73,8 +73,6 @@ type Failure struct {
 	Explanation string `json:"explanation"`
 	// Output is the end of the output of the student's program or of the compiler.
 	Output []string `json:"output,omitempty"`
-	// Repeat is the command that repeats the failure, if there is a better one than the stage's.
-	Repeat string `json:"repeat,omitempty"`
 }
 
 func (f *Failure) Error() string { return f.Explanation }

@@ -52,6 +52,21 @@ func (c failedCase) reply(replyType string) (conformance.Reply, bool) {
 	return last(c.replies, func(r conformance.Reply) bool { return r.Type == replyType })
 }
 
+// slowestState returns the reading of the state that took longest.
+func (c failedCase) slowestState() (slowest conformance.Reply) {
+	for _, r := range c.replies {
+		if r.Type == "state" && r.At-r.Call.At > slowest.At-slowest.Call.At {
+			slowest = r
+		}
+	}
+	return slowest
+}
+
+// releases returns the calls that released the lease.
+func (c failedCase) releases() []conformance.Call {
+	return filter(c.calls, func(call conformance.Call) bool { return call.Op == "release" || call.Op == "close" })
+}
+
 // incident returns the last incident of a kind.
 func (c failedCase) incident(kind conformance.IncidentKind) (conformance.Incident, bool) {
 	return last(c.incidents, func(i conformance.Incident) bool { return i.Kind == kind })

@@ -1,9 +1,13 @@
 package leaseclient
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 
 	"leasehold/cli/internal/conformance"
 )
@@ -11,6 +15,12 @@ import (
 // diagnose returns the rule that the client has broken, and an explanation that names the likely
 // mistake. If the evidence fits several mistakes, the explanation names them all.
 func (c failedCase) diagnose() (rule int, explanation string) {
+	if explanation, ok := c.misstated(); ok {
+		return ruleAcquire, explanation
+	}
+	if rule, explanation, ok := c.releasedAgain(); ok {
+		return rule, explanation
+	}
 	switch c.Violation {
 	case conformance.Crashed:
 		return 0, "Your program ended while the check was using it. The last lines of its output, if there are any, show why."
@@ -55,6 +65,11 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 		return ruleFinal, "Your client revived a lost lease. The program has already been told to stop its work, so the lease must stay lost. Record the loss, stop renewing, and ignore a confirmation that arrives afterwards."
 	case conformance.SilentLoss:
 		return c.silentLoss()
+	case conformance.ExtraLoss:
+		return c.extraLoss()
+	case conformance.StateBlocks:
+		r := c.slowestState()
+		return ruleClock, fmt.Sprintf("Reading the state took %s, and never returned while a renewal was in flight, so the program cannot learn in time that its lease is uncertain. %s", seconds(r.At-r.Call.At), lockDuringRequest)
 	case conformance.NoReason:
 		return ruleGone, `Your client reported the loss without the server's reason. Pass the "detail" of the 410 response to the callback, so that the user learns why the lease has ended.`
 	case conformance.BlocksRival:
@@ -63,6 +78,8 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 	return 0, c.Failure // a driver that the student has written does not follow the protocol
 }
 
+const lockDuringRequest = "Your client probably holds the lease's lock during a request. Copy the fields that you need, unlock, send the request, and lock again to record the result."
+
 func (c failedCase) hangs() (int, string) {
 	op := c.lastCall().Op
 	if op == "close" {
@@ -70,8 +87,10 @@ func (c failedCase) hangs() (int, string) {
 	}
 	attempts := c.sent(op)
 	switch {
+	case op == "state" && slices.ContainsFunc(c.attempts, func(a conformance.Attempt) bool { return a.Ended == 0 || a.Ended > (c.lastCall().At+c.Took)/2 }):
+		return ruleClock, "Reading the state did not return within 20 s, while your client was sending requests or waiting for a response. " + lockDuringRequest
 	case op == "state":
-		return ruleClock, "Reading the state did not return within 20 s. It probably waits for a lock that your client holds during a request or a sleep, or has not unlocked. Hold the lock only while you read or change the lease's fields."
+		return 0, "Reading the state did not return within 20 s, and no request was in flight, so this is probably a deadlock. Look for a lock that is taken twice, for example by calling the state method while you hold the lock. A missing unlock, or a sleep while you hold the lock, has the same effect."
 	case op == "acquire" && len(c.sent("renew")) > 0:
 		return ruleRenew, "Acquire renews the lease itself and never returns. Start the renewal loop in a goroutine or a thread, and return the lease."
 	case len(attempts) > 0 && c.waited(attempts[len(attempts)-1]) > c.Took/2:
@@ -136,23 +155,30 @@ func (c failedCase) callFailed() (int, string) {
 	switch {
 	case op == "acquire" && responded(final, http.StatusGone):
 		return ruleRequestID, "The leader responded with 410, because the request_id belongs to an earlier acquire whose grant has ended. Choose a new random request_id each time the program calls acquire."
-	case op == "acquire" && responded(final, http.StatusConflict):
+	case op == "acquire" && responded(final, http.StatusConflict) && len(filter(attempts, func(a conformance.Attempt) bool { return !redirected(a) })) > 1:
 		return c.badRequestID()
+	case op == "acquire" && responded(final, http.StatusConflict):
+		return rule, "The leader refused the acquire with 409, although the program had released this lease or never held it. Check that your client sends each release, and no acquire that the program did not ask for."
 	case op == "release" && responded(final, http.StatusGone):
 		return ruleRelease, "The leader responded to the release with 410, so it knows no such grant. Send the name and the token that the acquire returned."
 	case confirmed(final):
 		return rule, fmt.Sprintf("The leader confirmed the %s, but your client reported an error. Check how it decides whether a 200 fits the request: an acquire accepts any token above 0, and the response to a release has no holder.", op)
+	case responded(final, http.StatusNotFound) || responded(final, http.StatusMethodNotAllowed):
+		return rule, fmt.Sprintf("A node responded to the %s with %d. Send a POST request to http://HOST:PORT/v1/%[1]s.", op, final.Status)
 	case c.Scenario.Name == "slow-acquire":
 		return ruleGiveUp, "Your client stopped waiting for a slow response, and the call failed. Wait for at least half a second. After a timeout, either retry or report OutcomeUnknown, because the attempt may have taken effect."
 	}
-	return ruleRetry, fmt.Sprintf("An attempt failed, and your client gave up the %s although time was left. Send the same request again. That is safe even if the first attempt took effect, because the server recognizes the retry.", op)
+	return ruleRetry, fmt.Sprintf("No attempt of the %s was confirmed, and your client stopped trying. Send the same request again, to the next node, until the client's timeout has passed. That is safe even if the first attempt took effect, because the server recognizes the retry.", op)
 }
 
 func (c failedCase) nothingSent(op string, rule int) (int, string) {
 	if len(c.sent("")) > 0 {
 		return rule, fmt.Sprintf("Your client sent a request to a path that is not one of the three calls. The URL must be http://HOST:PORT/v1/%s.", op)
 	}
-	return rule, fmt.Sprintf("No node received the %s. Begin with the TODO in the %[1]s method of client.go or client.py: use the function in api.go or api.py to post the request to http://HOST:PORT/v1/%[1]s, where HOST:PORT is one of the client's servers.", op)
+	if r, _ := c.reply("error"); strings.Contains(r.Message, "not written yet") {
+		return rule, fmt.Sprintf("No node received the %s. Begin with the TODO in the %[1]s method of client.go or client.py: use the function in api.go or api.py to post the request to http://HOST:PORT/v1/%[1]s, where HOST:PORT is one of the client's servers.", op)
+	}
+	return rule, fmt.Sprintf("No node received the %s of %q. Either your client did not send it, or the name or the URL is wrong. The URL must be http://HOST:PORT/v1/%[1]s, and the client's servers are only HOST:PORT, without http://. Print the error of Post (post in Python), which says why a request was not sent.", op, c.acquire.Lease)
 }
 
 func (c failedCase) badRequestID() (int, string) {
@@ -163,19 +189,77 @@ func (c failedCase) badRequestID() (int, string) {
 }
 
 func (c failedCase) wrongError() (int, string) {
-	switch c.Scenario.Name {
-	case "no-server":
+	if c.lastCall().Op == "release" {
+		if explanation, ok := c.malformed("release"); ok {
+			return ruleRelease, explanation
+		}
+		return ruleRelease, "The grant had already ended, so its release must succeed or fail with LeaseLost, but your client reported another error. If the leader responds to a release with 410, nothing is left to release, so do not retry."
+	}
+	attempts := c.sent("acquire")
+	got := func(status int) bool {
+		return slices.ContainsFunc(attempts, func(a conformance.Attempt) bool { return responded(a, status) })
+	}
+	switch {
+	case c.Scenario.Name == "no-server":
 		return ruleGiveUp, "Every connection was refused, so no attempt can have taken effect, and the error must be Unavailable. Tell a request that was not sent from one that got no response."
-	case "give-up":
+	case len(attempts) == 0:
+		return c.nothingSent("acquire", ruleAcquire)
+	case c.Scenario.Name == "give-up":
 		return ruleGiveUp, "The acquire was sent and no response came, so the cluster may have granted the lease, and the error must be OutcomeUnknown. Remember this across attempts: a later attempt that is not sent does not undo an earlier one."
-	}
-	if rule, explanation, ok := c.misdirected("acquire"); ok {
-		return rule, explanation
-	}
-	if _, ok := last(c.sent("acquire"), func(a conformance.Attempt) bool { return responded(a, http.StatusConflict) }); ok {
+	case got(http.StatusConflict):
 		return ruleRefusal, `The leader refused the acquire with 409, so the call must fail with NotAcquired. The error must carry the "code" of the response, and the "holder" inside its "lease" if there is one.`
+	case got(http.StatusBadRequest) && strings.Contains(c.acquire.Lease, " "):
+		return ruleRefusal, "A name must not contain spaces, so the acquire was refused with 400, and the call must fail with InvalidArgument."
 	}
-	return ruleRefusal, "A name must not contain spaces, so the leader refuses this acquire with 400, and the call must fail with InvalidArgument."
+	return c.callFailed() // the client never got the refusal that it should have reported
+}
+
+// misstated recognizes an acquire whose body differs from what the program asked for. That explains
+// whatever happens to the lease afterwards.
+func (c failedCase) misstated() (explanation string, ok bool) {
+	for _, a := range c.sent("acquire") {
+		var body map[string]json.RawMessage
+		if json.Unmarshal([]byte(a.Body), &body) != nil || body["calls"] != nil {
+			continue // the body is invalid, shortened or a batch
+		}
+		if a.Lease == "" {
+			return fmt.Sprintf(`The program asked for the lease %q, but the acquire has no "name".`, c.acquire.Lease), true
+		}
+		if sent, want := string(body["ttl_ms"]), strconv.FormatInt(c.acquire.TTL.Milliseconds(), 10); sent != want {
+			return fmt.Sprintf("The program asked for a TTL of %g s, so ttl_ms must be %s, but your client sent %s. The field is a whole number of milliseconds.", c.acquire.TTL.Seconds(), want, cmp.Or(sent, "no ttl_ms")), true
+		}
+	}
+	return "", false
+}
+
+// releasedAgain recognizes a release that broke down because the lease had already ended.
+func (c failedCase) releasedAgain() (rule int, explanation string, ok bool) {
+	outcome, ok := map[conformance.Violation]string{
+		conformance.Crashed:    "crashed the program",
+		conformance.Hangs:      "did not return within 20 s",
+		conformance.CallFailed: "failed",
+	}[c.Violation]
+	const advice = " Check under the lock whether the lease has already ended, and unlock on that path too. In Go, closing a channel twice panics."
+	switch call := c.lastCall(); {
+	case !ok || call.Op != "release":
+	case c.lostBefore(call):
+		return ruleFinal, "The program released a lease that was already lost, and the call " + outcome + "." + advice, true
+	case len(c.releases()) > 1:
+		return ruleRelease, "The first release succeeded, but the second " + outcome + ". Programs often release a lease again when they shut down." + advice, true
+	}
+	return 0, "", false
+}
+
+// lostBefore reports whether the client had reported the loss before a call.
+func (c failedCase) lostBefore(call conformance.Call) bool {
+	return slices.ContainsFunc(c.replies, func(r conformance.Reply) bool { return r.Type == "lost" && r.At < call.At })
+}
+
+func (c failedCase) extraLoss() (int, string) {
+	if len(filter(c.replies, func(r conformance.Reply) bool { return r.Type == "lost" })) > 1 {
+		return ruleReportLoss, "Your client called the callback more than once for the same lease. Stop renewing after a loss, and let only one place in your code report it."
+	}
+	return ruleRelease, "Your client called the callback for a lease that the program had released, so the program would treat finished work as failed. When the renewal loop ends, a timer fires or a renewal gets a 410, call the callback only if the lease was not released."
 }
 
 func (c failedCase) notSent() (int, string) {
@@ -234,7 +318,10 @@ func (c failedCase) lateDeadline() (int, string) {
 
 func (c failedCase) wrongState() (int, string) {
 	state, _ := c.reply("state")
-	if slices.ContainsFunc(c.calls, func(call conformance.Call) bool { return call.Op == "release" || call.Op == "close" }) {
+	if releases := c.releases(); len(releases) > 0 {
+		if c.lostBefore(releases[0]) {
+			return ruleFinal, fmt.Sprintf("The lease was already lost when the program called release, and the state then became %s. That hides from the program that its work was not protected to the end. Set the state to released only if it is held or uncertain.", state.State)
+		}
 		return ruleRelease, fmt.Sprintf("The program released the lease, but the state is %s. Set it to released at the beginning of release, and let nothing change it afterwards.", state.State)
 	}
 	return ruleClock, fmt.Sprintf("The lease ended although the program did not release it, so its state must be lost, not %s.", state.State)

@@ -8,11 +8,7 @@ package leaseclient
 import (
 	"context"
 	"errors"
-	"fmt"
-	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 
 	"leasehold/cli/internal/conformance"
 	"leasehold/cli/internal/exercise"
@@ -51,13 +47,13 @@ var rules = []string{
 	"Acquire with the given name, holder and TTL, and return the token from the response.",
 	"After a 307, send the same request to the URL in the Location header.",
 	"Report a 400 as InvalidArgument and a 409 as NotAcquired, and do not retry them.",
-	"To release a lease, first set its state to released, and then send its name, holder and token to the server.",
+	"To release a lease, first set its state to released, and then send its name, holder and token to the server. A release is not a loss, and the program may call release twice.",
 	"Renew the lease in the background, every third of its TTL, without keeping the program from exiting.",
 	"When a renewal gets a 410, the lease is lost immediately, and the reason is the detail of the response.",
-	"Compute the state from a monotonic clock whenever it is read: uncertain from half of the TTL on, and lost from 95% on.",
+	"Compute the state from a monotonic clock whenever it is read, without waiting for a request: uncertain from half of the TTL on, and lost from 95% on.",
 	"Count the TTL from the moment before you sent the request, not from the response.",
-	"Report a loss through the callback when it happens, even if a renewal is still in flight.",
-	"A loss is final, even if a renewal succeeds later.",
+	"Report a loss through the callback once, when it happens, even if a renewal is still in flight.",
+	"A loss is final, even if a renewal succeeds later or the program calls release.",
 	"Believe a 200 only if its name, holder and token fit the request.",
 	"After a failed attempt, retry at the next node until the time runs out.",
 	"Give each attempt a timeout that leaves time for further attempts.",
@@ -101,7 +97,7 @@ func (s stage) check(ctx context.Context, job *exercise.Job) error {
 		return err
 	}
 	c := newCase(*failed)
-	f := &exercise.Failure{Story: c.story(), Output: failed.Stderr, Repeat: repeatCommand(job, failed.Scenario.Name)}
+	f := &exercise.Failure{Story: c.story(), Output: failed.Stderr}
 	f.Rule, f.Explanation = c.diagnose()
 	if job.Verbose {
 		f.Story = failed.Timeline
@@ -135,26 +131,4 @@ func firstFailure(ctx context.Context, run runner, scenarios []conformance.Scena
 		return failed, nil
 	}
 	return nil, err
-}
-
-// repeatCommand returns the shell command that runs one scenario from the root of the repository.
-func repeatCommand(job *exercise.Job, scenario string) string {
-	dir := quote(job.ShortDir())
-	suite := "conformance --only " + scenario + " --verbose --"
-	switch filepath.Base(job.Command[len(job.Command)-1]) {
-	case "run":
-		return fmt.Sprintf("(cd %s && %s %s ./run)", dir, quote(job.Program), suite)
-	case "main.py":
-		return fmt.Sprintf("bin/leasehold %s python3 -B %s/main.py", suite, dir)
-	}
-	return fmt.Sprintf("bin/leasehold %s go run %s/*.go", suite, dir)
-}
-
-var plainPath = regexp.MustCompile(`^[\w./-]+$`)
-
-func quote(path string) string {
-	if plainPath.MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

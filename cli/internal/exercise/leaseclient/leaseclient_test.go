@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"leasehold/cli/internal/conformance"
-	"leasehold/cli/internal/exercise"
 )
 
 func TestStages_ContainEachScenarioOfLevels1And2Once(t *testing.T) {
@@ -74,22 +73,5 @@ func TestFirstFailure_RepeatsOnlyWhatAStallCanCause(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestRepeatCommand_StartsTheStudentsProgram(t *testing.T) {
-	for _, test := range []struct {
-		dir     string
-		command []string
-		want    string
-	}{
-		{"/repo/work", []string{"/tmp/solution"}, "bin/leasehold conformance --only hold --verbose -- go run work/*.go"},
-		{"/ann's work", []string{"python3", "/ann's work/main.py"}, `bin/leasehold conformance --only hold --verbose -- python3 -B '/ann'\''s work'/main.py`},
-		{"/work", []string{"/work/run"}, "(cd /work && /repo/bin/leasehold conformance --only hold --verbose -- ./run)"},
-	} {
-		job := &exercise.Job{Root: "/repo", Program: "/repo/bin/leasehold", Dir: test.dir, Command: test.command}
-		if got := repeatCommand(job, "hold"); got != test.want {
-			t.Errorf("got  %s\nwant %s", got, test.want)
-		}
 	}
 }

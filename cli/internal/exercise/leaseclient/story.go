@@ -46,9 +46,16 @@ func (c failedCase) callLines() (lines []line) {
 		switch call.Op {
 		case "acquire":
 			lines = append(lines, line{call.At, fmt.Sprintf("alice calls acquire for %q with a TTL of %g s", call.Lease, call.TTL.Seconds())})
-		case "release", "close":
+		case "release":
 			lines = append(lines, line{call.At, "alice calls release"})
+		case "close":
+			lines = append(lines, line{call.At, "alice's program shuts down, and calls release for each of its leases"})
 		}
+	}
+	if call := c.lastCall(); c.Violation == conformance.Hangs && call.Op == "state" {
+		lines = append(lines, line{call.At, "alice reads the state, and the call never returns"})
+	} else if c.Violation == conformance.StateBlocks {
+		lines = append(lines, line{c.slowestState().Call.At, "alice reads the state, and the call blocks"})
 	}
 	return lines
 }
@@ -66,7 +73,8 @@ func (c failedCase) attemptLines() (lines []line) {
 		}
 	}
 	_, acquired := c.reply("acquired")
-	if acquired && len(attempts) > 0 && confirmed(attempts[0]) && attempts[0].Delay == 0 && c.Violation != conformance.WrongTTL {
+	_, misstated := c.misstated()
+	if acquired && len(attempts) > 0 && confirmed(attempts[0]) && attempts[0].Delay == 0 && !misstated {
 		attempts = attempts[1:]
 	}
 	rule, _ := c.diagnose()
@@ -103,8 +111,9 @@ func (c failedCase) runLine(run []conformance.Attempt, showID bool) line {
 		}
 	}
 	text := fmt.Sprintf("alice's %s", noun)
+	_, misstated := c.misstated()
 	switch {
-	case first.Status == http.StatusBadRequest || c.Violation == conformance.WrongTTL:
+	case first.Status == http.StatusBadRequest || first.Op == "acquire" && misstated:
 		text += " " + first.Body
 	case first.Op == "acquire" && showID:
 		text += fmt.Sprintf(" (request_id %q)", first.RequestID)
@@ -198,7 +207,7 @@ func (c failedCase) replyLines() (lines []line) {
 
 // shorten keeps the beginning of a message that the student's client has written.
 func shorten(message string) string {
-	const limit = 60
+	const limit = 140 // enough for the detail of a refusal
 	if runes := []rune(message); len(runes) > limit {
 		return string(runes[:limit]) + "…"
 	}
@@ -212,11 +221,13 @@ func (c failedCase) decisiveState() (conformance.Reply, bool) {
 		return last(c.replies, func(r conformance.Reply) bool { return r.State == "held" || r.State == "uncertain" })
 	case conformance.NotUncertain:
 		return last(c.replies, func(r conformance.Reply) bool { return r.State == "held" })
+	case conformance.StateBlocks:
+		return c.slowestState(), true
 	case conformance.GaveUp:
 		if _, reported := c.reply("lost"); reported {
 			return conformance.Reply{}, false
 		}
-	case conformance.CallFailed, conformance.NotReleased, conformance.KeepsRunning:
+	case conformance.CallFailed, conformance.NotReleased, conformance.KeepsRunning, conformance.Hangs, conformance.Crashed:
 		return conformance.Reply{}, false
 	}
 	return c.reply("state")

@@ -94,3 +94,31 @@ func TestDiagnose_TellsTheCausesOfAnUnnecessaryLossApart(t *testing.T) {
 		}
 	}
 }
+
+func TestDiagnose_BlamesOnlyWhatTheRefusedAcquireShows(t *testing.T) {
+	for _, test := range []struct {
+		name, body string
+		status     int
+		rule       int
+		phrase     string
+	}{
+		{"jobs/a", `{"name":"jobs/a","ttl_ms":4}`, 400, ruleAcquire, "must be 4000, but your client sent 4."},
+		{"jobs/a", `{"name":"jobs/a"}`, 409, ruleAcquire, "sent no ttl_ms"},
+		{"jobs/a", `{"name":"jobs/a","ttl_ms":4000}`, 400, ruleAcquire, "exactly the fields"},
+		{"jobs/a", `{"name":"jobs/a","ttl_ms":4000}`, 409, ruleRefusal, "must fail with NotAcquired"},
+		{"jobs/a", `{"name":"jobs/a","ttl_ms":4000}`, 503, ruleRetry, "stopped trying"},
+		{"a b", `{"name":"a b","ttl_ms":4000}`, 400, ruleRefusal, "must not contain spaces"},
+		{"a b", `{"name":"a b","ttl_ms":4000}`, 307, ruleRedirect, "did not follow"},
+	} {
+		a := answered(ms, "acquire", "n3", test.status)
+		a.Lease, a.Body = test.name, test.body
+		c := newCase(conformance.Result{Violation: conformance.WrongError, Evidence: conformance.Evidence{
+			Lease:    test.name,
+			Calls:    []conformance.Call{{Op: "acquire", Lease: test.name, TTL: 4000 * ms}},
+			Attempts: []conformance.Attempt{a},
+		}})
+		if rule, explanation := c.diagnose(); rule != test.rule || !strings.Contains(explanation, test.phrase) {
+			t.Errorf("%s with %d: want rule %d and %q, got rule %d: %s", test.body, test.status, test.rule, test.phrase, rule, explanation)
+		}
+	}
+}

@@ -9,8 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 )
 
@@ -92,6 +93,8 @@ func Post(url string, request Request, timeout time.Duration) (Response, error) 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
 	body, _ := json.Marshal(request) // a Request contains only strings and numbers
 	out, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil || out.URL.Scheme != "http" {
@@ -99,7 +102,7 @@ func Post(url string, request Request, timeout time.Duration) (Response, error) 
 	}
 	out.Header.Set("Content-Type", "application/json")
 	in, err := transport.RoundTrip(out)
-	if cause, ok := errors.AsType[*net.OpError](err); ok && cause.Op == "dial" {
+	if err != nil && !connected.Load() {
 		return Response{}, fmt.Errorf("%w: %w", ErrNotSent, err)
 	} else if err != nil {
 		return Response{}, fmt.Errorf("no response from %s: %w", url, err)

@@ -41,7 +41,8 @@ func (l *Lease) State() State {
 	return Held
 }
 
-// Release stops the renewals and gives the lease back. The error is an *Error.
+// Release stops the renewals and gives the lease back. The program may call it twice, or after a
+// loss. The error is an *Error.
 func (l *Lease) Release() error {
 	// TODO (stage acquire): send the release.
 	return &Error{Kind: LeaseholdError, Message: "Release is not written yet"}

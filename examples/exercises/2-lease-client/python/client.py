@@ -49,6 +49,9 @@ class Lease:
         return "held"
 
     def release(self) -> None:
-        """Stops the renewals and gives the lease back, or raises api.Error."""
+        """Stops the renewals and gives the lease back, or raises api.Error.
+
+        The program may call it twice, or after a loss.
+        """
         # TODO (stage acquire): send the release.
         raise api.Error("LeaseholdError", "release is not written yet")
