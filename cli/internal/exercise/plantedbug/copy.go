@@ -27,7 +27,10 @@ var (
 	imported = []string{"faults", "faults/lab", "strictjson", "utf8text"}
 )
 
-const seedFile = "seed"
+const (
+	seedFile        = "seed"
+	explanationFile = "EXPLANATION.md"
+)
 
 const explanationTemplate = `# Explanation
 
@@ -65,6 +68,14 @@ func openCopy(job *exercise.Job) error {
 	}
 	job.Notef("Your working copy has the seed %d.", seed)
 	return nil
+}
+
+// remindOfExplanation prints a reminder if the student has not answered the questions yet.
+func remindOfExplanation(job *exercise.Job) {
+	text, err := os.ReadFile(filepath.Join(job.Dir, explanationFile))
+	if err != nil || string(plain(text)) == explanationTemplate {
+		job.Notef("Before you hand in your work, answer the four questions in %s.", filepath.Join(job.ShortDir(), explanationFile))
+	}
 }
 
 func readSeed(dir string) (uint64, error) {
@@ -110,7 +121,7 @@ func freshCopy(root string, seed uint64) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := map[string][]byte{seedFile: fmt.Appendln(nil, seed), "EXPLANATION.md": []byte(explanationTemplate)}
+	files := map[string][]byte{seedFile: fmt.Appendln(nil, seed), explanationFile: []byte(explanationTemplate)}
 	for _, name := range append(names, "go.mod", "go.sum") {
 		if files[name], err = os.ReadFile(filepath.Join(root, name)); err != nil {
 			return nil, err

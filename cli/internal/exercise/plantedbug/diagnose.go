@@ -153,7 +153,7 @@ func (r *run) background(name string, end uint64, indexes ...uint64) (events []e
 func (r *run) logText() []byte {
 	var events []event
 	for _, s := range r.steps {
-		text := fmt.Sprintf("entry %d, term %d: %s → %s", s.Index, s.Term, describeCommand(s.Command), describeEffects(r.Effects[s.Index]))
+		text := fmt.Sprintf("entry %d: %s → %s (term %d)", s.Index, describeCommand(s.Command), describeEffects(r.Effects[s.Index]), s.Term)
 		events = append(events, event{s.time, text})
 	}
 	for _, f := range r.History.Faults {

@@ -142,6 +142,9 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 			break
 		}
 	}
+	if failure == nil { // This is the last stage.
+		remindOfExplanation(job)
+	}
 	return finish(job, "unit-tests", map[string][]byte{"output.txt": all}, failure)
 }
 

@@ -161,6 +161,7 @@ func (r *run) explainSnapshot(s step, wrong mark) exercise.Failure {
 func (r *run) explainDivergence(s step, marks []mark) exercise.Failure {
 	queue := r.queueBefore(s.subject(), s.Index)
 	story := tell(append(r.background(s.subject(), s.Index, queue[:min(len(queue), 3)]...), s.bare()))
+	story = append(story, detail("a correct table: %s", describeEffects(only(s.subject(), effectsOf(s.result)))))
 	return exercise.Failure{
 		Rule: ruleDeterminism, Story: append(story, hashLines(marks)...),
 		Explanation: fmt.Sprintf("These nodes agreed before entry %d and differ after it, and none of them had restored a snapshot. "+

@@ -137,8 +137,10 @@ func (r *run) explainEarly(t timer, end *step) exercise.Failure {
 func (r *run) explainTooLong(t timer, end *step) exercise.Failure {
 	return exercise.Failure{
 		Rule: ruleNeverLate, Story: tell(append(r.timerStory(t), end.event(t.name))),
-		Explanation: fmt.Sprintf("The %s of %s is %v, but the leader waited %v. A longer timer only hides an early expiry, and keeps other clients "+
-			"waiting. Package cluster/expiry must count exactly the %[1]s.", t.what, t.name, t.length, end.time-t.from()),
+		Explanation: fmt.Sprintf("The %s of %s is %v, but the leader waited %v. Either the deadline left the heap without a proposal, and the "+
+			"leader noticed it only when a request for the lease arrived, or the timer is too long. A longer timer only hides an early expiry, "+
+			"and keeps other clients waiting. Package cluster/expiry must keep each deadline in the heap until exactly the %[1]s has passed.",
+			t.what, t.name, t.length, end.time-t.from()),
 	}
 }
 
