@@ -106,7 +106,7 @@ type tail struct {
 }
 
 func (t *tail) Write(b []byte) (int, error) {
-	const keep = 4 << 10
+	const keep = 16 << 10 // enough for a report of the race detector
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.text = append(t.text, b...)

@@ -213,8 +213,8 @@ func (t *trial) failUnusable(r reply) {
 		t.failf(ruleAPI, "The method %s in server.go is not written yet. Define a command, pass it to s.raft.Apply, and execute it "+
 			"in Apply in table.go. The README has a hint for each stage.", r.to.kind)
 	case errors.Is(r.err, context.DeadlineExceeded):
-		t.failf(ruleAPI, "%s did not respond within %v. Look for a deadlock: a mutex that is not unlocked, a method that holds the "+
-			"table's mutex while it waits for Raft, or an Apply that waits for Raft or for a channel.", r.node, patience)
+		t.failf(ruleAPI, "%s did not respond within %v. Look for a deadlock: a mutex that is locked twice or never unlocked, "+
+			"a method that holds the table's mutex while it waits for Raft, or an Apply that waits for Raft or for a channel.", r.node, patience)
 	case r.status == 0:
 		t.within(time.Second, func() bool { return false }) // If the node is crashing, this reports the crash.
 		t.failWithOutput(r.node, fmt.Sprintf("%s closed the connection without a response. Go's HTTP server does that when a handler panics.", r.node))
@@ -236,6 +236,13 @@ func (t *trial) grant(holder, name string, ttl time.Duration) reply {
 func (t *trial) writeSpare() {
 	t.spares++
 	t.checkGrant(t.ask(acquire("carol", fmt.Sprint("spare-", t.spares), long)), t.job.Verbose)
+}
+
+// writeSpareWithAnyToken is like writeSpare, for a leader that may have lost a grant. If the tokens
+// come from a counter, the next token is then too low, but that is only a consequence.
+func (t *trial) writeSpareWithAnyToken() {
+	t.highest = reply{}
+	t.writeSpare()
 }
 
 // checkGrant checks the response to an acquire of a free lease. The response is added to the story

@@ -15,6 +15,9 @@ import (
 	"leasehold/cli/internal/process"
 )
 
+// dataRace is the first line of a report of Go's race detector.
+const dataRace = "WARNING: DATA RACE"
+
 // node is one copy of the student's program. Only the experiment's goroutine uses process.
 type node struct {
 	name       string
@@ -79,8 +82,11 @@ func (t *trial) stopCluster() {
 // start starts nodes, and waits until they respond.
 func (t *trial) start(nodes ...*node) {
 	for _, n := range nodes {
+		cmd := t.job.Cmd(n.args...)
+		// A program that was built with -race would otherwise print its report and continue.
+		cmd.Env = append(cmd.Env, "GORACE=halt_on_error=1")
 		var err error
-		n.process, err = process.Start(t.job.Cmd(n.args...))
+		n.process, err = process.Start(cmd)
 		t.must(err)
 	}
 	for _, n := range nodes {
@@ -120,24 +126,27 @@ func (t *trial) checkRunning() {
 		if n.process == nil || !n.process.Exited() {
 			continue
 		}
-		output := strings.Join(n.process.Output(100), "\n")
+		output := strings.Join(n.process.Output(200), "\n")
 		t.retry = strings.Contains(output, "address already in use") // Another program may have taken the port.
 		t.notef(n, "exits (%v)", n.process.State())
 		advice := "Its output should show why."
 		if strings.Contains(output, "failed to load any existing snapshots") {
 			advice = "Your Restore returned an error for the bytes that your Persist had written."
+		} else if strings.Contains(output, dataRace) {
+			advice = "The race detector found two goroutines that use the same data without a lock. Hold the table's mutex for " +
+				"every access, and let Snapshot copy or encode the table before it returns."
 		}
 		t.failWithOutput(n, fmt.Sprintf("%s stopped by itself. %s", n, advice))
 	}
 }
 
-// failWithOutput ends the experiment with the output of a node. Of a panic it shows the beginning,
-// which names the cause and the line.
+// failWithOutput ends the experiment with the output of a node. Of a panic or a data race it shows
+// the beginning, which names the cause and the line.
 func (t *trial) failWithOutput(n *node, explanation string) {
 	const shown = 10
-	lines := n.process.Output(100)
+	lines := n.process.Output(200)
 	first := slices.IndexFunc(lines, func(line string) bool {
-		return strings.Contains(line, "panic") || strings.HasPrefix(line, "fatal error:")
+		return strings.Contains(line, "panic") || strings.HasPrefix(line, "fatal error:") || line == dataRace
 	})
 	if first < 0 {
 		first = max(len(lines)-shown, 0)

@@ -82,9 +82,23 @@ func (t *trial) beginWithGrant() (n1 *node, g reply) {
 func readFromDeposedLeader(t *trial) {
 	n1, g := t.beginWithGrant()
 	t.replaceLeader(g)
-	if t.isStale(t.offerRead(n1, "jobs"), t.highest) {
-		t.failf(ruleReads, "n1 is a deposed leader, and it served the get from its own table. s.raft.State only says what a node believes. "+
-			"Before it responds, the leader must prove that a majority still follows it, for example by committing an entry.")
+	pending := t.offerRead(n1, "jobs")
+	if len(pending) > 0 {
+		if t.isStale(pending, t.highest) {
+			t.failf(ruleReads, "n1 is a deposed leader, and it served the get from its own table. s.raft.State only says what a node believes. "+
+				"Before it responds, the leader must prove that a majority still follows it, for example by committing an entry. "+
+				"If you already call Barrier or Apply, wait for the future and check its error.")
+		}
+		return
+	}
+	// n1 learns of the new term, but receives no entries, so its table stays out of date.
+	t.network.hold(func(m message) bool { return m.caller == n1 || m.callee == n1 && m.entries })
+	t.await("n1 steps down", func() bool { return t.stats(n1).State == "Follower" })
+	t.notef(n1, "hears from the new leader and steps down")
+	t.within(time.Second, func() bool { return len(pending) > 0 })
+	if t.isStale(pending, t.highest) {
+		t.failf(ruleReads, "n1 waited, but then served the get from its own table, although it could not prove that it was still the leader. "+
+			"Your get probably ignores the error of the future. If Barrier or Apply fails, return an error instead of reading the table.")
 	}
 }
 

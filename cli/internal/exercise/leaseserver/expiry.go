@@ -47,6 +47,11 @@ type expiry struct {
 
 func (t *trial) expectExpiry(g reply, e expiry) {
 	free, lastHeld := t.awaitExpiry(g, e.late)
+	t.checkNotEarly(g, free, lastHeld, e)
+}
+
+// checkNotEarly checks the results of awaitExpiry.
+func (t *trial) checkNotEarly(g, free reply, lastHeld time.Time, e expiry) {
 	if early := e.notBefore.Sub(free.received); early > rounding {
 		t.failf(e.rule, "%s's grant expired at least %v too early. %s", g.Holder, early.Round(rounding), e.early)
 	}
@@ -60,6 +65,17 @@ func (t *trial) beforeDeadline(g reply) {
 	if time.Until(g.deadline()) < rounding {
 		t.inconclusive("a grant reached its deadline before the experiment was ready")
 	}
+}
+
+// renewInTime renews a grant. g is the response to its acquire or to its latest renew.
+func (t *trial) renewInTime(g reply) reply {
+	renewed := t.ask(renew(g))
+	if !renewed.shows(g) {
+		t.tell(renewed)
+		t.beforeDeadline(g)
+		t.failf(ruleNeverEarly, "The renew arrived within the TTL, so it must succeed.")
+	}
+	return renewed
 }
 
 func plainExpiry(t *trial) {
@@ -77,15 +93,51 @@ func renewalPostponesExpiry(t *trial) {
 	t.begin()
 	g := t.grant("alice", "jobs", short)
 	t.sleepUntil(g.sent.Add(short * 6 / 10))
-	renewed := t.do(renew(g))
-	if !renewed.shows(g) {
-		t.beforeDeadline(g)
-		t.failf(ruleNeverEarly, "The renew arrived within the TTL, so it must succeed.")
+	renewed := t.tell(t.renewInTime(g))
+	free, lastHeld := t.awaitExpiry(g, "A grant without a renewal does expire. So either the renew stops the timer without starting "+
+		"a new one, or Apply refuses your expire command after a renewal. Check that the command has every field that Apply compares.")
+	advice := "A renew must restart the TTL. Either the timer of the acquire is still running, or the new timer is too short."
+	if g.deadline().Sub(free.received) > rounding {
+		advice = "It ended even before the deadline of the acquire, so the renew shortened it. A renew request contains no TTL, " +
+			"so the new timer must use the TTL that is stored with the grant."
 	}
-	t.expectExpiry(g, expiry{
-		renewed.deadline(), ruleNeverEarly, "A renew must restart the TTL, but the timer of the acquire still ended the grant.",
-		"A grant without a renewal does expire, so the renew probably stops the timer without starting a new one.",
+	t.checkNotEarly(g, free, lastHeld, expiry{notBefore: renewed.deadline(), rule: ruleNeverEarly, early: advice})
+}
+
+// surplusRenewals sends renews that must not make a grant last longer: many in quick succession,
+// and then some that are refused.
+func surplusRenewals(t *trial) {
+	const renewals = 12
+	t.begin()
+	g := t.grant("alice", "jobs", short)
+	latest := g
+	for range renewals {
+		latest = t.renewInTime(latest)
+	}
+	t.notef("alice", "renews %q %d times in quick succession → ok", "jobs", renewals)
+	t.awaitExpiry(g, "A grant does expire after one renewal, so each renew probably adds a TTL to the old deadline. "+
+		"The new deadline is one TTL after the renew.")
+
+	t.forget()
+	g = t.grant("alice", "mail", short/2)
+	otherToken := renew(g)
+	otherToken.Token += 1000
+	t.notef("clients", "keep sending renews that are refused: bob with alice's token, and alice with a wrong token")
+	var r reply
+	expired := t.within(g.to.ttl()+lateness, func() bool {
+		for _, q := range []request{renew(g).by("bob"), otherToken} {
+			if r = t.ask(q); r.ok() {
+				t.tell(r)
+				t.failf(ruleCurrentToken, "The renew does not have the token and the holder of the current grant, so it must be refused.")
+			}
+		}
+		r = t.ask(get("mail"))
+		return r.isFree()
 	})
+	if t.tell(r); !expired {
+		t.failf(ruleExpires, "alice's grant has a TTL of %v and no renew succeeded, but it does not expire. A renew that is refused "+
+			"must not restart the TTL, so check the token and the holder before you change anything.", g.to.ttl())
+	}
 }
 
 func timerOfEarlierGrant(t *trial) {
@@ -111,7 +163,7 @@ func replayAfterExpiry(t *trial) {
 	g := t.grant("bob", "jobs", long)
 	t.restartAll()
 	t.elect(n1)
-	t.writeSpare()
+	t.writeSpareWithAnyToken()
 	if t.do(get("jobs")).shows(g) {
 		return
 	}
@@ -193,9 +245,50 @@ func renewalRacesExpiry(t *trial) {
 	t.expectExpiry(g, expiry{
 		renewed.deadline(), ruleNeverEarly,
 		"The leader decided on the expiry before it had applied the renewal, and Apply then executed both. An expire command must " +
-			"say which renewal it was measured from, and Apply must ignore it if there was a renewal in between.",
+			"say which grant and which renewal it was measured from, and Apply must ignore it if there was a renewal in between.",
 		"After Apply has ignored an outdated expire command, the leader must still run a timer for the renewal.",
 	})
+}
+
+// newGrantRacesExpiry keeps a release and the next acquire uncommitted until the deadline of the
+// first grant has passed, so that the leader appends an expiry behind them.
+func newGrantRacesExpiry(t *trial) {
+	const ttl = 3 * time.Second
+	n1, _, _ := t.begin()
+	old := t.grant("alice", "jobs", ttl)
+	t.sleepUntil(old.sent.Add(ttl / 2))
+	before := t.stats(n1).LastIndex
+	appended := func(count uint64) func() bool {
+		return func() bool { return t.stats(n1).LastIndex >= before+count }
+	}
+	t.network.hold(entries)
+	t.notef("network", "delays n1's log entries, so nothing can be committed")
+	releasing := t.sendLater(n1, release(old))
+	t.await("the release is delayed", func() bool { return appended(1)() || len(releasing) > 0 })
+	t.beforeDeadline(old)
+	acquiring := t.sendLater(n1, acquire("alice", "jobs", long))
+	// A solution may handle one request at a time, or hold back the expiry, so neither entry need appear.
+	if t.within(ttl/6, appended(2)) {
+		t.beforeDeadline(old)
+	}
+	t.sleepUntil(old.received.Add(ttl))
+	if t.within(time.Second, appended(3)) {
+		t.notef(n1, "reaches the deadline of the first grant, and appends another entry behind the acquire")
+	}
+	t.network.heal()
+	t.notef("network", "delivers the entries")
+	t.receive(releasing)
+	g := t.receive(acquiring)
+	if g.status == http.StatusConflict || g.status == http.StatusGatewayTimeout {
+		return // alice was promised nothing.
+	}
+	if !g.ok() {
+		t.failUnusable(g)
+	}
+	t.writeSpare()
+	t.expectHeld(g, ruleNeverEarly, "The leader decided to expire alice's first grant, and Apply ended her second grant instead. An expire "+
+		"command must say which grant and which renewal it was measured from. A count of renewals that starts again with each "+
+		"grant is not enough, so compare the token too.")
 }
 
 const noInheritedTimers = "Grants do expire without a failover, so the new leader starts no timers for the grants that it inherits. " +
@@ -244,8 +337,9 @@ func leaderReturns(t *trial) {
 func expiryAfterRestore(t *trial) {
 	n1, n2, _ := t.begin()
 	old := t.grant("alice", "jobs", short)
+	renewed := t.tell(t.renewInTime(old)) // A count of renewals is now no longer zero.
 	t.snapshot(n1)
-	t.beforeDeadline(old)
+	t.beforeDeadline(renewed)
 	t.notef(n1, "takes a snapshot; n2 and n3 have only their logs")
 	t.restartAll()
 	t.elect(n1)
@@ -254,7 +348,7 @@ func expiryAfterRestore(t *trial) {
 	g := t.grant("bob", "jobs", long)
 	t.awaitReplication()
 	t.elect(n2)
-	t.writeSpare()
+	t.writeSpareWithAnyToken()
 	t.expectHeld(g, ruleDeterministic, "n1 and n2 applied the same entries with different results. Only n1 started from a snapshot, so "+
 		"the snapshot omits a field on which the expire command depends, such as the index or the number of the last renewal.")
 }
