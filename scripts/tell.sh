@@ -86,7 +86,7 @@ showing() {
   fi
 }
 
-# pick "FIELD..." JSON: prints those of the fields that are present, as "holder: alice   token: 4".
+# pick "FIELD..." JSON: prints the fields that are present, as "holder: alice   token: 4".
 pick() {
   local name value line=''
   for name in $1; do

@@ -159,18 +159,18 @@ save_result() {
 
 # clean_up_after_killed_labs: cleans up after labs that could not do so because of kill -9.
 clean_up_after_killed_labs() {
-  local file folder pid arguments
+  local file directory pid arguments
   for file in "$labs_running"/*; do
     [[ -s $file ]] || continue # there is no file, or it is still being written
-    { read -r folder && read -r arguments; } <"$file" || true
+    { read -r directory && read -r arguments; } <"$file" || true
     [[ ! $arguments || $(arguments_of "${file##*/}") != "$arguments" ]] || continue # the lab is still running
-    [[ $folder == */leasehold.?????? ]] || { rm -f -- "$file" && continue; } # the file is incomplete
+    [[ $directory == */leasehold.?????? ]] || { rm -f -- "$file" && continue; } # the file is incomplete
     while read -r pid arguments; do
       # Process IDs are reused, so check that the command line is still the same.
       [[ ! $arguments || $(arguments_of "$pid") != "$arguments" ]] || kill -KILL "$pid" 2>/dev/null || true
-    done 2>/dev/null <"$folder/workers" || true
-    LEASEHOLD_BASE_PORT='' LEASEHOLD_CLUSTER_DIR=$folder/cluster "$repo/scripts/cluster.sh" stop >/dev/null 2>&1 || true
-    rm -rf -- "$folder"
+    done 2>/dev/null <"$directory/workers" || true
+    LEASEHOLD_BASE_PORT='' LEASEHOLD_CLUSTER_DIR=$directory/cluster "$repo/scripts/cluster.sh" stop >/dev/null 2>&1 || true
+    rm -rf -- "$directory"
     rm -f -- "$file"
   done
 }

@@ -88,7 +88,7 @@ func (s *server) clientError(err error) error {
 // The loop needs no lock, because its decisions may be outdated. Each command repeats the facts on
 // which it is based, and table.expire ignores the command if they no longer hold:
 //
-//   - A renewal was still on its way through the log: the command has an old Renewal.
+//   - A renewal was still in flight: the command has an old Renewal.
 //   - This node is a new leader and has not applied all old entries: the same is true.
 //   - This node was deposed or paused: Raft rejects the command, or appends it in a later term.
 func (s *server) expireLeases() {
