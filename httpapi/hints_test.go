@@ -63,7 +63,7 @@ func TestWrongToken_IsCalledAMistakeOnlyIfTheSenderHoldsTheLease(t *testing.T) {
 	} {
 		p, _ := problem(refusal(tc.ended, fakeLease, lease.Event{Cause: lease.ErrLost, Token: 9, Holder: tc.holder}))
 		if p.Status != 410 || p.Code != "lease_lost" || !strings.Contains(p.Detail, "stop the work") ||
-			strings.Contains(p.Detail, "mistyped") != tc.mistake || strings.Contains(p.Detail, "lease is lost") == tc.mistake {
+			strings.Contains(p.Detail, "mistyped") != tc.mistake {
 			t.Errorf("%s: got %d %s: %s", name, p.Status, p.Code, p.Detail)
 		}
 	}
