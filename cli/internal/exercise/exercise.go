@@ -24,7 +24,7 @@ type Exercise struct {
 	// Rules are the numbered rules of its README. Rule N is Rules[N-1].
 	Rules []string
 	// Prepare runs once before the stages. It is usually [Build]. Its errors mean the same as
-	// those of a stage.
+	// the errors of a stage.
 	Prepare func(context.Context, *Job) error
 	Stages  []Stage
 }

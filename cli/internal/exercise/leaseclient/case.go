@@ -72,8 +72,8 @@ func (c failedCase) incident(kind conformance.IncidentKind) (conformance.Inciden
 	return last(c.incidents, func(i conformance.Incident) bool { return i.Kind == kind })
 }
 
-// start returns the time from which the client must count the TTL: that of its last confirmed
-// renewal, or else that of the acquire that made the grant.
+// start returns the time from which the client must count the TTL: the time of its last confirmed
+// renewal, or else of the acquire that made the grant.
 func (c failedCase) start() (at time.Duration, ok bool) {
 	if a, ok := last(c.sent("renew"), confirmed); ok {
 		return a.Sent, true

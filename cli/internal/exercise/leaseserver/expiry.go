@@ -292,7 +292,7 @@ func newGrantRacesExpiry(t *trial) {
 }
 
 const noInheritedTimers = "Grants do expire without a failover, so the new leader starts no timers for the grants that it inherits. " +
-	"When a node becomes the leader, it must start a timer for every lease in the table, including those of entries that it applies later."
+	"When a node becomes the leader, it must start a timer for every lease in the table, including leases that are granted by entries that it applies later."
 
 // leaderCrashes leaves the cluster without a leader until the old deadline has passed.
 func leaderCrashes(t *trial) {

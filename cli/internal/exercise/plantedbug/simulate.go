@@ -20,7 +20,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// scenario is a simulation. Its exported fields are those of the Config of torture/sim, which must
+// scenario is a simulation. Its exported fields are copied from the Config of torture/sim, which must
 // not be linked into the leasehold binary.
 type scenario struct {
 	Seed     uint64

@@ -27,8 +27,8 @@ type mark struct {
 	restored *event
 }
 
-// marks returns the state hashes by log index: those of nodes that have applied the whole log, and
-// those of nodes that have restored a snapshot.
+// marks returns the state hashes by log index, separately for nodes that have applied the whole log
+// and for nodes that have restored a snapshot.
 func (r *run) marks() (fromLog, fromSnapshot map[uint64][]mark) {
 	fromLog, fromSnapshot = make(map[uint64][]mark), make(map[uint64][]mark)
 	restored, installed := make(map[string]*event), make(map[string]uint64)
