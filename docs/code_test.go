@@ -1,4 +1,4 @@
-// Package docs_test keeps the Go code of the pages compiling.
+// Package docs_test checks the manual: its links, its code, its excerpts and its commands.
 package docs_test
 
 import (
@@ -20,8 +20,8 @@ import (
 	"testing"
 )
 
-// pages have blocks of Go. What they mention without saying what it is, is declared
-// here.
+// pages lists the pages whose Go blocks are compiled, with declarations of the names that those
+// blocks use without declaring them.
 var pages = map[string]string{
 	"CLIENT.md": `
 		import ("context"; "leasehold/client")
@@ -52,8 +52,8 @@ func TestPages_CodeCompiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for page, text := range texts(t, ".md") {
-		if _, known := pages[filepath.Base(page)]; !known && strings.Contains(text, "```go") {
-			t.Errorf("%s has Go code, and no place in the list of this test", page)
+		if _, known := pages[filepath.Base(page)]; !known && !quotesCode(page) && strings.Contains(text, "```go") {
+			t.Errorf("%s has Go code, so add it to the variable pages", page)
 		}
 	}
 	for page, assumed := range pages {
