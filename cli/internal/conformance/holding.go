@@ -132,6 +132,9 @@ func cutOff(t *trial) {
 // renewal hangs, which cannot happen if it holds a lock during the request.
 func readStateWhileCutOff(g grant, cut time.Time) (heldAfterHalf bool) {
 	t, n := g.d.t, g.d.network
+	// A client takes its lock before the proxy sees the renewal. A read between those two moments
+	// would block until the deadline without counting as evidence, so the first read comes later.
+	t.poll(time.Until(cut.Add(shortTTL/2)), func() bool { return len(n.sentSince("renew", cut)) > 0 })
 	var waited time.Duration
 	independent := false
 	for asked := cut; asked.Sub(cut) < shortTTL*3/4; {

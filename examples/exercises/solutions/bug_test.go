@@ -97,7 +97,7 @@ func checkWrongFix(t *testing.T, fresh, file string) {
 	copyOver(t, fresh, work)
 	applyEdits(t, filepath.Dir(work), w.edits)
 	for range *runs {
-		w.expect(t, check(t, "4", work))
+		w.expect(t, func() result { return check(t, "4", work) })
 	}
 }
 

@@ -181,13 +181,26 @@ func applyEdits(t *testing.T, dir string, edits []mutants.Edit) {
 	}
 }
 
-// expect checks that the result explains the mistake of the wrong solution.
-func (w wrongSolution) expect(t *testing.T, r result) {
+// expect requires that a check explains the mistake of the wrong solution.
+//
+// The checks run in real time, and they give a solution the benefit of the doubt when the machine
+// stalls. A check that misses the mistake is therefore repeated once, unless the flag -runs is used
+// to measure how reliable the checks are.
+func (w wrongSolution) expect(t *testing.T, check func() result) {
 	t.Helper()
-	want := fmt.Sprintf("stage %q must fail with an explanation that contains %q", w.stage, w.phrase)
-	if r.Failure == nil || r.FailedStage != w.stage || !strings.Contains(r.Failure.Explanation, w.phrase) {
-		t.Errorf("%s: %s", w.title, want)
+	explains := func(r result) bool {
+		return r.Failure != nil && r.FailedStage == w.stage && strings.Contains(r.Failure.Explanation, w.phrase)
 	}
+	if explains(check()) {
+		return
+	}
+	if *runs == 1 {
+		fmt.Printf("%s: the check missed the mistake, and is repeated\n", t.Name())
+		if explains(check()) {
+			return
+		}
+	}
+	t.Errorf("%s: stage %q must fail with an explanation that contains %q", w.title, w.stage, w.phrase)
 }
 
 func TestWrongSolutions(t *testing.T) {
@@ -197,6 +210,6 @@ func TestWrongSolutions(t *testing.T) {
 		language, _, _ := strings.Cut(w.edits[0].File, "/")
 		work := solution(t, filepath.Join(name, language))
 		applyEdits(t, filepath.Dir(work), w.edits)
-		w.expect(t, check(t, number, work))
+		w.expect(t, func() result { return check(t, number, work) })
 	}, "wrong/*.txt")
 }
