@@ -135,7 +135,7 @@ type Reopen struct {
 
 // Abandon removes a waiter from its queue because the client is no longer waiting.
 //
-// Leaders now always set the reason [WaitOver]. Such an Abandon never ends a grant.
+// The leader always sets the reason [WaitOver]. Such an Abandon never ends a grant.
 //
 // Earlier versions also used the reasons [ClientGone] and [NotBack]. If the waiter has received a
 // grant in the meantime, an Abandon with one of these reasons releases the grant, unless

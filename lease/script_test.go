@@ -13,17 +13,19 @@ import (
 	"leasehold/lease"
 )
 
-var update = flag.Bool("update", false, "write what the scripts in testdata really come to")
+var update = flag.Bool("update", false, "write the actual output into the scripts in testdata")
 
-// TestScripts ensures that the stories in testdata/*.txt come out as written.
+// TestScripts runs each script in testdata, and compares the output with the file.
 //
-// A script is a log to read from top to bottom. "3 acquire …" is the entry at
-// index 3, "5@2 …" the one at index 5 in term 2 (the term stays until another
-// is named). What it came to follows under "----": the result, the events with
-// their why, and the lease after the entry. "3 churn 1024 NAME" stands for 1,024
-// acquires of NAME, each released at once, from index 3 on, "3 writes 20 NAME" for
-// 20 writes to the register NAME. "restart" replaces the table by one restored
-// from its snapshot.
+// A script is a Raft log. "3 acquire …" is the entry at index 3, and "5@2 …" is the entry at index
+// 5 in term 2. Later entries keep that term until a line names another. The lines below "----" show
+// the result, the events with their explanations, and the lease after the entry.
+//
+// Three kinds of lines are not single entries:
+//
+//   - "3 churn 1024 NAME" acquires and releases the lease NAME 1,024 times, starting at index 3.
+//   - "3 writes 20 NAME" writes to the register NAME 20 times, starting at index 3.
+//   - "restart" replaces the table with a table that is restored from its snapshot.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -45,7 +47,7 @@ func TestScripts(t *testing.T) {
 				}
 				return
 			}
-			t.Errorf("%s: the script comes to something else (-update rewrites it)\n%s", file, firstDifference(string(old), got))
+			t.Errorf("%s: the output differs from the script (-update rewrites the script)\n%s", file, firstDifference(string(old), got))
 		})
 	}
 }

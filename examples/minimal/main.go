@@ -150,7 +150,7 @@ func (n *node) followLeadership(changes <-chan bool) {
 }
 
 // lead commits a Lead entry, and then runs the timers until ctx ends. A new leader may not have
-// applied all entries of earlier terms yet. Once Lead is applied, it has.
+// applied all entries of earlier terms yet. The Lead entry is applied only after all of them.
 func (n *node) lead(ctx context.Context, l *leadership) {
 	go l.keeper.RunClock(ctx)
 	r, err := n.apply(lease.Lead{Node: n.id, ClusterID: "minimal"})
