@@ -6,132 +6,200 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-var inCode = regexp.MustCompile("`([^`]+)`")
+var (
+	inCode     = regexp.MustCompile("`([^`\n]+)`")
+	sourceFile = regexp.MustCompile(`^\w[\w./-]*\.go$`)
+	otherFile  = regexp.MustCompile(`\.(bin|db|json|jsonl|md|sh|txt|wal|yaml)$`)
+	slashPath  = regexp.MustCompile(`^(\w+)/[\w./-]*$`)
+	// goName matches pkg.Name, Type.member and pkg.Type.member. It does not match an expression that
+	// starts with a variable of one letter, such as r.missing.
+	goName = regexp.MustCompile(`^([A-Za-z]\w+)(\.[A-Za-z]\w*){1,2}$`)
+)
 
-// Every file, package, route and function that the page on the architecture names is there,
-// and a function in a file that stands on the same line, if there is one.
+// The pages that explain the code name only files, directories and Go declarations that exist.
 func TestArchitecture_NamesExist(t *testing.T) {
-	text, err := os.ReadFile("ARCHITECTURE.md")
+	code, checked := readCodeIndex(t), 0
+	for page, text := range texts(t, ".md") {
+		if !quotesCode(page) && page != filepath.Join("..", "docs", "ARCHITECTURE.md") {
+			continue
+		}
+		for _, word := range inCode.FindAllStringSubmatch(fences.ReplaceAllString(text, ""), -1) {
+			isName, exists := code.find(word[1])
+			if isName {
+				checked++
+			}
+			if isName && !exists {
+				t.Errorf("%s: %s does not exist", page, word[1])
+			}
+		}
+	}
+	if checked < 50 {
+		t.Errorf("only %d names were checked", checked)
+	}
+}
+
+func TestArchitecture_MistakesAreFound(t *testing.T) {
+	code := readCodeIndex(t)
+	for _, right := range []string{
+		"lease/apply.go", "apply.go", "raftfix/send.go", "lease/testdata", "lease.Table", "lease.ErrHeld",
+		"Acquire.apply", "Table.Hash()", "Grant.Token", "lease.Table.Apply", "Disk.Open", "raft.FSM", "Raft.VerifyLeader",
+	} {
+		if isName, exists := code.find(right); !isName || !exists {
+			t.Errorf("%s was not found", right)
+		}
+	}
+	for _, wrong := range []string{
+		"lease/nosuch.go", "leases/apply.go", "pply.go", "lease/nosuch", "lease/testdata/nosuch.txt", "lease.Nosuch",
+		"Acquire.nosuch", "Nosuch.apply", "nosuch.apply", "fsm.Table.Apply", "raft.Nosuch",
+	} {
+		if isName, exists := code.find(wrong); !isName || exists {
+			t.Errorf("%s was accepted", wrong)
+		}
+	}
+	for _, other := range []string{
+		"ttl_ms", "--log-store", "make test", "bin/leasehold", "/v1/renew", "node.json", "log/", "127.0.0.1",
+		"testing/synctest", "time.Now", "r.missing",
+	} {
+		if isName, _ := code.find(other); isName {
+			t.Errorf("%s was not ignored", other)
+		}
+	}
+}
+
+// codeIndex lists the Go files and the declarations of this module and of hashicorp/raft.
+type codeIndex struct {
+	files    map[string]bool // every suffix of a file's path: lease/apply.go and apply.go
+	topDirs  map[string]bool // top-level directories of this module that contain Go files
+	packages map[string]bool // names of the indexed packages
+	imported map[string]bool // names of all imported packages
+	declared map[string]bool // pkg.Name, Type.member and pkg.Type.member
+}
+
+// find reports whether a word has the form of a path or of a Go name, and if so, whether it exists.
+func (c *codeIndex) find(word string) (isName, exists bool) {
+	if sourceFile.MatchString(word) {
+		return true, c.files[word]
+	}
+	if m := slashPath.FindStringSubmatch(word); m != nil && c.topDirs[m[1]] {
+		_, err := os.Stat(filepath.Join("..", word))
+		return true, err == nil
+	}
+	word = strings.TrimSuffix(word, "()")
+	m := goName.FindStringSubmatch(word)
+	if m == nil || otherFile.MatchString(word) || c.imported[m[1]] && !c.packages[m[1]] {
+		return false, false
+	}
+	return true, c.declared[word]
+}
+
+// sharedIndex is built once, because parsing the module takes a while.
+var sharedIndex *codeIndex
+
+func readCodeIndex(t *testing.T) *codeIndex {
+	t.Helper()
+	if sharedIndex != nil {
+		return sharedIndex
+	}
+	c := &codeIndex{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
+	var files []string
+	for file := range texts(t, ".go") {
+		top, _, _ := strings.Cut(strings.TrimPrefix(filepath.ToSlash(file), "../"), "/")
+		c.topDirs[top] = true
+		files = append(files, file)
+	}
+	dir, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.Dir}}", "github.com/hashicorp/raft").Output()
+	if err != nil {
+		t.Fatalf("find the source of hashicorp/raft: %v", err)
+	}
+	library, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(dir)), "*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := fences.ReplaceAllString(string(text), "")
-	names := inCode.FindAllStringSubmatch(page, -1)
-	if len(names) < 50 {
-		t.Errorf("%d names found", len(names))
-	}
-	everywhere := filesOn(page)
-	for line := range strings.Lines(page) {
-		files := filesOn(line)
-		if files == nil {
-			files = everywhere
-		}
-		for _, name := range inCode.FindAllStringSubmatch(line, -1) {
-			if err := findName(name[1], files); err != nil {
-				t.Errorf("%v, in: %s", err, line)
-			}
+	for _, file := range append(files, library...) {
+		if err := c.addFile(file); err != nil {
+			t.Fatal(err)
 		}
 	}
+	sharedIndex = c
+	return c
 }
 
-// What is not there is found.
-func TestArchitecture_MistakesAreFound(t *testing.T) {
-	files := []string{"lease/apply.go"}
-	for _, right := range []string{"lease", "lease/apply.go", "lease.Table", "Acquire.apply", "/v1/renew"} {
-		if err := findName(right, files); err != nil {
-			t.Error(err)
-		}
+// addFile indexes the path of a Go file, and also its declarations unless the file is a test.
+func (c *codeIndex) addFile(file string) error {
+	for suffix, more := filepath.ToSlash(file), true; more; _, suffix, more = strings.Cut(suffix, "/") {
+		c.files[suffix] = true
 	}
-	for _, wrong := range []string{"leases", "lease/nosuch.go", "lease.Nosuch", "Acquire.nosuch", "Table.Hash", "/v1/nosuch"} {
-		if err := findName(wrong, files); err == nil {
-			t.Errorf("%s was found", wrong)
-		}
-	}
-}
-
-// filesOn lists the files of Go that a text names.
-func filesOn(text string) (files []string) {
-	for _, name := range inCode.FindAllStringSubmatch(text, -1) {
-		if strings.HasSuffix(name[1], ".go") {
-			files = append(files, name[1])
-		}
-	}
-	return files
-}
-
-// findName looks for a route, a file, a package, a name such as lease.Table, or one that is
-// declared in one of the files.
-func findName(name string, files []string) error {
-	if strings.HasPrefix(name, "/") {
-		routes, err := os.ReadFile("../httpapi/routes.go")
-		if err == nil && !strings.Contains(string(routes), `"`+name+`"`) {
-			err = fmt.Errorf("there is no route %s", name)
-		}
-		return err
-	}
-	if _, err := os.Stat(path.Join("..", name)); err == nil {
+	if strings.HasSuffix(file, "_test.go") {
 		return nil
 	}
-	if pkg, local, ok := strings.Cut(name, "."); ok && ast.IsExported(local) {
-		if inPackage, _ := filepath.Glob(path.Join("..", pkg, "*.go")); inPackage != nil {
-			name, files = local, nil
-			for _, file := range inPackage {
-				files = append(files, strings.TrimPrefix(file, "../"))
-			}
-		}
-	}
-	for _, file := range files {
-		declared, err := declaredIn(file)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(declared, name) {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s is not there", name)
-}
-
-// declaredIn lists the functions, methods and types of a file.
-func declaredIn(file string) (names []string, err error) {
-	parsed, err := parser.ParseFile(token.NewFileSet(), path.Join("..", file), nil, parser.SkipObjectResolution)
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("index the code: %w", err)
 	}
-	for _, d := range parsed.Decls {
-		switch d := d.(type) {
+	pkg := parsed.Name.Name
+	c.packages[pkg] = true
+	for _, spec := range parsed.Imports {
+		c.imported[path.Base(strings.Trim(spec.Path.Value, `"`))] = true
+	}
+	ast.Inspect(parsed, func(node ast.Node) bool {
+		switch node := node.(type) {
 		case *ast.FuncDecl:
-			names = append(names, receiver(d)+d.Name.Name)
-		case *ast.GenDecl:
-			for _, spec := range d.Specs {
-				if s, ok := spec.(*ast.TypeSpec); ok {
-					names = append(names, s.Name.Name)
-				}
+			c.declare(pkg, receiver(node), node.Name)
+		case *ast.ValueSpec:
+			c.declare(pkg, "", node.Names...)
+		case *ast.TypeSpec:
+			c.declare(pkg, "", node.Name)
+			for _, member := range membersOf(node.Type) {
+				c.declare(pkg, node.Name.Name, member.Names...)
 			}
+		default:
+			return true
 		}
-	}
-	return names, nil
+		return false // Local declarations do not count.
+	})
+	return nil
 }
 
-// receiver returns "Table." for a method of Table, and nothing for a function.
+// declare records names that belong to the type owner, or to the package if owner is empty.
+func (c *codeIndex) declare(pkg, owner string, names ...*ast.Ident) {
+	for _, name := range names {
+		local := name.Name
+		if owner != "" {
+			local = owner + "." + local
+			c.declared[local] = true
+		}
+		c.declared[pkg+"."+local] = true
+	}
+}
+
+// membersOf returns the fields of a struct or the methods of an interface.
+func membersOf(typ ast.Expr) []*ast.Field {
+	switch typ := typ.(type) {
+	case *ast.StructType:
+		return typ.Fields.List
+	case *ast.InterfaceType:
+		return typ.Methods.List
+	}
+	return nil
+}
+
+// receiver returns "Table" for a method of Table, and "" for a function.
 func receiver(f *ast.FuncDecl) string {
 	if f.Recv == nil {
 		return ""
 	}
-	of := f.Recv.List[0].Type
-	if pointer, ok := of.(*ast.StarExpr); ok {
-		of = pointer.X
-	}
-	if name, ok := of.(*ast.Ident); ok {
-		return name.Name + "."
+	for node := range ast.Preorder(f.Recv.List[0].Type) {
+		if ident, ok := node.(*ast.Ident); ok {
+			return ident.Name
+		}
 	}
 	return ""
 }
