@@ -1,5 +1,5 @@
 // Command leasehold is a lease server that is replicated with Raft, and its command-line client.
-// Package cli implements the commands, and docs/ARCHITECTURE.md is a guide to the code.
+// Package cli implements the commands, and docs/guide explains the code.
 package main
 
 import (

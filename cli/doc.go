@@ -1,14 +1,16 @@
 // Package cli implements the leasehold command line. It parses flags, calls package client, and
-// prints tables or JSON. Each command has a file of the same name; acquire.go is a typical one to
-// start with. The logic of the commands for labs is in the packages under internal.
+// prints tables or JSON. Each top-level command is defined in a file that is named after it. Start
+// reading at acquire.go, which is a typical command. The packages under internal implement the
+// larger commands for labs, exercises and conformance tests.
 //
 //	Main ──▶ program.run ──▶ interspersed ──▶ urfave/cli ──▶ the command's action
 //
 // Main catches signals, and interspersed moves flags in front of arguments. An action returns an
 // error, which exit.go turns into a message and an exit code.
 //
-// The serve command has three files: serve.go has its flags, serve_run.go starts and stops the
-// node, and serve_process.go handles logging, memory limits and systemd.
+// The serve command has four files: serve.go has its flags, serve_run.go starts and stops the
+// node, serve_process.go handles logging, memory limits and systemd, and serve_control.go checks
+// the flag --lab-control.
 //
 // Exit codes:
 //
@@ -24,4 +26,7 @@
 // exec and elect exit with the code of the command that they run, 128+n if signal n ended it, 126
 // or 127 if it could not be started, 123 if its lease was lost, and 125 for any failure of
 // leasehold itself. Package supervise runs that command.
+//
+// torture, conformance and exercise report their verdicts with exit codes of their own, which
+// their help texts list.
 package cli

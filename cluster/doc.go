@@ -38,14 +38,15 @@
 //	backup and restore  backup.go, life.go
 //	lab mode            lab.go, trace.go
 //
-// All workarounds for the Raft library are in internal/raftfix.
+// The workarounds for the Raft library are in internal/raftfix, with a few exceptions.
+// docs/RAFT.md lists all of them, and relates this package to the Raft paper.
 //
 // # Time
 //
 // Only the leader measures the time of leases. It uses the lease clock (expiry/clock.go), a
-// monotonic clock that does not count pauses of the process. The clock never changes the state
-// directly. When a deadline passes, the leader proposes an Expire entry, and the grant ends when
-// that entry is applied.
+// monotonic clock that counts at most 100 ms of any pause of the process. The clock never changes
+// the state directly. When a deadline passes, the leader proposes an Expire entry, and the grant
+// ends when that entry is applied.
 //
 // # Outcomes of a request
 //

@@ -1,4 +1,4 @@
-// Package scripts_test runs the scripts as users do, with real nodes in folders of their own.
+// Package scripts_test runs the scripts as users do, with real nodes in temporary directories.
 package scripts_test
 
 import (

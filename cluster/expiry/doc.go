@@ -19,8 +19,8 @@
 //
 //   - A leadership is the period in which this node is the leader of one Raft term.
 //   - The [Keeper] owns all deadlines of one leadership. Each leadership has a new keeper.
-//   - Lease time is the time on the keeper's lease clock, which does not count pauses of the
-//     process.
+//   - Lease time is the time on the keeper's lease clock, which counts at most 100 ms of any
+//     pause of the process.
 //   - A deadline is the lease time at which the keeper proposes a command. It is due once that time
 //     has been reached. It is watched while it is in the heap that [Keeper.Run] checks.
 //   - To arm a lease is to start its timer, that is, to set its deadline.

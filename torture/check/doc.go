@@ -36,11 +36,11 @@
 //
 // # Time
 //
-// The check never reads a node's clock. It bounds the time of each log entry by the clients'
-// requests and responses (placement.go), and resolves any doubt in favor of the cluster. An expiry
-// that is reported as early or late really was early or late. An error can go unnoticed only if it
-// is smaller than the latency of the surrounding responses. Clock rates may differ by
-// [Params].ClockMargin.
+// The check never reads a node's clock. It derives the earliest and the latest possible time of
+// each log entry from the clients' requests and responses (placement.go), and resolves any doubt in
+// favor of the cluster. An expiry that is reported as early or late therefore really was early or
+// late. An error can go unnoticed only if it is smaller than the latency of the surrounding
+// responses. Clock rates may differ by [Params].ClockMargin.
 //
 // # Porcupine
 //
@@ -58,7 +58,10 @@
 //   - Lists of leases, and lookups by request ID.
 //   - Delays of expiries and queues while faults are active. P9 starts counting when the last fault
 //     has ended.
-//   - P17 without instrumentation in the leader, and P2 on the network without a hook there.
+//   - P17, unless the history records when each renewal reached the leader. Only the simulation
+//     records that.
+//   - The senders of Raft messages, except in the simulation. In other runs, P2 relies on the log
+//     and on the role that each node reports.
 //   - Linearizability across registers. P14 compares their responses with the log, and P6 checks the
 //     order of their tokens.
 //   - Whether clients that do not use package client are right to believe that they hold a lease.

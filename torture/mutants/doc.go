@@ -1,6 +1,6 @@
 // Package mutants adds deliberate bugs to leasehold, to check that the simulation detects them.
-// Each mutant is a bug that some lock or lease service has had or nearly had, and names the
-// property that the bug should violate.
+// Each mutant is a plausible bug of a lock or lease service. Its file names the property that the
+// bug should violate.
 //
 //	testdata/M04-….txt          source edits
 //	        │ All

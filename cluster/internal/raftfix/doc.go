@@ -1,5 +1,6 @@
-// Package raftfix holds all workarounds for hashicorp/raft v1.8.0, which leasehold uses without
-// forking it. A [Shim] sits between the library and its network and log:
+// Package raftfix holds the workarounds for hashicorp/raft v1.8.0, which leasehold uses without
+// forking it. docs/RAFT.md summarizes them, together with the few workarounds in other packages. A
+// [Shim] sits between the library and its network and log:
 //
 //	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk
 //	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ◀─▶ apply.go, futures.go ◀─▶ callers
@@ -7,13 +8,14 @@
 // The comment of each workaround says what the library does, what the Raft paper requires, and why
 // the workaround is safe. "The paper" is the extended version of the Raft paper, "the thesis" is
 // Diego Ongaro's dissertation, and "Raft" or "the library" is hashicorp/raft. Start with shim.go,
-// and then read limitCommit in send.go, which is a typical workaround. Three principles apply to
-// all workarounds.
+// and then read limitCommit in send.go, which is a typical workaround. The next three paragraphs
+// state the principles that apply to all workarounds.
 //
 // The shim never sends a message of its own to another node. Refusing, limiting or delaying a
 // message is always safe, because Raft tolerates a network that loses and delays messages. Only
-// five workarounds do more, and they deserve the closest reading: skipApplied, acceptCandidate,
-// staleLeader, the response in installSnapshot, and [Shim.Campaign].
+// five workarounds change a message in another way, or create a message for this node's own Raft.
+// They deserve the closest reading: skipApplied, acceptCandidate, staleLeader, the response in
+// installSnapshot, and [Shim.Campaign].
 //
 // The library handles requests and changes its state on a single goroutine, here called Raft's main
 // goroutine. A check that depends on Raft's state runs on that goroutine, when Raft calls a store
@@ -22,7 +24,8 @@
 // true, such as "this entry has been applied". The checks in staleLeader and Campaign are
 // exceptions, because an outdated result there affects only when an election happens.
 //
-// A connection belongs to a member, not to an address (routes.go).
+// A connection belongs to a member, not to an address, because an address can pass from one node to
+// another (routes.go).
 //
 // tap.go is not a workaround: it lets package trace observe the messages on the wire.
 //

@@ -1,6 +1,6 @@
 // Package leaseclient checks exercise 2, in which a student writes a lease client.
 //
-// The levels 1 and 2 of the conformance suite decide whether a client is correct. This package
+// Levels 1 and 2 of the conformance suite decide whether a client is correct. This package
 // divides their scenarios into stages, and turns the evidence of a failed scenario into a short
 // story (story.go) and the name of the likely mistake (diagnose.go and renewals.go).
 package leaseclient
