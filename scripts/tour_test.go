@@ -19,13 +19,25 @@ func outline(text string) string {
 	return number.ReplaceAllString(strings.Join(strings.Fields(text), " "), "0")
 }
 
-// The test runs the sh blocks of the tour in one shell. Each text block must appear in the output of
-// the preceding sh block, where "…" matches any text.
+func TestReadme_PrintsWhatThePageShows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts five nodes and waits for two elections")
+	}
+	followPage(t, "../README.md")
+}
+
 func TestTour_PrintsWhatThePageShows(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for three elections and an expiry")
 	}
-	page, err := os.ReadFile("../docs/TOUR.md")
+	followPage(t, "../docs/TOUR.md")
+}
+
+// followPage runs the sh blocks of a page in one shell, except for `make test`. Each text block must
+// appear in the output of the preceding sh block, where "…" matches any text.
+func followPage(t *testing.T, file string) {
+	t.Helper()
+	page, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,11 +51,11 @@ func TestTour_PrintsWhatThePageShows(t *testing.T) {
 	}
 	c := newCluster(t)
 	ports := "127.0.0.1:" + strings.TrimSuffix(c.port, "0")
-	here := strings.NewReplacer("127.0.0.1:800", ports, "bin/leasehold", program, "make ", "make --assume-old=build ")
+	here := strings.NewReplacer("127.0.0.1:800", ports, "bin/leasehold", program, "make test", ":", "make ", "make --assume-old=build ")
 	c.dir = ".."
 	c.env = append(c.env, "LEASEHOLD_SERVER="+ports+"1,"+ports+"2,"+ports+"3", "no_proxy=127.0.0.1", "MAKEFLAGS=")
 	r := c.run(t, "bash", "-c", here.Replace(script.String()))
-	r.expect(t, 0, "stale_token")
+	r.expect(t, 0, `"holder":"alice"`)
 
 	outputs := strings.Split(r.text, separator)
 	for _, block := range blocks {
