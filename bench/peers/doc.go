@@ -56,4 +56,9 @@
 //
 // The baseline is another leasehold program, measured as one more peer. Both use the Go client of
 // this source tree, so their ratio compares the servers only.
+//
+// # Benchmarks of leasehold alone
+//
+// The Go benchmarks in scale_test.go start a cluster in the same way as this command. They measure
+// how late leases expire, and how leasehold behaves with many leases.
 package main
