@@ -113,9 +113,10 @@ func TestMutants_Page(t *testing.T) {
 	var want strings.Builder
 	want.WriteString("# Mutants\n\nA mutant is a version of leasehold with one deliberate bug. " +
 		"The table lists each bug with the [property](VERIFICATION.md#the-properties) that it violates or the [oracle](VERIFICATION.md#oracles) that reports it. " +
-		"`make mutants` checks that the simulation or the search detects every mutant. " +
-		"The files in [torture/mutants/testdata](../torture/mutants/testdata) explain each bug and contain its source edits.\n\n" +
-		"| mutant | what is wrong | breaks |\n|---|---|---|\n")
+		"`make mutants` [checks](VERIFICATION.md#mutants) that the simulation or the search detects every mutant.\n\n" +
+		"The files in [torture/mutants/testdata](../torture/mutants/testdata) explain each bug and contain its source edits. " +
+		"This page is generated from those files.\n\n" +
+		"| mutant | bug | detected by |\n|---|---|---|\n")
 	for _, m := range all {
 		fmt.Fprintf(&want, "| %s | %s | %s |\n", m.ID, m.Name, m.Breaks)
 	}
