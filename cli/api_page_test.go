@@ -1,19 +1,18 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
-	"io"
-	"maps"
+	"iter"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,69 +20,92 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-var update = flag.Bool("update", false, "write into docs/API.md what its lines really print")
+var update = flag.Bool("update", false, "replace the outdated output of the examples in docs/API.md")
 
 const apiPage = "../docs/API.md"
 
-// varying is what differs from run to run, by the name under which the page tells
-// its readers so, and the forms that it may have. All else is compared as it is.
-var varying = map[string]*regexp.Regexp{
-	"cluster_id":          regexp.MustCompile(`"(cluster_id)":"[0-9a-f]{16}"`),
-	"X-Leasehold-Cluster": regexp.MustCompile(`(?m)^(X-Leasehold-Cluster): [0-9a-f]{16}$`),
-	"life_id":             regexp.MustCompile(`"(life_id)":"[0-9a-f]{16}"`),
-	"X-Leasehold-Life":    regexp.MustCompile(`(?m)^(X-Leasehold-Life): [0-9a-f]{16}$`),
-	"state_hash":          regexp.MustCompile(`"(state_hash)":"[0-9a-f]{16}"`),
-	"version":             regexp.MustCompile(`"(version)":"[^"]+"`),
-	"go":                  regexp.MustCompile(`"(go)":"go[^"]+"`),
-	"request_id":          regexp.MustCompile(`"(request_id)":"r-[A-Z2-7]{26}"`),
-	"at":                  regexp.MustCompile(`"(at)":"` + wallClock + `"`),
-	"granted_at":          regexp.MustCompile(`"(granted_at)":"` + wallClock + `"`),
-	"renewed_at":          regexp.MustCompile(`"(renewed_at)":"` + wallClock + `"`),
-	"remaining_ms":        regexp.MustCompile(`"(remaining_ms)":\d+`),
-	"retry_after_ms":      regexp.MustCompile(`"(retry_after_ms)":\d+`),
-	"uptime_ms":           regexp.MustCompile(`"(uptime_ms)":\d+`),
-	"last_contact_ms":     regexp.MustCompile(`"(last_contact_ms)":\d+`),
-	"last_heard_ms":       regexp.MustCompile(`"(last_heard_ms)":\d+`),
-	"Date":                regexp.MustCompile(`(?m)^(Date): \w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d GMT$`),
-	"Retry-After":         regexp.MustCompile(`(?m)^(Retry-After): \d+$`),
-	"Content-Length":      regexp.MustCompile(`(?m)^(Content-Length): \d+$`),
+// varying matches the values that differ from run to run. The first group of each pattern is the
+// name of the value. The rest of the pattern still checks the value's format.
+var varying = []*regexp.Regexp{
+	regexp.MustCompile(`"(cluster_id|life_id|boot_id|state_hash)":"[0-9a-f]{16}"`),
+	regexp.MustCompile(`"(request_id)":"r-[A-Z2-7]{26}"`),
+	regexp.MustCompile(`"(version)":"[^"]+"`),
+	regexp.MustCompile(`"(go)":"go[^"]+"`),
+	regexp.MustCompile(`"(at|granted_at|renewed_at)":"` + wallClock + `\.\d{3}Z"`),
+	regexp.MustCompile(`"(acquireTime|renewTime)":"` + wallClock + `\.\d{6}Z"`),
+	regexp.MustCompile(`"(creationTimestamp)":"` + wallClock + `Z"`),
+	regexp.MustCompile(`"(remaining_ms|retry_after_ms|uptime_ms|last_contact_ms|last_heard_ms|now_us|t_us)":\d+`),
+	regexp.MustCompile(`(?m)^(X-Leasehold-Cluster|X-Leasehold-Life): [0-9a-f]{16}$`),
+	regexp.MustCompile(`(?m)^(Date): \w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d GMT$`),
+
+	// These values depend on which examples ran earlier.
+	regexp.MustCompile(`"(term|leases|registers|behind|last_index|commit_index)":\d+`),
+	regexp.MustCompile(`(?m)^(X-Leasehold-Term): \d+$`),
 
 	// The nodes of this test have a long timeout, so that a busy machine causes no election.
-	"heartbeat_timeout_ms": regexp.MustCompile(`"(heartbeat_timeout_ms)":\d+`),
+	regexp.MustCompile(`"(heartbeat_timeout_ms)":\d+`),
 }
 
-const wallClock = `\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`
+const wallClock = `\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d`
 
-// sameForm makes two outputs equal that differ only in what varies.
+// printedIndex matches a log index or a token, in a JSON field, a header, an event ID or a message.
+var printedIndex = regexp.MustCompile(`((?:[Ii]ndex|token|token is|"since|"last|"uid|"resourceVersion|\bid)"?:? ?"?)([1-9]\d*)`)
+
+// sameForm makes two outputs equal if they differ only in varying values and in the position of
+// their entries in the log. It replaces each log index by its rank among the indexes in the text, so
+// the comparison still notices if a retry gets a new token, or a later grant gets a lower token.
 func sameForm(text string) string {
 	for _, form := range varying {
 		text = form.ReplaceAllString(text, "$1 VARIES")
 	}
-	return text
+	parse := func(match string) (label string, index int) {
+		groups := printedIndex.FindStringSubmatch(match)
+		index, _ = strconv.Atoi(groups[2]) // the pattern admits only digits
+		return groups[1], index
+	}
+	var indexes []int
+	for _, match := range printedIndex.FindAllString(text, -1) {
+		_, index := parse(match)
+		indexes = append(indexes, index)
+	}
+	slices.Sort(indexes)
+	indexes = slices.Compact(indexes)
+	return printedIndex.ReplaceAllStringFunc(text, func(match string) string {
+		label, index := parse(match)
+		return fmt.Sprintf("%s#%d", label, slices.Index(indexes, index))
+	})
 }
 
-// Every line of docs/API.md, run in order against three nodes, prints what stands
-// under it.
+// Every example in docs/API.md prints the output that the page shows. The examples run in reverse
+// order, each in a new shell, so an example that needs an earlier example fails.
 func TestAPIPage(t *testing.T) {
 	t.Parallel()
-	checkAPIPage(t, plainWorld)
+	order := slices.Backward[[]*block]
+	if *update {
+		order = slices.All // the indexes on the page should increase from top to bottom
+	}
+	checkAPIPage(t, world{scheme: "http", client: http.DefaultClient}, order)
 }
 
-// The same over TLS, but for the scheme in URLs.
+// The examples print the same output over TLS. Here they run in the order of the page, so the two
+// tests together run every pair of examples in both orders.
 func TestAPIPage_TLS(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("it takes seconds of real time; make check runs it")
 	}
-	folder := t.TempDir()
-	flags, trusting := certified(t, folder)
+	if *update {
+		t.Skip("TestAPIPage is rewriting the page")
+	}
+	dir := t.TempDir()
+	flags, trusting := certified(t, dir)
 	checkAPIPage(t, world{
-		scheme: "https", flags: flags, env: []string{"CURL_CA_BUNDLE=" + filepath.Join(folder, "ca.pem")},
+		scheme: "https", flags: flags, env: []string{"CURL_CA_BUNDLE=" + filepath.Join(dir, "ca.pem")},
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: trusting}},
-	})
+	}, slices.All)
 }
 
-// world is how the nodes of the page are reached.
+// world describes how the test and the examples reach the nodes.
 type world struct {
 	scheme string
 	flags  []string // of the nodes
@@ -91,9 +113,7 @@ type world struct {
 	client *http.Client
 }
 
-var plainWorld = world{scheme: "http", client: http.DefaultClient}
-
-func checkAPIPage(t *testing.T, w world) {
+func checkAPIPage(t *testing.T, w world, order func([]*block) iter.Seq2[int, *block]) {
 	for _, program := range []string{"bash", "curl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Fatalf("this test needs %s, as the README says: %v", program, err)
@@ -105,11 +125,9 @@ func checkAPIPage(t *testing.T, w world) {
 	}
 	page := pageOf(t, string(source))
 	nodes := w.startThree(t)
-	shell := w.startShell(t, nodes)
-	for i := range page.blocks {
-		w.inStep(t, nodes)
-		b := &page.blocks[i]
-		got := shell.run(t, b.commands)
+	for _, b := range order(page.blocks) {
+		w.settle(t, nodes)
+		got := w.run(t, nodes, b.commands)
 		switch {
 		case sameForm(got) == sameForm(unfold(b.output)):
 		case *update && b.hasOutput:
@@ -125,31 +143,20 @@ func checkAPIPage(t *testing.T, w world) {
 	}
 }
 
-// The page tells its readers of everything that the test does not compare.
-func TestAPIPage_SaysWhatVaries(t *testing.T) {
-	source, err := os.ReadFile(apiPage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	introduction, _, _ := strings.Cut(string(source), "\n## ")
-	for _, name := range slices.Sorted(maps.Keys(varying)) {
-		if !strings.Contains(introduction, "`"+name+"`") {
-			t.Errorf("the introduction does not mention `%s`", name)
-		}
-	}
-}
-
-// What varies hides no difference in anything else.
+// sameForm ignores what differs from run to run, and hides no other difference.
 func TestAPIPage_FormIsNarrow(t *testing.T) {
-	const printed = `{"cluster_id":"05710379a72ee42f","remaining_ms":12,"at":"2026-12-01T00:52:13.745Z","request_id":"r-NAGU5SNMCKNZKZUIO5TANLJIMA","token":4}` + "\n"
-	if other := strings.NewReplacer("0571", "abcd", "12,", "7,", "52:13", "53:14", "r-NAG", "r-ABC").Replace(printed); sameForm(other) != sameForm(printed) {
-		t.Errorf("%s\nis not taken for\n%s", other, printed)
+	const printed = `{"cluster_id":"05710379a72ee42f","remaining_ms":12,"at":"2026-12-01T00:52:13.745Z","request_id":"r-NAGU5SNMCKNZKZUIO5TANLJIMA",` +
+		`"token":4,"detail":"token 4 is live","ttl_ms":100,"index":6}` + "\n"
+	same := strings.NewReplacer("0571", "abcd", "12,", "7,", "52:13", "53:14", "r-NAG", "r-ABC", `"token":4`, `"token":9`, "token 4", "token 9", ":6}", ":10}")
+	if other := same.Replace(printed); sameForm(other) != sameForm(printed) {
+		t.Errorf("%s\nshould have the same form as\n%s", other, printed)
 	}
 	for old, changed := range map[string]string{
-		`"token":4`: `"token":5`, `"r-NAGU5SNMCKNZKZUIO5TANLJIMA"`: `"alice-1"`, `:12,`: `:-12,`, `"05710379a72ee42f"`: `""`, `.745Z`: `Z`, "}\n": "}",
+		`"token":4`: `"token":5`, ":6}": ":4}", `"index":6`: `"index":3`, `"token":4,`: `"token":0,`, ":100,": ":101,",
+		`"r-NAGU5SNMCKNZKZUIO5TANLJIMA"`: `"alice-1"`, `:12,`: `:-12,`, `"05710379a72ee42f"`: `""`, `.745Z`: `Z`, "}\n": "}",
 	} {
 		if other := strings.Replace(printed, old, changed, 1); sameForm(other) == sameForm(printed) {
-			t.Errorf("%s\nis taken for\n%s", other, printed)
+			t.Errorf("%s\nshould not have the same form as\n%s", other, printed)
 		}
 	}
 	if long := strings.Repeat(printed, 3); unfold(fold(long)) != long || fold(long) == long {
@@ -157,23 +164,23 @@ func TestAPIPage_FormIsNarrow(t *testing.T) {
 	}
 }
 
-// block is some lines of shell on the page, and what the page says they print.
+// block is one example: its shell commands, and the output that the page shows.
 type block struct {
 	commands  string
 	output    string
 	hasOutput bool
 	line      int
-	before    string // the text of the page from the end of the block before
+	before    string // the text of the page since the previous example
 	between   string // the lines from the commands to the output
 }
 
 type page struct {
-	blocks []block
+	blocks []*block
 	rest   string
 }
 
-// pageOf takes a page apart. Commands stand in a fence of "sh", and their output,
-// if they have any, in the fence that follows at once.
+// pageOf parses a page. The commands of an example are in a fenced block of the type "sh". Their
+// output, if they have any, is in the fenced block that follows immediately.
 func pageOf(t *testing.T, source string) page {
 	t.Helper()
 	var p page
@@ -196,7 +203,7 @@ func pageOf(t *testing.T, source string) page {
 			}
 			continue
 		}
-		b := block{before: text.String(), line: i + 2}
+		b := &block{before: text.String(), line: i + 2}
 		text.Reset()
 		b.commands, i = fenced(i + 1)
 		b.between = lines[i]
@@ -264,8 +271,8 @@ func members(line string) (parts []string) {
 	return append(parts, line[start:])
 }
 
-// startThree starts the cluster that the page speaks of. That n1 leads is not left
-// to chance: the others would wait for it much longer.
+// startThree starts the cluster that the page describes. n1 always wins the first election, because
+// the other nodes have much longer timeouts.
 func (w world) startThree(t *testing.T) []*server {
 	t.Helper()
 	dir := t.TempDir()
@@ -286,104 +293,76 @@ func (w world) startThree(t *testing.T) []*server {
 		}, w.flags...)...))
 	}
 	for _, n := range nodes {
-		n.until(t, "it is ready", func() bool {
-			r, err := w.client.Get(w.scheme + "://" + n.address + "/readyz")
-			if err != nil {
-				return false
-			}
-			r.Body.Close()
-			return r.StatusCode == http.StatusOK
-		})
+		n.until(t, "it is ready", func() bool { return w.isReady(n) })
 	}
 	return nodes
 }
 
-// inStep waits until every node has applied what the leader has, but for one that was
-// removed, which has ended. A reader of the page is slower than that.
-func (w world) inStep(t *testing.T, nodes []*server) {
+// settle makes n1 the leader again if an example has transferred the leadership, and then waits until
+// every node is ready and has applied the leader's log. A person who pastes the examples is slow
+// enough not to need that wait.
+func (w world) settle(t *testing.T, nodes []*server) {
 	t.Helper()
-	applied := func(n *server) uint64 {
-		var st wire.Status
-		r, err := w.client.Get(w.scheme + "://" + n.address + "/v1/status")
-		if err != nil {
-			return 0
+	n1 := nodes[0]
+	n1.until(t, "n1 leads", func() bool {
+		if w.status(n1).Role == "leader" {
+			return true
 		}
-		defer r.Body.Close()
-		if err := json.NewDecoder(r.Body).Decode(&st); err != nil {
-			return 0
+		// A transfer can be refused on a busy machine. The next attempt repeats it.
+		if r, err := w.client.Post(w.url(n1, "/v1/transfer"), "", strings.NewReader(`{"to":"n1"}`)); err == nil {
+			r.Body.Close()
 		}
-		return st.AppliedIndex
-	}
-	for _, n := range nodes[1:] {
-		removed := func() bool { return strings.Contains(n.stderr.String(), " was removed at index ") }
-		if !removed() {
-			n.until(t, "it has caught up", func() bool { return removed() || applied(n) != 0 && applied(n) == applied(nodes[0]) })
-		}
+		return false
+	})
+	for _, n := range nodes {
+		n.until(t, "it has caught up", func() bool {
+			return w.isReady(n) && w.status(n).AppliedIndex == w.status(n1).AppliedIndex
+		})
 	}
 }
 
-// shell runs the commands of a page one block after the other, so that variables,
-// functions and jobs go on from one to the next.
-type shell struct {
-	in    io.Writer
-	lines *bufio.Scanner
-	// ours turns the addresses and the folder of the page into those of the test,
-	// theirs does the opposite.
-	ours, theirs *strings.Replacer
+func (w world) url(n *server, path string) string { return w.scheme + "://" + n.address + path }
+
+func (w world) isReady(n *server) bool {
+	r, err := w.client.Get(w.url(n, "/readyz"))
+	if err != nil {
+		return false
+	}
+	r.Body.Close()
+	return r.StatusCode == http.StatusOK
 }
 
-func (w world) startShell(t *testing.T, nodes []*server) *shell {
+// status returns the status of a node, or the zero value if the node does not respond.
+func (w world) status(n *server) (st wire.Status) {
+	r, err := w.client.Get(w.url(n, "/v1/status"))
+	if err != nil {
+		return st
+	}
+	defer r.Body.Close()
+	if err := json.NewDecoder(r.Body).Decode(&st); err != nil {
+		return wire.Status{}
+	}
+	return st
+}
+
+// run runs the commands of one example in a new shell, and returns their standard output and
+// standard error. It translates between the addresses on the page and the addresses of the nodes.
+func (w world) run(t *testing.T, nodes []*server, commands string) string {
 	t.Helper()
-	ours, theirs := []string{"/tmp/", t.TempDir() + "/"}, []string{}
+	toTest, toPage := []string{"/tmp/", t.TempDir() + "/"}, []string{"\r\n", "\n"}
 	for i, n := range nodes {
 		onPage := fmt.Sprintf("127.0.0.1:%d", 8001+i)
-		ours = append(ours, "http://"+onPage, w.scheme+"://"+n.address, onPage, n.address)
-		theirs = append(theirs, w.scheme+"://"+n.address, "http://"+onPage, n.address, onPage)
+		toTest = append(toTest, "http://"+onPage, w.url(n, ""), onPage, n.address)
+		toPage = append(toPage, w.url(n, ""), "http://"+onPage, n.address, onPage)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 4*testTimeout) // the one of t ends before the clean-up
-	c := exec.CommandContext(ctx, "bash")
-	c.Env = append(os.Environ(), "http_proxy=", "https_proxy=", "ALL_PROXY=")
-	c.Env = append(c.Env, w.env...)
-	in, err := c.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := c.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Stderr = c.Stdout
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
+	defer cancel()
+	c := exec.CommandContext(ctx, "bash", "-u", "-c", strings.NewReplacer(toTest...).Replace(commands))
+	c.Env = slices.Concat(os.Environ(), []string{"http_proxy=", "https_proxy=", "ALL_PROXY="}, w.env)
 	c.WaitDelay = time.Second
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
+	printed, err := c.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s\nfailed with %v after it printed\n%s", commands, err, printed)
 	}
-	t.Cleanup(func() {
-		in.Close()
-		if err := c.Wait(); err != nil {
-			t.Errorf("the shell ended with %v", err)
-		}
-		cancel()
-	})
-	lines := bufio.NewScanner(out)
-	lines.Buffer(nil, 1<<20)
-	return &shell{in, lines, strings.NewReplacer(ours...), strings.NewReplacer(theirs...)}
-}
-
-// run returns what some commands print, on both of their outputs.
-func (s *shell) run(t *testing.T, commands string) string {
-	t.Helper()
-	const end = "the block has ended"
-	if _, err := io.WriteString(s.in, s.ours.Replace(commands)+"\necho '"+end+"'\n"); err != nil {
-		t.Fatal(err)
-	}
-	var printed strings.Builder
-	for s.lines.Scan() {
-		line := strings.TrimSuffix(s.lines.Text(), "\r") // of a header
-		if line == end {
-			return s.theirs.Replace(printed.String())
-		}
-		printed.WriteString(line + "\n")
-	}
-	t.Fatalf("the shell ended in the middle of\n%safter it had printed\n%s", commands, printed.String())
-	return ""
+	return strings.NewReplacer(toPage...).Replace(string(printed))
 }

@@ -30,7 +30,7 @@ info:
       the key needs. `read` allows reads, `write` also allows writes to the key's names, and `admin` allows everything.
       `[]` marks a public endpoint. A request without a known key gets `components/responses/Unauthenticated`. A request
       whose key does not allow the endpoint or the name gets `components/responses/Forbidden`.
-    * `docs/API.md` has example requests and responses for every endpoint.
+    * `docs/API.md` has example requests and responses, and describes the Kubernetes routes under `/api` and `/apis`.
 security: [{}, {key: [read]}, {bearer: [read]}] # the default for all endpoints
 servers:
   - url: http://127.0.0.1:8001
@@ -112,8 +112,9 @@ paths:
       tags: [leases]
       summary: Renew many leases of one holder.
       description: >-
-        All renewals share one log entry, so the request costs as much as a single renewal. Each renewal has its own
-        result, in the order of the request, and some renewals may be refused. The request is safe to retry.
+        All renewals share one log entry, so the request needs only one commit. The response has one result for each
+        renewal, in the order of the request. Some renewals may succeed while others are refused. The request is safe
+        to retry.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -132,12 +133,12 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/RenewMany'}
               examples:
-                some:
+                partly_refused:
                   value:
-                    {"results":[{"name":"jobs/nightly","token":4,"renewed":true,"ttl_ms":3600000,"remaining_ms":3599999},
-                     {"name":"jobs/weekly","token":1,"renewed":false,"code":"lease_lost",
+                    {"results":[{"name":"demo/many-a","token":12,"renewed":true,"ttl_ms":60000,"remaining_ms":59999},{"name":"demo/many-b","token":1,
+                     "renewed":false,"code":"lease_lost",
                      "detail":"lease is lost: this lease has no grant with token 1, either live or among the last 1024 that ended (no such grant); stop the work that the lease protected, and acquire it again to get a new token"}],
-                     "term":2,"index":11}
+                     "term":2,"index":13}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -153,8 +154,8 @@ paths:
       tags: [leases]
       summary: Release a lease.
       description: >-
-        The same log entry grants the lease to the first waiter. A repeated release succeeds as long as the grant is
-        among the last 1,024 grants that ended.
+        A release ends a grant. If the lease has waiters, the same log entry grants the lease to the first waiter. A
+        repeated release succeeds as long as the grant is among the last 1,024 grants that ended.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -168,8 +169,8 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Release'}
               examples:
-                released: {value: {"name":"jobs/nightly","token":4,"index":13,"already":false}}
-                repeated: {value: {"name":"jobs/nightly","token":4,"index":13,"already":true}}
+                released: {value: {"name":"demo/release","token":14,"index":15,"already":false}}
+                repeated: {value: {"name":"demo/release","token":14,"index":15,"already":true}}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -203,6 +204,14 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Batch'}
+              examples:
+                partly_refused:
+                  value:
+                    {"results":[{"acquire":{"name":"demo/batch-a","holder":"alice","token":20,"ttl_ms":60000,"remaining_ms":59999,"value":"",
+                     "request_id":"alice-2","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":20}},{"problem":{"type":"about:blank",
+                     "title":"Bad Request","status":400,"code":"invalid_argument",
+                     "detail":"token is missing; required: name, holder, token; the response to the acquire contains the token, and GET /v1/leases/NAME shows it",
+                     "field":"token"}}]}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -218,7 +227,7 @@ paths:
       summary: Revoke a grant.
       description: >-
         An operator ends a grant. The request must name the grant's token, so that it cannot end the grant of a later
-        holder. A repeated revoke succeeds.
+        holder. A repeated revoke succeeds as long as the grant is among the last 1,024 grants that ended.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -232,7 +241,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Revoke'}
               examples:
-                revoked: {value: {"name":"jobs/nightly","token":13,"index":20,"already":false}}
+                revoked: {value: {"name":"demo/revoke","token":17,"index":18,"already":false}}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -247,7 +256,7 @@ paths:
       operationId: lease
       tags: [leases]
       summary: Read one lease.
-      description: A lease that is not in use also has the status 200, with the `state` `free`.
+      description: If nobody uses the lease, the response still has the status 200, and its `state` is `free`.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
@@ -262,21 +271,13 @@ paths:
               examples:
                 held:
                   value:
-                    {"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3598586,
-                     "request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,
-                     "waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":8}
+                    {"name":"demo/read","state":"held","holder":"alice","token":21,"ttl_ms":60000,"remaining_ms":59924,
+                     "request_id":"r-O7A4TUXV52RT72G4JNOCALEROR","granted_at":"2026-12-26T18:04:37.540Z","renewed_at":"2026-12-26T18:04:37.540Z",
+                     "renewals":0,"waiters":0,"cluster_id":"cc94878f21d10821","term":2,"index":21}
                 stale:
                   value:
-                    {"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"request_id":"alice-1",
-                     "granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,"waiters":0,
-                     "cluster_id":"3ca863fe2b42d099","term":2,"index":8,"stale":true,"applied_index":8,"leader":{"id":"n1",
-                     "address":"127.0.0.1:8001"},"last_contact_ms":75}
-                cooling:
-                  value:
-                    {"name":"jobs/clean","state":"cooling","lock_delay_ms":60000,"cooling_since":23,"remaining_ms":59970,"renewals":0,
-                     "waiters":0,"last":{"token":22,"holder":"carol","how":"revoked","reason":"carol hangs","index":23,
-                     "at":"2026-12-01T01:21:48.537Z","why":"an operator revoked it at index 23: carol hangs"},
-                     "cluster_id":"1274c674029de746","term":2,"index":24}
+                    {"name":"demo/stale","state":"free","renewals":0,"waiters":0,"cluster_id":"cc94878f21d10821","term":2,"index":3,"stale":true,
+                     "applied_index":3,"leader":{"id":"n1","address":"127.0.0.1:8001"},"last_contact_ms":19}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
@@ -304,12 +305,11 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Leases'}
               examples:
-                one:
+                first_page:
                   value:
-                    {"leases":[{"name":"jobs/nightly","state":"held","holder":"bob","token":13,"ttl_ms":3600000,"remaining_ms":3597512,
-                     "request_id":"bob-2","granted_at":"2026-12-01T01:21:45.815Z","renewed_at":"2026-12-01T01:21:45.815Z","renewals":0,
-                     "waiters":0,"last":{"token":4,"holder":"alice","how":"released","index":13,"at":"2026-12-01T01:21:45.815Z",
-                     "why":"alice released it at index 13"}}],"next":"","index":19}
+                    {"leases":[{"name":"demo/list/a","state":"held","holder":"alice","token":22,"ttl_ms":60000,"remaining_ms":59874,
+                     "request_id":"r-6HGXOBT5Z3T2YOETZLIVJCVIQ7","granted_at":"2026-12-26T18:04:37.708Z","renewed_at":"2026-12-26T18:04:37.708Z",
+                     "renewals":0,"waiters":0}],"next":"demo/list/a","index":23}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
@@ -320,8 +320,9 @@ paths:
       tags: [leases]
       summary: Look up the outcome of an acquire.
       description: >-
-        A client uses this lookup when the response to its acquire was lost. An empty list means that the request ID is
-        unknown: either no grant was made, or the grant is not among the last 1,024 grants that ended.
+        A client uses this lookup when the response to its acquire was lost. An empty list means that the request is
+        not queued, and that it either made no grant or made a grant that the cluster has forgotten. The cluster
+        remembers the last 1,024 grants that ended.
       parameters:
         - name: request_id
           in: path
@@ -341,9 +342,7 @@ paths:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/Request'}}
               examples:
-                queued: {value: [{"name":"jobs/nightly","holder":"bob","state":"queued","token":0,"index":12}]}
-                ended: {value: [{"name":"jobs/nightly","holder":"alice","state":"ended","token":4,"how":"released","index":13}]}
-                unknown: {value: []}
+                granted: {value: [{"name":"demo/lookup","holder":"alice","state":"granted","token":24,"index":24}]}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
@@ -375,12 +374,8 @@ paths:
               examples:
                 fenced:
                   value:
-                    {"name":"config/target","value":"bob was here","index":25,"token":13,"lease":"","fenced":true,"verdict":"accepted",
-                     "highest_token":13,"accepted":1,"refused":0,"cluster_id":"1274c674029de746","term":2}
-                unfenced:
-                  value:
-                    {"name":"config/target","value":"no token at all","index":28,"token":0,"lease":"","fenced":false,"verdict":"accepted",
-                     "highest_token":13,"accepted":2,"refused":2,"cluster_id":"1274c674029de746","term":2}
+                    {"name":"demo/report","value":"new","index":26,"token":25,"lease":"","fenced":true,"verdict":"accepted","highest_token":25,
+                     "accepted":1,"refused":0,"cluster_id":"cc94878f21d10821","term":2}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -395,7 +390,7 @@ paths:
       operationId: getRegister
       tags: [registers]
       summary: Read a register.
-      description: A register that has never been written has zero values.
+      description: A register that has never been written has an empty value, zero counters and no writes.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
@@ -410,11 +405,8 @@ paths:
               examples:
                 written:
                   value:
-                    {"name":"config/target","value":"no token at all","highest_token":13,"accepted":2,"refused":2,"writes":[{"index":25,
-                     "token":13,"lease":"","verdict":"accepted","at":"2026-12-01T01:21:48.654Z"},{"index":26,"token":4,"lease":"",
-                     "verdict":"stale_token","at":"2026-12-01T01:21:48.671Z"},{"index":27,"token":13,"lease":"jobs/nightly",
-                     "verdict":"not_live","at":"2026-12-01T01:21:48.680Z"},{"index":28,"token":0,"lease":"","verdict":"accepted",
-                     "at":"2026-12-01T01:21:48.692Z"}],"cluster_id":"1274c674029de746","term":2,"index":28}
+                    {"name":"demo/note","value":"hello","highest_token":0,"accepted":1,"refused":0,"writes":[{"index":28,"token":0,"lease":"",
+                     "verdict":"accepted","at":"2026-12-26T18:04:38.443Z"}],"cluster_id":"cc94878f21d10821","term":2,"index":28}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
@@ -433,8 +425,8 @@ paths:
         - name: since
           in: query
           description: >-
-            The stream begins after this index, which may be in the future. 0 requests all events, and is refused if the
-            oldest events are no longer kept. By default, the stream begins with the next event.
+            The stream begins after this index, which may be in the future. The value 0 requests all events. If the node
+            has discarded any of the requested events, it responds with 410. By default, the stream has only new events.
           schema: {$ref: '#/components/schemas/Index'}
         - $ref: '#/components/parameters/Prefix'
         - name: Last-Event-ID
@@ -447,11 +439,11 @@ paths:
             A stream of server-sent events. Each event has its kind in `event:` and one JSON object in `data:`. Every
             event except `compacted` also has an `id:` to resume from, which is the index of the log entry, or the
             `since` of a heartbeat. All events of one entry have the same ID. A heartbeat is sent at the start of the
-            stream and then every second. Some clients mistake every event with an ID for a log event, so the ID of a
-            heartbeat follows a colon and a carriage return. A browser ends the line at the carriage return and reads
-            the ID. A client that ends lines only at line feeds reads just a comment. The stream ends after a
-            `compacted` event. The client should then list the leases, and pass the `index` of the list's first page as
-            `since`.
+            stream and then every second. Some clients mistake every event with an ID for a log event. To hide the ID
+            from these clients, the line with the ID of a heartbeat starts with a colon and a carriage return.
+            A browser ends the line at the carriage return and reads the ID. A client that ends lines only at line
+            feeds reads just a comment. The stream ends after a `compacted` event. The client should then list the
+            leases, and pass the `index` of the list's first page as `since`.
           headers: *commonHeaders
           content:
             text/event-stream:
@@ -481,11 +473,11 @@ paths:
               examples:
                 leader:
                   value:
-                    {"id":"n1","address":"127.0.0.1:8001","role":"leader","term":2,"leader":{"id":"n1","address":"127.0.0.1:8001"},
-                     "cluster_id":"1274c674029de746","life_id":"1274c674029de746","last_index":28,"commit_index":28,"applied_index":28,"snapshot_index":0,
-                     "state_hash":"5a4e0056b8ae9cc2","last_contact_ms":0,"peers":[{"id":"n2","address":"127.0.0.1:8002","reachable":true,
-                     "last_heard_ms":44},{"id":"n3","address":"127.0.0.1:8003","reachable":true,"last_heard_ms":44}],"leases":1,"waiters":0,
-                     "registers":1,"version":"dev","uptime_ms":8231,"lab":true,"control":true,"heartbeat_timeout_ms":500}
+                    {"id":"n1","address":"127.0.0.1:8001","role":"leader","term":4,"leader":{"id":"n1","address":"127.0.0.1:8001"},
+                     "cluster_id":"cc94878f21d10821","life_id":"cc94878f21d10821","last_index":33,"commit_index":33,"applied_index":33,
+                     "snapshot_index":0,"state_hash":"bdf4943f7f4f1d60","last_contact_ms":0,"peers":[{"id":"n2","address":"127.0.0.1:8002",
+                     "reachable":true,"last_heard_ms":55},{"id":"n3","address":"127.0.0.1:8003","reachable":true,"last_heard_ms":55}],"leases":11,
+                     "waiters":0,"registers":2,"version":"dev","uptime_ms":13245,"lab":true,"control":true,"heartbeat_timeout_ms":500}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
   /v1/cluster:
@@ -503,12 +495,12 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Cluster'}
               examples:
-                three:
+                three_nodes:
                   value:
-                    {"cluster_id":"1274c674029de746","leader":{"id":"n1","address":"127.0.0.1:8001"},"voters":3,"majority":2,
-                     "members":[{"id":"n1","address":"127.0.0.1:8001","suffrage":"voter","reachable":true,"last_heard_ms":0,"behind":0},
-                     {"id":"n2","address":"127.0.0.1:8002","suffrage":"voter","reachable":true,"last_heard_ms":44,"behind":0},{"id":"n3",
-                     "address":"127.0.0.1:8003","suffrage":"voter","reachable":true,"last_heard_ms":44,"behind":0}]}
+                    {"cluster_id":"cc94878f21d10821","leader":{"id":"n1","address":"127.0.0.1:8001"},"voters":3,"majority":2,"members":[{"id":"n1",
+                     "address":"127.0.0.1:8001","suffrage":"voter","reachable":true,"last_heard_ms":0,"behind":0},{"id":"n2","address":"127.0.0.1:8002",
+                     "suffrage":"voter","reachable":true,"last_heard_ms":57,"behind":0},{"id":"n3","address":"127.0.0.1:8003","suffrage":"voter",
+                     "reachable":true,"last_heard_ms":58,"behind":0}]}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
   /v1/remove-node:
@@ -533,8 +525,6 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RemoveNode'}
-              examples:
-                removed: {value: {"id":"n2","index":32}}
         '307': {$ref: '#/components/responses/NotLeader'}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -599,10 +589,10 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Log'}
               examples:
-                one:
+                acquire:
                   value:
-                    {"first":1,"last":28,"entries":[{"index":4,"term":2,"at":"2026-12-01T01:21:43.027Z","kind":"acquire",
-                     "name":"jobs/nightly","holder":"alice","request_id":"alice-1","ttl_ms":3600000}]}
+                    {"first":1,"last":34,"entries":[{"index":34,"term":4,"at":"2026-12-26T18:04:40.444Z","kind":"acquire","name":"demo/log",
+                     "holder":"alice","request_id":"r-YPCIASLVBP4MMCUM4T2SEXT2V3","ttl_ms":60000}]}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
   /v1/trace:
@@ -632,6 +622,11 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Trace'}
+              examples:
+                first_record:
+                  value:
+                    {"node":"n1","boot_id":"2cdd558f05956de1","now_us":14115477,"dropped":0,"more":true,"records":[{"seq":1,"t_us":481040,"type":"role",
+                     "term":1,"role":"follower","commit_index":0,"last_index":1}]}
         '400': {$ref: '#/components/responses/Invalid'}
         '404': {$ref: '#/components/responses/NotFound'}
   /v1/snapshot:
@@ -648,7 +643,7 @@ paths:
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The state after the log entry that the response headers identify.
+          description: The lease table as of the log entry that the headers X-Leasehold-Index and X-Leasehold-Term identify.
           headers: *commonHeaders
           content:
             application/octet-stream:
@@ -677,7 +672,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/LogLevel'}
               examples:
-                debug: {value: {"node":"n1","level":"debug","for_ms":600000,"then":"info"}}
+                debug: {value: {"node":"n1","level":"debug","for_ms":60000,"then":"info"}}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/Forbidden'}
         '408': {$ref: '#/components/responses/SlowBody'}
@@ -744,6 +739,10 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Fault'}
+              examples:
+                slow_disk:
+                  value:
+                    {"id":"f1","remaining_ms":60000,"fault":"slow_fsync","delay_ms":20,"duration_ms":60000}
         '400': {$ref: '#/components/responses/Invalid'}
         '403': {$ref: '#/components/responses/NoLab'}
         '408': {$ref: '#/components/responses/SlowBody'}
@@ -921,8 +920,8 @@ components:
       in: query
       description: >-
         Only the leader serves a `linearizable` read (the default), which reflects every write that completed before the
-        request. Any node serves a `stale` read from the entries that it has applied. The result may be arbitrarily old,
-        and the response says how old it is.
+        request. Any node serves a `stale` read from the entries that it has applied. The result may be arbitrarily old.
+        A stale read of a lease, a list of leases or a register has the fields of `StaleRead`, which indicate its age.
       schema: {enum: [linearizable, stale], default: linearizable}
     Prefix:
       name: prefix
@@ -973,9 +972,9 @@ components:
   responses:
     Granted:
       description: >-
-        The client holds the lease. Count the TTL from the moment before the request was sent. If the request waited or
-        the grant was replayed, that moment does not show when the TTL began, so renew once before you use the lease.
-        Send the token with every write to the resource that the lease protects.
+        The client holds the lease. Count `remaining_ms` from the moment before the request was sent. If the request
+        waited or the grant was replayed, the client does not know when the TTL began, so it should renew once before
+        it uses the lease. Send the token with every write to the resource that the lease protects.
       headers: *commonHeaders
       content:
         application/json:
@@ -983,22 +982,22 @@ components:
           examples:
             granted:
               value:
-                {"name":"jobs/nightly","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599999,"value":"","request_id":"alice-1",
-                 "replayed":false,"cluster_id":"3ca863fe2b42d099","term":2,"index":4}
+                {"name":"demo/acquire","holder":"alice","token":4,"ttl_ms":60000,"remaining_ms":59999,"value":"","request_id":"alice-1",
+                 "replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":4}
             replayed:
               value:
-                {"name":"jobs/nightly","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599912,"value":"","request_id":"alice-1",
-                 "replayed":true,"cluster_id":"3ca863fe2b42d099","term":2,"index":5}
+                {"name":"demo/acquire","holder":"alice","token":4,"ttl_ms":60000,"remaining_ms":59940,"value":"","request_id":"alice-1",
+                 "replayed":true,"cluster_id":"cc94878f21d10821","term":2,"index":5}
             waited:
               value:
-                {"name":"jobs/nightly","holder":"bob","token":13,"ttl_ms":3600000,"remaining_ms":3599999,"value":"","request_id":"bob-2",
-                 "replayed":false,"cluster_id":"1274c674029de746","term":2,"index":13}
+                {"name":"demo/wait","holder":"bob","token":9,"ttl_ms":60000,"remaining_ms":59999,"value":"",
+                 "request_id":"r-DHLIBVBA4RLHM2CNGHSGVMGBSS","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":9}
             renewed:
               value:
-                {"name":"jobs/nightly","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599999,"value":"10.0.0.7:9000",
-                 "request_id":"alice-1","replayed":false,"cluster_id":"3ca863fe2b42d099","term":2,"index":9}
+                {"name":"demo/renew","holder":"alice","token":10,"ttl_ms":60000,"remaining_ms":59999,"value":"10.0.0.7:9000",
+                 "request_id":"r-LCWDYZR4OJ67B4YXCUO65I5RCV","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":11}
     NotLeader:
-      description: Nothing happened. Send the same request, with the same method and body, to the URL in Location.
+      description: The request had no effect. Send the same request, with the same method and body, to the URL in Location.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -1012,14 +1011,8 @@ components:
             $ref: '#/components/schemas/Problem'
             required: [leader]
             properties: {status: {const: 307}, code: {enum: [not_leader]}}
-          examples:
-            not_leader:
-              value:
-                {"type":"about:blank","title":"Temporary Redirect","status":307,"code":"not_leader",
-                 "detail":"node n1 at 127.0.0.1:8001 is the leader; send the request to the leader (curl does so with -L)","leader":{"id":"n1",
-                 "address":"127.0.0.1:8001"}}
     Invalid:
-      description: Nothing happened. `field` names the invalid input, and `detail` says what is expected.
+      description: The request had no effect. `field` names the invalid input, and `detail` says what is expected.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1032,13 +1025,9 @@ components:
               value:
                 {"type":"about:blank","title":"Bad Request","status":400,"code":"invalid_argument",
                  "detail":"ttl_ms must be a whole number of milliseconds from 100 to 86400000, not 50","field":"ttl_ms"}
-            spelling:
-              value:
-                {"type":"about:blank","title":"Bad Request","status":400,"code":"invalid_argument",
-                 "detail":"Name is not a field; did you mean \"name\"? Field names are case-sensitive","field":"Name"}
     NotRouted:
       description: >-
-        Nothing happened. Either the path has an empty, `.` or `..` segment (`invalid_argument`), or a plaintext request
+        The request had no effect. Either the path has an empty, `.` or `..` segment (`invalid_argument`), or a plaintext request
         reached a node that requires TLS (`tls_required`).
       headers: *commonHeaders
       content:
@@ -1049,7 +1038,7 @@ components:
             properties: {status: {const: 400}, code: {enum: [invalid_argument, tls_required]}}
     Forbidden:
       description: >-
-        Nothing happened. Either the API key does not allow the request, or the request came from an untrusted web page.
+        The request had no effect. Either the API key does not allow the request, or the request came from an untrusted web page.
         A page is untrusted if it has another origin, or if it uses a host name that does not belong to a member.
       headers: *commonHeaders
       content:
@@ -1058,7 +1047,7 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 403}, code: {enum: [forbidden]}}
     Unauthenticated:
-      description: Nothing happened. The API key is missing, is unknown or has been removed.
+      description: The request had no effect. The API key is missing, is unknown or has been removed.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -1078,9 +1067,13 @@ components:
       content:
         application/json:
           schema: {$ref: '#/components/schemas/Faults'}
+          examples:
+            healed:
+              value:
+                {"node":"n1","faults":[{"id":"f1","remaining_ms":59935,"fault":"slow_fsync","delay_ms":20,"duration_ms":60000}]}
     NoLab:
       description: >-
-        Nothing happened. Either this node was not started with `--lab`, or the request came from a web page of another
+        The request had no effect. Either this node was not started with `--lab`, or the request came from a web page of another
         origin.
       headers: *commonHeaders
       content:
@@ -1128,7 +1121,7 @@ components:
             properties: {status: {const: 404}, code: {enum: [not_found]}}
     UnsafeChange:
       description: >-
-        Nothing happened. The change could stop the cluster permanently, or it cannot succeed. `detail` says why, and
+        The request had no effect. The change could stop the cluster permanently, or it cannot succeed. `detail` says why, and
         what to do instead.
       headers: *commonHeaders
       content:
@@ -1147,7 +1140,7 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 409}, code: {enum: [control_failed]}}
     SlowBody:
-      description: Nothing happened. The body took longer than 30 s to arrive. Retry the request.
+      description: The request had no effect. The body took longer than 30 s to arrive. Retry the request.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1175,25 +1168,10 @@ components:
             held:
               value:
                 {"type":"about:blank","title":"Conflict","status":409,"code":"held",
-                 "detail":"lease is held: token 4 is live; retry later, or wait in the queue with wait_ms (--wait on the command line)","lease":{"name":"jobs/nightly","state":"held",
-                 "holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599803,"request_id":"alice-1",
-                 "granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,"waiters":0,
-                 "cluster_id":"3ca863fe2b42d099","term":2,"index":6},"retry_after_ms":3599804,"request_id":"r-MA2B6JLCJ2T3IJHXNGPM5AH5KQ"}
-            cooling:
-              value:
-                {"type":"about:blank","title":"Conflict","status":409,"code":"cooling",
-                 "detail":"lease is cooling: the lock delay that began at index 23 has not ended yet; retry when the lock delay has ended",
-                 "lease":{"name":"jobs/clean","state":"cooling","lock_delay_ms":60000,"cooling_since":23,"remaining_ms":59979,"renewals":0,
-                 "waiters":0,"last":{"token":22,"holder":"carol","how":"revoked","reason":"carol hangs","index":23,
-                 "at":"2026-12-01T01:21:48.537Z","why":"an operator revoked it at index 23: carol hangs"},"cluster_id":"1274c674029de746",
-                 "term":2,"index":24},"retry_after_ms":59979,"request_id":"dave-1"}
-            wait_timeout:
-              value:
-                {"type":"about:blank","title":"Conflict","status":409,"code":"wait_timeout",
-                 "detail":"the wait timed out: bob left the queue that it joined at index 7: its wait was over; a retry starts at the end of the queue",
-                 "lease":{"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3598707,
-                 "request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z","renewed_at":"2026-12-01T00:56:52.256Z","renewals":0,
-                 "waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":8},"retry_after_ms":3598708,"request_id":"bob-1"}
+                 "detail":"lease is held: token 4 is live; retry later, or wait in the queue with wait_ms (--wait on the command line)",
+                 "lease":{"name":"demo/acquire","state":"held","holder":"alice","token":4,"ttl_ms":60000,"remaining_ms":59884,
+                 "request_id":"alice-1","granted_at":"2026-12-26T18:04:34.803Z","renewed_at":"2026-12-26T18:04:34.803Z","renewals":0,"waiters":0,
+                 "cluster_id":"cc94878f21d10821","term":2,"index":6},"retry_after_ms":59885,"request_id":"r-CFLVYJH4X7QRMB3DRMMRTGEXY3"}
     NotHolder:
       description: >-
         The token is live, but it belongs to another holder. Set `holder` to the holder that acquired the lease.
@@ -1204,18 +1182,10 @@ components:
             $ref: '#/components/schemas/Problem'
             required: [lease]
             properties: {status: {const: 409}, code: {enum: [not_holder]}}
-          examples:
-            not_holder:
-              value:
-                {"type":"about:blank","title":"Conflict","status":409,"code":"not_holder",
-                 "detail":"token belongs to another holder: token 4 is live but bob does not hold it; set holder to the holder that acquired the lease",
-                 "lease":{"name":"jobs/nightly","state":"held","holder":"alice","token":4,"ttl_ms":3600000,"remaining_ms":3599895,
-                 "value":"10.0.0.7:9000","request_id":"alice-1","granted_at":"2026-12-01T00:56:52.256Z",
-                 "renewed_at":"2026-12-01T00:56:53.710Z","renewals":1,"waiters":0,"cluster_id":"3ca863fe2b42d099","term":2,"index":10}}
     LeaseLost:
       description: >-
-        The grant with this token has ended or never existed. If they are known, `how` and `index` say how the grant
-        ended and at which log entry. `lease` shows the current holder. A holder must stop the work that the lease
+        The grant with this token has ended or never existed. If the cluster remembers the grant, `how` and `index` say
+        how it ended and at which log entry. `lease` shows the current holder. A holder must stop the work that the lease
         protected, and acquire the lease again to get a new token. For a revoke, this response means that nothing was
         revoked.
       headers: *commonHeaders
@@ -1226,29 +1196,13 @@ components:
             required: [lease]
             properties: {status: {const: 410}, code: {enum: [lease_lost]}}
           examples:
-            released:
-              value:
-                {"type":"about:blank","title":"Gone","status":410,"code":"lease_lost",
-                 "detail":"lease is lost: the grant of token 4 ended at index 13 (alice released it at index 13); stop the work that the lease protected, and acquire it again to get a new token",
-                 "lease":{"name":"jobs/nightly","state":"held","holder":"bob","token":13,"ttl_ms":3600000,"remaining_ms":3599880,
-                 "request_id":"bob-2","granted_at":"2026-12-01T01:21:45.815Z","renewed_at":"2026-12-01T01:21:45.815Z","renewals":0,
-                 "waiters":0,"last":{"token":4,"holder":"alice","how":"released","index":13,"at":"2026-12-01T01:21:45.815Z",
-                 "why":"alice released it at index 13"},"cluster_id":"1274c674029de746","term":2,"index":15},"how":"released","index":13,
-                 "token":4}
-            expired:
-              value:
-                {"type":"about:blank","title":"Gone","status":410,"code":"lease_lost",
-                 "detail":"lease is lost: the grant of token 17 ended at index 18 (erin did not renew it within its TTL; it expired at index 18); stop the work that the lease protected, and acquire it again to get a new token",
-                 "lease":{"name":"jobs/hourly","state":"free","renewals":0,"waiters":0,"last":{"token":17,"holder":"erin","how":"expired",
-                 "index":18,"at":"2026-12-01T01:21:47.148Z","why":"erin did not renew it within its TTL; it expired at index 18"},
-                 "cluster_id":"1274c674029de746","term":2,"index":19},"how":"expired","index":18,"token":17}
             revoked:
               value:
                 {"type":"about:blank","title":"Gone","status":410,"code":"lease_lost",
-                 "detail":"lease is lost: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); stop the work that the lease protected, and acquire it again to get a new token",
-                 "lease":{"name":"jobs/nightly","state":"free","renewals":0,"waiters":0,"last":{"token":13,"holder":"bob","how":"revoked",
-                 "reason":"bob hangs","index":20,"at":"2026-12-01T01:21:48.323Z","why":"an operator revoked it at index 20: bob hangs"},
-                 "cluster_id":"1274c674029de746","term":2,"index":21},"how":"revoked","index":20,"token":13}
+                 "detail":"lease is lost: the grant of token 17 ended at index 18 (an operator revoked it at index 18: the job hangs); stop the work that the lease protected, and acquire it again to get a new token",
+                 "lease":{"name":"demo/revoke","state":"free","renewals":0,"waiters":0,"last":{"token":17,"holder":"alice","how":"revoked",
+                 "reason":"the job hangs","index":18,"at":"2026-12-26T18:04:37.087Z","why":"an operator revoked it at index 18: the job hangs"},
+                 "cluster_id":"cc94878f21d10821","term":2,"index":19},"how":"revoked","index":18,"token":17}
     RequestEnded:
       description: The grant that this `request_id` created has ended. Acquire the lease with a new `request_id`.
       headers: *commonHeaders
@@ -1258,25 +1212,16 @@ components:
             $ref: '#/components/schemas/Problem'
             required: [lease, request_id, how, index, token]
             properties: {status: {const: 410}, code: {enum: [request_ended]}}
-          examples:
-            request_ended:
-              value:
-                {"type":"about:blank","title":"Gone","status":410,"code":"request_ended",
-                 "detail":"request has ended: the grant that this request made ended at index 13 (alice released it at index 13); acquire with a new request_id to get a new token",
-                 "lease":{"name":"jobs/nightly","state":"held","holder":"bob","token":13,"ttl_ms":3600000,"remaining_ms":3599777,
-                 "request_id":"bob-2","granted_at":"2026-12-01T01:21:45.815Z","renewed_at":"2026-12-01T01:21:45.815Z","renewals":0,
-                 "waiters":0,"last":{"token":4,"holder":"alice","how":"released","index":13,"at":"2026-12-01T01:21:45.815Z",
-                 "why":"alice released it at index 13"},"cluster_id":"1274c674029de746","term":2,"index":16},"request_id":"alice-1",
-                 "how":"released","index":13,"token":4}
     Compacted:
       description: The events after `since` are no longer kept. List the leases, and pass the `index` of the list's first page as `since`.
       headers: *commonHeaders
       content: {application/problem+json: {schema: {$ref: '#/components/schemas/Compacted'}}}
     StaleToken:
       description: >-
-        Nothing was written. If the register exists, it counts the refusal. Either the register has accepted a higher
-        token, or the token does not belong to the live grant of the lease. In the second case, `how` and `index` say
-        how the grant ended, if that is known. The sender no longer holds the lease and must stop.
+        The register refused the write. Either the register has accepted a higher token, or the token does not belong
+        to the live grant of the lease. In the second case, `how` and `index` say how the grant ended, if the cluster
+        remembers the grant. The sender has lost the lease and must stop writing. If the register exists, it records
+        the refused write.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1284,19 +1229,14 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 412}, code: {enum: [stale_token]}}
           examples:
-            overtaken:
+            lower_token:
               value:
                 {"type":"about:blank","title":"Precondition Failed","status":412,"code":"stale_token",
-                 "detail":"token is stale: token 4 came after token 13 had been seen; nothing was written, and the register will never accept this token because it has accepted a higher token",
-                 "highest_token":13}
-            not_live:
-              value:
-                {"type":"about:blank","title":"Precondition Failed","status":412,"code":"stale_token",
-                 "detail":"token is not live: the grant of token 13 ended at index 20 (an operator revoked it at index 20: bob hangs); nothing was written, because the sender does not hold the lease",
-                 "how":"revoked","index":20,"token":13,"highest_token":13}
+                 "detail":"token is stale: token 24 came after token 25 had been seen; nothing was written, and the register will never accept this token because it has accepted a higher token",
+                 "highest_token":25}
     Renewed:
       description: >-
-        Nothing happened. The grant was renewed at `index`, which is after the index in `X-Leasehold-Unrenewed-Since`.
+        The request had no effect. The grant was renewed at `index`, which is after the index in `X-Leasehold-Unrenewed-Since`.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1305,7 +1245,7 @@ components:
             required: [index]
             properties: {status: {const: 412}, code: {enum: [renewed]}}
     LargeBody:
-      description: Nothing happened. The body is larger than the limit of 64 KiB.
+      description: The request had no effect. The body is larger than the limit of 64 KiB.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1313,7 +1253,7 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 413}, code: {enum: [body_too_large]}}
     OtherCluster:
-      description: Nothing happened. The request names a cluster that this node does not belong to.
+      description: The request had no effect. The request names a cluster that this node does not belong to.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1321,7 +1261,7 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 421}, code: {enum: [other_cluster]}}
     TooMany:
-      description: Nothing happened. The server has reached one of its limits. Retry later.
+      description: The request had no effect. The server has reached one of its limits. Retry later.
       headers: *commonHeadersAndRetry
       content:
         application/problem+json:
@@ -1339,7 +1279,7 @@ components:
             required: [retry_after_ms]
             properties: {status: {const: 429}, code: {enum: [quota_exceeded]}}
     TooManyRegisters:
-      description: Nothing happened. Either the server allows no more registers, or the write would exceed the quota on the size of the state.
+      description: The request had no effect. Either the server allows no more registers, or the write would exceed the quota on the size of the state.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1358,8 +1298,9 @@ components:
             properties: {status: {const: 500}, code: {enum: [internal]}}
     WriteUnavailable:
       description: >-
-        Nothing happened. Retry on any node after `retry_after_ms`. A waiting acquire keeps its queue position if it
-        reaches the next leader with the same `request_id` within 5 s.
+        The cluster cannot accept the write now. Retry on any node after `retry_after_ms`. The request had no effect,
+        except that a waiting acquire may still be in the queue. That acquire keeps its position if it reaches the next
+        leader with the same `request_id` within 5 s.
       headers: *commonHeadersAndRetry
       content:
         application/problem+json:
@@ -1367,12 +1308,6 @@ components:
             $ref: '#/components/schemas/Problem'
             required: [retry_after_ms]
             properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum, transferring]}}
-          examples:
-            no_leader:
-              value:
-                {"type":"about:blank","title":"Service Unavailable","status":503,"code":"no_leader",
-                 "detail":"cannot redirect to the leader: node n3 redirected this request here, but n2 is not the leader either; nothing happened, so retry the request",
-                 "retry_after_ms":1000}
     ReadUnavailable:
       description: >-
         The node cannot serve the read now. Retry on any node after `retry_after_ms`, or use `consistency=stale`.
@@ -1383,12 +1318,6 @@ components:
             $ref: '#/components/schemas/Problem'
             required: [retry_after_ms]
             properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum]}}
-          examples:
-            no_leader:
-              value:
-                {"type":"about:blank","title":"Service Unavailable","status":503,"code":"no_leader",
-                 "detail":"cannot redirect to the leader: node n3 redirected this request here, but n2 is not the leader either; nothing happened, so retry the request",
-                 "retry_after_ms":1000}
     NotReady:
       description: No leader is known, or this node has not caught up. Send clients to another node.
       headers: *commonHeadersAndRetry
@@ -1400,10 +1329,11 @@ components:
             properties: {status: {const: 503}, code: {enum: [not_ready]}}
     Unknown:
       description: >-
-        The node lost leadership while the log entry was in flight, so the request may or may not be applied, now or
-        later. Retry to learn the outcome; an acquire must use the same `request_id`. There are two exceptions. A
-        retried register write would write a second time, so read the register instead. A retried transfer could move
-        leadership a second time, so check which node is the leader instead.
+        The node proposed the write, but lost its leadership or timed out before it learned whether the entry was
+        committed. The request may or may not take effect, now or later. Retry to learn the outcome; an acquire must use
+        the same `request_id`. There are two exceptions. A retried register write would write a second time, so read the
+        register instead. A retried transfer could move leadership a second time, so check which node is the leader
+        instead.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1446,7 +1376,7 @@ components:
       pattern: '^[ -.0-~]+$'
     Value:
       type: string
-      description: At most 4096 bytes of UTF-8.
+      description: The value of a lease or register. It has at most 4096 bytes of UTF-8.
       maxLength: 4096
     NodeID:
       type: string
@@ -1456,7 +1386,7 @@ components:
       pattern: '^[A-Za-z0-9._-]+$'
     Reason:
       type: string
-      description: 1 to 255 bytes of printable UTF-8.
+      description: Why an operator revoked a grant. It has 1 to 255 bytes of printable UTF-8.
       minLength: 1
       maxLength: 255
       pattern: '^[\p{L}\p{M}\p{N}\p{P}\p{S} ]+$'
@@ -1509,8 +1439,8 @@ components:
     How:
       enum: [released, expired, reclaimed, revoked]
       description: >-
-        How a grant ended. Its holder released it, its TTL expired, the same holder reclaimed the lease with a new
-        acquire, or an operator revoked it.
+        How a grant ended. `released` means that its holder released it, and `expired` that its TTL passed without a
+        renewal. `reclaimed` means that its holder replaced it with a new grant, and `revoked` that an operator ended it.
     By:
       type: string
       description: For a revoke, the name of the operator's API key.
@@ -1630,7 +1560,7 @@ components:
         remaining_ms: {$ref: '#/components/schemas/Millis', description: How much of the TTL was left when the response was created.}
         value: {$ref: '#/components/schemas/Value'}
         request_id: {$ref: '#/components/schemas/RequestID'}
-        replayed: {type: boolean, description: True if an earlier attempt of this request made the grant. The TTL counts from that attempt.}
+        replayed: {type: boolean, description: True if an earlier attempt of this request made the grant. A retry does not restart the TTL.}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
         term: {$ref: '#/components/schemas/Index', description: The term of the log entry that produced this response.}
         index: {$ref: '#/components/schemas/Index', description: The index of the log entry that produced this response.}
@@ -1662,7 +1592,7 @@ components:
       properties:
         name: {$ref: '#/components/schemas/Name'}
         token: {$ref: '#/components/schemas/Token'}
-        renewed: {type: boolean, description: 'If false, stop the work that the lease protects.'}
+        renewed: {type: boolean, description: 'True if the grant was renewed. If it is false, stop the work that the lease protects.'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
         remaining_ms: {$ref: '#/components/schemas/Millis', description: How much of the TTL was left when the response was created. Absent if no time was left.}
         code: {enum: [not_holder, lease_lost], description: 'The error code, if the renewal was refused.'}
@@ -1856,16 +1786,16 @@ components:
         holder: {$ref: '#/components/schemas/Holder'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         token: {$ref: '#/components/schemas/Token'}
-        place: {$ref: '#/components/schemas/Index', description: Identifies a waiter's queue position by the index of the entry that queued the waiter.}
+        place: {$ref: '#/components/schemas/Index', description: The index of the entry that queued the waiter. It determines the waiter's position in the queue.}
         reason: {type: string, description: 'Why a grant was revoked, or why a waiter left the queue.'}
         by: {$ref: '#/components/schemas/By'}
         lock_delay_ms: {$ref: '#/components/schemas/LockDelay', description: The lock delay that begins with this event.}
         cause:
           enum: [held, cooling, not_holder, lease_lost, request_ended, stale_token, renewed, old_term, not_cooling, not_queued]
           description: >-
-            For a refusal, the error code that the client received. `renewed`, `old_term`, `not_cooling` and
-            `not_queued` have no client: the leader proposed the command, such as an expiry, and the command was out of
-            date when it was applied.
+            For a refusal, the error code that the client received. The causes `renewed`, `old_term`, `not_cooling` and
+            `not_queued` do not concern a client. They mean that the leader proposed a command on its own, such as an
+            expiry, and that the command was out of date when it was applied.
         why: {type: string, description: A one-sentence explanation for people.}
         more:
           type: boolean
@@ -1936,12 +1866,12 @@ components:
             For a network fault, the IDs of the nodes at the other end of the link, or `clients` for all HTTP clients.
             The default is all other nodes.
         direction: {enum: [out, in, both], description: 'For a network fault, whether it affects what this node sends, what it receives, or both. The default is both.'}
-        delay_ms: {type: integer, minimum: 1, maximum: 60000}
+        delay_ms: {type: integer, minimum: 1, maximum: 60000, description: The delay that the fault adds.}
         jitter_ms: {type: integer, minimum: 1, maximum: 60000, description: The maximum random delay that is added to `delay_ms`.}
         percent: {type: integer, minimum: 1, maximum: 200, description: 'For `loss`, the percentage of lost packets, from 1 to 100. For `clock_rate`, the speed of the clock as a percentage of real time, from 50 to 200.'}
         count: {type: integer, minimum: 1, maximum: 1000, description: The number of responses to drop.}
         path: {type: string, minLength: 1, maxLength: 255, pattern: '^/[!-~]*$', description: 'The path of the requests whose responses are dropped. By default, the fault applies to all writes.'}
-        shift_ms: {type: integer, minimum: -86400000, maximum: 86400000, not: {const: 0}, description: How far the wall clock is ahead.}
+        shift_ms: {type: integer, minimum: -86400000, maximum: 86400000, not: {const: 0}, description: How far the wall clock is ahead. A negative value sets the clock back.}
       oneOf:
         - {properties: {fault: {const: cut}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
         - {properties: {fault: {const: jam}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
@@ -2005,7 +1935,7 @@ components:
       properties:
         id: {type: string}
         address: {type: string}
-        role: {enum: [starting, follower, candidate, leader, stopped], description: A node is starting until it has formed or joined a cluster.}
+        role: {enum: [starting, follower, candidate, leader, stopped], description: The role is `starting` until the node has formed or joined a cluster.}
         term: {$ref: '#/components/schemas/Index'}
         leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: Null while no leader is known.}
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
@@ -2048,12 +1978,12 @@ components:
         members: {type: array, items: {$ref: '#/components/schemas/Member'}}
     Member:
       type: object
-      description: A member of the cluster. In a log entry, only the first three fields are present.
+      description: 'A member of the cluster. In a log entry, only `id`, `address` and `suffrage` are present.'
       required: [id, address, suffrage]
       properties:
         id: {$ref: '#/components/schemas/Node/properties/id'}
         address: {$ref: '#/components/schemas/Node/properties/address'}
-        suffrage: {enum: [voter, nonvoter], description: Only voters count toward a quorum.}
+        suffrage: {enum: [voter, nonvoter], description: Whether the member is a voter. Only voters count toward a quorum.}
         reachable: {type: boolean, description: True if the member has recently responded to this node.}
         last_heard_ms: {$ref: '#/components/schemas/Millis', description: How long ago the member last responded. Absent if it never has.}
         behind: {$ref: '#/components/schemas/Index', description: 'The number of committed entries that the member lacks. Only the leader reports it, and only for members that respond.'}
@@ -2074,16 +2004,17 @@ components:
         now_us: {type: integer, minimum: 0, description: 'The time of this read, on the clock of `t_us`.'}
         dropped: {$ref: '#/components/schemas/Index', description: 'The number of records between `after` and the last returned record that were overwritten.'}
         more: {type: boolean, description: True if `limit` has cut the page short.}
-        records: {type: array, items: {$ref: '#/components/schemas/TraceRecord'}, description: In the order of `seq`.}
+        records: {type: array, items: {$ref: '#/components/schemas/TraceRecord'}, description: The records in the order of `seq`.}
     TraceRecord:
       type: object
       description: >-
-        One observation, with the state that the node had in memory at that moment. Which other fields are present
-        depends on `type`, as docs/API.md describes. They are omitted if they are zero, false or empty.
+        A Raft message, a role change, a disk write or a control action, with the state that the node had in memory at
+        that moment. The optional fields depend on `type`, as docs/API.md describes. They are omitted if they are zero,
+        false or empty.
       required: [seq, t_us, type, term, role, commit_index, last_index]
       properties:
         seq: {$ref: '#/components/schemas/Index', description: 'The position of the record, starting at 1.'}
-        t_us: {type: integer, minimum: 0, description: Monotonic time since the node started. It never decreases with `seq`.}
+        t_us: {type: integer, minimum: 0, description: The monotonic time since the node started in microseconds. A later record never has a lower value.}
         type: {enum: [sent, response, received, role, stored, control]}
         term: {$ref: '#/components/schemas/Index'}
         role: {enum: [follower, candidate, leader, shutdown]}
@@ -2188,7 +2119,7 @@ components:
         - {const: not_leader, description: Another node is the leader. Send the request to that node.}
         - {const: invalid_argument, description: A field is invalid. Correct it.}
         - {const: tls_required, description: The node requires TLS. Use https.}
-        - {const: unauthenticated, description: Send an API key that the node knows.}
+        - {const: unauthenticated, description: The API key is missing or unknown. Send a valid key.}
         - {const: forbidden, description: 'The API key does not allow the request, the request came from an untrusted web page, or fault injection is off.'}
         - {const: not_found, description: 'The path, the member or the fault does not exist.'}
         - {const: method_not_allowed, description: The path does not support this method.}

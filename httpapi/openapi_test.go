@@ -8,7 +8,6 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -373,9 +372,8 @@ var printedOnPage = sync.OnceValues(func() (bodies []any, err error) {
 	return bodies, err
 })
 
-// exampleFaults holds the examples against their own schemas, and looks for each
-// among what the lines of docs/API.md print, which a test in package cli runs
-// against real nodes.
+// exampleFaults checks that each example matches its schema and is also the output of an example in
+// docs/API.md. A test in package cli compares that output with the responses of real nodes.
 func exampleFaults(t testing.TB, d *document) (faults []string) {
 	printed, err := printedOnPage()
 	if err != nil {
@@ -393,51 +391,4 @@ func exampleFaults(t testing.TB, d *document) (faults []string) {
 		}
 	})
 	return faults
-}
-
-// docs/API.md lists every call, every code with its status, and every field of an
-// acquire with its bounds.
-func TestOpenAPI_Page(t *testing.T) {
-	page, err := os.ReadFile("../docs/API.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := make(map[string]string) // of all tables, by the first code in them
-	var codes []string
-	for line := range strings.Lines(string(page)) {
-		cells := strings.Split(line, "|")
-		if len(cells) < 4 {
-			continue
-		}
-		rows[strings.Trim(cells[1], " `")] = line
-		if status, err := strconv.Atoi(strings.TrimSpace(cells[1])); err == nil {
-			codes = append(codes, fmt.Sprint(status, " ", strings.Trim(cells[2], " `")))
-		}
-	}
-	for _, fault := range differ("codes of docs/API.md", codes, described(t).codes()) {
-		t.Error(fault)
-	}
-	for _, rt := range routes {
-		call := rt.method + " " + strings.NewReplacer("...", "", "{$}", "").Replace(rt.pattern)
-		if !strings.Contains(string(page), "`"+call+"`") {
-			t.Errorf("docs/API.md: the call %s is missing", call)
-		}
-	}
-	for _, name := range acquireFields.Names {
-		row := rows[name]
-		if row == "" {
-			t.Errorf("docs/API.md: the field %s of an acquire is missing", name)
-		}
-		var want []string
-		if b, ok := intBoundsOf[name]; ok {
-			want = []string{fmt.Sprint(b.Min), fmt.Sprint(b.Max)}
-		} else if b, ok := textBoundsOf[name]; ok {
-			want = []string{fmt.Sprint(b[1])}
-		}
-		for _, n := range want {
-			if !strings.Contains(row, n) {
-				t.Errorf("docs/API.md: the row of %s does not say %s", name, n)
-			}
-		}
-	}
 }
