@@ -38,7 +38,7 @@ type counts struct {
 func (j *job) enter(w *worker) {
 	if j.counts.atWork.Add(1) > 1 {
 		j.counts.overlapped.Add(1)
-		w.log("%s has the lock; another worker has not finished", w.name)
+		w.log("%s gets the lock while another worker is still working", w.name)
 	}
 }
 
@@ -49,7 +49,7 @@ func (j *job) leave() { j.counts.atWork.Add(-1) }
 func (j *job) push(ctx context.Context, w *worker, hit pause, p push) (booking int64, err error) {
 	p.Worker = w.name
 	if hit.place == slowAnswer {
-		w.log("the API takes %v to answer %s, batch %d", hit.length.Round(time.Millisecond), w.name, p.Batch)
+		w.log("the API takes %v to respond to %s about batch %d", hit.length.Round(time.Millisecond), w.name, p.Batch)
 		p.Slow = hit.length.Milliseconds()
 	}
 	return send(ctx, j.accounting.url, p)

@@ -62,7 +62,7 @@ func (c *crew) note(e event) error {
 	case begins:
 		c.Logf("%s begins slot %s%s", e.Replica, short(e.Slot), c.late(e.Slot))
 	case refused:
-		c.Logf("the write of %s for slot %s is refused: %s", e.Replica, short(e.Slot), e.Why)
+		c.Logf("the database refuses a write from %s for slot %s: %s", e.Replica, short(e.Slot), e.Why)
 	case lost:
 		c.Logf("%s: %s", e.Replica, e.Why)
 	case done, allDone:

@@ -108,13 +108,13 @@ func (c *copies) note(e event) error {
 		c.addresses[e.Copy] = e.Address
 	case leads:
 		c.active = e
-		c.Logf("%s is active, token %d", e.Copy, e.Token)
+		c.Logf("copy %s is active, token %d", e.Copy, e.Token)
 	case refused:
 		if c.refusals++; c.refusals == 1 {
-			c.Logf("a write of %s is refused: %s", e.Copy, e.Why)
+			c.Logf("the journal refuses a write from copy %s: %s", e.Copy, e.Why)
 		}
 	case failed, lost:
-		c.Logf("%s: %s", e.Copy, e.Why)
+		c.Logf("copy %s: %s", e.Copy, e.Why)
 	case quiet:
 		c.quiet = true
 	case ended:

@@ -116,7 +116,7 @@ func (c *copies) steady(ctx context.Context) error {
 // kill kills the active copy.
 func (c *copies) kill(ctx context.Context, _ *journal) (fault, error) {
 	victim := c.active
-	c.Logf("kill -9 %s", victim.Copy)
+	c.Logf("kill -9 copy %s", victim.Copy)
 	f := fault{victim: victim.Copy, bit: true}
 	c.Process(victim.Copy).Kill()
 	err := c.awaitTakeover(ctx, victim, &f)
@@ -144,13 +144,13 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 			return f, err
 		}
 	}
-	c.Logf("pause %s", victim.Copy)
+	c.Logf("pause copy %s", victim.Copy)
 	before := c.refusals
 	limited, cancel := context.WithTimeoutCause(ctx, 5*c.ttl, errWriter)
 	defer cancel()
 	err := c.awaitTakeover(limited, victim, &f)
 	process.Resume()
-	c.Logf("resume %s, which does not know that it was paused", victim.Copy)
+	c.Logf("resume copy %s, which does not know that it was paused", victim.Copy)
 	if errors.Is(err, errWriter) { // that moment was longer
 		return f, nil
 	}

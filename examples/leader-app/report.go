@@ -111,7 +111,7 @@ func (r *report) print(out io.Writer) {
 		if !f.bit {
 			what += " (with no write in flight)"
 		}
-		fmt.Fprintf(out, "  %s %s, %s took over, no request succeeded for %d ms\n", f.victim, what, f.successor, f.gap.Milliseconds())
+		fmt.Fprintf(out, "  copy %s was %s, copy %s took over, no request succeeded for %d ms\n", f.victim, what, f.successor, f.gap.Milliseconds())
 	}
 	fmt.Fprintf(out, "successful requests: %d; forwarded by another copy: %d, applied by an earlier attempt: %d\n",
 		len(r.successes), sum.passedOn, sum.repeated)
