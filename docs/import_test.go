@@ -5,12 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
-// The lines by which CLIENT.md says that others can use this module, from a repository in
-// a folder. Nothing that the user of this machine has set is changed.
+// The commands in "Install and import" of CLIENT.md work. A local directory stands in for the git
+// server, and the test changes none of the user's settings.
 func TestClientPage_InstallAndImport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program twice")
@@ -20,13 +21,15 @@ func TestClientPage_InstallAndImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(page), "## Install and import\n")
-	_, section, _ = strings.Cut(section, "```sh\n")
-	section, _, _ = strings.Cut(section, "\n```")
-	lines := strings.Split(section, "\n")
-	if len(lines) != 5 {
-		t.Fatalf("there are %d lines", len(lines))
+	section, _, _ = strings.Cut(section, "\n## ")
+	var lines []string
+	for _, block := range regexp.MustCompile("(?m)^```sh\n(.*)\n```").FindAllStringSubmatch(section, -1) {
+		lines = append(lines, block[1])
 	}
-	install, private, require, tool, instead := lines[0], lines[1], lines[2], lines[3], lines[4]
+	if len(lines) != 6 {
+		t.Fatalf("the section has %d commands, want 6", len(lines))
+	}
+	install, require, tool, private, instead := lines[0], lines[2], lines[3], lines[4], lines[5] // lines[1] needs no git
 
 	dir := t.TempDir()
 	s := &stranger{dir: dir, env: strangersEnv(t, dir)}
