@@ -7,16 +7,16 @@
 # If this script is killed with kill -9 or suspended, the command keeps running without the lease. A
 # bash script cannot prevent that, but `leasehold exec` can.
 set -u
-signal=0 ended_by=0 # signals are handled later, so that an acquire in flight can still be released
+signal=0 ended_by=0 # a trap only records its signal, so that the grant of an acquire in flight can still be released
 trap signal=1 HUP; trap signal=2 INT; trap signal=3 QUIT; trap signal=15 TERM
-trap '' TSTP PIPE # Ctrl-Z or a closed pipe would stop the renewals but not the job
+trap '' TSTP PIPE # ignored, because Ctrl-Z or a closed pipe would stop the renewals but not the job
 finish() { # re-raises the signal, if there was one, so that a calling script also stops
   ((signal)) || signal=$ended_by
   ((!signal)) || { trap - "$signal"; kill -"$signal" $$; }
   exit "$1"
 }
-# A write to stderr can block, and bash itself reports there when a job is killed. So nothing
-# is written until the job has ended.
+# A write to stderr can block, which would stop the renewals. The script therefore writes nothing
+# while the job runs, and discards the messages that bash itself prints when a job is killed.
 exec {stderr}>&2 2>/dev/null
 report() { echo "lease.sh: $1" >&"$stderr"; }
 fail() { ((signal)) || report "$2"; finish "$1"; }
@@ -30,10 +30,11 @@ pause() { # pause UNTIL: sleeps for 0.1 s, but not past UNTIL
 }
 detail() { sed -E 's/.*"detail":"(([^"\\]|\\.)*)".*/\1/; s/\\"/"/g' <<<"$answer"; }
 
-# call PATH BODY UNTIL DONE: sends the request to each server in turn, until one rejects it or
-# returns a body that begins with DONE. The body is checked because other servers also return 200.
-# Each server gets a share of the remaining time, because a paused server accepts the request but
-# never responds. After a signal, each server is tried once more.
+# call PATH BODY UNTIL DONE: sends the request to each server in turn, until a server rejects it or
+# returns a body that begins with DONE. It fails at the time UNTIL. It checks the body because a
+# proxy or another service can also return 200. Each server gets only a share of the remaining time,
+# because a paused server accepts the request but never responds. After a signal, call tries each
+# server once more and then gives up.
 call() {
   local server left share last=0
   while now && ((now < $3 && !last)); do
@@ -50,14 +51,15 @@ call() {
   done
   return 1
 }
-renew() { # renew UNTIL: a missing response does not mean that the lease is lost
+renew() { # renew UNTIL: moves the deadline $until. A refusal sets it to 0, and a missing response leaves it unchanged.
   call /v1/renew "$grant}" "$1" "$grant," || return
   if [[ $status != 200 ]]; then until=0; return; fi
-  # Count from before sending. The margin has 50 ms for the coarse clock and for starting processes.
+  # Count the TTL from before the request was sent. The extra 50 ms of margin allow for the coarse
+  # clock and for the time that it takes to start processes.
   ((until = sent + ttl * 95 / 100 - 50, next = sent + ttl / 3))
 }
 left() { grep -qsE "\) [^ZX] [0-9]+ $job " /proc/[0-9]*/stat; } # succeeds if the job's process group has a live process
-end_job() { # sends TERM, then KILL after five seconds or when the lease expires
+end_job() { # sends TERM to the job, and KILL after five seconds or at the lease's deadline
   now
   local limit=$((now + 5000))
   kill -TERM -- -$job
@@ -70,7 +72,8 @@ end_job() { # sends TERM, then KILL after five seconds or when the lease expires
 if (($# < 3)) || ! LC_ALL=C printf -v ttl %.0f "$2e3"; then fail 2 "usage: lease.sh NAME TTL_SECONDS COMMAND…"; fi
 list=${LEASEHOLD_SERVER:-127.0.0.1:8001} # may come from a file, with a byte-order mark and CRLF
 IFS=$', \r' read -ra servers <<<"${list#$'\xef\xbb\xbf'}"
-# The holder is also the request ID, so it must be unique: containers share host names and process IDs.
+# The holder name is also the request ID, so it must be unique. It contains a UUID, because two
+# containers can have the same host name and process ID.
 read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/kernel/random/uuid"; holder=bash-$HOSTNAME-$uuid
 grant="{\"name\":\"$1\",\"holder\":\"$holder\""
 now
@@ -90,7 +93,7 @@ if ((!signal)); then
   while [[ -e /proc/$job ]] && ! left; do :; done # wait until setsid has created the process group
   while [[ -e /proc/$job ]] && now && ((!signal && now < until)); do
     pause "$until"
-    ((now < next)) || renew $((now + 2000 < until ? now + 2000 : until)) # at most 2 s, so that signals are handled
+    ((now < next)) || renew $((now + 2000 < until ? now + 2000 : until)) # try for at most 2 s, so that the loop notices a signal soon
   done
 fi
 if [[ $job && ! -e /proc/$job ]]; then
