@@ -86,7 +86,7 @@ func (a *access) flags() []urfave.Flag {
 			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or " + defaultServers,
 			Usage: "contact the node at `HOST:PORT`; for several nodes, use commas or repeat the flag",
 		},
-		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID` (cluster_id in leasehold status --json)"},
+		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID` (the cluster_id that the status command prints with --json)"},
 		&urfave.BoolFlag{Name: "no-discovery", Destination: &a.noDiscovery, Usage: "contact only the addresses in --server, which must reach the leader; for use behind a proxy"},
 		&urfave.GenericFlag{
 			Name: "timeout", Value: &a.timeout,

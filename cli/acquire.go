@@ -30,12 +30,12 @@ type acquireFlags struct {
 
 func (p *program) acquireCommand() *urfave.Command {
 	f := &acquireFlags{access: newAccess(), ttl: defaultTTL}
-	wait := waitFlag(&f.wait)
+	wait := waitFlag(&f.wait, noWait)
 	wait.Usage += " (at most 10m)"
 	return &urfave.Command{
 		Name:      "acquire",
 		Usage:     "acquire a lease",
-		UsageText: "leasehold acquire [--holder HOLDER] [--ttl 10s] [--wait 1m] [--value TEXT] [--request-id ID] [--lock-delay 5s] [--reclaim] NAME",
+		UsageText: "leasehold acquire [--holder HOLDER] [--ttl DURATION] [--wait DURATION] [--value TEXT] [--request-id ID] [--lock-delay DURATION] [--reclaim] NAME",
 		Description: `Prints the grant and its fencing token. The lease stays held after the command exits, so
 renew it before its TTL expires. With --wait, the request joins the lease's first-come,
 first-served queue, and keeps its position across a leader change.
@@ -46,7 +46,7 @@ Exits with 75 if the lease is not available, or does not become available within
 			ttlFlag(&f.ttl),
 			wait,
 			valueFlag(&f.value),
-			&urfave.StringFlag{Name: "request-id", Destination: &f.requestID, DefaultText: "random", Usage: "the request `ID`; retry with the same ID if the outcome is unknown"},
+			&urfave.StringFlag{Name: "request-id", Destination: &f.requestID, DefaultText: "random", Usage: "use `ID` as the request ID; if the outcome is unknown, run the command again with the same ID"},
 			lockDelayFlag(&f.lockDelay),
 			&urfave.BoolFlag{Name: "reclaim", Destination: &f.reclaim, Usage: "if this holder already holds the lease, replace that grant with a new one"},
 		}, f.flags()...),

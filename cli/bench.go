@@ -31,7 +31,7 @@ func (p *program) benchCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "bench",
 		Usage:     "measure the throughput and latency of a cluster",
-		UsageText: "leasehold bench [--clients 16] [--programs N] [--duration 5s] [--work cycle|renew|queue|poll] [--hold 0s] [--poll-every 50ms] [--ttl 60s] [--warmup 1s] [--json]",
+		UsageText: "leasehold bench [--clients N] [--programs N] [--duration DURATION] [--work cycle|renew|queue|poll] [FLAG…]",
 		Description: `By default, each client has its own connection to the leader. With --programs N, the clients
 are goroutines that share N instances of the Go library. Each instance combines the requests
 of its goroutines into batches.

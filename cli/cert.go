@@ -15,7 +15,7 @@ func (p *program) certCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "cert",
 		Usage:     "create a TLS certificate for a node",
-		UsageText: "leasehold cert --out DIR HOST…",
+		UsageText: "leasehold cert [--out DIR] HOST…",
 		Description: `The first HOST must be the host in the node's --address. Further HOSTs are other names or IP
 addresses of the node. The certificate is valid for one year. Run the same command again to
 renew it; the node loads the new certificate within a second.

@@ -42,7 +42,7 @@ Exit codes:
   2  invalid command line
   3  the scenarios could not be run`,
 		Flags: []urfave.Flag{
-			&urfave.IntFlag{Name: "level", Value: conformance.Levels, Destination: &f.level, Usage: "run the scenarios of the levels up to `N`"},
+			&urfave.IntFlag{Name: "level", Value: conformance.Levels, Destination: &f.level, Usage: "run the scenarios of levels 1 to `N`"},
 			&urfave.StringFlag{Name: "only", Destination: &f.only, Usage: "run only the scenarios with these names, as `NAME,…`"},
 			&urfave.IntFlag{Name: "parallel", Value: 8, Destination: &f.parallel, Usage: "run `N` scenarios at the same time; lower it on a busy machine"},
 			&urfave.BoolFlag{Name: "list", Destination: &f.list, Usage: "list the scenarios instead of running them"},

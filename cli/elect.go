@@ -18,11 +18,11 @@ func (p *program) electCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:  "elect",
 		Usage: "compete with other clients for a lease, and run a command whenever this client holds it",
-		UsageText: "leasehold elect [--ttl 10s] [--wait 20s] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]\n" +
+		UsageText: "leasehold elect [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]\n" +
 			"leasehold elect --observe NAME",
-		Description: `Waits for the lease NAME, and runs COMMAND while holding it. This is called a campaign. If
-the lease is lost or COMMAND exits with 0, elect campaigns again. If no server responds, it
-keeps retrying, and prints a warning after --timeout.
+		Description: `Campaigns for the lease NAME, which means waiting in its queue, and then runs COMMAND while
+holding the lease. If the lease is lost or COMMAND exits with 0, elect campaigns again. If no
+server responds, elect keeps retrying, and prints a warning after --timeout.
 
 With --observe, elect runs nothing. It prints the current holder and value of the lease, and
 then every change.
@@ -34,7 +34,7 @@ it has waited for the lease longer than --wait. Codes 125 and above are the same
 exec.`,
 		Flags: append([]urfave.Flag{
 			&urfave.BoolFlag{Name: "observe", Destination: &f.observe, Usage: "print the holder whenever it changes, and run no command"},
-		}, f.flags()...),
+		}, f.flags("no limit")...),
 		Action: func(c *urfave.Context) error { return p.elect(c, f) },
 	}
 }

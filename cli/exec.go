@@ -21,11 +21,12 @@ type runFlags struct {
 	observe              bool // elect only
 }
 
-func (f *runFlags) flags() []urfave.Flag {
+// flags returns the flags. withoutWait describes what the command does if --wait is not given.
+func (f *runFlags) flags(withoutWait string) []urfave.Flag {
 	return append([]urfave.Flag{
 		holderFlag(&f.holder),
 		ttlFlag(&f.ttl),
-		waitFlag(&f.wait),
+		waitFlag(&f.wait, withoutWait),
 		valueFlag(&f.value),
 		lockDelayFlag(&f.lockDelay),
 	}, f.access.flags()...)
@@ -45,20 +46,20 @@ then releases the lease.
 
 If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
 early enough to be gone before the lease expires. If leasehold itself is paused or killed, a
-helper process stops them. A revoked lease, however, can go to the next holder while COMMAND
-is still running. Use --lock-delay to make the next holder wait.
+helper process kills COMMAND's processes. A revoked lease, however, can go to the next holder
+while COMMAND is still running. Use --lock-delay to make the next holder wait.
 
-On Linux, COMMAND's processes are all its descendants, including daemons. On other systems,
-they are its process group. leasehold cannot stop work that another service starts for
-COMMAND (systemd-run, at, docker); only a resource that checks the fencing token can reject
-that work.`
+On Linux, "COMMAND's processes" means COMMAND and all its descendants, including daemons. On
+other systems, it means the process group of COMMAND. leasehold cannot stop work that another
+service starts for COMMAND (systemd-run, at, docker). Only a resource that checks the fencing
+token can reject that work.`
 
 func (p *program) execCommand() *urfave.Command {
 	f := &runFlags{access: newAccess(), ttl: defaultTTL}
 	return &urfave.Command{
 		Name:      "exec",
 		Usage:     "run a command while holding a lease",
-		UsageText: "leasehold exec [--ttl 10s] [--wait 20s] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]",
+		UsageText: "leasehold exec [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]",
 		Description: `Acquires the lease NAME, runs COMMAND, and renews the lease until COMMAND exits.
 
 ` + supervisionHelp + `
@@ -70,7 +71,7 @@ Exits with the exit code of COMMAND, or:
             or the API key was rejected
   126, 127  COMMAND could not be started
   128+n     signal n ended COMMAND`,
-		Flags:  f.flags(),
+		Flags:  f.flags(noWait),
 		Action: func(c *urfave.Context) error { return p.exec(c, f) },
 	}
 }

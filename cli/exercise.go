@@ -50,7 +50,7 @@ Exit codes:
 			&urfave.StringFlag{Name: "in", Value: "go", Destination: &f.language, Usage: "check the solution in the exercise's subdirectory `LANGUAGE`, such as python"},
 			&urfave.StringFlag{Name: "stage", Destination: &f.stage, Usage: "run only the stage `NAME`"},
 			&urfave.Uint64Flag{Name: "seed", Value: 1, Destination: &f.seed, Usage: "use the seed `N` for random choices; in exercise 4, it selects the bug"},
-			&urfave.BoolFlag{Name: "verbose", Destination: &f.verbose, Usage: "print the whole story of a failure"},
+			&urfave.BoolFlag{Name: "verbose", Destination: &f.verbose, Usage: "print every step that led to a failure"},
 			&urfave.BoolFlag{Name: "json", Destination: &f.json, Usage: "print the result as JSON, and all other output to stderr"},
 		},
 		Action: func(c *urfave.Context) error { return p.exercise(c, f) },

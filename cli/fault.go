@@ -21,7 +21,7 @@ func (p *program) faultCommand() *urfave.Command {
 	f := &scheduleFlags{access: newAccess()}
 	c := &urfave.Command{
 		Name:      "fault",
-		Usage:     "inject a fault into a node that runs in lab mode (serve --lab)",
+		Usage:     "inject a fault into a node that was started with --lab",
 		UsageText: "leasehold fault KIND --server HOST:PORT --for DURATION …\nleasehold fault list | heal [ID]\nleasehold fault --schedule FILE",
 		Description: `A fault is injected into one node, and heals (ends) automatically after the time given by
 --for. docs/FAULTS.md describes each kind of fault.
@@ -79,7 +79,7 @@ func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 	case "direction":
 		return &urfave.StringFlag{Name: "direction", Destination: &f.direction, DefaultText: "both", Usage: "the `DIRECTION` of the affected traffic: out (sent by this node), in or both"}
 	case "delay_ms":
-		return &urfave.GenericFlag{Name: "delay", Value: &f.delay, Usage: "the `DURATION` of the delay"}
+		return &urfave.GenericFlag{Name: "delay", Value: &f.delay, Usage: "add a delay of `DURATION`"}
 	case "jitter_ms":
 		return &urfave.GenericFlag{Name: "jitter", Value: &f.jitter, Usage: "add a random delay of up to `DURATION`"}
 	case "percent":

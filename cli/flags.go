@@ -160,16 +160,19 @@ func (i *logIndex) String() string {
 
 // The following flags are shared by the commands that acquire a lease.
 
+const noWait = "do not wait"
+
 func holderFlag(holder *string) urfave.Flag {
-	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "host-pid-random", Usage: "the `HOLDER` ID, which identifies this client"}
+	return &urfave.StringFlag{Name: "holder", Destination: holder, DefaultText: "the host name, the process ID and a random suffix", Usage: "identify this client by the name `HOLDER`"}
 }
 
 func ttlFlag(ttl *millis) urfave.Flag {
 	return &urfave.GenericFlag{Name: "ttl", Value: ttl, Usage: "the time to live: the grant expires after `DURATION` unless it is renewed"}
 }
 
-func waitFlag(wait *millis) *urfave.GenericFlag {
-	return &urfave.GenericFlag{Name: "wait", Value: wait, Usage: "if the lease is held, wait in its queue for up to `DURATION`"}
+// waitFlag takes a description of what the command does if the flag is not given.
+func waitFlag(wait *millis, without string) *urfave.GenericFlag {
+	return &urfave.GenericFlag{Name: "wait", Value: wait, DefaultText: without, Usage: "if the lease is held, wait in its queue for up to `DURATION`"}
 }
 
 func valueFlag(value *string) urfave.Flag {
@@ -188,7 +191,7 @@ type grantFlags struct {
 
 func (g *grantFlags) flags() []urfave.Flag {
 	return []urfave.Flag{
-		&urfave.StringFlag{Name: "holder", Destination: &g.holder, Usage: "the `HOLDER` of the grant"},
+		&urfave.StringFlag{Name: "holder", Destination: &g.holder, Usage: "the name of the `HOLDER` that acquired the grant"},
 		&urfave.GenericFlag{Name: "token", Value: &g.token, Usage: "the fencing `TOKEN` of the grant"},
 	}
 }

@@ -25,8 +25,8 @@ func (p *program) gradeCommand() *urfave.Command {
 		Category:  labs,
 		Usage:     "grade the labs and exercises of a class",
 		UsageText: "leasehold grade [--run] [--csv | --json] DIR…",
-		Description: `Each DIR is the submission of one student, and its name is used as the student's name. It may
-be the extracted archive of "make submission", a copy of the student's repository, or a copy of
+		Description: `Each DIR is the submission of one student, and is named after the student. A submission is
+the extracted archive of "make submission", a copy of the student's repository, or a copy of
 data/labs. docs/INSTRUCTORS.md explains the points.
 
 Students can edit their result files. With --run, the command ignores the submitted results of the

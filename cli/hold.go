@@ -28,7 +28,7 @@ func (p *program) holdCommand() *urfave.Command {
 		Name:      "hold",
 		Category:  labs,
 		Usage:     "hold a lease and print what the holder believes",
-		UsageText: "leasehold hold [--ttl 10s] [--wait 1m] [--holder HOLDER] [--for 30s] [--count REGISTER [--work 300ms] [--unfenced]] NAME",
+		UsageText: "leasehold hold [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--for DURATION] [--count REGISTER [--work DURATION] [--unfenced]] NAME",
 		Description: `Acquires the lease, renews it, and prints a line whenever the holder learns something. The
 holder believes that it holds the lease from the "held" line until the "lost" or "released"
 line. To make a holder believe in a lease that has already expired, pause it (kill -STOP) for
@@ -46,16 +46,16 @@ With --json, each line is one object. "at" is the wall-clock time, as in the clu
 events, and "clock_ms" can be compared between processes on one machine. "leasehold
 timeline" draws these lines.
 
-Exits with 0 after --for, 75 if the lease was not acquired, 123 if it was lost, and 128+n
-after signal n.`,
+Exits with 0 when the time given by --for has passed, with 75 if the lease was not acquired,
+with 123 if the lease was lost, and with 128+n after signal n.`,
 		Flags: append([]urfave.Flag{
 			holderFlag(&f.holder),
 			ttlFlag(&f.ttl),
-			waitFlag(&f.wait),
+			waitFlag(&f.wait, noWait),
 			&urfave.GenericFlag{Name: "for", Value: &f.duration, DefaultText: "hold until stopped", Usage: "release the lease after `DURATION`"},
 			&urfave.StringFlag{Name: "count", Destination: &f.register, Usage: "increment a counter in `REGISTER` while holding the lease"},
-			&urfave.GenericFlag{Name: "work", Value: &f.work, Usage: "work for `DURATION` between reading and writing"},
-			&urfave.BoolFlag{Name: "unfenced", Destination: &f.unfenced, Usage: "write without the fencing token, so that the register checks nothing"},
+			&urfave.GenericFlag{Name: "work", Value: &f.work, Usage: "with --count, work for `DURATION` between reading and writing the counter"},
+			&urfave.BoolFlag{Name: "unfenced", Destination: &f.unfenced, Usage: "with --count, write without the fencing token, so that the register checks nothing"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.hold(c, f) },
 	}

@@ -38,7 +38,7 @@ func (p *program) registerPutCommand() *urfave.Command {
 	f := &registerPutFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:      "put",
-		Usage:     "write a value",
+		Usage:     "write a value to a register",
 		UsageText: "leasehold register put [--token TOKEN] [--lease LEASE] NAME VALUE",
 		Description: `With --token, the write is rejected if the register has seen a higher token. With --lease as
 well, it is also rejected unless the token belongs to the current grant of that lease.
@@ -139,7 +139,7 @@ func (p *program) registerGetCommand() *urfave.Command {
 	f := &getFlags{access: newAccess()}
 	return &urfave.Command{
 		Name:        "get",
-		Usage:       "show the value and the latest writes",
+		Usage:       "show the value of a register and its latest writes",
 		UsageText:   "leasehold register get [--stale] NAME",
 		Description: `Shows the value and the last ` + number(lease.WritesKept) + ` writes, oldest first. Rejected writes are included.`,
 		Flags:       append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),

@@ -173,5 +173,5 @@ func TestRun_Register_Help(t *testing.T) {
 		r := run(t, dead(t), strings.Fields(line)...)
 		r.expect(t, exitDone, "leasehold register", "")
 	}
-	run(t, dead(t), "register", "--help").expect(t, exitDone, "show the value and the latest writes", "")
+	run(t, dead(t), "register", "--help").expect(t, exitDone, "show the value of a register and its latest writes", "")
 }

@@ -27,7 +27,7 @@ func (p *program) renewCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:        "renew",
 		Usage:       "renew a lease, which restarts its TTL",
-		UsageText:   grantUsage("renew", "[--ttl 10s] [--value TEXT] [--keep] "),
+		UsageText:   grantUsage("renew", "[--ttl DURATION] [--value TEXT] [--keep] "),
 		Description: `Exits with 123 if the grant with this token has ended.`,
 		Flags:       append(append(f.grant.flags(), more...), f.flags()...),
 		Action:      func(c *urfave.Context) error { return p.renew(c, f) },

@@ -239,7 +239,7 @@ If FILE is "-", the backup is read from standard input.`,
 			&urfave.StringFlag{Name: "id", Destination: &to.Node.ID, Usage: "the `ID` of the restored node"},
 			&urfave.StringFlag{Name: "address", Destination: &to.Node.Address, Usage: "the `HOST:PORT` at which clients and other nodes reach the restored node"},
 			&urfave.StringFlag{Name: "data", Destination: &to.Path, Usage: "the new data directory `DIR`, which must be empty or not exist"},
-			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "start new tokens above `TOKEN`; if the clock here or in the old cluster was wrong, give a value above every token that your fenced resources have seen"},
+			&urfave.GenericFlag{Name: "above", Value: (*token)(&to.Above), Usage: "start new tokens above `TOKEN`, which must be higher than every token that your resources have seen; needed if the clock of this machine or of the old cluster was wrong"},
 		},
 		Action: func(c *urfave.Context) error { return p.snapshotRestore(c, to) },
 	}

@@ -26,7 +26,7 @@ func (p *program) stopwatchCommand() *urfave.Command {
 		Name:      "stopwatch",
 		Category:  labs,
 		Usage:     "measure how long the cluster is unavailable when the leader fails",
-		UsageText: "leasehold stopwatch [--outages N] [--for 1m] [--heartbeat-timeout 500ms] [--json]",
+		UsageText: "leasehold stopwatch [--outages N] [--for DURATION] [--heartbeat-timeout DURATION] [--json]",
 		Description: `Every 2 ms, sends the leader a request that needs a quorum. When the leader stops serving,
 the requests go to all nodes. You stop or kill the leader yourself. The command reports each
 gap between two successful responses as one of:
@@ -41,7 +41,7 @@ ends when --outages or --for is reached, or when you stop it. It then compares t
 with a model of Raft's timers.`,
 		Flags: append([]urfave.Flag{
 			&urfave.IntFlag{Name: "outages", Destination: &f.outages, DefaultText: "no limit", Usage: "stop after `N` outages"},
-			&urfave.GenericFlag{Name: "for", Value: &f.limit, Usage: "stop after `DURATION`"},
+			&urfave.GenericFlag{Name: "for", Value: &f.limit, DefaultText: "no limit", Usage: "stop after `DURATION`"},
 			&urfave.GenericFlag{Name: "heartbeat-timeout", Value: &f.heartbeatTimeout, Usage: "the heartbeat timeout that the nodes were started with, as a `DURATION`"},
 		}, f.flags()...),
 		Action: func(c *urfave.Context) error { return p.stopwatch(c, f) },

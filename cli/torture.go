@@ -39,7 +39,7 @@ func (p *program) tortureCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "torture",
 		Usage:     "test a cluster of real processes under faults",
-		UsageText: "leasehold torture [--nodes 3|5] [--duration 40s] [--faults SET] [--seed N] [--out DIR]\nleasehold torture --schedule FILE\nleasehold torture check DIR…",
+		UsageText: "leasehold torture [--nodes 3|5] [--duration DURATION] [--faults SET] [--seed N] [--out DIR]\nleasehold torture --schedule FILE\nleasehold torture check DIR…",
 		Description: `Starts nodes on this machine and runs clients against them while the nodes are killed,
 paused, partitioned and so on. The last 15 s are free of faults. The command then checks the
 history that the clients observed against leasehold's guarantees.
@@ -58,7 +58,7 @@ Exit codes:
 			&urfave.Uint64Flag{Name: "seed", Destination: &f.seed, DefaultText: "random", Usage: "the random `SEED` for the faults and the clients' operations"},
 			&urfave.IntFlag{Name: "nodes", Value: d.Nodes, Destination: &f.nodes, Usage: "start `N` nodes, 3 or 5"},
 			&urfave.DurationFlag{Name: "duration", Value: d.Duration, Destination: &f.duration, Usage: "run the clients for `DURATION`"},
-			&urfave.StringFlag{Name: "faults", Value: d.Faults, Destination: &f.faults, Usage: "the `SET` of faults to inject, from the list above"},
+			&urfave.StringFlag{Name: "faults", Value: d.Faults, Destination: &f.faults, Usage: "the `SET` of faults to inject, such as kill or split; the help of this command describes all sets"},
 			&urfave.StringFlag{Name: "schedule", Destination: &f.schedule, Usage: "inject the faults listed in `FILE` instead of a set, such as the schedule.jsonl of another run"},
 			&urfave.StringFlag{Name: "out", Destination: &f.out, DefaultText: "a new temporary directory", Usage: "save the history and the report in `DIR`, which must be empty or not exist"},
 			&urfave.IntFlag{Name: "port", Destination: &f.port, DefaultText: "any free ports", Usage: "the `PORT` of the first node; the other nodes use the following ports"},

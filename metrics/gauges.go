@@ -25,7 +25,7 @@ func newGauges(r *prometheus.Registry) gauges {
 		return register(r, prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: "leasehold", Name: name, Help: help}, []string{label}))
 	}
 	return gauges{
-		leases:      by("state", "leases", "Number of leases that are held, or cooling (in their lock delay)."),
+		leases:      by("state", "leases", "Number of leases, by state: held, or cooling (in a lock delay)."),
 		waiters:     one("waiters", "Number of waiters in the queues of all leases."),
 		registers:   one("registers", "Number of registers that have been written."),
 		stateBytes:  one("state_bytes", "Estimated size of all leases, waiters and registers, as counted against the quota."),
@@ -36,8 +36,8 @@ func newGauges(r *prometheus.Registry) gauges {
 		behind:      one("behind_entries", "Number of log entries that the leader recently reported and this node has not yet applied."),
 		voters:      one("voters", "Number of voting members."),
 		reachable:   one("voters_reachable", "Number of voters that respond to this node, including this node."),
-		diverged:    one("diverged_peers", "Members whose state differed from the state of this node at the latest comparison."),
-		connections: by("kind", "connections", "Open connections with clients and with other nodes."),
+		diverged:    one("diverged_peers", "Number of members whose state differed from the state of this node at the latest comparison."),
+		connections: by("kind", "connections", "Number of open connections, by kind: client or node."),
 		streams:     one("streams", "Number of open event streams."),
 	}
 }
@@ -68,14 +68,14 @@ func (x *gauges) set(g cluster.Gauges, streams int) {
 // Certificate registers a gauge for the time at which the current certificate chain expires.
 func (m *Metrics) Certificate(ends func() time.Time) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Namespace: "leasehold", Name: "certificate_expires_timestamp_seconds", Help: "When the certificate of this node, or a CA certificate in its chain, expires.",
+		Namespace: "leasehold", Name: "certificate_expires_timestamp_seconds", Help: "Unix time at which the certificate of this node, or a CA certificate in its chain, expires. Only nodes with TLS have this metric.",
 	}, func() float64 { return float64(ends().Unix()) }))
 }
 
 // Reloads registers a counter for failed attempts to reload the keys or the certificates.
 func (m *Metrics) Reloads(what string, failures func() uint64) {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Namespace: "leasehold", Name: "reload_errors_total", Help: "Failed attempts to reload changed files.",
+		Namespace: "leasehold", Name: "reload_errors_total", Help: "Number of failed attempts to reload a changed file, by file: keys or certificates. Only nodes with API keys or TLS have this metric.",
 		ConstLabels: prometheus.Labels{"file": what},
 	}, func() float64 { return float64(failures()) }))
 }

@@ -40,15 +40,15 @@ func New() *Metrics {
 	r := prometheus.NewRegistry()
 	m := &Metrics{
 		registry: r,
-		requests: counters(r, "requests_total", "Responses to clients, by API call and by code (ok or the error code). Each call in a batch is also counted separately, and each renewal in a renew-many is counted as a renew.", "call", "code"),
+		requests: counters(r, "requests_total", "Number of responses to clients, by API call and by code (ok or the error code). Each call in a batch is also counted separately, and each renewal in a renew-many is also counted as a renew.", "call", "code"),
 		latency: register(r, prometheus.NewHistogramVec(histogram("request_seconds",
 			"Request latency, excluding requests that waited in a lease's queue.", shortTimes), []string{"call"})),
 		waits:   register(r, prometheus.NewHistogram(histogram("wait_seconds", "Time that a waiter spent in a lease's queue before its grant.", longTimes))),
 		queue:   register(r, prometheus.NewHistogram(histogram("queue_seconds", "Time that a write waited before it was submitted to Raft.", shortTimes))),
 		commit:  register(r, prometheus.NewHistogram(histogram("commit_seconds", "Time from submitting a write to Raft until it was applied.", shortTimes))),
 		fsync:   register(r, prometheus.NewHistogram(histogram("fsync_seconds", "Duration of one write to disk, including the fsync.", shortTimes))),
-		grants:  counter(r, "grants_total", "Grants made while this node was the leader."),
-		ended:   counters(r, "grants_ended_total", "Grants that ended while this node was the leader: released, expired, reclaimed or revoked.", "how"),
+		grants:  counter(r, "grants_total", "Number of grants made while this node was the leader."),
+		ended:   counters(r, "grants_ended_total", "Number of grants that ended while this node was the leader, by how they ended: released, expired, reclaimed or revoked.", "how"),
 		leaders: counter(r, "leader_changes_total", "Number of times that this node has become the leader."),
 		stalled: counter(r, "clock_stalled_seconds_total", "Time during which this process was stalled while it was the leader. Leases are extended by this time."),
 		gauges:  newGauges(r),
