@@ -14,35 +14,35 @@ import (
 	"leasehold/fence"
 )
 
-// accounting is the API of another company, where each batch must be booked once.
-// It knows nothing of locks and compares no tokens. It records every push.
+// accounting simulates the API of another company, in which each batch must be booked exactly once.
+// The API knows nothing about locks and does not compare tokens. It records every push.
 type accounting struct {
 	url    string
 	server *http.Server
-	answer time.Duration // what a push takes at least
+	answer time.Duration // minimum response time of a push
 
-	mu       sync.Mutex       // guards what follows
-	pushes   []push           // all that came
-	bookings []push           // those of them that were booked
-	byKey    map[string]int64 // the booking of each idempotency key
+	mu       sync.Mutex       // guards the fields below
+	pushes   []push           // all pushes that were received
+	bookings []push           // the pushes that created a booking
+	byKey    map[string]int64 // booking number by idempotency key
 }
 
 // push is a request to book a batch.
 type push struct {
 	Batch  int64  `json:"batch"`
 	Worker string `json:"worker"`
-	Slow   int64  `json:"slow_ms"` // for the simulation: how much longer the answer takes
+	Slow   int64  `json:"slow_ms"` // extra response delay, injected by the simulation
 
-	// Key is the header Idempotency-Key. It names what is to be done, not who does it
-	// or at which try. Without one each push is a booking.
+	// Key is the Idempotency-Key header. It identifies the work to be done, so it is the same for
+	// every worker and every attempt. Without a key, every push creates a booking.
 	Key string `json:"-"`
-	// Token is the header Fencing-Token, for the record only.
+	// Token is the Fencing-Token header. The API records the token but does not check it.
 	Token string `json:"-"`
 }
 
 const keyHeader = "Idempotency-Key"
 
-// booked is the answer.
+// booked is the response to a push.
 type booked struct {
 	Booking int64 `json:"booking"`
 }
@@ -55,7 +55,7 @@ func startAccounting(answer time.Duration) (*accounting, error) {
 	a := &accounting{url: "http://" + l.Addr().String(), answer: answer, byKey: make(map[string]int64)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /bookings", a.serve)
-	a.server = &http.Server{Handler: mux} // without timeouts: nobody else calls it
+	a.server = &http.Server{Handler: mux} // needs no timeouts, because only this program calls it
 	go a.server.Serve(l)
 	return a, nil
 }
@@ -72,12 +72,13 @@ func (a *accounting) serve(w http.ResponseWriter, r *http.Request) {
 	booking := a.book(p)
 	select {
 	case <-time.After(a.answer + time.Duration(p.Slow)*time.Millisecond):
-	case <-r.Context().Done(): // nobody waits for the answer; the booking stays
+	case <-r.Context().Done(): // the client has disconnected, but the booking remains
 	}
 	_ = json.NewEncoder(w).Encode(booked{booking})
 }
 
-// book makes a booking, or finds the one that the key has made.
+// book creates a booking and returns its number. If the push's idempotency key already has a
+// booking, book returns the number of that booking instead.
 func (a *accounting) book(p push) int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -93,7 +94,7 @@ func (a *accounting) book(p push) int64 {
 	return booking
 }
 
-// tally gives how often each batch was pushed and booked.
+// tally returns how often each batch was pushed and how often it was booked.
 func (a *accounting) tally() (pushed, booked map[int64]int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -107,8 +108,8 @@ func (a *accounting) tally() (pushed, booked map[int64]int) {
 	return count(a.pushes), count(a.bookings)
 }
 
-// send pushes a batch, as a client of the API, and gives the number of its booking.
-// After an error nobody knows whether it was booked.
+// send pushes a batch to the API and returns the number of its booking. If send returns an error,
+// the batch may or may not have been booked.
 func send(ctx context.Context, url string, p push) (booking int64, err error) {
 	body, err := json.Marshal(p)
 	if err != nil {

@@ -14,36 +14,38 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// resource is what the lease protects in the database.
+// resource is the name under which the database stores the highest token that it has seen.
 const resource = "batch-sync"
 
-// leaseholdWay: a lease that is renewed while the worker works, its token in every
-// transaction, and a key for the API, which cannot compare tokens.
+// leaseholdWay protects the job with three mechanisms: a lease that is renewed while the worker
+// runs, a check of the lease's token in every transaction, and an idempotency key for the API,
+// which cannot compare tokens.
 //
-// A worker that stands still for longer than the TTL loses the lease here too. No lock
-// can prevent that, but the token ends its writes to the database. A batch that it had
-// pushed and not marked is pushed again by the successor, and the key keeps that from
-// being a second booking. The key alone is not enough either: it cannot see that one of
-// two different writes is older.
+// A worker that pauses for longer than the TTL still loses the lease. No lock can prevent that, but
+// the token check rejects the worker's later writes to the database. If the worker had pushed a
+// batch and not yet marked it, the next holder pushes the batch again, and the idempotency key
+// prevents a second booking. The key alone is not enough either: it detects a repeated write, but
+// cannot tell which of two different writes is outdated.
 type leaseholdWay struct {
 	lease   string
 	ttl     time.Duration
 	job     *job
-	members []*member // by the id of the worker
+	members []*member // indexed by worker ID
 
 	transport *http.Transport
 }
 
-// member is what a worker needs here.
+// member holds the leasehold client of one worker.
 type member struct {
 	client *client.Client
-	busy   sync.Mutex // while a tick is worked on
+	busy   sync.Mutex // held while the worker handles a tick
 }
 
-// newLeaseholdWay gives each worker a client, and makes sure that the cluster answers.
+// newLeaseholdWay creates a client for each worker, and checks that the cluster responds.
 func newLeaseholdWay(ctx context.Context, servers []string, lease string, ttl time.Duration, job *job) (*leaseholdWay, error) {
 	l := &leaseholdWay{lease: lease, ttl: ttl, job: job}
-	// One transport for all saves connections; each worker is stopped in front of it.
+	// The workers share one transport to save connections. Each worker wraps the transport in a
+	// stoppable, so a pause blocks only that worker's requests.
 	l.transport = &http.Transport{MaxIdleConnsPerHost: 100}
 	for _, w := range job.workers {
 		c, err := client.New(client.Config{
@@ -61,11 +63,11 @@ func newLeaseholdWay(ctx context.Context, servers []string, lease string, ttl ti
 	return l, nil
 }
 
-// tick tries to get the lease and, with it, pushes what is pending.
+// tick tries to acquire the lease. If it succeeds, it pushes the pending batches.
 func (l *leaseholdWay) tick(ctx context.Context, w *worker) error {
 	me := l.members[w.id]
 	if !me.busy.TryLock() {
-		return nil // the tick before is still worked on
+		return nil // the previous tick is still running
 	}
 	defer me.busy.Unlock()
 	lease, err := me.client.Acquire(ctx, l.lease, client.AcquireOptions{TTL: l.ttl})
@@ -73,9 +75,9 @@ func (l *leaseholdWay) tick(ctx context.Context, w *worker) error {
 	case errors.Is(err, client.ErrHeld):
 		return nil
 	case errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrUnknown):
-		return nil // there is another tick
+		return nil // the next tick will retry
 	case errors.Is(err, client.ErrLost), errors.Is(err, client.ErrRequestEnded):
-		return nil // the answer came so late that the lease was over
+		return nil // the grant ended before the response arrived
 	case err != nil:
 		return err
 	}
@@ -84,23 +86,23 @@ func (l *leaseholdWay) tick(ctx context.Context, w *worker) error {
 	err = l.sync(ctx, w, lease)
 	if errors.Is(err, errCrashed) {
 		l.job.counts.crashed.Add(1)
-		lease.Drop() // a dead process releases nothing
+		lease.Drop() // a crashed process cannot release its lease
 		return nil
 	}
 	if released := lease.Release(); errors.Is(released, client.ErrLost) {
 		l.job.counts.lost.Add(1)
 	}
 	if errors.Is(err, client.ErrLost) || errors.Is(err, fence.ErrStale) {
-		return nil // the successor goes on
+		return nil // the next holder continues the work
 	}
 	return err
 }
 
-// sync pushes all pending batches and marks each as pushed.
+// sync pushes all pending batches and marks each batch as pushed.
 //
-// Push first, mark second: whoever stops in between leaves a batch that is still
-// pending, so it is pushed again and not forgotten. That it is not booked again is
-// up to the key, which is the same whoever pushes.
+// The push comes before the mark. If the worker stops between the two, the batch is still pending,
+// so the next holder pushes it again and no batch is lost. The second push does not create a second
+// booking, because every worker uses the same idempotency key for the batch.
 func (l *leaseholdWay) sync(ctx context.Context, w *worker, lease *client.Lease) error {
 	batches, err := l.takeOver(ctx, lease)
 	if err != nil {
@@ -133,9 +135,8 @@ func (l *leaseholdWay) sync(ctx context.Context, w *worker, lease *client.Lease)
 	return nil
 }
 
-// takeOver reads the pending batches in a transaction that brings the token to the
-// database first. From then on no earlier holder can mark anything, so the list is
-// right and stays so.
+// takeOver returns the pending batches. Its transaction first records the lease's token in the
+// database. From then on no earlier holder can mark a batch, so the list stays correct.
 func (l *leaseholdWay) takeOver(ctx context.Context, lease *client.Lease) (batches []int64, err error) {
 	err = l.fenced(ctx, lease, func(tx *sql.Tx) error {
 		batches, err = pending(ctx, tx)
@@ -150,9 +151,9 @@ func (l *leaseholdWay) mark(ctx context.Context, w *worker, lease *client.Lease,
 	})
 }
 
-// fenced runs a transaction that the database refuses if a later holder has been
-// there. It does not run under the context of the lease: what a holder thinks of its
-// lease is old when the transaction arrives, and the database knows.
+// fenced runs do in a transaction that fails if the database has seen a higher token. The
+// transaction does not use the lease's context: the holder's view of its lease may be outdated by
+// the time the transaction arrives, so only the database can decide.
 func (l *leaseholdWay) fenced(ctx context.Context, lease *client.Lease, do func(*sql.Tx) error) error {
 	marks := sqlfence.Fence{Dialect: l.job.store.dialect, ClusterID: lease.ClusterID()}
 	return sqlfence.InTx(ctx, l.job.store.DB, nil, func(tx *sql.Tx) error {
@@ -163,7 +164,7 @@ func (l *leaseholdWay) fenced(ctx context.Context, lease *client.Lease, do func(
 	})
 }
 
-// refused counts the writes that the database has refused.
+// refused counts and logs err if it reports a stale token. It returns err unchanged.
 func (l *leaseholdWay) refused(w *worker, lease *client.Lease, err error) error {
 	if errors.Is(err, fence.ErrStale) {
 		l.job.counts.staleRefused.Add(1)

@@ -29,7 +29,7 @@ func main() {
 	if err != nil {
 		os.Exit(2)
 	}
-	logging.Disable() // what the Redis client has to say comes as an error too
+	logging.Disable() // the Redis client also returns its problems as errors
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err = run(ctx, o, os.Stdout)
 	stop()
@@ -39,7 +39,7 @@ func main() {
 	}
 }
 
-// run makes the simulations that are asked for, one after the other.
+// run runs the requested simulations one after the other, and prints their results.
 func run(ctx context.Context, o options, out io.Writer) error {
 	ways := []string{o.way}
 	if o.way == "both" {
@@ -66,7 +66,7 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	return nil
 }
 
-// runOne makes one simulation, with a database and an accounting API of its own.
+// runOne runs one simulation, which gets its own database and accounting API.
 func runOne(ctx context.Context, o options, name string, out io.Writer) (r result, err error) {
 	job := new(job)
 	log := logger(o, name, out)
@@ -93,9 +93,10 @@ func runOne(ctx context.Context, o options, name string, out io.Writer) (r resul
 	return job.result(ctx, name, o.batches)
 }
 
-// open prepares a way; stop ends what it runs on, if that is its own.
+// open sets up the locking method with the given name. The stop function shuts down the Redis
+// server if open started one.
 func open(ctx context.Context, o options, name string, job *job) (w way, stop func(), err error) {
-	lock := "batch-sync/" + rand.Text() // on a server that is shared, nobody else's
+	lock := "batch-sync/" + rand.Text() // a unique name, in case the server is shared
 	if name == "leasehold" {
 		w, err := newLeaseholdWay(ctx, strings.Split(o.server, ","), lock, o.ttl, job)
 		return w, func() {}, err
@@ -104,7 +105,7 @@ func open(ctx context.Context, o options, name string, job *job) (w way, stop fu
 	return &redisWay{redis: c, lock: lock, ttl: o.ttl, job: job}, stop, err
 }
 
-// logger tells what happens, if that is wanted.
+// logger returns a function that prints an event if -verbose is set, and otherwise does nothing.
 func logger(o options, way string, out io.Writer) func(string, ...any) {
 	if !o.verbose {
 		return func(string, ...any) {}

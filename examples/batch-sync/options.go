@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// options of a simulation.
+// options holds the command-line flags; see parse for their meaning.
 type options struct {
 	way  string // redis, leasehold or both
 	seed uint64
@@ -19,7 +19,7 @@ type options struct {
 	crashes, verbose           bool
 	limit                      time.Duration
 
-	redis, postgres, server string // empty: one in this process
+	redis, postgres, server string // server addresses; if empty, this process runs a substitute
 }
 
 // parse reads the command line. It writes its errors, and the help, to stderr.

@@ -5,42 +5,43 @@ import (
 	"time"
 )
 
-// place is where a worker that handles a batch can be hit.
+// place is a point in the handling of a batch at which a pause can be injected.
 type place int
 
 const (
 	nowhere    place = iota
-	beforePush       // the last look at the lock is over, the push is not sent yet
-	slowAnswer       // the API has booked, and takes long to say so; the process runs on
-	beforeMark       // the API has answered, the database does not know of it yet
-	afterMark        // the batch is done, the next one is not begun
+	beforePush       // after the last check of the lock, before the push is sent
+	slowAnswer       // the API has booked the batch but responds late; the worker's process keeps running
+	beforeMark       // after the API's response, before the batch is marked in the database
+	afterMark        // after the batch is marked, before the next batch begins
 )
 
 var places = []place{beforePush, slowAnswer, beforeMark, afterMark}
 
-// pause is what hits a worker while it handles one batch, if anything.
+// pause describes the fault that a worker suffers during one batch. The zero value means no fault.
 type pause struct {
 	place  place
 	length time.Duration
-	crash  bool // it is no pause: the process dies there
+	crash  bool // the process crashes instead of pausing
 }
 
-// pauses says which worker is hit when. It is a function of the seed alone: the
-// k-th batch that a worker handles has the same pause in every run, whichever
-// batch that is and whatever the others do.
+// pauses determines when each worker is paused. The schedule depends only on the seed: the k-th
+// batch that a worker handles has the same pause in every run, regardless of which batch it is and
+// of what the other workers do.
 type pauses struct {
 	seed    uint64
-	every   int           // a worker is hit once in so many of its batches; 0 is never
-	ttl     time.Duration // a pause takes 2 to 3 of it
-	crashes bool          // half of what stops a process kills it
+	every   int           // a worker is paused once per this many batches; 0 means never
+	ttl     time.Duration // TTL of the lock; a pause lasts 2 to 3 TTLs
+	crashes bool          // whether half of the process pauses become crashes
 }
 
-// of gives the pause for a batch that a worker handles; step counts them from 0.
+// of returns the pause for one batch of a worker. step counts the worker's batches from 0.
 func (p pauses) of(worker, step int) pause {
 	if p.every == 0 {
 		return pause{}
 	}
-	// The first time comes soon, or most workers would not live to see it.
+	// The first pause comes within three batches. Otherwise the run would end before most workers
+	// were paused.
 	first := p.draw(worker, -1).IntN(min(p.every, 3))
 	if step%p.every != first {
 		return pause{}

@@ -14,16 +14,16 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// redisWay is how it is usually done: a key with a TTL is the lock, and who is
-// finished deletes it. It has three bugs:
+// redisWay is a typical Redis lock: a worker sets a key with a TTL, and deletes the key when it has
+// finished. This design has three bugs:
 //
-//  1. The key expires while its owner works: nobody renews it. Renewing would help
-//     with a slow API, and not with a process that stands still.
-//  2. Then runs overlap, and each has the same list of pending batches.
-//  3. The late run deletes the key, which is another's by now, and so lets in one
-//     more. To compare before deleting prevents only this.
+//  1. The key can expire while its owner is working, because nothing renews it. Renewing would
+//     help with a slow API, but not with a paused process.
+//  2. After the expiry, two runs overlap, and both have the same list of pending batches.
+//  3. The late run deletes the key, which by then belongs to another worker, and so lets a third
+//     run start. Comparing the owner before deleting fixes only this third bug.
 //
-// No batch is missed, since it is marked after the push.
+// No batch is missed, because a batch is marked only after it has been pushed.
 type redisWay struct {
 	redis *redis.Client
 	lock  string
@@ -31,8 +31,8 @@ type redisWay struct {
 	job   *job
 }
 
-// tick tries to get the lock and, with it, pushes what is pending. The timer starts
-// it in a goroutine of its own each time, whether the one before has ended or not.
+// tick tries to take the lock. If it succeeds, it pushes the pending batches. The timer starts each
+// tick in a new goroutine, even if the previous tick is still running.
 func (r *redisWay) tick(ctx context.Context, w *worker) error {
 	mine := w.name + "/" + rand.Text()
 	locked, err := r.redis.SetNX(ctx, r.lock, mine, r.ttl).Result() // SET … NX PX …
@@ -43,7 +43,7 @@ func (r *redisWay) tick(ctx context.Context, w *worker) error {
 	defer r.job.leave()
 	if err := r.sync(ctx, w); errors.Is(err, errCrashed) {
 		r.job.counts.crashed.Add(1)
-		return nil // the key stays until its TTL is over
+		return nil // the key remains until its TTL expires
 	} else if err != nil {
 		return err
 	}
@@ -81,9 +81,9 @@ func (r *redisWay) sync(ctx context.Context, w *worker) error {
 	return nil
 }
 
-// unlock deletes the key, whoever has set it. GETDEL does what DEL does, in one step
-// and without any condition, and tells what it has deleted. That is how it is
-// counted whose lock it was; nothing is decided by it.
+// unlock deletes the key, regardless of which worker set it. Like DEL, GETDEL deletes the key
+// atomically and unconditionally, but it also returns the deleted value. That value is used only
+// for the statistics, to find out whose lock was deleted.
 func (r *redisWay) unlock(ctx context.Context, w *worker, mine string) error {
 	deleted, err := r.redis.GetDel(ctx, r.lock).Result()
 	if err != nil && !errors.Is(err, redis.Nil) {
@@ -92,7 +92,7 @@ func (r *redisWay) unlock(ctx context.Context, w *worker, mine string) error {
 	if deleted == mine {
 		return nil
 	}
-	r.job.counts.lost.Add(1) // expired in the middle
+	r.job.counts.lost.Add(1) // the lock expired during the run
 	owner, _, _ := strings.Cut(deleted, "/")
 	if deleted != "" && owner != w.name {
 		r.job.counts.foreignDels.Add(1)
@@ -105,7 +105,8 @@ func (r *redisWay) close() error {
 	return errors.Join(r.redis.Del(context.Background(), r.lock).Err(), r.redis.Close())
 }
 
-// openRedis connects to a server or, without an address, to one in this process.
+// openRedis connects to the Redis server at url. If url is empty, it starts a server in this
+// process.
 func openRedis(ctx context.Context, url string) (*redis.Client, func(), error) {
 	if url == "" {
 		return embeddedRedis()
@@ -121,13 +122,13 @@ func openRedis(ctx context.Context, url string) (*redis.Client, func(), error) {
 	return c, func() {}, nil
 }
 
-// embeddedRedis starts one in this process.
+// embeddedRedis starts a Redis server in this process and connects to it.
 func embeddedRedis() (c *redis.Client, stop func(), err error) {
 	server, err := localredis.Start("127.0.0.1:0")
 	if err != nil {
 		return nil, nil, err
 	}
-	// A machine that is busy with other things makes it slow, and that is not the bug to
-	// be shown.
+	// The timeouts are long because a busy machine can slow the server down, and this example is
+	// not about timeouts.
 	return redis.NewClient(&redis.Options{Addr: server.Address(), ReadTimeout: time.Minute, WriteTimeout: time.Minute}), server.Close, nil
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 )
 
-// result of one simulation.
+// result holds the counts of one simulation.
 type result struct {
 	way string
 
@@ -50,11 +50,11 @@ func (j *job) result(ctx context.Context, way string, batches int) (result, erro
 	return r, err
 }
 
-// row is a line of the table.
+// row describes one line of the result table.
 type row struct {
 	text  string
 	value func(result) int
-	not   string // the way that cannot have it
+	not   string // the locking method to which the row does not apply, if any
 }
 
 var rows = []row{

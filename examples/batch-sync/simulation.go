@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// way is how the workers keep out of each other's way.
+// way is a locking method, which should keep the workers from running at the same time.
 type way interface {
-	// tick is what a worker does each time its timer fires. Calls for one worker
-	// overlap if they take longer than that.
+	// tick runs each time a worker's timer fires. Calls for the same worker overlap if a call takes
+	// longer than the timer's interval.
 	tick(ctx context.Context, w *worker) error
 	close() error
 }
 
-// job is what the workers of one simulation share.
+// job holds the state that the workers of one simulation share.
 type job struct {
 	workers    []*worker
 	store      *store
@@ -24,17 +24,17 @@ type job struct {
 	counts     counts
 }
 
-// counts of what happened, besides what the API and the database have recorded.
+// counts holds the statistics that neither the API nor the database records.
 type counts struct {
-	atWork       atomic.Int64 // runs under way that have, or had, the lock
-	overlapped   atomic.Int64 // runs that began while another was under way
-	lost         atomic.Int64 // runs that lost the lock before their end
+	atWork       atomic.Int64 // runs in progress that hold the lock or have lost it
+	overlapped   atomic.Int64 // runs that began while another run was in progress
+	lost         atomic.Int64 // runs that lost the lock before they finished
 	crashed      atomic.Int64
-	foreignDels  atomic.Int64 // see unlock in redisway.go
-	staleRefused atomic.Int64 // by the database
+	foreignDels  atomic.Int64 // deletions of another worker's lock; see redisWay.unlock
+	staleRefused atomic.Int64 // writes that the database rejected for a stale token
 }
 
-// enter notes that a worker has got the lock and begins.
+// enter records that a worker has taken the lock and begins a run.
 func (j *job) enter(w *worker) {
 	if j.counts.atWork.Add(1) > 1 {
 		j.counts.overlapped.Add(1)
@@ -44,8 +44,8 @@ func (j *job) enter(w *worker) {
 
 func (j *job) leave() { j.counts.atWork.Add(-1) }
 
-// push sends a batch to the API. A slow answer keeps the caller waiting and not the
-// process.
+// push sends a batch to the API. A slow response blocks only the caller; the rest of the worker's
+// process keeps running.
 func (j *job) push(ctx context.Context, w *worker, hit pause, p push) (booking int64, err error) {
 	p.Worker = w.name
 	if hit.place == slowAnswer {
@@ -55,8 +55,8 @@ func (j *job) push(ctx context.Context, w *worker, hit pause, p push) (booking i
 	return send(ctx, j.accounting.url, p)
 }
 
-// simulate lets the timer of all workers tick until every batch has come and is
-// marked, and each run has ended. The first error ends it.
+// simulate fires the timers of all workers until every batch has arrived and has been marked, and
+// then waits for all runs to finish. It stops at the first error.
 func simulate(ctx context.Context, o options, way way, job *job) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, o.limit, fmt.Errorf("not finished after %v", o.limit))
 	defer cancel()
@@ -66,7 +66,7 @@ func simulate(ctx context.Context, o options, way way, job *job) error {
 	timer := time.NewTicker(o.tick)
 	defer timer.Stop()
 	for arrived, done := 0, false; !done && ctx.Err() == nil; {
-		// A quarter of the batches is there at the beginning, the others come by and by.
+		// A quarter of the batches exists at the start. The other batches arrive a few per tick.
 		next := min(o.batches, max(o.batches/4, arrived+o.arrivals))
 		if next > arrived {
 			if err := job.store.add(ctx, arrived+1, next); err != nil {

@@ -20,18 +20,18 @@ import (
 type store struct {
 	*sql.DB
 	dialect sqlfence.Dialect
-	remove  func() error // deletes what was made
+	remove  func() error // deletes the temporary file or schema
 }
 
-// A batch is pending as long as it has no booking. The journal is what must not be
-// written twice in the database itself: one line for each batch that was pushed.
+// tables defines the schema. A batch is pending until it has a booking. The journal has one row for
+// each pushed batch, so it reveals duplicate writes to the database itself.
 var tables = []string{
 	`CREATE TABLE batch (id bigint PRIMARY KEY, booking bigint)`,
 	`CREATE TABLE journal (batch bigint NOT NULL, booking bigint NOT NULL, worker text NOT NULL)`,
 }
 
-// openStore makes an empty database: in a new schema of a PostgreSQL server, or,
-// without an address, in a temporary SQLite file.
+// openStore creates an empty database in a new schema of the given PostgreSQL server. If postgres
+// is empty, it uses a temporary SQLite file instead.
 func openStore(ctx context.Context, postgres string) (*store, error) {
 	open := openSQLite
 	if postgres != "" {
@@ -55,8 +55,9 @@ func openSQLite() (*store, error) {
 		return nil, err
 	}
 	remove := func() error { return os.RemoveAll(folder) }
-	// SQLite has one writer at a time, so one connection is enough, and others wait for
-	// it without polling. Nothing is flushed: the file is deleted at the end.
+	// SQLite allows only one writer at a time, so one connection is enough, and other goroutines
+	// wait for that connection without polling. Fsync is off because the file is deleted at the
+	// end.
 	db, err := sql.Open("sqlite3", "file:"+filepath.Join(folder, "data.db")+
 		"?_txlock=immediate&_pragma=journal_mode(memory)&_pragma=synchronous(off)")
 	if err != nil {
@@ -73,8 +74,8 @@ func openPostgres(ctx context.Context, url string) (*store, error) {
 	}
 	schema := "batch_sync_" + strings.ToLower(rand.Text())
 	config.RuntimeParams["search_path"] = schema
-	// A holder that is stopped within a transaction must not stop its successor for
-	// as long as it likes.
+	// Without this timeout, a holder that is paused inside a transaction could block the next
+	// holder indefinitely.
 	config.RuntimeParams["idle_in_transaction_session_timeout"] = "5s"
 	db := stdlib.OpenDB(*config)
 	if _, err := db.ExecContext(ctx, "CREATE SCHEMA "+schema); err != nil {
@@ -91,7 +92,7 @@ func openPostgres(ctx context.Context, url string) (*store, error) {
 
 func (s *store) close() error { return errors.Join(s.Close(), s.remove()) }
 
-// add makes new batches, which have just arrived.
+// add inserts the batches with the IDs first to last as pending.
 func (s *store) add(ctx context.Context, first, last int) error {
 	return sqlfence.InTx(ctx, s.DB, nil, func(tx *sql.Tx) error {
 		for id := first; id <= last; id++ {
@@ -103,7 +104,7 @@ func (s *store) add(ctx context.Context, first, last int) error {
 	})
 }
 
-// pending lists the batches that are to be pushed. q is a database or a transaction.
+// pending returns the IDs of the batches that have no booking. q is a database or a transaction.
 func pending(ctx context.Context, q sqlfence.Querier) ([]int64, error) {
 	rows, err := q.QueryContext(ctx, `SELECT id FROM batch WHERE booking IS NULL ORDER BY id`)
 	if err != nil {
@@ -121,7 +122,7 @@ func pending(ctx context.Context, q sqlfence.Querier) ([]int64, error) {
 	return batches, rows.Err()
 }
 
-// mark notes that a batch was pushed.
+// mark records that a batch has been pushed.
 func mark(ctx context.Context, tx *sql.Tx, batch, booking int64, worker string) error {
 	if _, err := tx.ExecContext(ctx, `UPDATE batch SET booking = $1 WHERE id = $2`, booking, batch); err != nil {
 		return err

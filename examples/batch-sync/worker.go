@@ -9,34 +9,35 @@ import (
 	"time"
 )
 
-// worker is one pod. All workers are goroutines of one process here, so what stops a
-// whole pod, such as a garbage collection or a node that is short of CPU, is acted:
-// whatever the worker does goes through pauseAt or a stoppable transport, and stands
-// still there.
+// worker simulates one process, such as a Kubernetes pod. All workers are really goroutines of this
+// program, so a pause of a whole process (from garbage collection or a lack of CPU, for example)
+// must be simulated. Every action of a worker passes through pauseAt or a stoppable transport, and
+// blocks there while the worker is paused.
 type worker struct {
 	id     int
 	name   string
 	pauses pauses
-	steps  atomic.Int64 // batches begun
+	steps  atomic.Int64 // number of batches that the worker has begun
 	log    func(format string, args ...any)
 
-	process sync.RWMutex // locked for writing as long as the process stands still
+	process sync.RWMutex // write-locked while the worker is paused
 }
 
 func newWorker(id int, p pauses, log func(string, ...any)) *worker {
 	return &worker{id: id, name: fmt.Sprintf("worker-%d", id), pauses: p, log: log}
 }
 
-// nextStep begins the next batch, and says what will hit the worker there.
+// nextStep begins the worker's next batch, and returns the pause to inject during that batch.
 func (w *worker) nextStep() pause {
 	return w.pauses.of(w.id, int(w.steps.Add(1)-1))
 }
 
-// errCrashed: the process is gone. Nothing may be tidied up after it.
+// errCrashed reports a simulated crash. The caller must not clean up, because a crashed process
+// could not do so either.
 var errCrashed = errors.New("the worker has crashed")
 
-// pauseAt stops the whole process if the pause is for this place, and otherwise
-// waits until it is not stopped by something else that it does.
+// pauseAt pauses or crashes the whole worker if p is scheduled for this place. Otherwise it only
+// waits while another goroutine of the worker has paused it.
 func (w *worker) pauseAt(here place, p pause, batch int64) error {
 	switch {
 	case p.place != here:
@@ -58,7 +59,7 @@ func (w *worker) waitWhileStopped() {
 	defer w.process.RUnlock()
 }
 
-// stopped reports whether the process stands still. Its timer does not fire then.
+// stopped reports whether the worker is paused. The timer of a paused worker does not fire.
 func (w *worker) stopped() bool {
 	if !w.process.TryRLock() {
 		return true
@@ -67,8 +68,8 @@ func (w *worker) stopped() bool {
 	return false
 }
 
-// stoppable is a transport of the worker's: a process that stands still sends no
-// request, and above all does not renew a lease.
+// stoppable is an HTTP transport that blocks while its worker is paused. A paused process sends no
+// requests, so in particular it does not renew its lease.
 type stoppable struct {
 	*worker
 	next http.RoundTripper

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// mark is in the environment of a child.
+// mark is the environment variable that identifies a child process.
 const mark = "LEASEHOLD_EXAMPLE_CHILD"
 
 // Child is a process that runs this program.
@@ -22,8 +22,8 @@ type Child struct {
 	ended chan struct{}
 }
 
-// Start runs this program again with other arguments. Each line that it prints is
-// given to line; what it says on standard error goes to ours.
+// Start runs the current program again with the given arguments. It calls line for each line of the
+// child's standard output. The child shares the parent's standard error.
 func Start(line func([]byte), args ...string) (*Child, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -32,8 +32,8 @@ func Start(line func([]byte), args ...string) (*Child, error) {
 	c := &Child{cmd: exec.Command(self, args...), ended: make(chan struct{})}
 	c.cmd.Env = append(os.Environ(), mark+"=1")
 	c.cmd.Stderr = os.Stderr
-	// A group of its own: Ctrl-C in the terminal reaches the parent alone, which
-	// then ends its children in order.
+	// The child gets its own process group, so that Ctrl-C in the terminal reaches only the parent.
+	// The parent then shuts its children down cleanly.
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	dieWithParent(c.cmd.SysProcAttr)
 	if c.stdin, err = c.cmd.StdinPipe(); err != nil {
@@ -51,8 +51,9 @@ func Start(line func([]byte), args ...string) (*Child, error) {
 	return c, nil
 }
 
-// run is the life of the process. For Linux the parent of a process is the thread
-// that has started it, so this goroutine keeps its thread until the process has ended.
+// run starts the process, reads its output and waits for it to exit. Linux treats the thread that
+// started a process as its parent (see dieWithParent), so this goroutine keeps its thread until the
+// process has exited.
 func (c *Child) run(out io.Reader, line func([]byte), started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -64,31 +65,32 @@ func (c *Child) run(out io.Reader, line func([]byte), started chan<- error) {
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		line(lines.Bytes())
 	}
-	_ = c.cmd.Wait() // what it says is in the state
+	_ = c.cmd.Wait() // Stop reads the result from ProcessState
 	close(c.ended)
 }
 
-// PID is the number of the process.
+// PID returns the process ID.
 func (c *Child) PID() int { return c.cmd.Process.Pid }
 
-// Ended is closed when the process is no more and all its lines were given.
+// Ended returns a channel that is closed when the process has exited and all its output lines have
+// been delivered.
 func (c *Child) Ended() <-chan struct{} { return c.ended }
 
-// Kill ends the process as kill -9 does: it has no time to say goodbye.
+// Kill sends SIGKILL, like kill -9, so the process cannot clean up.
 func (c *Child) Kill() { _ = c.cmd.Process.Kill() }
 
-// Pause stops the process (SIGSTOP), as a long garbage collection or a virtual
-// machine that is moved would. It does not notice.
+// Pause suspends the process with SIGSTOP. This simulates a long garbage collection or the
+// migration of a virtual machine: the process does not notice the pause.
 func (c *Child) Pause() { _ = c.cmd.Process.Signal(syscall.SIGSTOP) }
 
-// Resume lets it go on (SIGCONT).
+// Resume continues a paused process with SIGCONT.
 func (c *Child) Resume() { _ = c.cmd.Process.Signal(syscall.SIGCONT) }
 
-// Stop asks the process to end, kills it if it has not after some time, and returns
-// when it is no more. The error tells of an end that was not an orderly one.
+// Stop asks the process to exit and waits until it has exited. It kills the process if that takes
+// longer than grace. Stop returns an error if the process did not exit cleanly.
 func (c *Child) Stop(grace time.Duration) error {
 	_ = c.stdin.Close()
-	c.Resume() // a paused one would not hear of it
+	c.Resume() // a paused process would not notice the closed input
 	late := time.AfterFunc(grace, c.Kill)
 	defer late.Stop()
 	<-c.ended
@@ -98,12 +100,12 @@ func (c *Child) Stop(grace time.Duration) error {
 	return nil
 }
 
-// IsThis reports whether this process is a child. A test asks it first of all: its
-// children are the test program once more.
+// IsThis reports whether the current process is a child. Tests must call it before anything else,
+// because their children run the test binary again.
 func IsThis() bool { return os.Getenv(mark) != "" }
 
-// Context is, in a child, a context that ends when the parent asks it to stop or is
-// no more.
+// Context returns a context that is canceled when the parent calls [Child.Stop] or exits. Call it
+// only in a child.
 func Context(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

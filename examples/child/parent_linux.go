@@ -2,5 +2,5 @@ package child
 
 import "syscall"
 
-// dieWithParent makes a process get a KILL when the thread that starts it ends.
+// dieWithParent makes the kernel send SIGKILL to the child when the thread that started it exits.
 func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }

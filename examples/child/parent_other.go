@@ -4,5 +4,6 @@ package child
 
 import "syscall"
 
-// dieWithParent: nothing of the kind is there. A child sees the end of its input.
+// dieWithParent does nothing on systems other than Linux. There, a child detects the exit of its
+// parent only because its standard input is closed.
 func dieWithParent(*syscall.SysProcAttr) {}

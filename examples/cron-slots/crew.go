@@ -37,7 +37,7 @@ func newCrew(s settings, out io.Writer) (*crew, error) {
 
 func (c *crew) start(name string) error { return c.Start(name, c.arguments(name)...) }
 
-// until records and prints events until one is wanted, and returns that event.
+// until records and prints events until wanted returns true for an event, and returns that event.
 func (c *crew) until(ctx context.Context, wanted func(event) bool) (event, error) {
 	for {
 		select {
@@ -74,7 +74,8 @@ func (c *crew) note(e event) error {
 	return nil
 }
 
-// late tells of a slot that it was missed and is caught up.
+// late returns a suffix for the log line that says how late a missed slot is. It returns "" if the
+// slot is on time.
 func (c *crew) late(text string) string {
 	s, err := parseSlot(text)
 	if by := time.Since(s.Time); err == nil && by > c.schedule.every {
@@ -83,7 +84,7 @@ func (c *crew) late(text string) string {
 	return ""
 }
 
-// short is the part of a slot that differs in a demonstration.
+// short removes the date from a slot, and leaves the time of day.
 func short(slot string) string {
 	if len(slot) < len(slotLayout) {
 		return slot

@@ -14,8 +14,8 @@ import (
 	"leasehold/examples/nodes"
 )
 
-// demonstrate starts everything that is needed, breaks it as often as the settings
-// say, waits until every slot has its result, and stops everything.
+// demonstrate starts a cluster if necessary, starts the replicas, and injects the configured
+// faults. It then waits until every slot has a result, and stops everything that it started.
 func demonstrate(ctx context.Context, s settings, out io.Writer) (r report, err error) {
 	keep := func(closing func() error) { err = errors.Join(err, closing()) }
 	if s.servers == "" {
@@ -35,7 +35,7 @@ func demonstrate(ctx context.Context, s settings, out io.Writer) (r report, err 
 	}
 	defer keep(func() error { return os.RemoveAll(folder) })
 	s.sqlite = filepath.Join(folder, "results.db")
-	s.job = "report-" + time.Now().Format("20060102-150405.000") // one of its own for each run
+	s.job = "report-" + time.Now().Format("20060102-150405.000") // a unique name for each run
 	records, err := s.openRecords()
 	if err != nil {
 		return r, err
@@ -76,7 +76,8 @@ func (s settings) perform(ctx context.Context, out io.Writer) (r report, err err
 	return r, err
 }
 
-// answers ensures that there is a cluster, before ten replicas wait for it.
+// answers checks that the cluster responds. Without this check, the replicas would keep waiting for
+// a cluster that does not exist.
 func (s settings) answers(ctx context.Context) error {
 	api, err := client.NewAPI(client.Config{Servers: s.serverList()})
 	if err != nil {
@@ -87,7 +88,7 @@ func (s settings) answers(ctx context.Context) error {
 	return err
 }
 
-// waitLimit is much more than a demonstration takes.
+// waitLimit returns the time limit of a demonstration, which is far above its normal duration.
 func (s settings) waitLimit() time.Duration {
 	return time.Duration(s.schedule.count)*(s.schedule.every+s.work) + time.Duration(s.kills+s.pauses)*5*s.ttl + 30*time.Second
 }

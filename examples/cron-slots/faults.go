@@ -6,10 +6,9 @@ import (
 	"slices"
 )
 
-// injectFaults kills and pauses replicas in the middle of a job, each time the one
-// that runs it, until that has happened as often as the settings say, or the last
-// slot is done. Only a fault that has bitten counts: one that came when the job was
-// over already has shown nothing.
+// injectFaults repeatedly kills or pauses the replica that is running a job. It returns when it has
+// injected the configured number of faults, or when the last slot is done. Only a fault that had an
+// effect counts, because a fault that came after the job had finished demonstrates nothing.
 func (c *crew) injectFaults(ctx context.Context) (r report, err error) {
 	for r.kills < c.kills || r.pauses < c.pauses {
 		victim, err := c.until(ctx, func(e event) bool { return e.Kind == begins || e.Kind == allDone })
@@ -31,8 +30,8 @@ func (c *crew) injectFaults(ctx context.Context) (r report, err error) {
 	return r, nil
 }
 
-// kill kills a replica that runs a job. It has bitten if another has to begin the
-// same slot again.
+// kill kills a replica that is running a job. The result bit reports whether the fault had an
+// effect, which means that the next holder had to begin the same slot again.
 func (c *crew) kill(ctx context.Context, victim event) (bit bool, err error) {
 	c.Process(victim.Replica).Kill()
 	c.Logf("kill -9 %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
@@ -40,14 +39,15 @@ func (c *crew) kill(ctx context.Context, victim event) (bit bool, err error) {
 	return next.Slot == victim.Slot, err
 }
 
-// pause pauses a replica that runs a job until another has begun the slot again. It
-// has bitten if the result of the first one comes, late, and is refused.
+// pause pauses a replica that is running a job, until another replica has begun the same slot. The
+// result bit reports whether the fault had an effect, which means that the paused replica wrote its
+// result late and the database rejected the write.
 func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
 	process := c.Process(victim.Replica)
 	process.Pause()
 	c.Logf("pause %s, in the middle of slot %s", victim.Replica, short(victim.Slot))
-	// Should it have been in the middle of a transaction then with SQLite nobody else
-	// can write until it goes on, so the wait is bounded.
+	// If the replica was paused inside an SQLite transaction, no other replica can write until it
+	// resumes. The wait therefore needs a time limit.
 	limited, cancel := context.WithTimeoutCause(ctx, 5*c.ttl, errPaused)
 	defer cancel()
 	next, err := c.awaitTakeover(limited, victim)
@@ -67,15 +67,15 @@ func (c *crew) pause(ctx context.Context, victim event) (bit bool, err error) {
 
 var errPaused = errors.New("no replica took over from the paused replica")
 
-// awaitTakeover waits until a replica with a later grant begins a slot, or finds that
-// all are done.
+// awaitTakeover waits until a replica with a later grant begins a slot or reports that all slots
+// are done.
 func (c *crew) awaitTakeover(ctx context.Context, victim event) (event, error) {
 	return c.until(ctx, func(e event) bool {
 		return (e.Kind == begins || e.Kind == allDone) && e.Token > victim.Token
 	})
 }
 
-// has reports whether an event of a kind was seen.
+// has reports whether an event of kind k has been recorded.
 func (c *crew) has(k kind) bool {
 	return slices.ContainsFunc(c.seen, func(e event) bool { return e.Kind == k })
 }

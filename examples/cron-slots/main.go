@@ -58,18 +58,19 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return r.verdict()
 }
 
-// settings are the same for all replicas of a job, but for the name.
+// settings holds the command-line flags. All replicas of a job have the same settings, except for
+// the name.
 type settings struct {
-	name     string // of this replica
+	name     string // name of this replica
 	job      string
-	servers  string // separated by commas, empty: nodes of our own
-	sqlite   string // file
-	postgres string // URL, instead of a file
+	servers  string // comma-separated addresses; if empty, the demonstration starts a cluster
+	sqlite   string // path of the SQLite file
+	postgres string // PostgreSQL URL; if set, it replaces the SQLite file
 	schedule schedule
-	work     time.Duration // that the job of a slot takes
+	work     time.Duration // how long the job of one slot takes
 	ttl      time.Duration
 
-	replicas, kills, pauses int // for the demonstration
+	replicas, kills, pauses int // used only by the demonstration
 }
 
 // parse reads the command line.
@@ -116,7 +117,7 @@ func parse(args []string, replica bool) (settings, error) {
 	return s, err
 }
 
-// arguments are the command line of a replica.
+// arguments returns the command line of the replica with the given name.
 func (s settings) arguments(name string) []string {
 	return []string{
 		"replica", "--name", name, "--job", s.job, "--server", s.servers, "--sqlite", s.sqlite, "--postgres", s.postgres,

@@ -10,23 +10,23 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// records is what outlives every replica and every lease: which slots were begun by
-// whom, and the results.
+// records is the database that outlives all replicas and leases. It stores which replica began each
+// slot, and the result of each slot.
 //
-// The primary key of result would be enough for one result in each slot. The check of
-// the token does more: a new holder can rely on what it has read, one that was replaced
-// does not begin a slot, and it is told so instead of "duplicate key". The key stays,
-// because a holder that repeats a write passes the check.
+// The primary key of the result table would be enough to allow only one result per slot. The token
+// check adds three things: a new holder can rely on what it has read, a replaced holder cannot
+// begin a slot, and a replaced holder gets a clear error instead of "duplicate key". The primary
+// key is still needed, because the current holder passes the token check when it repeats a write.
 //
-// A replica that is paused in a transaction keeps others from writing: all of them with
-// SQLite. With PostgreSQL set idle_in_transaction_session_timeout.
+// A replica that is paused inside a transaction blocks other writers; with SQLite it blocks all of
+// them. With PostgreSQL, set idle_in_transaction_session_timeout to limit the wait.
 type records struct {
 	db      *sql.DB
 	dialect sqlfence.Dialect
 	job     string
 }
 
-// grant is what the records need to know of a lease.
+// grant holds the parts of a lease that the token check needs.
 type grant struct {
 	token     uint64
 	clusterID string
@@ -46,7 +46,7 @@ func (s settings) openRecords() (*records, error) {
 
 func (r *records) close() error { return r.db.Close() }
 
-// create makes the tables.
+// create creates the tables if they do not exist.
 func (r *records) create(ctx context.Context) error {
 	for _, statement := range []string{
 		r.dialect.FenceTable(),
@@ -66,10 +66,11 @@ func (r *records) create(ctx context.Context) error {
 	return nil
 }
 
-// takeOver gives the last slot that has a result, a zero one if none has. All before
-// it have one too, since they are worked through in order. The check raises the mark
-// of the job to our token, so that whoever held the lease before us can write nothing
-// more: what we read here stays true until we change it.
+// takeOver returns the latest slot that has a result, or the zero slot if there is none. All
+// earlier slots also have a result, because slots are processed in order.
+//
+// The token check raises the job's highest token to the token of g. Earlier holders then cannot
+// write, so the returned slot stays the latest until this holder writes a result.
 func (r *records) takeOver(ctx context.Context, g grant) (latest slot, err error) {
 	err = r.fenced(ctx, g, func(tx *sql.Tx) error {
 		var text sql.NullString
@@ -83,7 +84,7 @@ func (r *records) takeOver(ctx context.Context, g grant) (latest slot, err error
 	return latest, err
 }
 
-// begin records an attempt.
+// begin records that a replica has begun an attempt at slot s.
 func (r *records) begin(ctx context.Context, g grant, s slot, replica string) error {
 	return r.fenced(ctx, g, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO attempt (job, slot, token, replica) VALUES ($1, $2, $3, $4)`,
@@ -101,8 +102,8 @@ func (r *records) finish(ctx context.Context, g grant, s slot, replica, value st
 	})
 }
 
-// fenced runs do in one transaction with the check of the token, which comes first:
-// what was read before it could be out of date.
+// fenced checks the token and then runs do, both in one transaction. The check must come first,
+// because data that was read before the check could be out of date.
 func (r *records) fenced(ctx context.Context, g grant, do func(*sql.Tx) error) error {
 	marks := sqlfence.Fence{Dialect: r.dialect, ClusterID: g.clusterID}
 	return sqlfence.InTx(ctx, r.db, nil, func(tx *sql.Tx) error {
@@ -113,17 +114,17 @@ func (r *records) fenced(ctx context.Context, g grant, do func(*sql.Tx) error) e
 	})
 }
 
-// outcome is what the records say of a slot.
+// outcome summarizes the records of one slot.
 type outcome struct {
 	slot     slot
 	attempts int
 	latest   uint64 // token of the last attempt
 	results  int
-	token    uint64 // of the result
-	replica  string // that has finished it
+	token    uint64 // token under which the result was written
+	replica  string // replica that wrote the result
 }
 
-// outcome reads what became of a slot.
+// outcome reads the attempts and the result of slot s.
 func (r *records) outcome(ctx context.Context, s slot) (outcome, error) {
 	o := outcome{slot: s}
 	err := r.db.QueryRowContext(ctx, `SELECT count(*), coalesce(max(token), 0)

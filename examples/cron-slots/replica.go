@@ -13,25 +13,25 @@ import (
 	"leasehold/fence"
 )
 
-// finishTimeout bounds the writing of a result.
+// finishTimeout is the time limit for writing a result.
 const finishTimeout = 10 * time.Second
 
-// leaseName is the lease of a job, and the resource whose mark fences it.
+// leaseName returns the name of a job's lease. The token check uses the same name for the resource.
 func leaseName(job string) string { return "cron/" + job }
 
 // replica runs the job whenever it holds the lease.
 //
-// There is one lease for the job, and not one for each slot. With one for each, nine of
-// ten replicas would ask in vain every time, and a late one would get the lease of a slot
-// that is done, since a free lease says nothing of what was done. Leases for slots suit
-// work that may run on several replicas at the same time.
+// The job has a single lease, not one lease per slot. With one lease per slot, nine of ten replicas
+// would send a useless request for every slot. A late replica would also acquire the lease of a
+// finished slot, because a free lease does not show whether the work has been done. One lease per
+// slot suits work that may run on several replicas at the same time.
 type replica struct {
 	settings
 	records *records
 	events  *json.Encoder
 }
 
-// event is what a replica tells, one a line.
+// event is one line of a replica's output.
 type event struct {
 	Replica string `json:"replica"`
 	Kind    kind   `json:"kind"`
@@ -43,15 +43,15 @@ type event struct {
 type kind string
 
 const (
-	leads   kind = "leads"   // has the lease
-	begins  kind = "begins"  // has recorded its attempt and runs the job
-	done    kind = "done"    // the result is recorded
-	refused kind = "refused" // the fence has refused a write
-	lost    kind = "lost"    // has lost the lease, or cannot campaign
-	allDone kind = "alldone" // the last slot of the schedule has its result
+	leads   kind = "leads"   // the replica has acquired the lease
+	begins  kind = "begins"  // the replica has recorded an attempt and is running the job
+	done    kind = "done"    // the replica has recorded the result
+	refused kind = "refused" // the database has rejected a write with a stale token
+	lost    kind = "lost"    // the replica has lost the lease, or cannot campaign for it
+	allDone kind = "alldone" // the last slot of the schedule has a result
 )
 
-// replicate is the life of a replica: it campaigns until ctx ends.
+// replicate is the main function of a replica. It campaigns for the lease until ctx is canceled.
 func (s settings) replicate(ctx context.Context, out io.Writer) error {
 	records, err := s.openRecords()
 	if err != nil {
@@ -71,31 +71,31 @@ func (s settings) replicate(ctx context.Context, out io.Writer) error {
 		AcquireOptions: client.AcquireOptions{TTL: s.ttl, Value: s.name},
 		OnError:        func(err error) { r.emit(event{Kind: lost, Why: err.Error()}) },
 	}, r.lead)
-	if ctx.Err() != nil { // it was asked to stop
+	if ctx.Err() != nil { // the replica was asked to stop
 		return nil
 	}
 	return err
 }
 
-// lead is one period of holding the lease. With nil there is another campaign.
+// lead runs while the replica holds the lease. It returns nil, which makes Elect campaign again.
 func (r *replica) lead(ctx context.Context, l *client.Lease) error {
 	r.emit(event{Kind: leads, Token: l.Token()})
 	at, err := r.workThrough(ctx, l)
 	switch {
 	case errors.Is(err, fence.ErrStale):
 		r.emit(event{Kind: refused, Token: l.Token(), Slot: at.String(), Why: err.Error()})
-	case err != nil && ctx.Err() == nil: // such as a database that is away for a while
+	case err != nil && ctx.Err() == nil: // for example, the database is temporarily unreachable
 		fmt.Fprintf(os.Stderr, "%s: slot %v: %v\n", r.name, at, err)
 	}
 	return nil
 }
 
-// workThrough does the slots in order, those that were missed first. Where to go on
-// is in the records: they know what was finished, the lease does not. It gives the
-// slot that it has come to.
+// workThrough processes the slots in order, beginning with any missed slots, and returns the slot
+// at which it stopped. It reads its starting point from the database, because the lease does not
+// record which slots are finished.
 //
-// After a week of silence a job of every minute has 10,080 slots to do. If old ones are
-// worthless, give them a result that says "skipped": then none is missed unseen.
+// After an outage of one week, a job that runs every minute has 10,080 slots to catch up on. If old
+// slots are worthless, record the result "skipped" for them, so that no slot is missed silently.
 func (r *replica) workThrough(ctx context.Context, l *client.Lease) (slot, error) {
 	latest, err := r.records.takeOver(ctx, grant{l.Token(), l.ClusterID()})
 	if err != nil {
@@ -114,13 +114,13 @@ func (r *replica) workThrough(ctx context.Context, l *client.Lease) (slot, error
 	return next, nil
 }
 
-// run does one slot. Once it runs, the job goes to its end, also if the lease is lost
-// or we are asked to stop: whether its result counts is for the fence to say. If
-// nobody else has begun meanwhile, the work was not in vain. A long job should end
-// with the context of its lease, to waste less.
+// run processes one slot. Once the job has started, it runs to completion even if the lease is lost
+// or the replica is asked to stop. The token check decides whether the result counts, so the work
+// is not wasted if no other replica has taken over. A long job should instead stop when the lease's
+// context is canceled, to waste less work.
 //
-// A slot has one result, and its job may have run twice: effects outside of the
-// database need an idempotency key, such as the slot.
+// A slot has only one result, but its job may run twice. Effects outside the database therefore
+// need an idempotency key, such as the slot.
 func (r *replica) run(ctx context.Context, l *client.Lease, s slot) error {
 	g := grant{l.Token(), l.ClusterID()}
 	if err := r.records.begin(ctx, g, s, r.name); err != nil {
@@ -137,7 +137,7 @@ func (r *replica) run(ctx context.Context, l *client.Lease, s slot) error {
 	return nil
 }
 
-// compute is the job. Here it only takes its time.
+// compute stands in for the real job. It only sleeps.
 func (r *replica) compute(s slot) string {
 	time.Sleep(r.work)
 	return "report of " + s.String()
@@ -145,5 +145,5 @@ func (r *replica) compute(s slot) string {
 
 func (r *replica) emit(e event) {
 	e.Replica = r.name
-	_ = r.events.Encode(e) // if nobody reads any more, we are about to end
+	_ = r.events.Encode(e) // fails only if the reader has exited, and then this process exits too
 }

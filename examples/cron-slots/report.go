@@ -8,12 +8,12 @@ import (
 	"text/tabwriter"
 )
 
-// report is what became of a demonstration.
+// report holds the results of a demonstration.
 type report struct {
 	outcomes      []outcome
 	events        []event
-	kills, pauses int   // that have bitten
-	pids          []int // of all processes that there were
+	kills, pauses int   // numbers of faults that had an effect
+	pids          []int // IDs of all processes that were started
 	wanted        settings
 }
 
@@ -30,7 +30,7 @@ func (r *report) read(ctx context.Context, s settings, records *records) error {
 	return nil
 }
 
-// refusals counts the late writes of a slot that were refused.
+// refusals counts the writes for slot s that the database rejected as stale.
 func (r *report) refusals(s slot) (n int) {
 	for _, e := range r.events {
 		if e.Kind == refused && e.Slot == s.String() {
@@ -40,12 +40,12 @@ func (r *report) refusals(s slot) (n int) {
 	return n
 }
 
-// summary is the figures of all slots.
+// summary holds the totals over all slots.
 type summary struct {
-	once, missed, twice int // slots with one result, none, several
-	again               int // begun more than once
-	refused             int // late writes
-	overtaken           int // whose result is not by the last that began it
+	once, missed, twice int // slots with one result, no result, and several results
+	again               int // slots that were begun more than once
+	refused             int // stale writes that were rejected
+	overtaken           int // slots whose result was not written by their latest attempt
 }
 
 func (r *report) sum() (sum summary) {
@@ -83,7 +83,7 @@ func (r *report) print(out io.Writer) {
 	fmt.Fprintf(out, "killed in the middle of a job: %d, paused: %d, late writes refused: %d\n", r.kills, r.pauses, sum.refused)
 }
 
-// verdict returns an error unless all was seen that should be.
+// verdict returns an error if the guarantee was violated, or if too few faults had an effect.
 func (r *report) verdict() error {
 	switch sum := r.sum(); {
 	case sum.missed+sum.twice+sum.overtaken > 0:

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// slot is a time at which the job is due. It is the key of its result, and so is
-// derived from the schedule, never from when a replica comes to it.
+// slot is a time at which the job is due. The slot is the key of the job's result, so it must be
+// derived from the schedule, never from the time at which a replica starts the job.
 type slot struct{ time.Time }
 
-// slotLayout is how a slot is written in the database. The text sorts as the time.
+// slotLayout is the format of a slot in the database. Strings in this format sort chronologically.
 const slotLayout = "2006-01-02T15:04:05.000Z"
 
 func (s slot) String() string {
@@ -24,18 +24,18 @@ func parseSlot(text string) (slot, error) {
 	return slot{t}, err
 }
 
-// schedule is the list of slots: count of them, without end if it is 0.
+// schedule defines count slots at a fixed interval. If count is 0, the schedule never ends.
 type schedule struct {
 	first slot
 	every time.Duration
 	count int
 }
 
-// at gives the slot with a number, counted from 0.
+// at returns slot number n, counted from 0.
 func (s schedule) at(n int) slot { return slot{s.first.Add(time.Duration(n) * s.every)} }
 
-// after gives the slot that follows another, the first one after a zero slot. None
-// follows the last one.
+// after returns the slot that follows done, or the first slot if done is zero. ok is false if done
+// is the last slot.
 func (s schedule) after(done slot) (next slot, ok bool) {
 	if done.IsZero() {
 		return s.first, true
@@ -44,7 +44,7 @@ func (s schedule) after(done slot) (next slot, ok bool) {
 	return s.at(n), s.count == 0 || n < s.count
 }
 
-// wait waits until the slot is due, and reports whether ctx has lasted that long.
+// wait blocks until the slot is due. It returns false if ctx is canceled first.
 func (s slot) wait(ctx context.Context) bool {
 	due := time.NewTimer(time.Until(s.Time))
 	defer due.Stop()

@@ -44,7 +44,7 @@ func run(kubeconfig, name string) error {
 	}
 	leases := clients.CoordinationV1().Leases("default")
 	host, _ := os.Hostname()
-	me := fmt.Sprintf("%s-%d-%d", host, os.Getpid(), time.Now().UnixNano()) // new for each process
+	me := fmt.Sprintf("%s-%d-%d", host, os.Getpid(), time.Now().UnixNano()) // unique to this process
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	ctx, resign := context.WithCancelCause(ctx)
@@ -68,8 +68,9 @@ func run(kubeconfig, name string) error {
 
 var errGrantEnded = errors.New("the grant has ended, so its token is no longer valid")
 
-// lead works as the leader until ctx ends or the grant does. The token goes along with each write,
-// so that a resource can refuse a leader that was replaced and does not know it yet.
+// lead does the leader's work until ctx is canceled or the grant ends. A real program would send
+// the token with each write, so that a resource can reject a leader that has been replaced and does
+// not know it yet.
 //
 // If the grant is revoked, client-go creates the Lease again, with a new UID and token, and calls no
 // callback. So lead has to check the UID itself.

@@ -12,21 +12,23 @@ import (
 	"leasehold/client"
 )
 
-// app is one copy of the service. At any time it is active, or it knows which copy
-// is, or neither.
+// app is one copy of the service. A copy is either active itself, or forwards requests to the
+// active copy if it knows one.
 type app struct {
 	copySettings
-	url     string // of this copy. As the value of its lease it is published with the grant: no second registry could disagree
+	// url is the URL of this copy. It is published as the value of the lease, together with the
+	// grant, so there is no separate registry that could disagree with the lease.
+	url     string
 	journal *journal
 	proxy   *http.Transport
 	events  *json.Encoder
 
-	mu     sync.Mutex // guards what follows, and events
+	mu     sync.Mutex // guards the fields below, and events
 	term   *term      // nil unless this copy is active
-	leader string     // URL of the active copy as far as we know, empty: none
+	leader string     // last known URL of the active copy; empty if there is none
 }
 
-// event is what a copy tells, one a line.
+// event is one line of a copy's output.
 type event struct {
 	Copy    string `json:"copy"`
 	Kind    kind   `json:"kind"`
@@ -38,14 +40,15 @@ type event struct {
 type kind string
 
 const (
-	listens kind = "listens" // takes requests
-	leads   kind = "leads"   // is active
-	failed  kind = "failed"  // could not read the journal, or not write it
-	lost    kind = "lost"    // has lost the lease, or cannot campaign
-	refused kind = "refused" // a write, by the fence
+	listens kind = "listens" // the copy accepts requests
+	leads   kind = "leads"   // the copy has become active
+	failed  kind = "failed"  // the copy could not read or write the journal
+	lost    kind = "lost"    // the copy has lost the lease, or cannot campaign for it
+	refused kind = "refused" // the journal has rejected a stale token
 )
 
-// serve is the life of a copy: it campaigns, observes and serves until ctx ends.
+// serve is the main function of a copy. Until ctx is canceled, it campaigns for the lease, tracks
+// which copy is active, and serves HTTP requests.
 func (s copySettings) serve(ctx context.Context, out io.Writer) error {
 	l, err := net.Listen("tcp", s.address)
 	if err != nil {
@@ -67,17 +70,18 @@ func (s copySettings) serve(ctx context.Context, out io.Writer) error {
 	}
 	defer c.Close()
 	a := newApp(s, j, json.NewEncoder(out))
-	// Shutdown waits for connections on which nothing was sent, so they have less time than it.
+	// Shutdown waits for connections that have not sent a request yet, so their timeout must be
+	// shorter than the timeout of Shutdown.
 	server := &http.Server{Handler: a.routes(), ReadHeaderTimeout: writeTimeout / 2}
 	var others sync.WaitGroup
-	others.Go(func() { _ = server.Serve(l) }) // it ends with the shutdown
+	others.Go(func() { _ = server.Serve(l) }) // returns when the server is shut down
 	others.Go(func() { a.observe(ctx, c) })
 	a.emit(event{Kind: listens, Address: s.address})
 	err = c.Elect(ctx, s.lease, client.ElectOptions{
 		AcquireOptions: client.AcquireOptions{TTL: s.ttl, Value: a.url},
 		OnError:        func(err error) { a.emit(event{Kind: lost, Why: err.Error()}) },
 	}, a.lead)
-	if ctx.Err() != nil { // it was asked to stop
+	if ctx.Err() != nil { // the copy was asked to stop
 		err = nil
 	}
 	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
@@ -90,14 +94,14 @@ func (s copySettings) serve(ctx context.Context, out io.Writer) error {
 func newApp(s copySettings, j *journal, events *json.Encoder) *app {
 	return &app{
 		copySettings: s, url: "http://" + s.address, journal: j, events: events,
-		// A paused copy takes connections and never answers.
+		// The timeouts are needed because a paused copy accepts connections but never responds.
 		proxy: &http.Transport{DialContext: (&net.Dialer{Timeout: passOnTimeout}).DialContext, ResponseHeaderTimeout: passOnTimeout, MaxIdleConnsPerHost: 64},
 	}
 }
 
-// lead is one term. It returns, and so gives the lease back, when no request of the
-// term is under way any more. The next leader would otherwise begin while this one
-// writes. The fence would refuse that, but clients would see errors in an orderly restart.
+// lead runs one term. Returning releases the lease, so lead first waits for the term's requests to
+// finish. Otherwise the next leader could start while this copy is still writing. The token check
+// would reject those writes, but clients would see errors even during a clean restart.
 func (a *app) lead(ctx context.Context, l *client.Lease) error {
 	t, err := newTerm(ctx, grant{l.Token(), l.ClusterID()}, a.name, a.journal)
 	if err != nil {
@@ -116,8 +120,8 @@ func (a *app) lead(ctx context.Context, l *client.Lease) error {
 	return nil
 }
 
-// observe keeps up with who is active. While the cluster cannot be seen the last that
-// was known stays: at worst it says that it is not active.
+// observe tracks which copy is active. While the cluster is unreachable, it keeps the last known
+// URL. That is safe: at worst, the copy at that URL responds that it is not active.
 func (a *app) observe(ctx context.Context, c *client.Client) {
 	for holding, err := range c.Observe(ctx, a.lease) {
 		if err != nil {
@@ -135,7 +139,8 @@ func (a *app) setTerm(t *term) {
 	a.term = t
 }
 
-// now gives the term, if this copy is active, and the URL of the active copy.
+// now returns the current term, which is nil unless this copy is active, and the URL of the active
+// copy.
 func (a *app) now() (*term, string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -146,5 +151,5 @@ func (a *app) emit(e event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e.Copy = a.name
-	_ = a.events.Encode(e) // if nobody reads any more, we are about to end
+	_ = a.events.Encode(e) // fails only if the reader has exited, and then this process exits too
 }

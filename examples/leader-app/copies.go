@@ -18,19 +18,19 @@ type copies struct {
 	addresses map[string]string
 	answered  chan success
 
-	active    event // the latest that leads
-	quiet     bool  // the clients have ended
+	active    event // the latest event of kind leads
+	quiet     bool  // whether all clients have finished
 	refusals  int
 	successes []success
 }
 
-// What the copies do not tell themselves.
+// These events come from the demonstration itself, not from the output of a copy.
 const (
-	ended kind = "ended" // a copy is no more
-	quiet kind = "quiet" // the clients have ended
+	ended kind = "ended" // a copy has exited
+	quiet kind = "quiet" // all clients have finished
 )
 
-// startCopies starts the copies and waits until they listen and one is active.
+// startCopies starts the copies, and waits until all of them are listening and one is active.
 func startCopies(ctx context.Context, s demoSettings, out io.Writer) (*copies, error) {
 	c := &copies{
 		demoSettings: s, addresses: map[string]string{}, answered: make(chan success),
@@ -73,7 +73,7 @@ func (c *copies) succeed(s success) {
 	}
 }
 
-// until notes and prints what happens until something is so.
+// until records events and results until the condition so returns true. It also prints the events.
 func (c *copies) until(ctx context.Context, so func() bool) error {
 	for !so() {
 		select {
@@ -90,7 +90,7 @@ func (c *copies) until(ctx context.Context, so func() bool) error {
 	return nil
 }
 
-// within is until, but for some time only.
+// within is like until, but gives up after d. Giving up is not an error.
 func (c *copies) within(ctx context.Context, d time.Duration, so func() bool) error {
 	limited, cancel := context.WithTimeoutCause(ctx, d, errOver)
 	defer cancel()

@@ -14,11 +14,11 @@ import (
 	"leasehold/examples/nodes"
 )
 
-// steady is how many requests the active copy answers between two faults.
+// steady is the number of requests that the active copy must serve between two faults.
 const steady = 100
 
-// demonstrate starts everything that is needed, breaks it as often as the settings
-// say while clients send requests, and stops everything.
+// demonstrate starts a cluster if necessary, starts the copies, and injects the configured faults
+// while clients send requests. It then stops everything that it started.
 func (s demoSettings) demonstrate(ctx context.Context, out io.Writer) (r report, err error) {
 	keep := func(closing func() error) { err = errors.Join(err, closing()) }
 	if s.servers == "" {
@@ -33,7 +33,7 @@ func (s demoSettings) demonstrate(ctx context.Context, out io.Writer) (r report,
 		return r, err
 	}
 	defer keep(func() error { return os.RemoveAll(s.data) })
-	s.lease = "services/leader-app-" + time.Now().Format("20060102-150405.000") // one of its own for each run
+	s.lease = "services/leader-app-" + time.Now().Format("20060102-150405.000") // a unique name for each run
 	j, err := s.openJournal(ctx)
 	if err != nil {
 		return r, err
@@ -47,7 +47,7 @@ func (s demoSettings) demonstrate(ctx context.Context, out io.Writer) (r report,
 	return r, err
 }
 
-// perform runs copies and clients.
+// perform runs the copies and the clients, and injects the faults.
 func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r report, err error) {
 	waitLimit := time.Duration(s.kills+s.pauses)*(5*s.ttl+10*time.Second) + 30*time.Second
 	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, errors.New("the demonstration timed out"))
@@ -67,7 +67,7 @@ func (s demoSettings) perform(ctx context.Context, j *journal, out io.Writer) (r
 	return r, err
 }
 
-// finish waits until each client has got an answer to what it has sent.
+// finish waits until every client has received the response to its last request.
 func (c *copies) finish(ctx context.Context, l *load) error {
 	go func() {
 		l.clients.Wait()
@@ -76,8 +76,8 @@ func (c *copies) finish(ctx context.Context, l *load) error {
 	return c.until(ctx, func() bool { return c.quiet })
 }
 
-// injectFaults kills and pauses the active copy in turns. A pause that had no write
-// under way has shown nothing, and is made again.
+// injectFaults alternately kills and pauses the active copy. A pause during which no write was in
+// flight demonstrates nothing, so it is repeated.
 func (c *copies) injectFaults(ctx context.Context, j *journal) (r report, err error) {
 	for r.kills < c.kills || r.pauses < c.pauses {
 		if err := c.steady(ctx); err != nil {
@@ -105,7 +105,7 @@ func (c *copies) injectFaults(ctx context.Context, j *journal) (r report, err er
 	return r, c.steady(ctx)
 }
 
-// steady waits until the active copy has answered some requests.
+// steady waits until the active copy has served the number of requests in the constant steady.
 func (c *copies) steady(ctx context.Context) error {
 	return c.until(ctx, func() bool {
 		n := len(c.successes)
@@ -113,7 +113,7 @@ func (c *copies) steady(ctx context.Context) error {
 	})
 }
 
-// kill kills the active copy.
+// kill kills the active copy, and waits until another copy has taken over.
 func (c *copies) kill(ctx context.Context, _ *journal) (fault, error) {
 	victim := c.active
 	c.Logf("kill -9 copy %s", victim.Copy)
@@ -123,8 +123,8 @@ func (c *copies) kill(ctx context.Context, _ *journal) (fault, error) {
 	return f, err
 }
 
-// pause pauses the active copy until another has answered requests. It has bitten if
-// a write that was under way comes late, and is refused.
+// pause pauses the active copy until another copy has served a request. The fault had an effect if
+// the paused copy then attempts a write that was in flight, and the journal rejects the write.
 func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 	victim := c.active
 	process := c.Process(victim.Copy)
@@ -132,14 +132,15 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 	f := fault{victim: victim.Copy, pause: true}
 	for {
 		process.Pause()
-		// Its threads stop a moment later, and one of them may just have become the writer.
+		// The threads of the process stop only a moment after the signal, and one of them may take
+		// SQLite's write lock in that moment.
 		if err := c.within(ctx, stopping, never); err != nil {
 			return f, err
 		}
 		if j.writable(ctx) {
 			break
 		}
-		process.Resume() // nobody else could write
+		process.Resume() // the copy holds the write lock, which blocks all other copies
 		if err := c.within(ctx, stopping, never); err != nil || c.active != victim {
 			return f, err
 		}
@@ -151,24 +152,24 @@ func (c *copies) pause(ctx context.Context, j *journal) (fault, error) {
 	err := c.awaitTakeover(limited, victim, &f)
 	process.Resume()
 	c.Logf("resume copy %s, which does not know that it was paused", victim.Copy)
-	if errors.Is(err, errWriter) { // that moment was longer
+	if errors.Is(err, errWriter) { // the copy took the write lock after the check above
 		return f, nil
 	}
 	if err != nil {
 		return f, err
 	}
 	err = c.within(ctx, time.Second, func() bool { return c.refusals > before })
-	f.bit = c.refusals > before || c.unfenced // which refuses nothing
+	f.bit = c.refusals > before || c.unfenced // an unfenced journal rejects nothing
 	return f, err
 }
 
-// stopping is how long a process takes to stop, with all its threads.
+// stopping is the time allowed for all threads of a process to stop after SIGSTOP.
 const stopping = 50 * time.Millisecond
 
 var errWriter = errors.New("the copy was paused during a write, which blocks all other writers")
 
-// awaitTakeover waits until a copy with a later grant has answered a request, and
-// measures for how long none was answered.
+// awaitTakeover waits until a copy with a later grant has served a request. It records in f how
+// long no request succeeded.
 func (c *copies) awaitTakeover(ctx context.Context, victim event, f *fault) error {
 	err := c.until(ctx, func() bool {
 		n := len(c.successes)

@@ -13,34 +13,34 @@ import (
 	"leasehold/fence/sqlfence"
 )
 
-// Entry of the journal. Total is the sum of all amounts up to it.
+// Entry is one row of the journal. Total is the sum of all amounts up to and including this entry.
 type Entry struct {
 	Sequence int64  `json:"sequence"`
-	Key      string `json:"key"` // of the request
+	Key      string `json:"key"` // idempotency key of the request
 	Amount   int64  `json:"amount"`
 	Total    int64  `json:"total"`
-	Token    uint64 `json:"token"` // of the grant under which it was written
+	Token    uint64 `json:"token"` // token under which the entry was written
 	Leader   string `json:"leader"`
 }
 
-// errKey: the key belongs to a request that was another one.
+// errKey reports that an idempotency key was reused for a different request.
 var errKey = errors.New("this idempotency key was already used with a different amount")
 
-// grant is what the journal needs to know of a lease.
+// grant holds the parts of a lease that the token check needs.
 type grant struct {
 	token     uint64
 	clusterID string
 }
 
-// journal is an SQLite file that only ever grows. All copies open it. For copies on
-// several machines take PostgreSQL; the check of the token is the same.
+// journal is an append-only table in an SQLite file that all copies share. If the copies run on
+// several machines, use PostgreSQL instead; the token check is the same.
 //
-// The mark of the highest token has to be where the data is. fence.Guard would not do: it
-// remembers in one process, and each copy has its own.
+// The highest token must be stored together with the data. fence.Guard would not work here, because
+// it keeps the highest token in the memory of one process, so each copy would have its own value.
 type journal struct {
 	db       *sql.DB
-	resource string // whose mark fences it
-	unfenced bool   // to see what goes wrong
+	resource string // name under which the highest token is stored
+	unfenced bool   // skips the token check, to show what goes wrong without it
 }
 
 func (s copySettings) openJournal(ctx context.Context) (*journal, error) {
@@ -71,8 +71,8 @@ func (s copySettings) openJournal(ctx context.Context) (*journal, error) {
 
 func (j *journal) close() error { return j.db.Close() }
 
-// takeOver gives the total. The check raises the mark to our token, so that from here
-// on all that led before us are refused, and the total stays ours to change.
+// takeOver returns the current total. Its token check raises the highest token to the token of g.
+// From then on the journal rejects all earlier leaders, so they cannot change the total.
 func (j *journal) takeOver(ctx context.Context, g grant) (total int64, err error) {
 	err = j.fenced(ctx, g, func(tx *sql.Tx) error {
 		return tx.QueryRowContext(ctx, `SELECT coalesce((SELECT total FROM journal ORDER BY sequence DESC LIMIT 1), 0)`).Scan(&total)
@@ -80,13 +80,13 @@ func (j *journal) takeOver(ctx context.Context, g grant) (total int64, err error
 	return total, err
 }
 
-// confirm returns an error if somebody has taken over.
+// confirm returns an error if a copy with a later grant has taken over.
 func (j *journal) confirm(ctx context.Context, g grant) error {
 	return j.fenced(ctx, g, func(*sql.Tx) error { return nil })
 }
 
-// add appends an entry with the next total, unless its key is there: then it gives
-// the entry that was made of the first one with this key.
+// add appends e to the journal. If an entry with the same idempotency key exists, add returns that
+// entry instead and sets repeated.
 func (j *journal) add(ctx context.Context, g grant, e Entry) (added Entry, repeated bool, err error) {
 	err = j.fenced(ctx, g, func(tx *sql.Tx) error {
 		added = e
@@ -107,7 +107,7 @@ func (j *journal) add(ctx context.Context, g grant, e Entry) (added Entry, repea
 	return added, repeated, err
 }
 
-// fenced runs do in one transaction with the check of the token.
+// fenced checks the token and then runs do, both in one transaction.
 func (j *journal) fenced(ctx context.Context, g grant, do func(*sql.Tx) error) error {
 	marks := sqlfence.Fence{Dialect: sqlfence.SQLite, ClusterID: g.clusterID}
 	return sqlfence.InTx(ctx, j.db, nil, func(tx *sql.Tx) error {
@@ -137,12 +137,12 @@ func (j *journal) entries(ctx context.Context) (all []Entry, err error) {
 	return all, rows.Err()
 }
 
-// writable reports whether somebody could write now, or soon. A demonstration asks so as
-// not to pause the one that does: with SQLite that would stop all others.
+// writable reports whether SQLite's write lock is free or becomes free soon. The demonstration uses
+// it to avoid pausing a copy that holds the lock, which would block all other copies.
 func (j *journal) writable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	tx, err := j.db.BeginTx(ctx, nil) // waits for the one that writes
+	tx, err := j.db.BeginTx(ctx, nil) // waits for the write lock
 	if err != nil {
 		return false
 	}

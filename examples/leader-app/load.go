@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// tryTimeout is how long a client waits for an answer to one try.
+	// tryTimeout is how long a client waits for the response to one attempt.
 	tryTimeout = time.Second
-	// retryPause is before the next try. Retry-After says a second, which a client
-	// that is not a stopwatch had better keep to.
+	// retryPause is the delay between two attempts. It is short so that the demonstration can
+	// measure outages precisely. A real client should obey Retry-After, which says one second.
 	retryPause = 20 * time.Millisecond
 )
 
-// load is clients that each send one request after the other, to all copies in turn,
-// and send one again with the same key until it is answered with 200.
+// load is a set of clients. Each client sends one request at a time, to all copies in turn, and
+// retries a request with the same idempotency key until the response has status 200.
 type load struct {
 	addresses []string
 	http      *http.Client
@@ -26,13 +26,13 @@ type load struct {
 	give      func(success)
 }
 
-// success is a request that was answered with 200.
+// success describes a request that received status 200.
 type success struct {
 	answer
 	key    string
-	asked  string // address of the copy that was asked
+	asked  string // address to which the last attempt was sent
 	at     time.Time
-	failed map[string]int // tries before, by what came of them
+	failed map[string]int // number of failed attempts, by outcome
 }
 
 func newLoad(addresses []string, give func(success)) *load {
@@ -41,8 +41,8 @@ func newLoad(addresses []string, give func(success)) *load {
 	}}
 }
 
-// start starts n clients. When it is enough they finish the request that they are
-// at, so that each one that was sent has an outcome; ctx ends them at once.
+// start starts n clients. When enough is closed, each client first finishes its current request, so
+// that every request has a known outcome. Canceling ctx stops the clients immediately.
 func (l *load) start(ctx context.Context, enough <-chan struct{}, n int) {
 	for client := range n {
 		l.clients.Go(func() {
@@ -83,7 +83,7 @@ func (l *load) retry(ctx context.Context, key string, first int) (success, bool)
 	return s, false
 }
 
-// send is one try.
+// send makes one attempt.
 func (l *load) send(ctx context.Context, s *success) (status int, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.asked+"/entries?amount=1", nil)
 	if err != nil {

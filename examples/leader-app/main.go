@@ -60,13 +60,13 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return s.serve(ctx, out)
 }
 
-// copySettings of one copy of the service.
+// copySettings holds the command-line flags of one copy of the service.
 type copySettings struct {
 	name    string
 	address string
-	servers string // of leasehold, separated by commas
-	lease   string // of the active copy
-	data    string // folder that all copies share
+	servers string // comma-separated leasehold addresses
+	lease   string // name of the lease that the active copy holds
+	data    string // directory that all copies share
 	ttl     time.Duration
 	work    time.Duration
 
@@ -96,7 +96,7 @@ func parseCopy(args []string) (s copySettings, err error) {
 	return s, nil
 }
 
-// arguments are the command line of a copy.
+// arguments returns the command line of a copy.
 func (s copySettings) arguments() []string {
 	return []string{
 		"--name", s.name, "--address", s.address, "--server", s.servers, "--lease", s.lease, "--data", s.data,
@@ -106,7 +106,7 @@ func (s copySettings) arguments() []string {
 
 func (s copySettings) serverList() []string { return strings.Split(s.servers, ",") }
 
-// demoSettings of the demonstration.
+// demoSettings holds the command-line flags of the demonstration.
 type demoSettings struct {
 	copySettings
 	copies, clients, kills, pauses int

@@ -10,16 +10,17 @@ import (
 	"time"
 )
 
-// fault is what was done to the active copy, and what followed.
+// fault describes a kill or a pause of the active copy, and its consequences. The field bit reports
+// whether the fault had an effect.
 type fault struct {
 	victim, successor string
-	pause             bool // otherwise a kill
+	pause             bool // true for a pause, false for a kill
 	bit               bool
-	gap               time.Duration // in which no request was answered
+	gap               time.Duration // how long no request succeeded
 }
 
-// gap is the time between the last answer under a token and the first one under a
-// later one.
+// gap returns the time between the last success under the given token and the first success under a
+// later token.
 func gap(successes []success, token uint64) time.Duration {
 	var last, first time.Time
 	for _, s := range successes {
@@ -33,29 +34,29 @@ func gap(successes []success, token uint64) time.Duration {
 	return first.Sub(last)
 }
 
-// report is what became of a demonstration.
+// report holds the results of a demonstration.
 type report struct {
 	faults        []fault
-	kills, pauses int // that have bitten
+	kills, pauses int // numbers of faults that had an effect
 	refusals      int
-	entries       []Entry // of the journal
+	entries       []Entry // contents of the journal
 	successes     []success
-	addresses     map[string]string // of the copies
-	pids          []int             // of all processes that there were
+	addresses     map[string]string // address of each copy, by name
+	pids          []int             // IDs of all processes that were started
 	wanted        demoSettings
 }
 
-// summary is the figures of a demonstration.
+// summary holds the totals of a demonstration.
 type summary struct {
-	passedOn int            // answered by another copy than the one that was asked
-	repeated int            // answered with what an earlier try has done
-	failed   map[string]int // tries, by what came of them
+	passedOn int            // requests that were forwarded to another copy
+	repeated int            // requests that an earlier attempt had already applied
+	failed   map[string]int // number of failed attempts, by outcome
 
-	lost   int // answered, but not in the journal
-	twice  int // in the journal more than once
-	extra  int // in the journal, but never answered
-	wrong  int // entries that do not continue the one before
-	differ int // entries that differ from what was answered
+	lost   int // acknowledged requests that are missing from the journal
+	twice  int // requests that are in the journal more than once
+	extra  int // requests that are in the journal but were never acknowledged
+	wrong  int // entries whose total or token contradicts the previous entry
+	differ int // entries that differ from the response to their request
 }
 
 func (r *report) sum() summary {
@@ -120,7 +121,7 @@ func (r *report) print(out io.Writer) {
 		len(r.entries), sum.lost, sum.twice, sum.extra, sum.wrong)
 }
 
-// verdict returns an error unless all was seen that should be.
+// verdict returns an error if the journal does not match the responses.
 func (r *report) verdict() error {
 	sum := r.sum()
 	if sum.lost+sum.twice+sum.extra+sum.wrong+sum.differ > 0 {

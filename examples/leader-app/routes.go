@@ -15,21 +15,23 @@ import (
 )
 
 const (
-	// keyHeader names a request. One that is sent again with the same key counts once. The
-	// fence alone cannot see a repetition: it comes through the new leader, with a good token.
+	// keyHeader identifies a request, so that a retry with the same key is applied only once. The
+	// token check cannot detect a retry, because the retry may come through the new leader, which
+	// has a valid token.
 	keyHeader = "Idempotency-Key"
-	// passedOnBy is in a request that comes from another copy, with its name.
+	// passedOnBy is the header that marks a forwarded request. Its value is the name of the copy
+	// that forwarded the request.
 	passedOnBy = "Leader-App-Passed-On-By"
-	// passOnTimeout is how long another copy has to answer.
+	// passOnTimeout is how long a copy waits for the response to a forwarded request.
 	passOnTimeout = 500 * time.Millisecond
 )
 
-// answer to a request.
+// answer is the body of a response.
 type answer struct {
 	Entry
-	Repeated bool   `json:"repeated"`           // an earlier request with this key has made it
-	Error    string `json:"error,omitempty"`    // why there is none
-	Happened string `json:"happened,omitempty"` // with an error: no, or unknown
+	Repeated bool   `json:"repeated"`           // an earlier request with the same key created the entry
+	Error    string `json:"error,omitempty"`    // why the request failed
+	Happened string `json:"happened,omitempty"` // whether a failed request was applied: "no" or "unknown"
 }
 
 func (a *app) routes() http.Handler {
@@ -43,7 +45,8 @@ func (a *app) routes() http.Handler {
 	return mux
 }
 
-// ifActive passes requests to the copy that is active, this one or another.
+// ifActive returns a handler that calls handle if this copy is active, and otherwise forwards the
+// request to the active copy.
 func (a *app) ifActive(handle func(http.ResponseWriter, *http.Request, *term)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		t, leader := a.now()
@@ -53,7 +56,8 @@ func (a *app) ifActive(handle func(http.ResponseWriter, *http.Request, *term)) h
 			defer t.leave()
 			handle(w, r, t)
 		case by != "":
-			// Two copies that each believe in the other must not pass it on for ever.
+			// A request is forwarded at most once. Otherwise two copies that each consider the
+			// other copy active would forward it forever.
 			writeUnavailable(w, fmt.Sprintf("%s is not active, although %s forwarded the request to it", a.name, by))
 		case leader == "" || leader == a.url:
 			writeUnavailable(w, "no copy is active")
@@ -71,7 +75,7 @@ func (a *app) addEntry(w http.ResponseWriter, r *http.Request, t *term) {
 		write(w, http.StatusBadRequest, answer{Error: "the request needs ?amount=NUMBER and the header " + keyHeader, Happened: "no"})
 		return
 	}
-	time.Sleep(a.work) // what there is to do before the write; a pause may come here
+	time.Sleep(a.work) // simulates the work before the write, during which a pause may occur
 	e, repeated, err := t.add(r.Context(), key, amount)
 	switch {
 	case errors.Is(err, errKey):
@@ -92,7 +96,7 @@ func (a *app) readTotal(w http.ResponseWriter, r *http.Request, t *term) {
 	write(w, http.StatusOK, map[string]any{"total": total, "token": t.token, "leader": a.name})
 }
 
-// fails answers what went wrong in the journal.
+// fails writes the response for an error from the journal.
 func (a *app) fails(w http.ResponseWriter, t *term, err error) {
 	if errors.Is(err, fence.ErrStale) {
 		a.emit(event{Kind: refused, Token: t.token, Why: err.Error()})
@@ -102,10 +106,10 @@ func (a *app) fails(w http.ResponseWriter, t *term, err error) {
 	writeUnknown(w, err)
 }
 
-// proxyToLeader sends a request to another copy, and its answer back.
+// proxyToLeader forwards a request to the active copy, and relays the response.
 func (a *app) proxyToLeader(w http.ResponseWriter, r *http.Request, leader string) {
 	to, err := url.Parse(leader)
-	if err != nil { // somebody else has published a value
+	if err != nil { // another program holds the lease, and its value is not a URL
 		writeUnavailable(w, err.Error())
 		return
 	}
@@ -121,19 +125,20 @@ func (a *app) proxyToLeader(w http.ResponseWriter, r *http.Request, leader strin
 				writeUnavailable(w, "the active copy cannot be reached: "+err.Error())
 				return
 			}
-			writeUnknown(w, err) // it was sent
+			writeUnknown(w, err) // the request may have reached the active copy
 		},
 	}
 	proxy.ServeHTTP(w, r)
 }
 
-// writeUnavailable: nothing has happened, and a later request may succeed.
+// writeUnavailable responds that the request was not applied, and that a retry may succeed.
 func writeUnavailable(w http.ResponseWriter, why string) {
 	w.Header().Set("Retry-After", "1")
 	write(w, http.StatusServiceUnavailable, answer{Error: why, Happened: "no"})
 }
 
-// writeUnknown: it may have happened. To send it again with the same key is safe.
+// writeUnknown responds that the request may or may not have been applied. A retry with the same
+// idempotency key is safe.
 func writeUnknown(w http.ResponseWriter, err error) {
 	w.Header().Set("Retry-After", "1")
 	write(w, http.StatusGatewayTimeout, answer{Error: err.Error(), Happened: "unknown"})
@@ -142,5 +147,5 @@ func writeUnknown(w http.ResponseWriter, err error) {
 func write(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the client may have gone
+	_ = json.NewEncoder(w).Encode(body) // the client may have disconnected
 }

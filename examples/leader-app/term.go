@@ -7,22 +7,23 @@ import (
 	"time"
 )
 
-// writeTimeout bounds a write. It does not end with the request that asked for it:
-// a client that hangs up must not leave the total and the journal apart.
+// writeTimeout is the time limit for a write. A write is not canceled together with its request,
+// because a client that disconnects must not leave the total and the journal inconsistent.
 const writeTimeout = 5 * time.Second
 
-// term is one period of being active. It keeps in memory what would be wrong with two
-// leaders: each would go on counting from its own total.
+// term is one period during which a copy is active; it is unrelated to a Raft term. It keeps the
+// total in memory, which would go wrong with two leaders: each leader would continue counting from
+// its own total.
 type term struct {
 	grant
 	leader  string
 	journal *journal
 
-	mu    sync.Mutex // guards total, and is held while it is written
+	mu    sync.Mutex // guards total, and is held during a write to the journal
 	total int64
 
 	failing sync.Once
-	failed  chan struct{} // closed when memory and journal may be apart
+	failed  chan struct{} // closed when total may no longer match the journal
 
 	entering sync.Mutex // guards closed
 	closed   bool
@@ -34,7 +35,7 @@ func newTerm(ctx context.Context, g grant, leader string, j *journal) (*term, er
 	return &term{grant: g, leader: leader, journal: j, total: total, failed: make(chan struct{})}, err
 }
 
-// add adds an amount to the total, once for each key.
+// add adds an amount to the total, at most once for each idempotency key.
 func (t *term) add(ctx context.Context, key string, amount int64) (Entry, bool, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeTimeout)
 	defer cancel()
@@ -43,7 +44,7 @@ func (t *term) add(ctx context.Context, key string, amount int64) (Entry, bool, 
 	e, repeated, err := t.journal.add(ctx, t.grant, Entry{Key: key, Amount: amount, Total: t.total + amount, Leader: t.leader})
 	switch {
 	case errors.Is(err, errKey):
-	case err != nil: // also of a commit of which nobody knows the outcome
+	case err != nil: // includes a commit whose outcome is unknown
 		t.fail()
 	case !repeated:
 		t.total = e.Total
@@ -51,8 +52,8 @@ func (t *term) add(ctx context.Context, key string, amount int64) (Entry, bool, 
 	return e, repeated, err
 }
 
-// read gives the total. What is in memory may be old, if somebody has taken over
-// unnoticed; so a read asks the fence too.
+// read returns the total. The total in memory is outdated if another copy has taken over unnoticed,
+// so a read checks the token too.
 func (t *term) read(ctx context.Context) (int64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -62,10 +63,12 @@ func (t *term) read(ctx context.Context) (int64, error) {
 	return t.total, nil
 }
 
-// fail ends the term. The next one, ours or another's, reads the journal again.
+// fail ends the term. The next term, on this copy or another, reads the total from the journal
+// again.
 func (t *term) fail() { t.failing.Do(func() { close(t.failed) }) }
 
-// enter reports whether the term takes another request. If so, call leave at its end.
+// enter reports whether the term still accepts requests. If it returns true, the caller must call
+// leave when the request has finished.
 func (t *term) enter() bool {
 	t.entering.Lock()
 	defer t.entering.Unlock()
@@ -77,7 +80,7 @@ func (t *term) enter() bool {
 
 func (t *term) leave() { t.requests.Done() }
 
-// close lets no request in any more, and waits for those that are under way.
+// close stops accepting requests, and waits for the requests in flight.
 func (t *term) close() {
 	t.entering.Lock()
 	t.closed = true

@@ -8,17 +8,17 @@ import (
 	"github.com/alicebob/miniredis/v2/server"
 )
 
-// Server is a Redis that runs.
+// Server is a running Redis server.
 type Server struct {
 	redis *miniredis.Miniredis
 
-	clients sync.Map // by *server.Peer, that are connected
+	clients sync.Map // set of connected clients, keyed by *server.Peer
 
 	mu   sync.Mutex
-	last time.Time // up to when its TTLs have passed; guarded by mu
+	last time.Time // when the TTLs were last updated; guarded by mu
 }
 
-// Start listens on address; with port 0 on a free one.
+// Start starts a server that listens on address. Port 0 selects a free port.
 func Start(address string) (*Server, error) {
 	s := &Server{redis: miniredis.NewMiniRedis(), last: time.Now()}
 	if err := s.redis.StartAddr(address); err != nil {
@@ -28,20 +28,20 @@ func Start(address string) (*Server, error) {
 		if s.isClient(from) {
 			s.passTime()
 		}
-		return false // the command goes on
+		return false // let miniredis execute the command
 	})
 	return s, nil
 }
 
-// Address is where it listens.
+// Address returns the address on which the server listens.
 func (s *Server) Address() string { return s.redis.Addr() }
 
-// Close stops it.
+// Close stops the server.
 func (s *Server) Close() { s.redis.Close() }
 
-// isClient tells a client's command from one that a script calls. For that one no time
-// must pass: the script has the whole Redis to itself. Only a client comes without a
-// context, with its first command.
+// isClient reports whether a command comes from a client and not from a Lua script. Time must not
+// advance for the commands of a script, because a script runs atomically. A client is recognized by
+// its first command, which is the only kind of command that has no context.
 func (s *Server) isClient(from *server.Peer) bool {
 	if from.Ctx == nil {
 		s.clients.Store(from, nil)
@@ -51,8 +51,8 @@ func (s *Server) isClient(from *server.Peer) bool {
 	return known
 }
 
-// passTime brings the TTLs up to date before a command looks at them: by themselves
-// they stand still.
+// passTime updates the TTLs before a command reads them. In miniredis, TTLs do not decrease by
+// themselves.
 func (s *Server) passTime() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

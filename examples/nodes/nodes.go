@@ -17,28 +17,28 @@ import (
 )
 
 const (
-	startTimeout = time.Minute     // for the first leader; it takes about a second
+	startTimeout = time.Minute     // for the first election, which takes about a second
 	stopTimeout  = 5 * time.Second // for requests in flight
 )
 
-// Nodes is a cluster that runs.
+// Nodes is a running cluster.
 type Nodes struct {
 	folder  string
 	running []*node
 	servers []string
 
 	closing sync.Once
-	closed  error // what Close gives
+	closed  error // the result of Close
 }
 
 // node is one node with its API.
 type node struct {
 	*cluster.Node
 	api    *httpapi.Server
-	served chan struct{} // closed when the API has ended
+	served chan struct{} // closed when the API server has stopped
 }
 
-// Start starts a cluster of n nodes and returns when it answers.
+// Start starts a cluster of n nodes, and returns when the cluster serves requests.
 func Start(n int) (*Nodes, error) {
 	if n < 1 {
 		return nil, fmt.Errorf("invalid number of nodes %d: must be at least 1", n)
@@ -55,8 +55,8 @@ func Start(n int) (*Nodes, error) {
 }
 
 func (c *Nodes) start(n int) error {
-	// Every node has to know the addresses of all before the first one starts, so the
-	// ports are taken here and handed over.
+	// Every node must know all addresses before it starts, so this function opens the listeners
+	// first and then passes them to the nodes.
 	listeners := make([]net.Listener, n)
 	founders := make([]cluster.Peer, n)
 	for i := range n {
@@ -65,7 +65,7 @@ func (c *Nodes) start(n int) error {
 			return err
 		}
 		defer func() {
-			if len(c.running) <= i { // no node has taken it
+			if len(c.running) <= i { // no node owns this listener
 				l.Close()
 			}
 		}()
@@ -82,7 +82,7 @@ func (c *Nodes) start(n int) error {
 }
 
 func (c *Nodes) open(peer cluster.Peer, founders []cluster.Peer, l net.Listener) error {
-	cfg := cluster.DefaultConfig() // its logger is silent
+	cfg := cluster.DefaultConfig() // the default logger discards its output
 	cfg.ID, cfg.Address, cfg.Founders = peer.ID, peer.Address, founders
 	cfg.Disk = &cluster.Folder{Path: filepath.Join(c.folder, peer.ID), Logger: cfg.Logger}
 	cfg.Network = listening{cfg.Network, l}
@@ -97,13 +97,14 @@ func (c *Nodes) open(peer cluster.Peer, founders []cluster.Peer, l net.Listener)
 	running := &node{Node: opened, api: api, served: make(chan struct{})}
 	go func() {
 		defer close(running.served)
-		_ = api.Serve(opened.HTTP()) // it ends with the node
+		_ = api.Serve(opened.HTTP()) // returns when the node stops
 	}()
 	c.running = append(c.running, running)
 	return nil
 }
 
-// answers waits until a leader serves: a read is confirmed by a majority.
+// answers waits until the cluster has a leader. It sends a linearizable read, which succeeds only
+// after a quorum has confirmed the leader.
 func (c *Nodes) answers() error {
 	api, err := client.NewAPI(client.Config{Servers: c.servers, Timeout: startTimeout})
 	if err != nil {
@@ -114,11 +115,11 @@ func (c *Nodes) answers() error {
 	return err
 }
 
-// Servers gives the nodes as host:port, for the configuration of a client.
+// Servers returns the host:port of every node, for use in a client's configuration.
 func (c *Nodes) Servers() []string { return c.servers }
 
-// Close stops all nodes and deletes their data. To close again does nothing and
-// gives the same.
+// Close stops all nodes and deletes their data. Further calls do nothing and return the same
+// result.
 func (c *Nodes) Close() error {
 	c.closing.Do(func() { c.closed = c.stop() })
 	return c.closed
@@ -137,17 +138,17 @@ func (c *Nodes) stop() error {
 func (n *node) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	_ = n.api.Shutdown(ctx) // cuts off what does not end in time
+	_ = n.api.Shutdown(ctx) // aborts the requests that do not finish in time
 	err := n.Close()
 	<-n.served
 	return err
 }
 
-// listening is a network where a port is open already.
+// listening is a network whose listener is already open.
 type listening struct {
 	transport.Network
 	listener net.Listener
 }
 
-// Listen gives the port that is open, whatever the address.
+// Listen returns the open listener, and ignores the address.
 func (l listening) Listen(string) (net.Listener, error) { return l.listener, nil }

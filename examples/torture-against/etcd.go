@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcdPeer takes a key under a lease of etcd for a lease of ours, and the revision that
-// created the key for its token.
+// etcdPeer implements a lease as an etcd key that is attached to an etcd lease. The token is the
+// revision that created the key.
 type etcdPeer struct{ c *etcd.Client }
 
 var _ Peer = (*etcdPeer)(nil)
@@ -23,7 +23,8 @@ func openEtcd(endpoint string) (*etcdPeer, error) {
 
 func (p *etcdPeer) Close() error { return p.c.Close() }
 
-// Acquire: TTLs of etcd are whole seconds, and it may give a longer one.
+// Acquire implements [Peer]. etcd's TTLs are whole seconds, and etcd may grant a longer TTL than
+// requested.
 func (p *etcdPeer) Acquire(ctx context.Context, name, holder string, ttl time.Duration) (Grant, bool, error) {
 	l, err := p.c.Grant(ctx, int64((ttl+time.Second-1)/time.Second))
 	if err != nil {
@@ -36,7 +37,7 @@ func (p *etcdPeer) Acquire(ctx context.Context, name, holder string, ttl time.Du
 		return Grant{}, false, err
 	}
 	if !r.Succeeded {
-		_, _ = p.c.Revoke(ctx, l.ID) // else it ends by itself
+		_, _ = p.c.Revoke(ctx, l.ID) // if this fails, the unused lease expires by itself
 		return Grant{}, false, nil
 	}
 	return Grant{name, holder, uint64(r.Header.Revision), time.Duration(l.TTL) * time.Second, int64(l.ID)}, true, nil

@@ -15,7 +15,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// noVerdict is the exit code when there is none; 0, 1 and 2 are verdicts.
+// noVerdict is the exit code of a run that reached no verdict. The codes 0, 1 and 2 are verdicts.
 const noVerdict = 3
 
 type config struct {
@@ -53,7 +53,7 @@ func main() {
 	os.Exit(int(report.Verdict))
 }
 
-// run works on the peer and judges it.
+// run runs the workload against the peer, and checks the resulting history.
 func run(ctx context.Context, cfg config, progress io.Writer) (check.Report, error) {
 	peer, err := open(cfg.peer, cfg.endpoint)
 	if err != nil {
@@ -79,7 +79,7 @@ func run(ctx context.Context, cfg config, progress io.Writer) (check.Report, err
 	return check.Check(to.History(), params()), nil
 }
 
-// params ask for what can be told without a log.
+// params returns parameters that require only properties that can be checked without a log.
 func params() check.Params {
 	p := check.DefaultParams()
 	p.Require = []string{"P3", "P4", "P5b", "P8", "P9", "P10"}

@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-// Peer is a lock service. Methods return an error only if it is not known what came of
-// the call.
+// Peer is a lock service under test. Its methods return an error only if the outcome of the call is
+// unknown.
 type Peer interface {
-	// Acquire asks for a lease, without waiting for it. ok is false if somebody has it.
+	// Acquire requests a lease without waiting. ok is false if the lease is held.
 	Acquire(ctx context.Context, name, holder string, ttl time.Duration) (g Grant, ok bool, err error)
-	// Renew gives a grant its full TTL again. ok is false if it is over.
+	// Renew restarts the TTL of a grant. ok is false if the grant has ended.
 	Renew(ctx context.Context, g Grant) (ok bool, err error)
-	// Release ends a grant. ok is false if it was over.
+	// Release ends a grant. ok is false if the grant had already ended.
 	Release(ctx context.Context, g Grant) (ok bool, err error)
-	// Get reads who holds a lease. The token is 0 if nobody does.
+	// Get returns the holder of a lease. The token is 0 if the lease is free.
 	Get(ctx context.Context, name string) (holder string, token uint64, err error)
 	Close() error
 }
 
-// Grant is one period of holding.
+// Grant is one period during which a client holds a lease.
 type Grant struct {
 	Name, Holder string
 	Token        uint64
-	TTL          time.Duration // that was given
-	lease        int64         // of etcd
+	TTL          time.Duration // the TTL that the service granted
+	lease        int64         // ID of the etcd lease
 }
 
 // open connects to a peer.

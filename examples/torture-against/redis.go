@@ -10,9 +10,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// redisPeer uses the lock that is often recommended for one Redis: SET NX PX, ended only
-// by a script that compares the owner. Redis has no tokens of its own, so the script
-// that takes the lock also counts.
+// redisPeer implements the lock that is often recommended for a single Redis server: a client sets
+// a key with a TTL unless the key exists, and deletes the key with a script that compares the
+// owner. Redis has no tokens, so the script that takes the lock also increments a counter.
 type redisPeer struct{ c *redis.Client }
 
 var _ Peer = (*redisPeer)(nil)
@@ -62,6 +62,5 @@ func (p *redisPeer) Get(ctx context.Context, name string) (string, uint64, error
 	return holder, n, err
 }
 
-// forget makes it lose all, as a failover does to a replica that has not got the last
-// writes.
+// forget deletes all data. This resembles a failover to a replica that lacks the latest writes.
 func (p *redisPeer) forget(ctx context.Context) error { return p.c.FlushAll(ctx).Err() }

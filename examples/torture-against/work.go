@@ -10,12 +10,12 @@ import (
 	"leasehold/torture/history"
 )
 
-// The work is small enough for one machine.
+// The workload is small enough for one machine.
 const (
 	clients  = 8
 	readers  = 2
 	names    = 5
-	shortest = 400 * time.Millisecond // TTL
+	shortest = 400 * time.Millisecond // lower bound of the TTLs
 	longest  = 2 * time.Second
 )
 
@@ -29,7 +29,7 @@ type player struct {
 	asked int
 }
 
-// play lets all clients work until ctx ends.
+// play runs all clients until ctx is canceled.
 func play(ctx context.Context, peer Peer, seed uint64, to *history.Recorder) {
 	begun := time.Now()
 	var all sync.WaitGroup
@@ -66,8 +66,8 @@ func (p *player) sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// contend asks for a lease, keeps it for a while, sometimes asleep, and gives it back or
-// lets it run out.
+// contend acquires a lease and renews it a few times, sometimes after a pause that exceeds the TTL.
+// It then releases the lease or lets it expire.
 func (p *player) contend(ctx context.Context) {
 	from := p.now()
 	g, ok := p.acquire(ctx, p.name(), p.between(shortest, longest).Round(time.Millisecond))
@@ -118,7 +118,8 @@ func (p *player) acquire(ctx context.Context, name string, ttl time.Duration) (G
 	return g, err == nil && ok
 }
 
-// ask is for a call about a grant, which is refused if the grant is over.
+// ask renews or releases a grant and records the operation. The outcome is Refused if the grant has
+// ended.
 func (p *player) ask(ctx context.Context, kind history.Kind, g Grant, call func(context.Context, Grant) (bool, error)) history.Outcome {
 	op := history.Operation{Client: p.id, Kind: kind, Name: g.Name, Holder: g.Holder, Token: g.Token, Call: p.now(), Outcome: history.OK}
 	try, cancel := context.WithTimeout(ctx, 2*time.Second)
