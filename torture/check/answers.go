@@ -10,9 +10,9 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkAnswers is P14. That each answer is the result of its entry, and that the
-// entries stand in an order which agrees with real time, is linearizability with
-// the log as the proof.
+// checkAnswers checks P14: each response is the result of its log entry, and the order of the
+// entries agrees with real time. Together these two facts prove linearizability, with the log as
+// the linear order.
 func checkAnswers(r *run, f *finding) {
 	f.unit = "answers"
 	beyond := 0
@@ -54,7 +54,8 @@ func checkAnswers(r *run, f *finding) {
 	}
 }
 
-// explain holds an answer against the log and says what is wrong, "" if nothing.
+// explain compares a response with the log. It describes the mismatch, or returns "" if there is
+// none.
 func (r *run) explain(o *history.Operation) string {
 	switch o.Kind {
 	case history.Get:
@@ -86,13 +87,13 @@ func (r *run) explain(o *history.Operation) string {
 }
 
 // refusedWithoutEntry reports whether o is a refused write to a register that did not exist. The
-// leader decides that by a read.
+// leader refuses such a write after a read, without a log entry.
 func (r *run) refusedWithoutEntry(o *history.Operation) bool {
 	return o.Kind == history.Write && o.Outcome == history.Refused && r.replay.register(o.Register, o.Answer.Index) == nil
 }
 
-// resultFor is the result of a step as far as it concerns an operation; own says
-// whether it is the entry that the operation asked for.
+// resultFor returns the part of a step's result that concerns o. own reports whether the step's
+// entry contains the command that o requested.
 func resultFor(o *history.Operation, s *step) (res lease.Result, own bool) {
 	i := slices.Index(contentsOf(s.entry.Command), contentOf(o))
 	if _, many := s.entry.Command.(lease.RenewMany); many && i >= 0 {
@@ -101,8 +102,9 @@ func resultFor(o *history.Operation, s *step) (res lease.Result, own bool) {
 	return s.result, i >= 0
 }
 
-// wrongGrant: the entry of an acquire's answer is the one that made the grant,
-// be it the end of another, or its own that found the grant made before.
+// wrongGrant describes how a successful acquire contradicts the log, or returns "". The response
+// must refer either to the entry that made the grant, which may be the entry that ended the
+// previous grant, or to the acquire's own entry, which found that the grant already existed.
 func (r *run) wrongGrant(o *history.Operation, s *step, own bool) string {
 	l := s.result.Lease
 	if l.State() != lease.Held || s.result.Name != o.Name || !l.HeldBy(o.Holder, o.RequestID) {
@@ -128,7 +130,8 @@ func wrongRemaining(o *history.Operation, g *lease.Grant) string {
 	return ""
 }
 
-// wrongDetail holds against the log what else an answer says.
+// wrongDetail compares the remaining fields of a response with the result in the log. It describes
+// the mismatch, or returns "".
 func wrongDetail(o *history.Operation, res lease.Result) string {
 	switch o.Kind {
 	case history.Renew, history.RenewMany:
@@ -151,14 +154,15 @@ func wrongDetail(o *history.Operation, res lease.Result) string {
 	return ""
 }
 
-// refusals are the codes of problems and what they say in terms of the table.
+// refusals maps each error code of the API to the errors of the lease table that justify it.
 var refusals = map[string][]error{
 	"held": {lease.ErrHeld}, "cooling": {lease.ErrCooling}, "not_holder": {lease.ErrNotHolder},
 	"lease_lost": {lease.ErrLost}, "request_ended": {lease.ErrRequestEnded},
 	"stale_token": {lease.ErrStaleToken, lease.ErrNotLive},
 }
 
-// wrongRefusal: a refusal is justified by the state at its index.
+// wrongRefusal describes why the state at the response's index does not justify a refusal. It
+// returns "" if the refusal is justified.
 func wrongRefusal(o *history.Operation, s *step, res lease.Result, own bool) string {
 	if o.Code == "wait_timeout" {
 		c, ok := s.entry.Command.(lease.Abandon)
@@ -167,7 +171,7 @@ func wrongRefusal(o *history.Operation, s *step, res lease.Result, own bool) str
 		}
 		return ""
 	}
-	// The same request waits on another connection; this one does not want to.
+	// An acquire without a wait may be refused while the same request waits on another connection.
 	waits := o.Kind == history.Acquire && o.Wait == 0 && res.Waiter != nil && (o.Code == "held" || o.Code == "cooling")
 	switch {
 	case !own:
@@ -205,7 +209,8 @@ func wrongRegister(o *history.Operation, reg *lease.Register) string {
 	return fmt.Sprintf("%s read a state of %s at index %d that does not match the log", o.Client, o.Register, o.Answer.Index)
 }
 
-// wrongLookup holds what was said of a request against who holds the lease.
+// wrongLookup compares the response to a lookup with the holder of the lease. It describes the
+// mismatch, or returns "".
 func wrongLookup(o *history.Operation, l *lease.Lease) string {
 	token := uint64(0)
 	if l.HeldBy(o.Holder, o.RequestID) {
@@ -218,9 +223,9 @@ func wrongLookup(o *history.Operation, l *lease.Lease) string {
 		o.Client, o.RequestID, o.Answer.Index, o.Answer.State, o.Answer.Token, o.Name, token)
 }
 
-// checkRealTime: what was answered before another call was made stands before it
-// in the log. Reads have no entry of their own: they may be made from the state
-// of the one that was answered.
+// checkRealTime checks that an operation that returned before another operation was called also
+// comes first in the log. A read has no entry of its own, so it may have the same index as the
+// earlier operation.
 func (r *run) checkRealTime(f *finding) {
 	var byCall, byReturn []*history.Operation
 	for i := range r.h.Operations {
@@ -230,7 +235,7 @@ func (r *run) checkRealTime(f *finding) {
 	}
 	slices.SortFunc(byCall, func(a, b *history.Operation) int { return cmp.Compare(a.Call, b.Call) })
 	slices.SortFunc(byReturn, func(a, b *history.Operation) int { return cmp.Compare(a.Return, b.Return) })
-	var highest *history.Operation // of those answered before the call
+	var highest *history.Operation // has the highest index of all operations that returned before o was called
 	for _, o := range byCall {
 		for len(byReturn) > 0 && byReturn[0].Return < o.Call {
 			if highest == nil || byReturn[0].Answer.Index > highest.Answer.Index {
@@ -247,8 +252,8 @@ func (r *run) checkRealTime(f *finding) {
 	}
 }
 
-// checkAsked: nothing is in the log that nobody asked for, nor what its client
-// was told would not happen.
+// checkAsked checks that the log contains no request that no client sent, and no request whose
+// client was told that it would never be applied.
 func (r *run) checkAsked(f *finding) {
 	if r.p.Others {
 		return
@@ -270,9 +275,9 @@ func (r *run) checkAsked(f *finding) {
 	}
 }
 
-// mayRepeat: an operation that can explain more entries than the one it was
-// answered with. An acquire that waits has one entry that queues it and another
-// that grants it.
+// mayRepeat reports whether o can explain more entries than the entry in its response. A retried
+// operation can, and so can an acquire: if it waits, one entry queues it and another entry grants
+// it.
 func mayRepeat(o *history.Operation) bool {
 	return o.Outcome != history.Nothing && (o.Attempts > 1 || o.Kind == history.Acquire)
 }

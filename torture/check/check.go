@@ -8,38 +8,40 @@ import (
 	"leasehold/torture/history"
 )
 
-// Params are the bounds that a run has to keep.
+// Params holds the limits and requirements against which a run is checked.
 type Params struct {
-	// ClockMargin is by how much clocks may run apart: 0.02 is 2 %. Runs that change
-	// the rate of a leader's clock need as much more.
+	// ClockMargin is the allowed difference between clock rates; 0.02 means 2%. A run that changes
+	// the rate of a leader's clock must add that change to the margin.
 	ClockMargin float64
-	// Failover bounds how long a cluster with a quorum may be without a leader that
-	// serves: 3 × heartbeat timeout + 1 s.
+	// Failover is the longest time for which a cluster with a quorum may lack a serving leader: 3 ×
+	// heartbeat timeout + 1 s.
 	Failover time.Duration
-	// FailFast bounds how long a request may take that cannot be served.
+	// FailFast is the longest time that a request may take to fail if it cannot be served.
 	FailFast time.Duration
-	// Slack is for what the bounds do not count: a busy machine, the way of an answer.
+	// Slack is added to the time limits to allow for a busy machine and for network latency.
 	Slack time.Duration
-	// Starved: the machine let the cluster wait for so long that it may have lost its
-	// leader without any fault. To be late is then no violation, but decides nothing.
+	// Starved reports that the machine stalled the cluster for so long that the cluster may have
+	// lost its leader without an injected fault. A missed time limit is then inconclusive instead
+	// of a violation.
 	Starved bool
-	// LinearizeTimeout bounds the search for a linear order, which may be
-	// exponential. What was not decided by then is inconclusive.
+	// LinearizeTimeout limits the search for a linearization, which can take exponential time. A
+	// search that times out is inconclusive.
 	LinearizeTimeout time.Duration
-	// Others: clients that the history does not know were at work as well.
+	// Others reports that the cluster also had clients that the history does not record.
 	Others bool
-	// Require names properties that must have been checked, or else the run is
-	// inconclusive.
+	// Require lists the IDs of the properties that must be checked. If one of them cannot be
+	// checked, the run is inconclusive.
 	Require []string
-	// Need is what the run must have met with.
+	// Need is the minimum evidence that the run must produce.
 	Need Need
-	// Missing is what is already known to be missing from the evidence, in sentences.
+	// Missing lists the evidence that the caller already knows to be missing, one sentence per
+	// item.
 	Missing []string
-	// LeaveOut names properties that are not to be checked.
+	// LeaveOut lists the IDs of the properties to skip.
 	LeaveOut []string
 }
 
-// DefaultParams are those of a cluster with default timeouts, and need nothing.
+// DefaultParams returns the limits for a cluster with default timeouts. They require no evidence.
 func DefaultParams() Params {
 	return Params{
 		ClockMargin: 0.02, Failover: 2500 * time.Millisecond, FailFast: 2 * time.Second,
@@ -49,22 +51,22 @@ func DefaultParams() Params {
 
 // Violation is one case in which a property did not hold.
 type Violation struct {
-	// What was violated, in one sentence.
+	// What describes the violation in one sentence.
 	What string `json:"what"`
-	// Operations and Entries that show it, few of them.
+	// Operations and Entries are the few operations and log entries that prove the violation.
 	Operations []history.Operation `json:"operations,omitempty"`
 	Entries    []history.Entry     `json:"entries,omitempty"`
 }
 
-// Status of a property after a run.
+// Status is the outcome of checking one property.
 type Status string
 
-// The states of a property.
+// The possible values of a [Status].
 const (
 	OK           Status = "ok"
 	Violated     Status = "violated"
 	Inconclusive Status = "inconclusive"
-	// NotChecked: the history does not have what the property speaks of.
+	// NotChecked means that the property was skipped, or that the history has no case to check.
 	NotChecked Status = "not checked"
 )
 
@@ -72,10 +74,10 @@ const (
 type Result struct {
 	Property
 	Status Status `json:"status"`
-	// Checked counts the cases that were looked at; Unit says of what.
+	// Checked is the number of cases that were checked. Unit names those cases, such as "grants".
 	Checked int    `json:"checked"`
 	Unit    string `json:"unit"`
-	// Violations, at most maxViolations of them; Found is how many there were.
+	// Violations holds at most maxViolations of the violations. Found is their total number.
 	Violations []Violation `json:"violations,omitempty"`
 	Found      int         `json:"found,omitempty"`
 	// Note says why a property was not checked, or what was left out.
@@ -84,18 +86,18 @@ type Result struct {
 
 const maxViolations = 10
 
-// Property is one of the promises, with its check.
+// Property is one guarantee, together with the function that checks it.
 type Property struct {
 	ID       string `json:"id"` // "P1" …
 	Name     string `json:"name"`
 	Sentence string `json:"sentence"`
 
-	// needsLog: without a log that can be replayed it is not checked.
+	// needsLog is true if the property can be checked only when the log can be replayed.
 	needsLog bool
 	check    func(*run, *finding)
 }
 
-// Properties in the order of their ids.
+// Properties returns all properties in the order of their IDs.
 func Properties() []Property { return slices.Clone(properties) }
 
 var properties = []Property{
@@ -124,15 +126,15 @@ var properties = []Property{
 	{"P22", "events are complete", "A watcher receives every matching event exactly once, in log order.", true, checkStreams},
 }
 
-// finding gathers what the check of one property sees.
+// finding collects the results while one property is checked.
 type finding struct {
 	checked    int
 	unit       string
 	violations []Violation
 	found      int
-	late       int // of them, so many are nothing worse than late
+	late       int // number of violations that are only missed time limits
 	note       string
-	undecided  bool // the check could not be brought to its end
+	undecided  bool // the check could not be completed
 }
 
 func (f *finding) violated(v Violation) {
@@ -147,7 +149,7 @@ func (f *finding) tooLate(v Violation) {
 	f.violated(v)
 }
 
-// Check judges a history by all properties.
+// Check checks a history against all properties.
 func Check(h *history.History, p Params) Report {
 	r := newRun(h, p)
 	report := Report{Run: h.Run, Evidence: gather(r)}
@@ -188,17 +190,17 @@ func (r *run) judge(p Property) Result {
 	return res
 }
 
-// run is a history with what several checks need to know of it.
+// run holds a history and the derived data that several checks share.
 type run struct {
 	h *history.History
 	p Params
 
 	log      history.Log
 	replay   *replay // nil if the log cannot be replayed
-	noReplay string  // why not
+	noReplay string  // why the log cannot be replayed
 	rules    map[string]*finding
 	places   placement
-	seen     *historyView // what the answers alone tell
+	seen     *historyView // what is known from the responses alone
 	join     *join        // nil without a replay
 }
 
@@ -213,13 +215,14 @@ func newRun(h *history.History, p Params) *run {
 	return r
 }
 
-// longest is a span of time on any clock that may run slower than ours. Some TTLs are as
-// long as can be, and there has to be room to add to them.
+// longest returns the longest time that d can last on a slow clock. The result is capped because
+// some TTLs are close to the maximum duration, and callers must be able to add to the result
+// without overflow.
 func (p Params) longest(d time.Duration) time.Duration {
 	return time.Duration(min(float64(d)*(1+p.ClockMargin), float64(never/4)))
 }
 
-// shortest is a span of time on any clock that may run faster than ours.
+// shortest returns the shortest time that d can last on a fast clock.
 func (p Params) shortest(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * (1 - p.ClockMargin))
 }

@@ -10,8 +10,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkClient is P21. The deadline of a lease of the Go client passes before the server
-// can end the grant by its TTL, whatever was lost on the way:
+// checkClient checks P21. The deadline of a lease in the Go client must pass before the server can
+// expire the grant, no matter which messages were lost:
 //
 //	client   ├──── says that it is held ────┤ deadline
 //	server     ├─────────────── TTL ────────────┤ expiry
@@ -40,16 +40,17 @@ func checkClient(r *run, f *finding) {
 	r.checkChanges(f)
 }
 
-// ahead is by how much a clock of the leader that runs too fast may end a grant before its
-// client does, which leaves a twentieth of the TTL for that.
+// ahead returns how long before the client's deadline a leader with a fast clock may expire a
+// grant. The client's deadline already allows a twentieth of the TTL for clock drift.
 func (r *run) ahead(ttl time.Duration) time.Duration {
 	return max(0, ttl-ttl/20-r.p.shortest(ttl))
 }
 
-// checkChanges: a value that was set when another call had ended is not followed by that of
-// the earlier call, a try of which may have been held up.
+// checkChanges checks that a delayed attempt of an old renewal never restores an old value. If one
+// call returned before another call began, the log must not set the first call's value after the
+// second call's value.
 func (r *run) checkChanges(f *finding) {
-	latest := make(map[uint64]*history.Operation) // by token, the last to be called of those in the log so far
+	latest := make(map[uint64]*history.Operation) // by token: the most recent call whose value is in the log so far
 	for i := range r.replay.steps {
 		s := &r.replay.steps[i]
 		c, ok := s.entry.Command.(lease.Renew)

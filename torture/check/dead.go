@@ -7,7 +7,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// endProof is the first proof that a client had of the end of a grant.
+// endProof is the earliest response that proved to a client that a grant had ended.
 type endProof struct {
 	at time.Duration
 	by *history.Operation
@@ -20,7 +20,7 @@ func (d endProof) String() string {
 	return fmt.Sprintf("%s had been told at %s that the grant had ended", d.by.Client, seconds(d.at))
 }
 
-// used says what a client did with a token.
+// used describes what a client did with a token, for the text of a violation.
 func used(o *history.Operation, token uint64) string {
 	switch o.Kind {
 	case history.Get:
@@ -31,8 +31,8 @@ func used(o *history.Operation, token uint64) string {
 	return fmt.Sprintf("used token %d successfully", token)
 }
 
-// checkDead is P10, by the answers: once one client has been told that a token is
-// over, no later call succeeds with it. What the log shows of it the rules find.
+// checkDead checks P10 using the responses: once any client has been told that a grant has ended,
+// no later call succeeds with its token. rules.go checks the same property in the log.
 func checkDead(r *run, f *finding) {
 	f.unit = "uses of a token"
 	proofs := r.endProofs()
@@ -51,7 +51,7 @@ func checkDead(r *run, f *finding) {
 	r.addRules("P10", f)
 }
 
-// provesLive is the token that a success proves to be live.
+// provesLive returns the token that a successful operation proves to have been live, if any.
 func provesLive(o *history.Operation) (token uint64, live bool) {
 	if o.Outcome != history.OK {
 		return 0, false
@@ -71,8 +71,8 @@ func provesLive(o *history.Operation) (token uint64, live bool) {
 	return 0, false
 }
 
-// endProofs gathers for each token the earliest proof of its end: its release, a
-// refusal, or a newer token of the same lease.
+// endProofs returns, for each token, the earliest proof that its grant had ended. A proof is a
+// release, a revoke, a refusal, or a newer token of the same lease.
 func (r *run) endProofs() map[uint64]endProof {
 	proofs := make(map[uint64]endProof)
 	ends := func(token uint64, o *history.Operation) {
@@ -80,11 +80,11 @@ func (r *run) endProofs() map[uint64]endProof {
 			proofs[token] = endProof{o.Return, o}
 		}
 	}
-	tokens := make(map[string][]uint64) // of each lease, rising
+	tokens := make(map[string][]uint64) // the tokens of each lease, in ascending order
 	for _, g := range r.seen.grants {
 		tokens[g.attempt.Name] = append(tokens[g.attempt.Name], g.token)
 	}
-	before := make(map[uint64]uint64) // the token before one of the same lease
+	before := make(map[uint64]uint64) // maps a token to the previous token of its lease
 	for _, of := range tokens {
 		for i := 1; i < len(of); i++ {
 			before[of[i]] = of[i-1]
@@ -101,13 +101,13 @@ func (r *run) endProofs() map[uint64]endProof {
 		if o.Kind == history.StaleGet {
 			continue
 		}
-		// A newer token ends the one before it. That one in turn ended those before,
-		// which is known from the answers that carried it.
+		// A live token proves that the previous grant of the lease has ended. The loop below
+		// extends that proof to all earlier grants.
 		if token, live := provesLive(o); live {
 			ends(before[token], o)
 		}
 	}
-	// When a grant is over, so are all before it.
+	// If a grant has ended, all earlier grants of the same lease have ended too.
 	for _, of := range tokens {
 		for i := len(of) - 2; i >= 0; i-- {
 			if d, known := proofs[of[i+1]]; known {
@@ -118,8 +118,8 @@ func (r *run) endProofs() map[uint64]endProof {
 	return proofs
 }
 
-// checkWaitsOver: a request that was told that its wait is over holds nothing,
-// unless it was sent again.
+// checkWaitsOver checks that a request is not granted after its client was told that the wait had
+// timed out, unless the client sent the request again.
 func (r *run) checkWaitsOver(f *finding) {
 	if r.replay == nil {
 		return

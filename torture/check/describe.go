@@ -9,10 +9,10 @@ import (
 	"leasehold/torture/history"
 )
 
-// Describe puts an operation into one line: who asked what and was told what, when.
+// Describe formats an operation as one line with its client, request, response and times.
 func Describe(o history.Operation) string { return describe(o) }
 
-// DescribeEntry does the same with an entry of the log.
+// DescribeEntry formats a log entry as one line.
 func DescribeEntry(e history.Entry) string { return describeEntry(e) }
 
 func describe(o history.Operation) string {
@@ -77,7 +77,7 @@ func describeEntry(e history.Entry) string {
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }
 
-// newViolation makes the violation that those operations show.
+// newViolation returns a violation with the operations that prove it. It skips nil operations.
 func newViolation(what string, ops ...*history.Operation) Violation {
 	v := Violation{What: what}
 	for _, o := range ops {

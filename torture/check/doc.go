@@ -55,7 +55,7 @@
 //
 // # What is not checked
 //
-//   - Lists of leases, and lookups by request ID.
+//   - Lists of leases, and whether a lookup by request ID is right to report "queued" or "ended".
 //   - Delays of expiries and queues while faults are active. P9 starts counting when the last fault
 //     has ended.
 //   - P17, unless the history records when each renewal reached the leader. Only the simulation

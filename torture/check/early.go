@@ -11,16 +11,16 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkEarly is P8. With a log each expiry is held against the renewal that its
-// clock ran from:
+// checkEarly checks P8. If there is a log, it compares each expiry with the renewal that started
+// the TTL:
 //
 //	not before                                 not after
 //	    ├── renewal ──┤        ├──── expiry ────┤
 //	    └────────────── at least the TTL ───────┘
 //
-// Both ends are to the disadvantage of the check, so that what it finds is sure.
-// A change of leader begins the TTL anew. Without a log the same is done with
-// what clients were told, as far as nothing else can have ended the grant.
+// The check takes the earliest possible time of the renewal and the latest possible time of the
+// expiry, so every violation that it reports is real. A change of leader restarts the TTL. The same
+// check is also made using only the responses, for grants that only an expiry can have ended.
 //
 // An Abandon must never end a grant, whether or not a client is known to have received it.
 func checkEarly(r *run, f *finding) {
@@ -40,7 +40,7 @@ func checkEarly(r *run, f *finding) {
 }
 
 func (r *run) checkEarlyInLog(f *finding) {
-	answered := make(map[uint64]*history.Operation) // by token
+	answered := make(map[uint64]*history.Operation) // the first successful acquire, by token
 	for _, g := range r.seen.grants {
 		answered[g.token] = g.first
 	}
@@ -66,8 +66,8 @@ func (r *run) checkEarlyInLog(f *finding) {
 	}
 }
 
-// tooShort finds that less than a span has passed between the entry that began it,
-// or the one by which a leader took over since, and a step.
+// tooShort reports a violation if step s came less than span after the entry at index began. If a
+// new leader took over in between, the span counts from that leader's first entry.
 func (r *run) tooShort(f *finding, s step, began uint64, span time.Duration, what string) {
 	f.checked++
 	if lead := r.replay.lead(s.entry.Index); lead > began {
@@ -85,8 +85,8 @@ func (r *run) tooShort(f *finding, s step, began uint64, span time.Duration, wha
 	f.violated(v)
 }
 
-// around are the operations that place two indexes in time: the latest call at or
-// before the one, and the first answer at or after the other.
+// around returns the operations that bound two indexes in time: the latest call whose index is at
+// most from, and the earliest response whose index is at least to.
 func (r *run) around(from, to uint64) []history.Operation {
 	var latest, first *history.Operation
 	for i := range r.h.Operations {
@@ -104,16 +104,16 @@ func (r *run) around(from, to uint64) []history.Operation {
 	return newViolation("", latest, first).Operations
 }
 
-// tenure is what clients were told of one token.
+// tenure holds what the responses reveal about one grant.
 type tenure struct {
 	grant *grantSeen
-	// kept is the operation with the latest call that gave the grant its TTL.
+	// kept is the most recently called operation that started or restarted the grant's TTL.
 	kept *history.Operation
-	// ttl is the shortest that the grant can have had.
+	// ttl is the shortest TTL that the grant can have had.
 	ttl time.Duration
-	// ended: a client asked for its end, or another took its place at its own wish.
+	// ended is true if a release or a revoke may have ended the grant.
 	ended bool
-	// delay is its lock delay.
+	// delay is the grant's lock delay.
 	delay time.Duration
 }
 
@@ -152,7 +152,7 @@ func (r *run) checkEarlyByAnswers(f *finding) {
 	r.looksAtTenures(f, byName)
 }
 
-// add records what an operation with the token of a grant did to it, or may have done.
+// add records the effect that an operation with the grant's token had, or may have had.
 func (t *tenure) add(o *history.Operation) {
 	if t == nil || o.Outcome == history.Nothing {
 		return
@@ -170,7 +170,8 @@ func (t *tenure) add(o *history.Operation) {
 	}
 }
 
-// succession: a grant is answered no sooner than the one before has run out.
+// succession checks that the next grant was not acknowledged before the previous grant could have
+// expired and its lock delay could have passed.
 func (r *run) succession(f *finding, before, next *tenure) {
 	if before.ended || before.kept == nil {
 		return
@@ -182,8 +183,8 @@ func (r *run) succession(f *finding, before, next *tenure) {
 	}
 }
 
-// looksAtTenures: who looks at a lease before its grant can have run out must find it. A
-// holder that reclaims may have ended it without being told.
+// looksAtTenures checks that a read sees a grant that cannot have expired yet. It skips holders
+// that reclaim, because a reclaim may have ended the grant even if its response was lost.
 func (r *run) looksAtTenures(f *finding, byName map[string][]*tenure) {
 	type holding struct{ name, holder string }
 	reclaimed := make(map[holding]bool)
@@ -197,7 +198,7 @@ func (r *run) looksAtTenures(f *finding, byName map[string][]*tenure) {
 		if o.Kind != history.Get || o.Outcome != history.OK {
 			continue
 		}
-		var last *tenure // that was known of when it was asked
+		var last *tenure // the latest grant that was acknowledged before the read was called
 		for _, t := range byName[o.Name] {
 			if t.grant.known < o.Call {
 				last = t

@@ -10,46 +10,47 @@ import (
 	"leasehold/torture/history"
 )
 
-// Evidence counts what shows that a run has put the cluster to the test.
+// Evidence counts the events that show that a run really stressed the cluster.
 type Evidence struct {
 	Operations     int           `json:"operations"`
 	Length         time.Duration `json:"length_ns"`
 	Faults         int           `json:"faults"`
 	Dropped        uint64        `json:"dropped"` // messages that link faults held back
-	Terms          int           `json:"terms"`   // after the first
+	Terms          int           `json:"terms"`   // number of terms after the first term
 	Expiries       int           `json:"expiries"`
 	ExpiriesPerMin float64       `json:"expiries_per_minute"`
-	Stale          int           `json:"stale_refused"` // writes and renewals with a dead token, refused
-	Unknown        int           `json:"unknown"`       // outcomes, of all but reads
-	Repeated       int           `json:"repeated"`      // requests sent again under the same id
+	Stale          int           `json:"stale_refused"` // operations refused because their token was stale or had ended
+	Unknown        int           `json:"unknown"`       // operations with an unknown outcome, excluding reads
+	Repeated       int           `json:"repeated"`      // acquires that were retried with the same request ID
 	Redirects      int           `json:"redirects"`
-	Snapshots      int           `json:"snapshots"` // taken
-	Installed      int           `json:"installed"` // from a leader
+	Snapshots      int           `json:"snapshots"` // snapshots that nodes took
+	Installed      int           `json:"installed"` // snapshots that nodes received from a leader
 	LostUpdates    int           `json:"lost_updates"`
-	// BeliefOverlap is how long two clients believed at once that they held the same
-	// lease. That is not promised not to happen; in runs that pause clients it must.
+	// BeliefOverlap is the total time during which two clients both believed that they held the
+	// same lease. leasehold does not guarantee that this never happens, and in a run that pauses
+	// clients it must happen.
 	BeliefOverlap time.Duration `json:"belief_overlap_ns"`
 }
 
-// Need is the least that a run must have met with. Zero is no need.
+// Need is the minimum [Evidence] that a run must produce. A zero field requires nothing.
 type Need struct {
 	Operations, Dropped, Terms, Expiries, Stale, Unknown, Repeated, Redirects, Snapshots, Installed int
-	// LostUpdates by writers without a token.
+	// LostUpdates counts the updates that were lost by writers without a token.
 	LostUpdates    int
 	ExpiriesPerMin float64
 	BeliefOverlap  time.Duration
 }
 
-// Measure is one piece of evidence: how much there is, and how much there has to be.
+// Measure compares one kind of evidence with its required minimum.
 type Measure struct {
 	What       string
 	Got, Least float64
 }
 
-// Enough reports whether there is.
+// Enough reports whether the evidence reaches the minimum.
 func (m Measure) Enough() bool { return m.Got >= m.Least }
 
-// Measures holds the evidence against what a run must have met with.
+// Measures pairs each kind of evidence in e with the minimum that n requires.
 func (n Need) Measures(e Evidence) []Measure {
 	return []Measure{
 		{"operations", float64(e.Operations), float64(n.Operations)},
@@ -77,7 +78,7 @@ func (n Need) missing(e Evidence) (missing []string) {
 	return missing
 }
 
-// String for the last line of a report.
+// String formats the evidence for the last line of a report.
 func (e Evidence) String() string {
 	return fmt.Sprintf("%d operations in %v, %d faults, %d messages held back, %d new terms, %d expiries (%.0f a minute), %d stale tokens refused, %d unknown outcomes, %d repeated requests, %d redirects, %d snapshots taken and %d installed, %d updates lost without a token, belief_overlap_ms %d",
 		e.Operations, e.Length.Round(time.Millisecond), e.Faults, e.Dropped, e.Terms, e.Expiries, e.ExpiriesPerMin, e.Stale, e.Unknown, e.Repeated, e.Redirects, e.Snapshots, e.Installed, e.LostUpdates, e.BeliefOverlap.Milliseconds())
@@ -116,8 +117,8 @@ func gather(r *run) Evidence {
 	return e
 }
 
-// ofNodes counts what samples tell. Counters of a node begin anew when it
-// restarts, so rises are added up.
+// ofNodes adds the evidence from the nodes' samples. A node's counters are reset when it restarts,
+// so ofNodes sums the increases between samples.
 func (e *Evidence) ofNodes(r *run) {
 	before := make(map[string]history.Sample)
 	samples := slices.Clone(r.h.Samples)
@@ -158,8 +159,8 @@ func (e *Evidence) ofLog(r *run) {
 	}
 }
 
-// overlap is for how long two clients or more believed that they held the same
-// lease, added up over all leases.
+// overlap returns how long two or more clients believed that they held the same lease, summed over
+// all leases.
 func overlap(beliefs []history.Belief) time.Duration {
 	type edge struct {
 		at   time.Duration
@@ -167,7 +168,7 @@ func overlap(beliefs []history.Belief) time.Duration {
 	}
 	edges := make(map[string][]edge)
 	for _, b := range beliefs {
-		if b.Said { // its client has recorded its own belief too, with the time in which it was paused
+		if b.Said { // the same client also recorded its own belief, which includes its pauses
 			continue
 		}
 		edges[b.Name] = append(edges[b.Name], edge{b.From, 1}, edge{b.To, -1})

@@ -7,9 +7,9 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkFullQueue is a part of P14: a full queue is no reason to refuse the holder that
-// reclaims its lease, for that needs no place in it. The refusal has no entry of its own,
-// but the node says how much of the log it had applied.
+// checkFullQueue checks a part of P14: a full queue must not cause the refusal of a holder that
+// reclaims its lease, because a reclaim does not enter the queue. Such a refusal has no log entry,
+// but the response contains the index that the node had applied.
 func (r *run) checkFullQueue(f *finding) {
 	for i := range r.h.Operations {
 		o := &r.h.Operations[i]
@@ -19,7 +19,7 @@ func (r *run) checkFullQueue(f *finding) {
 		f.checked++
 		l := r.replay.lease(o.Name, o.Answer.Index)
 		if o.ReclaimToken != 0 && l.Live(o.ReclaimToken) == nil {
-			continue // it is an ordinary acquire
+			continue // the grant to reclaim has ended, so this is an ordinary acquire
 		}
 		if l.State() == lease.Held && l.Grant.Holder == o.Holder && r.hadApplied(o.Answer.Node, l.Grant.Token, o) {
 			f.violated(newViolation(fmt.Sprintf("%s holds %s under token %d but its reclaim was refused because the queue was full", o.Client, o.Name, l.Grant.Token), o).withEntries(r.entryAt(l.Grant.Token)...))
@@ -27,7 +27,8 @@ func (r *run) checkFullQueue(f *finding) {
 	}
 }
 
-// hadApplied reports whether a node had applied an entry for sure when an operation was called.
+// hadApplied reports whether a node had certainly applied the entry at index before the operation
+// when was called.
 func (r *run) hadApplied(node string, index uint64, when *history.Operation) bool {
 	for i := range r.h.Operations {
 		if o := &r.h.Operations[i]; o.Answer.Node == node && o.Answer.Index >= index && o.Return <= when.Call {

@@ -9,30 +9,29 @@ import (
 	"leasehold/torture/history"
 )
 
-// join ties each operation to the entry in which it took effect:
+// join matches each operation with the log entry in which it took effect:
 //
-//	answered, with an index    that entry
-//	acquire, outcome unknown   the entry that granted its request, known by its id
-//	others, outcome unknown    the first entry with the same content that nobody
-//	                           else claims, behind all that was answered before
-//	                           the call
+//   - An operation whose response has an index matches the entry at that index.
+//   - An acquire with an unknown outcome matches the entry that granted its request ID.
+//   - Any other operation with an unknown outcome matches the first unmatched entry that has the
+//     same content and follows all entries that were acknowledged before the call.
 type join struct {
-	// effect is the index at which an operation took effect, in the order of
-	// h.Operations; 0 if it did not, or nobody knows.
+	// effect holds the index at which each operation took effect, in the order of h.Operations. The
+	// index is 0 if the operation had no effect or if its effect is unknown.
 	effect []uint64
-	// unclaimed are the entries of clients that no operation has claimed, by content.
+	// unclaimed holds the indexes of the client commands that match no operation, by content.
 	unclaimed map[content][]uint64
-	// latest is the last entry of each content.
+	// latest holds the index of the last entry with each content.
 	latest map[content]uint64
-	// asked are the operations that may have made entries of that content.
+	// asked holds the operations that requested each content.
 	asked map[content][]*history.Operation
 }
 
-// content is what makes an entry of the log the one that an operation asked for.
+// content is a key that is equal for an operation and for the log entries that it may have caused.
 type content string
 
-// contentOf is the content that an operation asks for, empty for reads. The wait of
-// an acquire is not part of it: the server shortens it when it queues again.
+// contentOf returns the content of an operation, or "" for a read. The content of an acquire omits
+// the wait, because the server shortens the wait when it queues the request again.
 func contentOf(o *history.Operation) content {
 	switch o.Kind {
 	case history.Acquire:
@@ -55,7 +54,7 @@ func contentOf(o *history.Operation) content {
 	return ""
 }
 
-// contentsOf are the contents of an entry that clients asked for.
+// contentsOf returns the contents of the client requests in a command.
 func contentsOf(c lease.Command) []content {
 	switch c := c.(type) {
 	case lease.Acquire:
@@ -75,7 +74,7 @@ func contentsOf(c lease.Command) []content {
 	case lease.Write:
 		return []content{writeContent(c)}
 	}
-	return nil // Lead, Expire, Reopen and Abandon are the cluster's own
+	return nil // Lead, Expire, Reopen and Abandon come from the leader, not from a client
 }
 
 func acquireContent(name, holder, id string) content {
@@ -132,8 +131,8 @@ func (j *join) claim(c content, index uint64) {
 	}
 }
 
-// resolve finds what became of the operations with an unknown outcome, in the
-// order of their calls.
+// resolve matches the operations that have an unknown outcome or no index, in the order in which
+// they were called.
 func (j *join) resolve(r *run) {
 	var unknown []int
 	for i := range r.h.Operations {

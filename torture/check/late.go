@@ -8,10 +8,10 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkLate is P9. Its clock starts when the last of these is over: the renewal,
-// the change of leader since, the last fault. It is too late if a client then
-// calls after TTL + failover and still finds the old grant, or is only then
-// answered with what the end of that grant gave it.
+// checkLate checks P9. The time limit is the TTL plus one failover. It counts from the latest of
+// three events: the last renewal, the last change of leader, and the end of the last fault. The
+// property is violated if a call that begins after the limit still finds the old grant, or if a
+// waiter receives the lease only after the limit.
 func checkLate(r *run, f *finding) {
 	f.unit = "calls that observed a grant, and expiries"
 	if r.replay == nil {
@@ -25,7 +25,7 @@ func checkLate(r *run, f *finding) {
 		}
 		l := r.replay.lease(o.Name, o.Answer.Index)
 		began, span := clockOf(l)
-		if span == 0 || began == o.Answer.Index && hasOwnEntry(o) { // it began the span itself
+		if span == 0 || began == o.Answer.Index && hasOwnEntry(o) { // the lease is free, or o itself started the span
 			r.lateHandOver(f, o, l)
 			continue
 		}
@@ -44,7 +44,8 @@ func (r *run) entryAt(index uint64) []history.Entry {
 	return nil
 }
 
-// clockOf is the entry from which the clock of a lease runs, and for how long.
+// clockOf returns the index at which a lease's TTL or lock delay began, and the length of that
+// span. It returns zeros for a free lease.
 func clockOf(l *lease.Lease) (began uint64, span time.Duration) {
 	switch l.State() {
 	case lease.Held:
@@ -62,8 +63,8 @@ func phrase(l *lease.Lease) string {
 	return fmt.Sprintf("cooling after token %d", l.Cooldown.Token)
 }
 
-// due is when a span that began at one index must be over, as seen by a call that
-// was answered from another one; never if that cannot be said.
+// due returns the time by which a span that started at index began must have ended, from the
+// viewpoint of a call whose response has index seen. It returns never if that time is unknown.
 func (r *run) due(began, seen uint64, span, call time.Duration) time.Duration {
 	if lead := r.replay.lead(seen); lead > began {
 		began = lead
@@ -75,7 +76,7 @@ func (r *run) due(began, seen uint64, span, call time.Duration) time.Duration {
 	return max(from, r.h.LastFault(call)) + r.p.longest(span) + r.p.Failover + r.p.Slack
 }
 
-// lateHandOver looks at a waiter that was granted by the end of another grant.
+// lateHandOver checks that a waiter that was granted the lease by an expiry received it in time.
 func (r *run) lateHandOver(f *finding, o *history.Operation, l *lease.Lease) {
 	if o.Kind != history.Acquire || o.Outcome != history.OK || l.State() != lease.Held || l.Grant.Token != o.Answer.Index || o.Wait == 0 {
 		return
@@ -92,7 +93,7 @@ func (r *run) lateHandOver(f *finding, o *history.Operation, l *lease.Lease) {
 	}
 }
 
-// paused: the client itself stood still during its call.
+// paused reports whether the client of o was paused during the call.
 func (r *run) paused(o *history.Operation) bool {
 	for _, fault := range r.h.Faults {
 		if fault.Client == o.Client && fault.From <= o.Return && fault.To >= o.Call {
@@ -102,13 +103,13 @@ func (r *run) paused(o *history.Operation) bool {
 	return false
 }
 
-// checkLateByAnswers does without a log: who reads an old grant after nobody can
-// have renewed it for too long. It allows for one change of leader, which it
-// cannot see.
+// checkLateByAnswers checks P9 without a log. It looks for a read that returns a grant too long
+// after the grant's last possible renewal. Changes of leader are invisible without a log, so the
+// time limit allows for one such change.
 func (r *run) checkLateByAnswers(f *finding) {
 	f.unit = "reads of a grant"
 	type term struct {
-		until time.Duration // the last return of what may have renewed it
+		until time.Duration // when the last call that may have renewed the grant returned
 		ttl   time.Duration
 		op    *history.Operation
 	}

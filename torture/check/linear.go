@@ -13,14 +13,15 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkLinearLog is P5 with the log: every grant and every end is known, also
-// those of which no client was told. Those are acts of the cluster.
+// checkLinearLog checks P5 using the log. The log contains every grant and the end of every grant,
+// even if no client was told. The trace attributes such acts to the cluster itself.
 func checkLinearLog(r *run, f *finding) {
 	f.unit = "lease operations"
 	r.search(r.traceOfLog(), model(leaseState.exact), f)
 }
 
-// checkLinearAnswers is P5 without it, since the first trusts what it tests.
+// checkLinearAnswers checks P5b, which is P5 without the log. P5b is needed because P5 trusts a log
+// that comes from the system under test.
 func checkLinearAnswers(r *run, f *finding) {
 	f.unit = "responses about leases"
 	tokenless := func(o history.Operation) bool {
@@ -37,8 +38,7 @@ func checkLinearAnswers(r *run, f *finding) {
 	r.search(r.traceOfAnswers(), model(leaseState.blackBox), f)
 }
 
-// linkGrants sets at each grant of a lease which one comes before it, and whether a
-// client ends it.
+// linkGrants sets the fields after and kept of every grant in ops, which are the acts of one lease.
 func linkGrants(ops []porcupine.Operation) {
 	var all []int
 	ended := make(map[uint64]bool)
@@ -62,7 +62,7 @@ func linkGrants(ops []porcupine.Operation) {
 	}
 }
 
-// search looks for a linear order of the acts of each lease.
+// search looks for a linearization of the acts of each lease.
 func (r *run) search(t *trace, m porcupine.Model, f *finding) {
 	until := time.Now().Add(r.p.LinearizeTimeout)
 	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
@@ -83,8 +83,8 @@ func (r *run) search(t *trace, m porcupine.Model, f *finding) {
 	}
 }
 
-// explainIllegal says where the search got no further: the acts that come next in the
-// longest order that was found, none of which fits.
+// explainIllegal describes where the search failed. It takes the longest partial linearization, and
+// reports the act that had to come next but contradicts the state.
 func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine.Model) Violation {
 	const long = 5 * time.Second
 	_, info := porcupine.CheckOperationsVerbose(m, ops, long)
@@ -104,7 +104,7 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 		_, state = m.Step(state, op.Input, op.Output)
 		done[place{op.Call, op.Return, op.Input}]++
 	}
-	var next *porcupine.Operation // the one that had to come by now
+	var next *porcupine.Operation // the remaining act that returned first
 	for i, op := range ops {
 		if p := (place{op.Call, op.Return, op.Input}); done[p] > 0 {
 			done[p]--
@@ -130,8 +130,8 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 	return v
 }
 
-// Visualize draws what happened to one lease, by the log if there is one, as a
-// page of HTML.
+// Visualize writes an HTML page that shows the history of one lease. It uses the log if there is
+// one.
 func Visualize(h *history.History, p Params, name string, w io.Writer) error {
 	r := newRun(h, p)
 	t, m := r.traceOfAnswers(), model(leaseState.blackBox)

@@ -8,19 +8,20 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkLooks is P18. Who does not know what came of an acquire asks for its request id,
-// and who does not know it of a write reads the register. By then the request is in the
-// log, or never will be:
+// checkLooks checks P18. A client resolves the unknown outcome of an acquire by looking up its
+// request ID, and the unknown outcome of a write by reading the register. If the request is not in
+// the log by then, it must never be applied:
 //
-//	call ├───── unknown ─┤   ├── look: from index 20 ──┤      entry 21 carries it out
-//	                     the server is done with it            ▲ must not be
+//	request  ├── unknown outcome ──┤
+//	lookup                            ├── reads index 20 ──┤
+//	log                                                       entry 21 applies the request: violation
 //
-// It need not be so if the client gave up by itself: its request may still lie in some
-// buffer, and reach the server after the look.
+// The property does not apply if the client gave up by itself. Its request may then still be in a
+// network buffer, and reach the server after the lookup.
 func checkLooks(r *run, f *finding) {
 	f.unit = "lookups after unknown outcomes"
-	looks := make(map[string][]*history.Operation) // by what was looked at
-	for i := range r.h.Operations {                // in the order of their answers
+	looks := make(map[string][]*history.Operation) // lookups and register reads, by subject
+	for i := range r.h.Operations {                // in the order of their responses
 		if o := &r.h.Operations[i]; (o.Kind == history.Lookup || o.Kind == history.ReadValue) && o.Outcome == history.OK {
 			looks[subject(o)] = append(looks[subject(o)], o)
 		}
@@ -39,12 +40,13 @@ func checkLooks(r *run, f *finding) {
 				f.violated(newViolation(fmt.Sprintf("%s did not know the outcome of its %s, and a lookup at index %d did not find it, but entry %d applies it",
 					unsure.Client, unsure.Kind, look.Answer.Index, at), unsure, look).withEntries(r.entryAt(at)...))
 			}
-			break // the first look is the one to believe
+			break // the first lookup must already be final
 		}
 	}
 }
 
-// subject is what is looked at to learn what came of an operation, and by a look.
+// subject returns the register or the request that o concerns. An operation has the same subject as
+// the lookup that resolves its outcome.
 func subject(o *history.Operation) string {
 	if o.Register != "" {
 		return "register " + o.Register
@@ -52,8 +54,9 @@ func subject(o *history.Operation) string {
 	return fmt.Sprintf("request %q %q %q", o.Name, o.Holder, o.RequestID)
 }
 
-// unknownOutcome is one of the calls with the same content whose outcome is unknown, and when
-// the servers were done with all of them; nil if there is none, or if that cannot be said.
+// unknownOutcome takes calls with the same content. It returns a call whose outcome is unknown, and
+// the time by which the servers had finished handling all the calls. It returns nil if there is no
+// such call, or if a request may still be in flight.
 func unknownOutcome(calls []*history.Operation) (unsure *history.Operation, done time.Duration) {
 	if k := calls[0].Kind; k != history.Acquire && k != history.Write {
 		return nil, 0

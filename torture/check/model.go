@@ -8,44 +8,44 @@ import (
 	"leasehold/lease"
 )
 
-// act is one thing that happened to a lease, or that somebody saw of it, in terms of the model.
+// act is an input of the model: one change to a lease, or one observation of the lease.
 type act struct {
 	kind   actKind
 	token  uint64
 	holder string
-	state  lease.State // sees
-	// cools: the end is followed by a lock delay.
+	state  lease.State // the observed state, if kind is sees
+	// cools is true if a lock delay follows the end of the grant.
 	cools bool
-	// reclaims: the grant takes over from an older one of the same holder.
+	// reclaims is true if the grant replaces an older grant of the same holder.
 	reclaims bool
-	// after is the token of the grant before, by the order of tokens. To grant in
-	// another order leads nowhere, and a search that only finds that out at its end does
-	// not come to one: a hundred calls at once have too many orders.
+	// after is the next lower token that was granted for the lease. No valid linearization has
+	// grants out of token order, so this field lets the search reject such orders early. Otherwise
+	// the search would not finish, because a hundred concurrent calls have too many orders.
 	after uint64
-	// kept: by another answer this grant was live until a client ended it, so that
-	// nothing else does. This, too, only spares the search what leads nowhere.
+	// kept is true if another response shows that the grant was live until a client ended it, so
+	// the grant cannot have expired. Like after, this field only prunes the search.
 	kept bool
-	// unknown: it may be about a grant that no answer has told of, made for a request
-	// with an unknown outcome.
+	// unknown is true if the act may concern a grant that no acquire returned, because the outcome
+	// of the acquire is unknown.
 	unknown bool
 }
 
 type actKind string
 
 const (
-	grants    actKind = "grants"     // token to holder
-	uses      actKind = "uses"       // token is live
-	ends      actKind = "ends"       // token was live, and is not any more
-	reopens   actKind = "reopens"    // the lock delay is over
-	over      actKind = "over"       // token is not live
-	notHolder actKind = "not holder" // token is live, and not holder's
-	held      actKind = "held"       // somebody holds it
-	cooling   actKind = "cooling"    // the lock delay runs
-	notFree   actKind = "occupied"   // one or the other
-	sees      actKind = "sees"       // exactly that
+	grants    actKind = "grants"     // the token is granted to the holder
+	uses      actKind = "uses"       // the token is live
+	ends      actKind = "ends"       // the token was live, and its grant ends
+	reopens   actKind = "reopens"    // the lock delay ends
+	over      actKind = "over"       // the token is not live
+	notHolder actKind = "not holder" // the token is live, but belongs to another holder
+	held      actKind = "held"       // the lease is held
+	cooling   actKind = "cooling"    // the lock delay is in effect
+	notFree   actKind = "occupied"   // the lease is held or cooling
+	sees      actKind = "sees"       // the lease has exactly this state, token and holder
 )
 
-// claim is what the act says of the lease, in words.
+// claim describes in words what the act says about the lease.
 func (a act) claim() string {
 	switch a.kind {
 	case grants:
@@ -73,13 +73,14 @@ func (a act) claim() string {
 // leaseState is the state of one lease in the model.
 type leaseState struct {
 	phase  lease.State
-	token  uint64 // of the live grant
+	token  uint64 // token of the live grant
 	holder string
 	last   uint64 // the highest token that was granted
-	kept   bool   // as the act says
+	kept   bool   // copied from the act that made the live grant
 }
 
-// exact is the model of a lease whose every end is known, since the log has it.
+// exact is the step function of the model for a history with a log, in which the end of every grant
+// is known. It reports whether act a is possible in state w, and returns the next state.
 func (w leaseState) exact(a act) (bool, leaseState) {
 	live := w.phase == lease.Held && w.token == a.token
 	switch a.kind {
@@ -112,14 +113,14 @@ func (w leaseState) exact(a act) (bool, leaseState) {
 	return false, w
 }
 
-// blackBox is the model of a lease that may run out at any moment, since nobody
-// tells. So "held" means: not yet known to be over, and a lease is found over when
-// an answer says so. When it may run out is not its business, P8 and P9 are
-// about that. "Free" stands for all that is not held.
+// blackBox is the step function of the model for a history without a log, in which a grant may
+// expire unobserved at any moment. Here "held" means that the grant is not yet known to have ended,
+// and the grant ends when a response says so. "Free" stands for both free and cooling. The model
+// does not check the time of an expiry; P8 and P9 do that.
 func (w leaseState) blackBox(a act) (bool, leaseState) {
 	live := w.phase == lease.Held && w.token == a.token
 	gone := leaseState{phase: lease.Free, last: w.last}
-	if a.unknown && a.token > w.last && a.kind != over { // here it shows itself
+	if a.unknown && a.token > w.last && a.kind != over { // this act reveals a grant that was unknown so far
 		live, w = true, leaseState{lease.Held, a.token, a.holder, a.token, false}
 		gone.last = a.token
 	}
@@ -150,7 +151,7 @@ func (w leaseState) blackBox(a act) (bool, leaseState) {
 	return false, w
 }
 
-// model for the search of a linear order.
+// model returns the Porcupine model for a step function.
 func model(step func(leaseState, act) (bool, leaseState)) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return leaseState{phase: lease.Free} },

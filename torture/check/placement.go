@@ -11,23 +11,23 @@ import (
 	"leasehold/torture/history"
 )
 
-// placement places the indexes of the log in time, by what clients saw:
+// placement bounds the time of each log entry, using the times of the clients' calls:
 //
 //	 time ──────────────────────────────────────────────────▶
 //	 op A      call ├──── index 7 ────┤ return
 //	 op B                     call ├──── index 9 ────┤ return
 //
 //	entry 8 was appended after entry 7, so after A was called;
-//	entry 8 was applied before entry 9 was answered, so before B returned.
+//	entry 8 was applied before entry 9, so before B returned.
 //
-// Between two leaders no call is answered. Then the samples help, which nodes give of themselves:
-// a leader's first entry is from after it was last seen in an earlier term.
+// During a failover no call succeeds, so the nodes' samples provide the bounds instead: a leader
+// appended its first entry after it was last seen in an earlier term.
 //
-// No clock of a node is trusted, and none is needed.
+// The method does not need or trust the clock of any node.
 type placement struct {
 	calls   []moment // by index: the latest call of an operation at or before that index
-	returns []moment // by index: the earliest return of an operation at or after it
-	answers []moment // by time of return: the highest index answered by then
+	returns []moment // by index: the earliest return of an operation at or after that index
+	answers []moment // by time of return: the highest index in any response until then
 }
 
 type moment struct {
@@ -37,8 +37,9 @@ type moment struct {
 
 const never = time.Duration(math.MaxInt64)
 
-// hasOwnEntry reports whether the index in a response is certainly that of an entry which was
-// appended after the call. A read reports an older entry, and the leader may refuse a write by a read.
+// hasOwnEntry reports whether the index in o's response certainly belongs to an entry that was
+// appended after o was called. A read reports an older entry, and the leader may refuse a write
+// after a read, without an entry.
 func hasOwnEntry(o *history.Operation) bool {
 	return !o.Kind.Reads() && (o.Kind != history.Write || o.Outcome != history.Refused)
 }
@@ -51,7 +52,7 @@ func newPlacement(h *history.History, log history.Log) placement {
 			continue
 		}
 		seen := moment{o.Answer.Index, o.Return}
-		p.returns = append(p.returns, seen) // stale or not: what was read had been applied
+		p.returns = append(p.returns, seen) // even a stale read proves that the index had been applied
 		if o.Kind == history.StaleGet {
 			continue
 		}
@@ -68,14 +69,16 @@ func newPlacement(h *history.History, log history.Log) placement {
 	return p
 }
 
-// takeovers returns a time before the first entry of each leader. A sample has the time of its
-// answer, so the last one from an earlier term says nothing about that time: the node may have got
-// into the next term while the answer was on its way. But it was asked after the sample before had
-// come, so at that time the node was still in an earlier term.
+// takeovers returns, for the first entry of each leader, a time before that entry was appended.
+//
+// A sample carries the time at which its response arrived. The time of the node's last sample from
+// an earlier term is therefore not a safe bound: the node may have entered the new term while the
+// response was in flight. But that sample was requested after the previous sample had arrived, so
+// at the time of the previous sample the node was certainly still in an earlier term.
 func takeovers(h *history.History, log history.Log) (all []moment) {
-	byNode := make(map[string][]history.Sample) // in the order of their times, and so of their terms
+	byNode := make(map[string][]history.Sample) // ordered by time, and therefore by term
 	for _, s := range h.Samples {
-		if s.Term > 0 { // without one it has an empty folder, or has not read it
+		if s.Term > 0 { // term 0 means that the node's data directory is empty or has not been read yet
 			byNode[s.Node] = append(byNode[s.Node], s)
 		}
 	}
@@ -108,7 +111,7 @@ func (p *placement) sort() {
 	}
 }
 
-// notBefore returns a time before which the entry of that index was not appended.
+// notBefore returns the earliest time at which the entry at index can have been appended.
 func (p *placement) notBefore(index uint64) time.Duration {
 	i := sort.Search(len(p.calls), func(i int) bool { return p.calls[i].index > index })
 	if i == 0 {
@@ -117,8 +120,8 @@ func (p *placement) notBefore(index uint64) time.Duration {
 	return p.calls[i-1].at
 }
 
-// notAfter returns a time at which the entry of that index had been applied, or never
-// if nothing is known.
+// notAfter returns a time by which the entry at index had been applied, or never if no such time is
+// known.
 func (p *placement) notAfter(index uint64) time.Duration {
 	i := sort.Search(len(p.returns), func(i int) bool { return p.returns[i].index >= index })
 	if i == len(p.returns) {
@@ -127,7 +130,7 @@ func (p *placement) notAfter(index uint64) time.Duration {
 	return p.returns[i].at
 }
 
-// answeredBefore returns the highest index that had been answered before a time.
+// answeredBefore returns the highest index in any response that arrived before t.
 func (p *placement) answeredBefore(t time.Duration) uint64 {
 	i := sort.Search(len(p.answers), func(i int) bool { return p.answers[i].at >= t })
 	if i == 0 {

@@ -9,19 +9,19 @@ import (
 	"leasehold/torture/history"
 )
 
-// The kinds of faults, as they stand in a history, that P19 and P20 ask for.
+// These are the values of history.Fault.Kind that P19 and P20 examine.
 const (
 	stopped     = "failed"       // a node stopped by itself
-	refused     = "no start"     // it gave a reason why it does not start
-	silentStart = "silent start" // it neither started nor gave a reason
+	refused     = "no start"     // a node did not start, and reported why
+	silentStart = "silent start" // a node neither started nor reported an error
 	hungDisk    = history.HungDisk
 	fullDisk    = "disk_full"
 	slowDisk    = "slow_fsync"
 	badWrite    = "bad write" // one write to the disk failed
 )
 
-// checkProcesses is P19. What excuses a node is that its disk is full, or hangs, or has
-// failed to write.
+// checkProcesses checks P19. A node may stop or refuse to start only if its disk is full, hangs, or
+// has failed a write.
 func checkProcesses(r *run, f *finding) {
 	f.unit = "nodes"
 	f.checked = len(r.nodes())
@@ -41,7 +41,7 @@ func checkProcesses(r *run, f *finding) {
 	}
 }
 
-// diskFailed: the disk of the node was to blame when it stopped, or just before.
+// diskFailed reports whether the node's disk had a fault when the node stopped, or shortly before.
 func (r *run) diskFailed(node string, end history.Fault) bool {
 	return slices.ContainsFunc(r.h.Faults, func(f history.Fault) bool {
 		bad := f.Kind == fullDisk || f.Kind == hungDisk || f.Kind == badWrite
@@ -49,10 +49,10 @@ func (r *run) diskFailed(node string, end history.Fault) bool {
 	})
 }
 
-// noticed is how long it takes at most until somebody sees that a node has stopped.
+// noticed is the longest time that the test takes to notice that a node has stopped.
 const noticed = time.Second
 
-// nodes that the run had.
+// nodes returns the IDs of all nodes in the run.
 func (r *run) nodes() (ids []string) {
 	for _, s := range r.h.Samples {
 		if !slices.Contains(ids, s.Node) {
@@ -62,15 +62,16 @@ func (r *run) nodes() (ids []string) {
 	return ids
 }
 
-// diskTimeout is how long a node waits for its disk before it gives up, and lets another
-// one lead; it looks once a second.
+// diskTimeout is the longest time that a node waits for its disk before it gives up and lets
+// another node lead. It includes one extra second, because the node checks its disk once per
+// second.
 const diskTimeout = 11 * time.Second
 
-// checkDisks is P20. It looks at the times in which a majority of nodes is well but for
-// slow disks, and the faults stay the same:
+// checkDisks checks P20. It examines each period in which the set of faults does not change, and a
+// majority of the nodes is healthy apart from slow disks:
 //
 //	hung disk of the leader ├───────────────────────────────────┤
-//	answers       ▪ ▪ ▪▪ ▪                      ▪ ▪▪ ▪ ▪▪ ▪ ▪
+//	successes     ▪ ▪ ▪▪ ▪                      ▪ ▪▪ ▪ ▪▪ ▪ ▪
 //	                     ├─ disk timeout + failover ─┤ at most
 func checkDisks(r *run, f *finding) {
 	f.unit = "periods with a healthy majority"
@@ -104,12 +105,12 @@ func checkDisks(r *run, f *finding) {
 	}
 }
 
-// leastAsked is so many requests that not all of them can have gone to a node that was
-// down.
+// leastAsked is the number of requests that an outage must span to count as a violation. With fewer
+// requests, all of them might have gone to a node that was down.
 const leastAsked = 10
 
-// answers are the times at which something had been written, and the time of the last
-// call. A leader whose disk hangs goes on to answer reads.
+// answers returns the times at which operations succeeded, and the time of the last call. It leaves
+// out reads of a lease, because a leader whose disk hangs still serves reads.
 func (r *run) answers() (all []time.Duration, last time.Duration) {
 	for i := range r.h.Operations {
 		o := &r.h.Operations[i]
@@ -122,7 +123,7 @@ func (r *run) answers() (all []time.Duration, last time.Duration) {
 	return all, last
 }
 
-// asked counts the calls between two times that needed a leader.
+// asked counts the calls in the given period that needed a leader.
 func (r *run) asked(from, to time.Duration) (n int) {
 	for i := range r.h.Operations {
 		if o := &r.h.Operations[i]; o.Kind != history.StaleGet && o.Call >= from && o.Call <= to {
@@ -132,8 +133,9 @@ func (r *run) asked(from, to time.Duration) (n int) {
 	return n
 }
 
-// hasHealthyQuorum: for all of that time nothing was wrong with a majority of nodes but slow
-// disks, and the others were down, or had disks that hung.
+// hasHealthyQuorum reports whether, for the whole period, a majority of the nodes had no fault
+// other than a slow disk or a timing fault, and the other nodes were down or had a hung or full
+// disk.
 func (r *run) hasHealthyQuorum(from, to time.Duration) bool {
 	nodes := r.nodes()
 	all := len(nodes)

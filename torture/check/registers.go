@@ -8,7 +8,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkRegisters is P6.
+// checkRegisters checks P6: a register never accepts a lower token after a higher token, and fenced
+// updates are never lost.
 func checkRegisters(r *run, f *finding) {
 	f.unit = "accepted writes"
 	fenced := make(map[string][]*history.Operation)
@@ -30,7 +31,8 @@ func checkRegisters(r *run, f *finding) {
 	r.addRules("P6", f)
 }
 
-// tokensRise: by real time, and by the log where the answers name its indexes.
+// tokensRise checks that the tokens of a register's accepted writes never decrease. It orders the
+// writes by real time, and also by log index if the responses contain indexes.
 func tokensRise(writes []*history.Operation, f *finding) {
 	overtaken := func(earlier, later *history.Operation) {
 		f.violated(newViolation(fmt.Sprintf("register %s accepted a write with token %d after one with token %d", later.Register, later.Token, earlier.Token), earlier, later))
@@ -54,7 +56,7 @@ func tokensRise(writes []*history.Operation, f *finding) {
 	slices.SortFunc(byIndex, func(a, b *history.Operation) int { return cmp.Compare(a.Answer.Index, b.Answer.Index) })
 	highest = nil
 	for _, o := range byIndex {
-		if highest != nil && o.Token < highest.Token && highest.Return >= o.Call { // else found above
+		if highest != nil && o.Token < highest.Token && highest.Return >= o.Call { // the loop above covers writes that do not overlap
 			overtaken(highest, o)
 		}
 		if highest == nil || o.Token > highest.Token {
@@ -63,8 +65,8 @@ func tokensRise(writes []*history.Operation, f *finding) {
 	}
 }
 
-// lostUpdate: two writes to a counter that set the same value. Each adds one to
-// what its client had read, so the second did not see the first.
+// lostUpdate is a pair of writes that set a counter to the same value. Each write adds one to the
+// value that its client had read, so the second client did not see the first write.
 type lostUpdate struct{ first, second *history.Operation }
 
 func lostUpdates(h *history.History) []lostUpdate {

@@ -8,14 +8,14 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkRemaining is a part of P14: a grant does not expire within the remaining_ms of any
+// checkRemaining checks a part of P14: a grant does not expire within the remaining_ms of any
 // response, counted from the time at which the request was sent.
 //
 //	client   call ├────── remaining_ms ──────┤
 //	server     ├──────────── TTL ──────────────┤ expiry
 //
-// Stale reads promise nothing. A response is also left out if a later entry renewed the grant,
-// because a renewal may shorten the TTL.
+// Stale reads are skipped because they give no such guarantee. A response is also skipped if a
+// later entry renewed the grant, because a renewal may shorten the TTL.
 func (r *run) checkRemaining(f *finding) {
 	expiries := r.replay.expiries()
 	for i := range r.h.Operations {

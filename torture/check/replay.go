@@ -10,43 +10,43 @@ import (
 	"leasehold/torture/history"
 )
 
-// step is one entry of the log with its result when it was replayed.
+// step is one log entry, together with its result in the replay.
 type step struct {
 	entry  history.Entry
 	result lease.Result // zero for Raft's own entries
-	hash   history.Hash // of the state after it
+	hash   history.Hash // state hash after the entry
 }
 
-// replay is the log applied to an empty table, or to the one it starts from.
-// It gives the result of each entry and what each lease and register was at each
-// index.
+// replay is the result of applying the log to an empty lease table, or to the snapshot from which
+// the log starts. It provides the result of each entry, and the state of each lease and register at
+// each index.
 type replay struct {
-	start     *lease.Table // a second copy of the state before the first step, nil if empty
+	start     *lease.Table // a copy of the table before the first step; nil if the table was empty
 	steps     []step
 	first     uint64 // index of the first step
 	last      uint64 // index of the last step
 	leases    map[string][]version[*lease.Lease]
 	registers map[string][]version[*lease.Register]
 	leads     []uint64 // indexes at which a leader took over
-	leadTerm  uint64   // of the last of them
+	leadTerm  uint64   // term of the last entry in leads
 	grants    map[uint64]grantAt
-	attempts  map[history.Attempt][]uint64 // tokens
+	attempts  map[history.Attempt][]uint64 // the tokens that were granted to each request
 }
 
-// version is a state from an index on. Records in the table are never changed,
-// so it is enough to keep them.
+// version is the state of a lease or register from the given index onward. The lease table never
+// modifies a record, so a version can keep a pointer instead of a copy.
 type version[T any] struct {
 	index uint64
 	state T
 }
 
-// grantAt is a grant as it was when it was made.
+// grantAt is a grant in its initial state, with the name of its lease.
 type grantAt struct {
 	*lease.Grant
 	name string
 }
 
-// newReplay replays a log, or says why it cannot.
+// newReplay replays a log. If that is impossible, it returns nil and the reason.
 func newReplay(h *history.History, log history.Log) (*replay, string) {
 	switch {
 	case len(h.Entries) == 0:
@@ -86,7 +86,7 @@ func newReplay(h *history.History, log history.Log) (*replay, string) {
 	return r, ""
 }
 
-// begin takes over the state of a snapshot.
+// begin records the leases and registers of the snapshot from which the log starts.
 func (r *replay) begin(t *lease.Table) {
 	for l := range t.Ascend("") {
 		r.leases[l.Name] = append(r.leases[l.Name], version[*lease.Lease]{0, l})
@@ -109,7 +109,7 @@ func (r *replay) apply(t *lease.Table, e history.Entry) {
 	s := step{entry: e}
 	if e.Command != nil {
 		s.result = t.Apply(lease.Entry{Index: e.Index, Term: e.Term, At: e.At}, e.Command)
-		if _, ok := e.Command.(lease.Lead); ok && r.leadTerm < e.Term { // the first of a term counts
+		if _, ok := e.Command.(lease.Lead); ok && r.leadTerm < e.Term { // only the first Lead of a term counts
 			r.leadTerm = e.Term
 			r.leads = append(r.leads, e.Index)
 		}
@@ -136,7 +136,7 @@ func (r *replay) note(index uint64, res lease.Result) {
 	}
 }
 
-// at returns the step of that index, nil if the log does not have it.
+// at returns the step at index, or nil if the replay does not include that index.
 func (r *replay) at(index uint64) *step {
 	if index < r.first || index > r.last {
 		return nil
@@ -156,12 +156,12 @@ func (r *replay) expiries() map[uint64]*step {
 	return byToken
 }
 
-// lease is the state of a lease at an index, nil if it was free.
+// lease returns the state of a lease at index, or nil if the lease was free.
 func (r *replay) lease(name string, index uint64) *lease.Lease {
 	return latest(r.leases[name], index)
 }
 
-// register is the state of a register at an index, nil if it was not yet written.
+// register returns the state of a register at index, or nil if it had not been written yet.
 func (r *replay) register(name string, index uint64) *lease.Register {
 	return latest(r.registers[name], index)
 }
@@ -174,7 +174,8 @@ func latest[T any](versions []version[T], index uint64) (state T) {
 	return versions[i-1].state
 }
 
-// lead is the index at which the leader of an index took over, 0 if not known.
+// lead returns the index at which the leader that appended the given index took over, or 0 if that
+// is unknown.
 func (r *replay) lead(index uint64) uint64 {
 	i := sort.Search(len(r.leads), func(i int) bool { return r.leads[i] > index })
 	if i == 0 {

@@ -8,7 +8,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// Verdict on a run; its number is the exit code of a program that judges one.
+// Verdict is the overall result of a run. Its numeric value is the exit code of a program that
+// checks a run.
 type Verdict int
 
 // The verdicts.
@@ -25,19 +26,19 @@ func (v Verdict) String() string {
 // MarshalText implements encoding.TextMarshaler.
 func (v Verdict) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 
-// Report is the judgement of a run.
+// Report holds the results of checking a run.
 type Report struct {
 	Run      history.Run `json:"run"`
 	Verdict  Verdict     `json:"verdict"`
 	Results  []Result    `json:"results"`
 	Evidence Evidence    `json:"evidence"`
-	// Missing is the evidence that the run should have given, one sentence each.
-	// Such a run was too easy to prove anything.
+	// Missing describes the required evidence that the run did not produce, one sentence per item.
+	// A run with missing evidence was too easy to prove anything.
 	Missing []string `json:"missing,omitempty"`
 }
 
-// decide: one violation is enough, whatever else is missing; and a run that
-// proves nothing does not hold.
+// decide sets the verdict. A single violation makes the verdict IsViolated, even if evidence is
+// missing. Otherwise, missing evidence or an inconclusive property makes it IsInconclusive.
 func (r *Report) decide(p Params) {
 	for _, id := range p.Require {
 		if res := r.Of(id); res.Status == NotChecked {
@@ -68,7 +69,7 @@ func (r *Report) Of(id string) Result {
 	return r.Results[i]
 }
 
-// Write the report for people to read.
+// Write writes the report to w as human-readable text.
 func (r *Report) Write(w io.Writer) error {
 	p := &printer{w: w}
 	p.line("verdict: %s", r.Verdict)

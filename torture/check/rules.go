@@ -8,39 +8,38 @@ import (
 	"leasehold/torture/history"
 )
 
-// The table of package lease says what each entry comes to. Here its word is not
-// taken for it: what it says it did is held against a second, much smaller
-// account of who may do what. Were a rule missing in the table, the cluster and
-// the replay would both miss it and agree.
+// The replay uses package lease to compute the result of each entry. If package lease lacked a
+// rule, the cluster and the replay would make the same mistake and agree with each other. This file
+// therefore checks the events of the replay against a second, much smaller model of the rules.
 
-// account of one lease.
+// account is the state of one lease in the second model.
 type account struct {
 	live    *holding
-	cooling uint64   // token of the grant whose lock delay runs, 0 if none
-	queue   []uint64 // places, first in the queue first
+	cooling uint64   // token of the grant whose lock delay is in effect, or 0
+	queue   []uint64 // log indexes at which the waiters were queued, first waiter first
 	over    map[uint64]bool
 }
 
 // holding is a live grant.
 type holding struct {
 	token, renewal uint64
-	holder, id     string // id of the request
+	holder, id     string // id is the request ID
 }
 
-// rules follows a log and gathers what breaks a rule, by property.
+// rules follows a log and collects the violations of each property.
 type rules struct {
 	accounts map[string]*account
-	highest  map[string]uint64 // token that each register has accepted
+	highest  map[string]uint64 // the highest token that each register has accepted
 	found    map[string]*finding
 	now      *step
 }
 
-// ruleOf is the check of a property that the rules take care of alone.
+// ruleOf returns the check for a property that only this file checks.
 func ruleOf(id string) func(*run, *finding) {
 	return func(r *run, f *finding) { *f = *r.rules[id] }
 }
 
-// addRules adds what the rules found for a property that others check too.
+// addRules adds the findings of this file to f, for a property that also has other checks.
 func (r *run) addRules(id string, f *finding) {
 	if r.rules == nil {
 		return
@@ -107,7 +106,7 @@ func (rs *rules) broken(id, format string, args ...any) {
 	rs.found[id].violated(Violation{What: fmt.Sprintf(format, args...), Entries: []history.Entry{rs.now.entry}})
 }
 
-// follow takes one event into account.
+// follow checks one event and applies it to the model.
 func (rs *rules) follow(ev lease.Event) {
 	of := rs.account(ev.Name)
 	switch ev.Kind {
@@ -166,7 +165,8 @@ func (rs *rules) granted(of *account, ev lease.Event) {
 	of.live = &holding{ev.Token, ev.Index, ev.Holder, ev.RequestID}
 }
 
-// uses: a token does something only while it is the live one, and for its holder.
+// uses checks that a command had an effect only if it carried the live token and came from that
+// token's holder. It returns false if the lease has no live grant.
 func (rs *rules) uses(of *account, ev lease.Event) bool {
 	rs.found["P10"].checked++
 	token, holder := usedBy(rs.now.entry.Command, ev)
@@ -182,7 +182,7 @@ func (rs *rules) uses(of *account, ev lease.Event) bool {
 	return true
 }
 
-// usedBy is the token that came with the command, and who used it.
+// usedBy returns the token that a command carried and the holder that sent the command.
 func usedBy(c lease.Command, ev lease.Event) (token uint64, holder string) {
 	switch c := c.(type) {
 	case lease.Renew:
@@ -197,14 +197,14 @@ func usedBy(c lease.Command, ev lease.Event) (token uint64, holder string) {
 		return c.Token, c.Holder
 	case lease.Revoke:
 		return c.Token, ""
-	case lease.Acquire: // reclaims
+	case lease.Acquire: // a reclaim
 		return ev.Token, c.Holder
 	}
 	return ev.Token, ""
 }
 
-// expired: the entry must speak of the latest renewal, and of a deadline that was
-// set in its own term. Else it ends a grant early.
+// expired checks that an expiry refers to the grant's latest renewal, and to a deadline that was
+// set in the entry's own term. Any other expiry could end the grant early.
 func (rs *rules) expired(of *account, ev lease.Event) {
 	rs.found["P8"].checked++
 	c, ok := rs.now.entry.Command.(lease.Expire)
@@ -220,7 +220,7 @@ func (rs *rules) expired(of *account, ev lease.Event) {
 	}
 }
 
-// refused: a refusal must have its reason in the account too.
+// refused checks that the model agrees with the reason for a refusal.
 func (rs *rules) refused(of *account, ev lease.Event) {
 	rs.found["P14"].checked++
 	if c, write := rs.now.entry.Command.(lease.Write); write {

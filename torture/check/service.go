@@ -10,11 +10,11 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkProbes is P15.
+// checkProbes checks P15, using the operations that are marked as probes.
 //
 //	fault ├────────────┤ healed
 //	                   ├─ failover ─┤ from here on each probe succeeds
-//	      without a quorum: an answer within FailFast, and no success
+//	      without a quorum, each probe fails within FailFast
 func checkProbes(r *run, f *finding) {
 	f.unit = "probes"
 	soon := (r.p.Failover + r.p.Slack).Round(time.Millisecond)
@@ -43,12 +43,13 @@ func checkProbes(r *run, f *finding) {
 	}
 }
 
-// withoutQuorum: one fault left no majority for all of that time.
+// withoutQuorum reports whether a single fault prevented a quorum for the whole period.
 func (r *run) withoutQuorum(from, to time.Duration) bool {
 	return slices.ContainsFunc(r.h.Faults, func(f history.Fault) bool { return f.NoQuorum && f.From <= from && f.To >= to })
 }
 
-// checkStaleReads is P16.
+// checkStaleReads checks P16: a stale read is marked as stale, matches the log at its index, and
+// never goes backward on one connection.
 func checkStaleReads(r *run, f *finding) {
 	f.unit = "stale reads"
 	sessions := make(map[string][]*history.Operation)
@@ -84,8 +85,8 @@ func checkStaleReads(r *run, f *finding) {
 	}
 }
 
-// checkArrivals is P17. Only the leader knows when a renewal reached it, so this
-// needs instrumentation.
+// checkArrivals checks P17: a renewal that arrives before the deadline prevents the expiry. Only
+// the leader knows when a renewal arrived, so this check needs an instrumented leader.
 func checkArrivals(r *run, f *finding) {
 	f.unit = "renewals seen by the leader"
 	expiries := make(map[uint64]step) // by token

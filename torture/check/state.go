@@ -7,7 +7,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkSameState is P1.
+// checkSameState checks P1: all nodes have the same entry and the same state hash at each index.
 func checkSameState(r *run, f *finding) {
 	f.unit = "comparisons of nodes"
 	for _, pair := range r.log.Conflicts {
@@ -38,7 +38,7 @@ func checkSameState(r *run, f *finding) {
 	}
 }
 
-// checkReplayHashes is P13.
+// checkReplayHashes checks P13: the state hashes of the nodes equal the hashes of the replay.
 func checkReplayHashes(r *run, f *finding) {
 	f.unit = "states of nodes"
 	installed := make(map[string]bool)
@@ -64,8 +64,8 @@ func checkReplayHashes(r *run, f *finding) {
 	}
 }
 
-// checkLeaders is P2: by what was seen on the wire, by what nodes said of
-// themselves, and by the first command of each term.
+// checkLeaders checks P2: no term has two leaders. It combines three sources: the observed Raft
+// messages, the roles that the nodes reported, and the Lead command of each term.
 func checkLeaders(r *run, f *finding) {
 	f.unit = "leader observations"
 	leaders := make(map[uint64]string)

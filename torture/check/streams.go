@@ -8,7 +8,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// checkStreams is P22: what a client was given is what the log replayed has.
+// checkStreams checks P22: the events that a watcher received equal the events of the replay.
 func checkStreams(r *run, f *finding) {
 	f.unit = "events that clients received"
 	for _, s := range r.h.Streams {
@@ -22,7 +22,7 @@ func checkStreams(r *run, f *finding) {
 	}
 }
 
-// wrongStream says what is wrong with a stream, "" if nothing.
+// wrongStream describes how a stream differs from the replay, or returns "" if it does not.
 func (r *run) wrongStream(s history.Stream) string {
 	left := s.Events
 	for i := s.After + 1; i <= s.UpTo; i++ {

@@ -10,22 +10,21 @@ import (
 	"leasehold/torture/history"
 )
 
-// grantSeen is a grant as clients were told of it: by the first answer to its
-// request, and by repeats of it.
+// grantSeen is a grant as the clients saw it, in the responses to an acquire and to its retries.
 type grantSeen struct {
 	attempt history.Attempt
 	token   uint64
-	asked   time.Duration // the first call of the request
-	known   time.Duration // the first answer with the token
+	asked   time.Duration // when the request was first sent
+	known   time.Duration // when the first response with the token arrived
 	first   *history.Operation
 	answers []*history.Operation
 }
 
-// historyView is what the answers alone tell, without a log.
+// historyView holds what is known from the responses alone, without a log.
 type historyView struct {
 	grants []*grantSeen
-	// asked is the first call of each request, whatever came of it, and sent how
-	// often it was made.
+	// asked holds the time at which each request was first sent, regardless of its outcome. sent
+	// holds the number of times that each request was sent.
 	asked map[history.Attempt]time.Duration
 	sent  map[history.Attempt]int
 }
@@ -68,7 +67,7 @@ func view(h *history.History) *historyView {
 	return v
 }
 
-// checkTokens is P3.
+// checkTokens checks P3: a token identifies exactly one grant, and is the index of its log entry.
 func checkTokens(r *run, f *finding) {
 	f.unit = "grants"
 	byToken := make(map[uint64]*grantSeen)
@@ -99,7 +98,8 @@ func (r *run) checkTokenIndex(g *grantSeen, f *finding) {
 	}
 }
 
-// checkTokenOrder is P4: over all names, as tokens are.
+// checkTokenOrder checks P4: tokens increase in real time. It compares the grants of all leases,
+// because all leases share one sequence of tokens.
 func checkTokenOrder(r *run, f *finding) {
 	f.unit = "grants"
 	grants := r.seen.grants
@@ -121,8 +121,8 @@ func checkTokenOrder(r *run, f *finding) {
 	}
 }
 
-// checkRepeats is P11. A request that ended so long ago that the table has
-// forgotten it may make another grant.
+// checkRepeats checks P11: a request creates at most one grant. The exception is a request whose
+// grant ended so long ago that the lease table has forgotten it.
 func checkRepeats(r *run, f *finding) {
 	f.unit = "repeated requests"
 	grants := r.seen.grants
@@ -155,7 +155,7 @@ func (r *run) checkRepeatsInLog(f *finding) {
 		f.violated(v)
 	}
 	ended := 0
-	endedBy := make(map[uint64]int) // how many had ended before the grant of that token
+	endedBy := make(map[uint64]int) // number of grants that had ended up to each index
 	for _, s := range r.replay.steps {
 		if s.result.Ended != nil && s.result.Ended.Index == s.entry.Index {
 			ended++

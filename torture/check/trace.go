@@ -12,10 +12,10 @@ import (
 	"leasehold/torture/history"
 )
 
-// trace is what happened to each lease, as acts in intervals of time.
+// trace is the input for Porcupine: the acts of each lease, each with a time interval.
 type trace struct {
 	byName  map[string][]porcupine.Operation
-	clients map[string]int // numbers in the order of names, for the picture; 0 is the cluster itself
+	clients map[string]int // numbers the clients by name for the visualization; 0 is the cluster
 }
 
 func newTrace(h *history.History) *trace {
@@ -37,16 +37,16 @@ func (t *trace) add(name string, a act, from, to time.Duration, by *history.Oper
 	t.byName[name] = append(t.byName[name], op)
 }
 
-// traceOfLog takes all that has an effect from the log, in the time of the call
-// that was answered with it, or between the answers around it if there is none.
-// What was only seen comes from the answers.
+// traceOfLog builds a trace that takes all changes from the log and all observations from the
+// responses. The interval of a change is the duration of the call that reported it. If no call
+// reported the change, the interval comes from the placement of its entry.
 func (r *run) traceOfLog() *trace {
 	t := newTrace(r.h)
 	firsts := make(map[uint64]*grantSeen)
 	for _, g := range r.seen.grants {
 		firsts[g.token] = g
 	}
-	ending := make(map[string]*history.Operation) // by name and index
+	ending := make(map[string]*history.Operation) // successful releases and revokes, by lease name and index
 	at := func(name string, index uint64) string { return fmt.Sprintf("%s %d", name, index) }
 	for i := range r.h.Operations {
 		o := &r.h.Operations[i]
@@ -74,7 +74,7 @@ func (r *run) traceOfLog() *trace {
 	}
 	for i := range r.h.Operations {
 		o := &r.h.Operations[i]
-		// Its entry has been taken from the log above.
+		// Skip the operations whose changes the loop above has already added from the log.
 		if o.Kind == history.Acquire && o.Outcome == history.OK && firsts[o.Answer.Token].first == o || ending[at(o.Name, o.Answer.Index)] == o {
 			continue
 		}
@@ -85,7 +85,7 @@ func (r *run) traceOfLog() *trace {
 	return t
 }
 
-// inLog: the part of the log that was read has all that led to an answer.
+// inLog reports whether the replay includes all entries on which o's response depends.
 func (r *run) inLog(o *history.Operation) bool {
 	if o.Answer.Index == 0 {
 		return r.complete() && r.replay.start == nil
@@ -93,10 +93,11 @@ func (r *run) inLog(o *history.Operation) bool {
 	return r.replay.at(o.Answer.Index) != nil
 }
 
-// complete: the log was read up to its end.
+// complete reports whether the log was read up to its end.
 func (r *run) complete() bool { return r.h.End != nil && r.h.End.LogComplete }
 
-// begin brings the leases to the state that the log starts from, at a time before all.
+// begin adds the acts that put the leases into the state from which the log starts. Their times are
+// negative, so they precede all other acts.
 func (r *run) begin(t *trace) {
 	if r.replay.start == nil {
 		return
@@ -115,7 +116,8 @@ func (r *run) begin(t *trace) {
 	}
 }
 
-// effectOf is the act of an event that changes who holds a lease.
+// effectOf returns the act for an event, or false if the event does not change the lease's state or
+// holder.
 func effectOf(ev lease.Event, res lease.Result) (act, bool) {
 	a := act{token: ev.Token, holder: ev.Holder}
 	switch ev.Kind {
@@ -127,14 +129,14 @@ func effectOf(ev lease.Event, res lease.Result) (act, bool) {
 		a.cools = res.Lease.State() == lease.Cooling
 	case lease.KindReopened:
 		a.kind = reopens
-	default: // a reclaim is one act with its grant
+	default: // includes a reclaim, which is part of the act of the new grant
 		return a, false
 	}
 	return a, true
 }
 
-// seenBy is what the answer of an operation says about a lease, beyond what it
-// has done to it.
+// seenBy returns the act that the response of o implies, and the name of the lease. ok is false if
+// the response reveals nothing about a lease.
 func seenBy(o *history.Operation) (a act, name string, ok bool) {
 	a = act{token: o.Token, holder: o.Holder}
 	switch {
@@ -167,10 +169,12 @@ func seenBy(o *history.Operation) (a act, name string, ok bool) {
 	return a, o.Name, true
 }
 
-// traceOfAnswers has only what clients were told. A request is granted between
-// its first call and the first answer with the token, whichever of its calls it
-// was that did it. Other calls with an unknown outcome leave no trace: to renew,
-// release or revoke a grant changes when it ends, and it may end at any time here.
+// traceOfAnswers builds a trace from the responses alone. The interval of a grant runs from the
+// first attempt of its request to the first response with the token, because any attempt may have
+// made the grant.
+//
+// A renewal, release or revoke with an unknown outcome is left out. It could only change when the
+// grant ends, and in this model a grant may end at any time.
 func (r *run) traceOfAnswers() *trace {
 	t := newTrace(r.h)
 	grantsOf := make(map[uint64]*grantSeen)

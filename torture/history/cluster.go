@@ -9,18 +9,18 @@ import (
 	"leasehold/lease"
 )
 
-// Entry is a committed entry of the cluster's log, as one node had it.
+// Entry is a committed log entry, as read from one node.
 type Entry struct {
-	Node    string // from which it was read
+	Node    string // the node from which the entry was read
 	Index   uint64
 	Term    uint64
-	At      int64         // wall-clock milliseconds; a part of the state
-	Kind    string        // "acquire", …; "noop", "configuration" of Raft's own
-	Command lease.Command // nil for Raft's own
+	At      int64         // wall-clock time in milliseconds, which is part of the replicated state
+	Kind    string        // "acquire", …; or "noop" or "configuration" for Raft's own entries
+	Command lease.Command // nil for Raft's own entries
 }
 
-// entryJSON keeps the command as it stands in the log, so that the same bytes are
-// replayed; the kind is for people who read the lines.
+// entryJSON is the stored form of an [Entry]. It keeps the command in the encoding of the log, so
+// that the replay uses the same bytes. Kind makes the line readable for humans.
 type entryJSON struct {
 	Node    string `json:"node,omitempty"`
 	Index   uint64 `json:"index"`
@@ -50,10 +50,10 @@ func (j *entryJSON) entry() (Entry, error) {
 	return e, nil
 }
 
-// Start is the state from which the log is replayed when its beginning was cut
-// off by snapshots: the bytes of a snapshot file.
+// Start is the snapshot from which the log is replayed if compaction has removed the oldest
+// entries. Snapshot holds the bytes of a snapshot file.
 type Start struct {
-	Index    uint64 `json:"index"` // of the snapshot: entries up to it are in it
+	Index    uint64 `json:"index"` // index of the last entry that the snapshot includes
 	Node     string `json:"node,omitempty"`
 	Snapshot []byte `json:"snapshot"`
 }
@@ -61,7 +61,7 @@ type Start struct {
 // Hash is a state hash, written as 16 hex digits.
 type Hash uint64
 
-// String as /v1/status writes it.
+// String formats the hash as /v1/status does.
 func (h Hash) String() string { return fmt.Sprintf("%016x", uint64(h)) }
 
 // MarshalText implements encoding.TextMarshaler.
@@ -80,74 +80,74 @@ type Mark struct {
 	Hash  Hash   `json:"hash"`
 }
 
-// Sample is what a node said of itself at one time.
+// Sample is the status that a node reported at one time.
 type Sample struct {
 	At      time.Duration `json:"at_ns"`
 	Node    string        `json:"node"`
 	Term    uint64        `json:"term,omitempty"`
 	Role    string        `json:"role,omitempty"` // "leader", "follower", …
 	Applied uint64        `json:"applied,omitempty"`
-	// Marks are hashes that the node still knows, that at Applied among them. The
-	// more of them, the more often nodes meet at the same index.
+	// Marks holds the state hashes that the node still remembers, including the hash at Applied.
+	// More marks make it more likely that two nodes can be compared at the same index.
 	Marks []Mark `json:"marks,omitempty"`
 	// Snapshot is the index of the node's latest snapshot.
 	Snapshot uint64 `json:"snapshot,omitempty"`
-	// Installed: the node has got that many snapshots from a leader since it started.
+	// Installed is the number of snapshots that the node has received from a leader since it
+	// started.
 	Installed uint64 `json:"installed,omitempty"`
-	// Dropped: the faults on its links have held back or lost so many messages.
+	// Dropped is the number of messages that faults on the node's links have held back or dropped.
 	Dropped uint64 `json:"dropped,omitempty"`
 }
 
-// Leadership is a leader seen at work: on the wire, where a node sent
-// AppendEntries of that term.
+// Leadership records that a node was observed sending AppendEntries as the leader of a term.
 type Leadership struct {
 	At   time.Duration `json:"at_ns"`
 	Node string        `json:"node"`
 	Term uint64        `json:"term"`
 }
 
-// Arrival is a renewal that reached the leader, seen by instrumentation inside
-// of it.
+// Arrival records that a renewal reached the leader. It comes from instrumentation in the leader.
 type Arrival struct {
 	At    time.Duration `json:"at_ns"`
 	Node  string        `json:"node"`
 	Term  uint64        `json:"term"`
 	Name  string        `json:"name"`
 	Token uint64        `json:"token"`
-	// Left of the TTL on the leader's lease clock; not above 0 if it came too late.
+	// Left is the remaining TTL on the leader's lease clock. It is zero or negative if the renewal
+	// arrived too late.
 	Left time.Duration `json:"left_ns"`
-	// Index of the renewal's entry, 0 if none got into the log.
+	// Index is the index of the renewal's entry, or 0 if the renewal did not enter the log.
 	Index uint64 `json:"index,omitempty"`
 }
 
-// Fault is what was done to the cluster or to a client, and when it was over.
+// Fault records a fault of the cluster or of a client, with its start and end.
 type Fault struct {
 	From  time.Duration `json:"from_ns"`
-	To    time.Duration `json:"to_ns"` // when it was healed: the process runs again, the link is open
+	To    time.Duration `json:"to_ns"` // when the fault was healed, for example by restarting the process
 	Kind  string        `json:"kind"`  // "cut", "pause", "kill", …
 	Nodes []string      `json:"nodes,omitempty"`
 	Peers []string      `json:"peers,omitempty"`
-	// Client that was paused, if it was not a node.
+	// Client is the client that was paused. It is empty for a fault of the cluster.
 	Client string `json:"client,omitempty"`
-	// NoQuorum: while it lasts no majority of nodes reaches each other.
+	// NoQuorum is true if no majority of the nodes can communicate during the fault.
 	NoQuorum bool `json:"no_quorum,omitempty"`
-	// Detail as it stands in the schedule.
+	// Detail is the fault in the notation of the schedule, or the error that a node reported.
 	Detail string `json:"detail,omitempty"`
 }
 
-// End says that the run came to its end, and how far.
+// End records that the run finished.
 type End struct {
 	At time.Duration `json:"at_ns"`
-	// LogComplete: after the last operation the log was read up to its end from a
-	// cluster that had a leader. Without it nothing can be said of answers that the
-	// log does not have.
+	// LogComplete is true if, after the last operation, the log was read up to its end from a
+	// cluster that had a leader. Otherwise, a response whose entry is missing from the log cannot
+	// be checked.
 	LogComplete bool `json:"log_complete"`
 }
 
-// Run names the run.
+// Run identifies the run.
 type Run struct {
 	Title   string `json:"title,omitempty"`
 	Seed    uint64 `json:"seed"`
 	Version string `json:"version,omitempty"`
-	Command string `json:"command,omitempty"` // that runs it again
+	Command string `json:"command,omitempty"` // the command that repeats the run
 }

@@ -11,39 +11,38 @@ import (
 	"leasehold/lease"
 )
 
-// Page is a part of a node's log. The node has applied everything up to Applied,
-// and nothing beyond it may be relied on: a log also holds entries that are not
-// committed and may yet be replaced.
+// Page is a part of a node's log. Only the entries up to Applied are reliable, because a log also
+// holds uncommitted entries, which may still be replaced.
 type Page struct {
-	First   uint64 // that the node still has, 0 if its log is empty
-	Applied uint64 // asked of the node before its log
+	First   uint64 // the oldest index that the node still has, or 0 if its log is empty
+	Applied uint64 // the node's applied index, read before the entries
 	Entries []Entry
 }
 
-// Fetch reads up to limit entries from an index on. What it must not do is read
-// Applied after the entries: what was not committed then may be by now, as
-// another entry.
+// Fetch reads up to limit entries, starting at index from. It must read Applied before it reads the
+// entries. Otherwise it could read an uncommitted entry, which is then replaced by a different
+// committed entry, and Applied would make the replaced entry look committed.
 type Fetch func(ctx context.Context, from uint64, limit int) (Page, error)
 
-// Collector follows the log of one node and records each committed entry once.
-// It has to be called often enough: snapshots cut off the beginning of a log. What
-// one node has lost another may still have, so it is well to have a collector for
-// each node; [History.Merge] puts their findings together.
+// Collector follows the log of one node and records each committed entry once. Call
+// [Collector.Collect] often, because compaction removes the oldest entries of a log. One node may
+// still have entries that another node has removed, so use one collector per node; [History.Merge]
+// combines their entries.
 type Collector struct {
 	Node  string
 	Fetch Fetch
 	To    *Recorder
-	// Lost counts the entries that were cut off before they could be read.
+	// Lost counts the entries that compaction removed before they could be read.
 	Lost uint64
 
 	next uint64
 }
 
-// pageSize is the largest that GET /v1/log allows.
+// pageSize is the highest limit that GET /v1/log allows.
 const pageSize = 1000
 
-// Collect reads what has been committed since the last call. An error is no
-// harm: the next call goes on where this one stopped.
+// Collect records the entries that have been committed since the last call. After an error, the
+// next call continues where this call stopped.
 func (c *Collector) Collect(ctx context.Context) error {
 	c.next = max(c.next, 1)
 	for {
@@ -72,7 +71,7 @@ func (c *Collector) Collect(ctx context.Context) error {
 	}
 }
 
-// OverHTTP reads the log of the node at a base URL such as http://127.0.0.1:8001.
+// OverHTTP returns a [Fetch] for the node at a base URL such as http://127.0.0.1:8001.
 func OverHTTP(client *http.Client, base string) Fetch {
 	return func(ctx context.Context, from uint64, limit int) (Page, error) {
 		var status wire.Status
@@ -111,7 +110,7 @@ func get(ctx context.Context, client *http.Client, url string, into any) error {
 	return json.NewDecoder(resp.Body).Decode(into)
 }
 
-// FromWire turns an entry of GET /v1/log back into what stands in the log.
+// FromWire converts an entry in the response of GET /v1/log back into a log entry.
 func FromWire(w wire.LogEntry) (Entry, error) {
 	e := Entry{Index: w.Index, Term: w.Term, Kind: w.Kind}
 	if w.At != "" {

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// History is all that is known of one run.
+// History holds all records of one run.
 type History struct {
 	Run         Run
 	Operations  []Operation
 	Beliefs     []Belief
-	Entries     []Entry // as they were read, of several nodes; see Merge
+	Entries     []Entry // entries of all nodes, in the order in which they were read; see Merge
 	Start       *Start
 	Samples     []Sample
 	Leaderships []Leadership
@@ -20,22 +20,22 @@ type History struct {
 	Faults      []Fault
 	End         *End // nil if the run was cut short
 
-	// Torn: the last line was not written to its end, as a killed run leaves it.
+	// Torn is true if the last line of the file was incomplete, which happens when a run is killed.
 	Torn bool
 }
 
-// Log is the one log that the entries of all nodes add up to.
+// Log is the single log that results from merging the entries of all nodes.
 type Log struct {
-	// Entries in the order of their indexes, each once.
+	// Entries holds one entry per index, in index order.
 	Entries []Entry
-	// Conflicts are pairs of entries that two nodes have at the same index, and that
-	// are not the same. A committed log has none.
+	// Conflicts holds the pairs of different entries that two nodes have at the same index.
+	// Committed entries never conflict in a correct cluster.
 	Conflicts [][2]Entry
-	// Gaps are indexes before which entries are missing.
+	// Gaps holds the first index after each range of missing entries.
 	Gaps []uint64
 }
 
-// Merge puts the entries of all nodes together.
+// Merge combines the entries of all nodes into one log.
 func (h *History) Merge() Log {
 	all := slices.Clone(h.Entries)
 	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Index, b.Index) })
@@ -65,8 +65,8 @@ func same(a, b Entry) bool {
 	return x.Term == y.Term && x.At == y.At && x.Kind == y.Kind && slices.Equal(x.Command, y.Command)
 }
 
-// LastFault is when the last fault that began by t was over, 0 if there was
-// none. Pauses of clients do not count: they do not hinder the cluster.
+// LastFault returns the latest end of any fault that began at or before t, or 0 if there is no such
+// fault. It ignores pauses of clients, because they do not affect the cluster.
 func (h *History) LastFault(t time.Duration) time.Duration {
 	last := time.Duration(0)
 	for _, f := range h.Faults {
@@ -77,7 +77,7 @@ func (h *History) LastFault(t time.Duration) time.Duration {
 	return last
 }
 
-// Disturbed reports whether a fault of the cluster was at work between two times.
+// Disturbed reports whether a fault of the cluster was active at any time in the given period.
 func (h *History) Disturbed(from, to time.Duration) bool {
 	return slices.ContainsFunc(h.Faults, func(f Fault) bool {
 		return f.Client == "" && f.From <= to && f.To >= from

@@ -6,14 +6,15 @@ import (
 	"leasehold/faults"
 )
 
-// HungDisk is the kind of a fault that makes each write last so long that a node gives up. Of
-// such a disk more is promised, and less, than of one that is slow.
+// HungDisk is the kind of fault that delays each write for so long that the node gives up. It is a
+// separate kind because the guarantees differ from those for a slow disk: the node may stop (P19),
+// but the other nodes must take over within a time limit (P20).
 const HungDisk = "hung disk"
 
-// HungFrom is from when on a disk that is slow counts as one that hangs.
+// HungFrom is the write delay from which a slow disk counts as hung.
 const HungFrom = 10 * time.Second
 
-// KindOf is the kind that a fault of a schedule has in a history.
+// KindOf returns the kind under which a history records the scheduled fault f.
 func KindOf(f faults.Fault) string {
 	if f.Kind == faults.SlowFsync && f.Delay() >= HungFrom {
 		return HungDisk

@@ -2,147 +2,153 @@ package history
 
 import "time"
 
-// Kind of an [Operation].
+// Kind is the type of an [Operation].
 type Kind string
 
 // The kinds of operations.
 const (
 	Acquire   Kind = "acquire"
 	Renew     Kind = "renew"
-	RenewMany Kind = "renew_many" // one operation for each lease of the request, all with the same Batch
+	RenewMany Kind = "renew_many" // recorded as one operation per lease, all with the same Batch
 	Release   Kind = "release"
 	Revoke    Kind = "revoke"
 	Get       Kind = "get"
 	StaleGet  Kind = "stale_get"
 	Write     Kind = "write"
-	ReadValue Kind = "read"   // of a register
-	Lookup    Kind = "lookup" // of a request: what became of an acquire
+	ReadValue Kind = "read"   // reads a register
+	Lookup    Kind = "lookup" // looks up the outcome of an acquire by its request ID
 )
 
-// Reads reports whether such an operation changes nothing.
+// Reads reports whether operations of this kind are read-only.
 func (k Kind) Reads() bool { return k == Get || k == StaleGet || k == ReadValue || k == Lookup }
 
-// Outcome is what a client knows of an operation afterwards.
+// Outcome is what a client knows about an operation after the call has returned.
 type Outcome string
 
 // The outcomes.
 const (
-	// OK: it was carried out, and the answer says how.
+	// OK means that the operation was applied. The Answer holds the result.
 	OK Outcome = "ok"
-	// Refused: the state of the log forbids it; Code says why. 409, 410 and 412.
+	// Refused means that the state of the lease table did not allow the operation (status 409, 410
+	// or 412). The operation's Code gives the reason.
 	Refused Outcome = "refused"
-	// Nothing: it was certainly not carried out and never will be. 400, 429, a 503
-	// without a request id, a connection that was refused before anything was sent.
+	// Nothing means that the operation was not applied and never will be. This covers status 400
+	// and 429, a 503 without a request ID, and a connection that was refused before anything was
+	// sent.
 	Nothing Outcome = "nothing"
-	// Unknown: it may have been carried out, or may yet be. 504, a connection that
-	// broke, no answer in time; also a 503 to a request that keeps its place in the
-	// queue.
+	// Unknown means that the operation may have been applied, or may be applied later. This covers
+	// status 504, a broken connection, a timeout, and a 503 for a request that keeps its position
+	// in the queue.
 	Unknown Outcome = "unknown"
 )
 
-// Codes of an [Unknown] outcome after which the server is done with the request: what is
-// on its way is on its way through the log. After any other, the request itself may still
-// be under way.
+// These codes mark an [Unknown] outcome after which the server has finished handling the request,
+// so the request can take effect only if it has already been proposed. After any other unknown
+// outcome, the request itself may still be in flight.
 const (
-	// OutcomeUnknown is that of a 504.
+	// OutcomeUnknown is the error code of a response with status 504.
 	OutcomeUnknown = "outcome_unknown"
-	// ConnectionEnded: it was ended by the other side, without an answer.
+	// ConnectionEnded means that the server closed the connection without a response.
 	ConnectionEnded = "connection_ended"
 )
 
-// Operation is one call of one client as the client saw it. Times are those of
-// the run: one monotonic clock for all clients, zero when the run started.
+// Operation is one call as its client saw it. All clients take their times from one monotonic
+// clock, which is zero at the start of the run.
 type Operation struct {
-	// ID is the place of the operation in the record, from 1 on. The [Recorder]
-	// sets it.
+	// ID is the position of the operation in the history, counted from 1. The [Recorder] sets it.
 	ID      int    `json:"id"`
 	Client  string `json:"client"`
-	Session string `json:"session,omitempty"` // the connection, for reads that must not go backwards
+	Session string `json:"session,omitempty"` // identifies the connection, on which stale reads must not go backward
 	Kind    Kind   `json:"kind"`
 
-	// What was asked.
-	Name      string        `json:"name,omitempty"` // of the lease
+	// The following fields describe the request.
+	Name      string        `json:"name,omitempty"` // name of the lease
 	Holder    string        `json:"holder,omitempty"`
 	RequestID string        `json:"request_id,omitempty"`
 	Token     uint64        `json:"token,omitempty"`
-	TTL       time.Duration `json:"ttl_ns,omitempty"` // of a renewal: 0 keeps that of the grant
+	TTL       time.Duration `json:"ttl_ns,omitempty"` // in a renewal, 0 keeps the grant's TTL
 	Wait      time.Duration `json:"wait_ns,omitempty"`
 	LockDelay time.Duration `json:"lock_delay_ns,omitempty"`
 	Reclaim   bool          `json:"reclaim,omitempty"`
 	Value     *string       `json:"value,omitempty"`
 	Register  string        `json:"register,omitempty"`
-	Guard     string        `json:"lease,omitempty"`  // a write: the lease that its token must hold
-	Reason    string        `json:"reason,omitempty"` // a revoke
-	Batch     string        `json:"batch,omitempty"`  // renew_many: the same for all leases of one request
+	Guard     string        `json:"lease,omitempty"`  // for a write: the lease of which Token must be the live token
+	Reason    string        `json:"reason,omitempty"` // the reason for a revoke
+	Batch     string        `json:"batch,omitempty"`  // for renew_many: identical for all leases of one request
 
 	// ReclaimToken is the only grant that a reclaim may end; 0 allows any grant of the holder.
 	ReclaimToken uint64 `json:"reclaim_token,omitempty"`
 
-	// Counter: the write adds one to what its client read from the register before.
-	// If two such writes set the same value an update was lost.
+	// Counter is true if the write adds one to the value that its client had read from the
+	// register. If two such writes set the same value, an update was lost.
 	Counter bool `json:"counter,omitempty"`
-	// Probe: the call was made to see whether the cluster serves, with a name of its
-	// own, so that nothing but the cluster can stand in its way.
+	// Probe is true if the call only tests whether the cluster is available. A probe uses its own
+	// lease name, so no other client can make it fail.
 	Probe bool `json:"probe,omitempty"`
 
 	Call   time.Duration `json:"call_ns"`
-	Return time.Duration `json:"return_ns"` // when the client had the answer, or gave up
+	Return time.Duration `json:"return_ns"` // when the client received the response or gave up
 
 	Outcome   Outcome `json:"outcome"`
-	Code      string  `json:"code,omitempty"`      // of the problem, or ConnectionEnded
-	Redirects int     `json:"redirects,omitempty"` // followed within the longest of the attempts
-	Attempts  int     `json:"attempts,omitempty"`  // requests sent, if more than one: retries, hedges
+	Code      string  `json:"code,omitempty"`      // the error code of the response, or ConnectionEnded
+	Redirects int     `json:"redirects,omitempty"` // the most redirects that a single attempt followed
+	Attempts  int     `json:"attempts,omitempty"`  // number of requests sent, if retries or hedges made it more than one
 	Answer    Answer  `json:"answer,omitzero"`
 }
 
-// Answer is what the cluster said. Zero fields were absent.
+// Answer holds the fields of the cluster's response. A field that was absent has its zero value.
 type Answer struct {
-	Node string `json:"node,omitempty"` // that answered
+	Node string `json:"node,omitempty"` // the node that responded
 	Term uint64 `json:"term,omitempty"`
-	// Index of the entry that was the answer, or of the state that was read: the
-	// header X-Leasehold-Index, or "index" in the body of a grant and "applied_index"
-	// in that of a stale read.
+	// Index is the index of the operation's entry, or of the state that was read. It comes from the
+	// header X-Leasehold-Index, from "index" in the body of a grant, or from "applied_index" in the
+	// body of a stale read.
 	Index uint64 `json:"index,omitempty"`
 
-	Token    uint64        `json:"token,omitempty"`
-	Holder   string        `json:"holder,omitempty"`
-	State    string        `json:"state,omitempty"` // a get: "held", "cooling", "free"; a lookup: "granted", "queued", "ended", or nothing is known
+	Token  uint64 `json:"token,omitempty"`
+	Holder string `json:"holder,omitempty"`
+	// State is "held", "cooling" or "free" for a get. For a lookup it is "granted", "queued" or
+	// "ended", or empty if the request is unknown.
+	State    string        `json:"state,omitempty"`
 	TTL      time.Duration `json:"ttl_ns,omitempty"`
 	Value    *string       `json:"value,omitempty"`
-	Replayed bool          `json:"replayed,omitempty"` // acquire
-	Already  bool          `json:"already,omitempty"`  // release, revoke
-	Stale    bool          `json:"stale,omitempty"`    // the read is labelled as one that may be old
+	Replayed bool          `json:"replayed,omitempty"` // an acquire returned the existing grant of its request
+	Already  bool          `json:"already,omitempty"`  // a release or revoke found that the grant had already ended
+	Stale    bool          `json:"stale,omitempty"`    // the response is marked as a stale read
 
 	RemainingMillis  *int64 `json:"remaining_ms,omitempty"`
 	RetryAfterMillis *int64 `json:"retry_after_ms,omitempty"`
 
-	// How and at which index the grant in question ended.
+	// How and EndedIndex say how and at which index the grant ended.
 	How        string `json:"how,omitempty"`
 	EndedIndex uint64 `json:"ended_index,omitempty"`
 
-	HighestToken uint64 `json:"highest_token,omitempty"` // of a register
+	HighestToken uint64 `json:"highest_token,omitempty"` // the highest token that the register has seen
 }
 
-// Attempt is the request that an acquire makes: the same one again has the same
-// name, holder and request id.
+// Attempt identifies an acquire request. All retries of a request have the same lease name, holder
+// and request ID.
 type Attempt struct{ Name, Holder, RequestID string }
 
-// Attempt of an acquire.
+// Attempt returns the identity of the acquire request that o sent.
 func (o *Operation) Attempt() Attempt { return Attempt{o.Name, o.Holder, o.RequestID} }
 
-// Answered: the cluster decided it by an entry or a state of the log.
+// Answered reports whether the cluster gave a definite response, based on a log entry or on the
+// state at some index.
 func (o *Operation) Answered() bool { return o.Outcome == OK || o.Outcome == Refused }
 
-// Belief is a time in which a client believed that it held a lease, by its own
-// rule. The time in which the client itself was paused belongs to it.
+// Belief is a period during which a client believed, by its own rules, that it held a lease. The
+// period includes any time during which the client was paused.
 type Belief struct {
 	Client string        `json:"client"`
 	Name   string        `json:"name"`
 	Token  uint64        `json:"token"`
 	From   time.Duration `json:"from_ns"`
 	To     time.Duration `json:"to_ns"`
-	// Said: a lease of the Go client said so itself, for all of that time and no longer.
+	// Said is true if the Go client library itself reported the lease as held for exactly this
+	// period.
 	Said bool `json:"said,omitempty"`
-	// Against is what the client had been told by then that says otherwise.
+	// Against describes information that the client had already received and that contradicts the
+	// belief. It is empty if there was none.
 	Against string `json:"against,omitempty"`
 }

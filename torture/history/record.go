@@ -10,12 +10,12 @@ import (
 	"sync"
 )
 
-// Record is one of the things that a history is made of: [Run], [Operation],
-// [Belief], [Entry], [Start], [Sample], [Leadership], [Arrival], [Stream], [Fault] or [End].
+// Record is one element of a history: a [Run], [Operation], [Belief], [Entry], [Start], [Sample],
+// [Leadership], [Arrival], [Stream], [Fault] or [End].
 type Record interface {
 	// addTo adds the record to a history.
 	addTo(h *History)
-	// line is the record as a line of the file.
+	// line returns the record as a line of the file.
 	line() line
 }
 
@@ -59,17 +59,17 @@ func (r Stream) line() line     { return line{Stream: &r} }
 func (r Fault) line() line      { return line{Fault: &r} }
 func (r End) line() line        { return line{End: &r} }
 
-// Recorder keeps a history while it is made. It is safe for concurrent use.
+// Recorder collects the records of a history during a run. It is safe for concurrent use.
 type Recorder struct {
-	mu      sync.Mutex // guards what follows
-	out     io.Writer  // nil: memory only
-	err     error      // the first of out
+	mu      sync.Mutex // guards the fields below
+	out     io.Writer  // nil if the history is kept only in memory
+	err     error      // the first error from encoding or writing a record
 	history History
 }
 
-// NewRecorder also writes each record to out as a line, if out is not nil. Each
-// line is one Write and nothing is kept back: if the process is killed, what
-// was recorded before can be read.
+// NewRecorder returns an empty recorder. If out is not nil, the recorder also writes each record to
+// out as one line. Each line is a single unbuffered Write, so the earlier records remain readable
+// if the process is killed.
 func NewRecorder(out io.Writer) *Recorder { return &Recorder{out: out} }
 
 // Add adds a record, and sets the ID of an [Operation].
@@ -91,7 +91,7 @@ func (r *Recorder) Add(rec Record) {
 	r.err = err
 }
 
-// History is what was recorded so far. What comes later does not change it.
+// History returns the records so far. Later calls of Add do not change the returned history.
 func (r *Recorder) History() *History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,16 +99,15 @@ func (r *Recorder) History() *History {
 	return &h
 }
 
-// Err is the first error of the writer. Recording in memory goes on after it.
+// Err returns the first error from writing a record. Recording in memory continues after an error.
 func (r *Recorder) Err() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.err
 }
 
-// Read reads what a [Recorder] wrote. A last line without its end is left out:
-// see [History.Torn]. Any other line that is not as it should be is an error
-// which names it.
+// Read parses the output of a [Recorder]. It ignores an incomplete last line and sets
+// [History.Torn]. Any other invalid line causes an error that includes the line number.
 func Read(in io.Reader) (*History, error) {
 	h := new(History)
 	lines := bufio.NewReader(in)
