@@ -192,6 +192,6 @@ await_response dave
 [[ $status == 307 || $status == 503 || $status == 504 ]] || not_as_expected "the status of dave's request" "307, 503 or 504" "$status"
 reveal "To commit a grant, $old_leader must replicate it to three of the five nodes. At least three nodes have voted" \
   "in term $new_term, and they reject entries from a leader of term $old_term. Any two majorities share a node, so the" \
-  "old leader cannot commit anything. This is how Raft prevents a split brain."
+  "old leader cannot commit anything. This is why a split brain is harmless in Raft."
 
 end_lab "Two nodes may both believe that they are the leader, but only one has a majority and can grant leases."

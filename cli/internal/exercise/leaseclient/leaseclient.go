@@ -54,12 +54,12 @@ var rules = []string{
 	"Count the TTL from the moment before you sent the request, not from the response.",
 	"Report a loss through the callback once, when it happens, even if a renewal is still in flight.",
 	"A loss is final, even if a renewal succeeds later or the program calls release.",
-	"Believe a 200 only if its name, holder and token fit the request.",
+	"Treat a 200 as a success only if its name, holder and token match the request.",
 	"After a failed attempt, retry at the next node until the time runs out.",
 	"Give each attempt a timeout that leaves time for further attempts.",
 	"Choose a random request_id for each acquire, and keep it for all retries of that acquire.",
 	"If an acquire needed retries, count the TTL from before its first attempt.",
-	"When the time runs out, stop sending, and report OutcomeUnknown if any attempt may have taken effect, or Unavailable if none can have.",
+	"When the time runs out, stop sending, and report OutcomeUnknown if any attempt may have taken effect, or Unavailable if no attempt can have taken effect.",
 }
 
 type stage struct {
