@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A vote counts once it is on disk. A node saves three values for a vote, each with its own fsync:
-// its current term, the candidate, and the term of the vote. So an election takes up to seven fsyncs
-// in a row:
+// A vote counts once it is on disk. A node saves three values for a vote, each in its own write:
+// its current term, the candidate, and the term of the vote. So an election takes up to seven writes
+// in a row, and each of them waits for at least one fsync:
 //
-//  1. The candidate saves its vote for itself (three fsyncs).
-//  2. A voter saves its vote (three fsyncs).
-//  3. The new leader appends its first entry (one fsync).
+//  1. The candidate saves its vote for itself (three writes).
+//  2. A voter saves its vote (three writes).
+//  3. The new leader appends its first entry (one write).
 //
 // The paper requires an election timeout well above the time of such an exchange (section 5.6). When
 // fsyncs are slow, two behaviors of the library keep a cluster without a leader:

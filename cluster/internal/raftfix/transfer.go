@@ -24,7 +24,7 @@ var errTimeoutNowLate = errors.New("no response to TimeoutNow within an election
 // given servers that is eligible and sends a new confirmation (see [Shim.Confirmed]) of all entries
 // that were committed before the call. It returns false if ctx ends first.
 //
-// The library chooses a successor by its match index, however outdated that index is, so it may
+// The library chooses a successor by its next index, however outdated that index is, so it may
 // choose a crashed node. The thesis (section 3.10) leaves the choice open, and any choice is safe.
 func (s *Shim) AwaitConfirmation(ctx context.Context, candidates []raft.Server, eligible func(raft.Server) bool) (raft.Server, bool) {
 	committed := s.raft.Load().CommitIndex()
