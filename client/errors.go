@@ -39,8 +39,9 @@ var (
 	// also returns ErrNotAcquired.
 	ErrNotAcquired = errors.New("the lease was not acquired")
 	// ErrUnavailable means that no server was reachable and able to serve the request. No attempt
-	// of the client took effect. However, if a proxy has sent the request again by itself, that
-	// copy may have taken effect.
+	// of the client took effect, with two exceptions. A proxy may have sent the request again by
+	// itself. And an acquire may have a grant, because it had already joined the queue, or because
+	// only the renewal that confirms a slow grant has failed.
 	ErrUnavailable = errors.New("no server can serve the request")
 	// ErrUnknown means that the request may or may not have taken effect. To learn the outcome of
 	// an acquire, retry it with the request ID in the [Error].

@@ -27,8 +27,7 @@ type Fault struct {
 
 	// DurationMillis is how long the fault lasts. A fault must end by itself, because a fault that
 	// affects clients also keeps them from healing it through /v1/faults. Only a kill or a stop may
-	// omit the duration, and the node then stays down until the schedule ends. A transfer needs no
-	// duration.
+	// omit the duration, and the node is then restarted immediately. A transfer needs no duration.
 	DurationMillis int64 `json:"duration_ms,omitzero"`
 }
 
