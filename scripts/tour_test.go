@@ -33,8 +33,8 @@ func TestTour_PrintsWhatThePageShows(t *testing.T) {
 	followPage(t, "../docs/TOUR.md")
 }
 
-// followPage runs the sh blocks of a page in one shell, except for `make test`. Each text block must
-// appear in the output of the preceding sh block, where "…" matches any text.
+// followPage runs the sh blocks of a page in one shell. Each text block must appear in the output
+// of the preceding sh block, where "…" matches any text.
 func followPage(t *testing.T, file string) {
 	t.Helper()
 	page, err := os.ReadFile(file)
@@ -51,7 +51,13 @@ func followPage(t *testing.T, file string) {
 	}
 	c := newCluster(t)
 	ports := "127.0.0.1:" + strings.TrimSuffix(c.port, "0")
-	here := strings.NewReplacer("127.0.0.1:800", ports, "bin/leasehold", program, "make test", ":", "make ", "make --assume-old=build ")
+	here := strings.NewReplacer(
+		"127.0.0.1:800", ports,
+		"bin/leasehold get", program+" get --timeout 1m", // a busy machine can take long to elect a leader
+		"bin/leasehold acquire", program+" acquire --timeout 1m",
+		"bin/leasehold", program,
+		"make ", "make --assume-old=build ",
+	)
 	c.dir = ".."
 	c.env = append(c.env, "LEASEHOLD_SERVER="+ports+"1,"+ports+"2,"+ports+"3", "no_proxy=127.0.0.1", "MAKEFLAGS=")
 	r := c.run(t, "bash", "-c", here.Replace(script.String()))
