@@ -20,7 +20,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-var update = flag.Bool("update", false, "replace the outdated output of the examples in docs/API.md")
+var update = flag.Bool("update", false, "rewrite the generated parts of the pages in docs, and the output of their examples")
 
 const apiPage = "../docs/API.md"
 

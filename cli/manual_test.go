@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -114,7 +113,7 @@ func checkListed(file, format string, words []string) error {
 
 // checkArguments requires that the command, its subcommand and its flags exist.
 func checkArguments(args []string) error {
-	app := (&program{stdout: io.Discard, stderr: io.Discard}).app()
+	app := documentedApp()
 	command := &urfave.Command{Subcommands: app.Commands, Flags: append(app.Flags, urfave.VersionFlag)}
 	for ; len(command.Subcommands) > 0 && len(args) > 0 && literalWord.MatchString(args[0]); args = args[1:] {
 		if command = command.Command(args[0]); command == nil {
