@@ -168,7 +168,7 @@ func (l *leaseholdWay) fenced(ctx context.Context, lease *client.Lease, do func(
 func (l *leaseholdWay) refused(w *worker, lease *client.Lease, err error) error {
 	if errors.Is(err, fence.ErrStale) {
 		l.job.counts.staleRefused.Add(1)
-		w.log("the database refuses a write from %s: %v", w.name, err)
+		w.log("%s is refused by the database: %v", w.name, err)
 	}
 	return err
 }

@@ -131,8 +131,8 @@ say "The pods, pauses and slow responses are the same. Now each write to the dat
   "token. Each push carries an idempotency key, by which the API recognizes a repeated batch."
 job leasehold --server "$LEASEHOLD_SERVER"
 expect "the batches marked twice" 0 "$(cell "batches marked twice")"
-expect "the batches booked twice" 0 "$(cell "batches booked more")"
-expect "the batches missed" 0 "$(cell "batches never booked")"
+expect "the batches booked twice" 0 "$(cell "batches doubled: booked")"
+expect "the batches missed" 0 "$(cell "batches missed")"
 evidence "stale writes refused" "$(cell "stale writes refused")"
 say "" "The database rejected the writes of pods that had lost the lease. The API cannot compare tokens," \
   "but it booked each idempotency key only once."
