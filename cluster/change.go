@@ -33,8 +33,8 @@ func (c *memberChange) applyTo(servers []raft.Server) []raft.Server {
 	return append(next, c.member)
 }
 
-// planMove returns the change that gives a member another address. If a nonvoter has that address,
-// the change removes the nonvoter instead, and the move comes next.
+// planMove returns the change that gives the only voter another address. If a nonvoter has that
+// address, the change removes the nonvoter instead, and the move comes next.
 func planMove(servers []raft.Server, member raft.Server, address string) *memberChange {
 	for _, other := range servers {
 		if string(other.Address) == address && other.Suffrage != raft.Voter {
@@ -149,18 +149,17 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 
 // awaitConfirmations waits for members to confirm every entry that is committed now, in response to
 // a request that is sent after this call. It returns the silent members, which have not confirmed,
-// as soon as done(silent) is true or the time is up. A member that is about to move cannot confirm,
-// because a response from its old address comes from another process.
+// as soon as done(silent) is true or the time is up.
 func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Server, done func(silent []raft.Server) bool) []raft.Server {
 	n := m.node
 	ctx, cancel := context.WithTimeout(ctx, max(reachableFor, 2*n.cfg.HeartbeatTimeout))
 	defer cancel()
 	begun, committed, me := time.Now(), n.raft.CommitIndex(), raftID(n.identity.get())
-	silent, present := slices.Clone(members), configuration{servers: n.servers()}
+	silent := slices.Clone(members)
 	for {
 		silent = slices.DeleteFunc(silent, func(s raft.Server) bool {
 			index, sentAt := n.shim.Confirmed(s.ID)
-			return s.ID == me || present.addressOf(s.ID) == string(s.Address) && index >= committed && sentAt.After(begun)
+			return s.ID == me || index >= committed && sentAt.After(begun)
 		})
 		if done(silent) || sleep(ctx, changePoll) != nil {
 			return silent

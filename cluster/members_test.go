@@ -308,7 +308,7 @@ func TestMembers_NoVoteUnderAnOldName(t *testing.T) {
 	})
 }
 
-// A member that has moved to another address tells the leader, and is the same member.
+// A member that has moved to another address becomes a voter again.
 func TestMembers_Moved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c *clustertest.Cluster

@@ -13,8 +13,9 @@ import (
 	"leasehold/cluster/clustertest"
 )
 
-// A leader probes a member's old address for a moment after a move. The directory that was left
-// behind there knows nothing of a later leader, so its response does not confirm a read.
+// Earlier versions change a member's address in the configuration, and a node probes the old address
+// for a moment afterwards. The directory that was left behind there knows nothing of a later leader,
+// so its response does not confirm a read.
 func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path, n3IsImpatient := filepath.Join(t.TempDir(), "original"), false
@@ -43,17 +44,21 @@ func TestMove_DirectoryLeftBehind_ConfirmsNoRead(t *testing.T) {
 		cfg.ID, cfg.Address, cfg.Network = "n1", movedAddress, c.Net.Host(movedAddress)
 		cfg.Disk = &cluster.Folder{Path: c.copy(), Logger: hclog.NewNullLogger()}
 		cfg.HeartbeatTimeout = 20 * time.Millisecond
-		moving, err := cluster.Open(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer moving.Close()
+		move := n2.Raft().AddVoter("n1", movedAddress, 0, 0)
 		time.Sleep(10 * time.Millisecond)
 		c.Start("n1")
 		defer c.Crash("n1")
 		c.Until("n2 reaches the original", func() bool { return n2.Members().Members[0].Reachable })
 		store()
-		c.Until("the copy runs", func() bool { return moving.Status().Role != cluster.Starting })
+		if err := move.Error(); err != nil {
+			t.Fatal(err)
+		}
+		editIdentity(t, cfg.Disk, func(id *cluster.Identity) { id.Address, id.AddressSince = movedAddress, move.Index() })
+		moving, err := cluster.Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer moving.Close()
 
 		// n3 and the copy elect a leader before n2 has replaced its link.
 		c.Crash("n3")

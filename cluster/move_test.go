@@ -1,13 +1,10 @@
 package cluster_test
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,25 +31,10 @@ func newCopyable(t *testing.T, size int) *copyable {
 		if cfg.ID == "n1" {
 			cfg.Disk = &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
 		}
-		cfg.Logger = slowToUpdatePeer{cfg.Logger}
 	}})
 	c.Leader()
 	time.Sleep(time.Second)
 	return &copyable{c, t, path}
-}
-
-// slowToUpdatePeer delays Raft between appending a move and replicating to the new address.
-type slowToUpdatePeer struct{ hclog.Logger }
-
-func (l slowToUpdatePeer) Named(name string) hclog.Logger {
-	return slowToUpdatePeer{l.Logger.Named(name)}
-}
-
-func (l slowToUpdatePeer) Info(message string, args ...any) {
-	if message == "updating peer" {
-		time.Sleep(time.Millisecond)
-	}
-	l.Logger.Info(message, args...)
 }
 
 // copy returns the path of a copy of n1's directory.
@@ -97,23 +79,122 @@ func (c *copyable) expectStale(path, address string) {
 	}
 }
 
-// The directory that a move has left behind never gets the vote back, even while the member that
+// expectRemoved starts n1 on a directory, and checks that it stops as a removed member.
+func (c *copyable) expectRemoved(path, address string) {
+	c.t.Helper()
+	n, err := c.open(path, address)
+	if err == nil {
+		defer n.Close()
+		err = failure(c.t, n)
+	}
+	if !asError(err, new(*cluster.RemovedError)) {
+		c.t.Errorf("at %s the node stops with %v, want a RemovedError", address, err)
+	}
+}
+
+// The directory that a move has left behind belongs to a removed member, even while the member that
 // has moved is silent.
-func TestMove_DirectoryLeftBehind_IsStale(t *testing.T) {
-	old := clustertest.AddressOf("n1")
-	for _, address := range []string{old, "third:8000"} {
+func TestMove_DirectoryLeftBehind_IsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCopyable(t, 3)
+		c.Stop("n1")
+		c.serve(c.copy(), movedAddress).Close()
+		c.expectRemoved(c.original, clustertest.AddressOf("n1"))
+		c.expectRemoved(c.original, movedAddress)
+		if got := addressOf(c.Leader(), "n1"); got != movedAddress {
+			t.Errorf("the cluster knows n1 at %s", got)
+		}
+	})
+}
+
+// A copy from before a move lacks a grant that n1 and n2 have committed. It must not form a majority
+// with n3, even at the address that the cluster has for n1.
+func TestMove_CopyFromBeforeTheMove_DoesNotVote(t *testing.T) {
+	for name, addresses := range map[string][]string{
+		"one move":            {movedAddress},
+		"a move and a return": {movedAddress, clustertest.AddressOf("n1")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCopyable(t, 3)
+				n2 := transfer(t, c.Cluster, "n2")
+				c.Stop("n1")
+				stale := c.copy()
+				n1 := c.serve(c.original, addresses[0])
+				for _, address := range addresses[1:] {
+					n1.Close()
+					n1 = c.serve(c.original, address)
+				}
+				c.Crash("n3")
+				grant := mustAcquire(t, n2, acquire("a", "first", "1", time.Hour))
+				c.Crash("n2")
+				n1.Close()
+
+				n3 := c.Start("n3")
+				copied, err := c.open(stale, addresses[len(addresses)-1])
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer copied.Close()
+				time.Sleep(10 * time.Second)
+				for _, n := range []*cluster.Node{n3, copied} {
+					if _, err := n.Acquire(ctx, acquire("a", "second", "2", time.Hour)); err == nil {
+						t.Errorf("%s has granted the lease to a second holder", n.ID())
+					}
+				}
+				c.Start("n2")
+				mustRenew(t, c.Leader(), "a", grant)
+			})
+		})
+	}
+}
+
+// A node that has moved is ready only when the cluster has as many voters as it will get.
+func TestMove_Ready_WaitsForThePromotion(t *testing.T) {
+	for size, want := range map[int]int{3: 3, 4: 3, 5: 5} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCopyable(t, 3)
+			c := newCopyable(t, size)
 			c.Stop("n1")
-			c.serve(c.copy(), movedAddress).Close()
-			time.Sleep(2 * time.Second)
-			c.expectStale(c.original, address)
-			c.expectStale(c.original, movedAddress)
-			if got := addressOf(c.Leader(), "n1"); got != movedAddress {
-				t.Errorf("the cluster knows n1 at %s", got)
+			if got := c.serve(c.original, movedAddress).Members().Voters; got != want {
+				t.Errorf("a cluster of %d has %d voters after the move, want %d", size, got, want)
 			}
 		})
 	}
+}
+
+func TestMove_WithASpare_SpareBecomesTheVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCopyable(t, 3)
+		c.Add("n4")
+		c.Start("n4")
+		time.Sleep(10 * time.Second)
+		c.Stop("n1")
+		c.serve(c.original, movedAddress)
+		untilMembers(c.Cluster, "n1 nonvoter, n2 voter, n3 voter, n4 voter")
+	})
+}
+
+// A second copy that moves does not displace the first copy, which is still a nonvoter.
+func TestMove_SecondCopy_Waits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCopyable(t, 3)
+		c.Stop("n1")
+		first, err := c.open(c.copy(), movedAddress)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer first.Close()
+		c.Until("the first copy runs", func() bool { return first.Status().Role != cluster.Starting })
+		second, err := c.open(c.original, "third:8000")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer second.Close()
+		time.Sleep(10 * time.Second)
+		if err, role := first.Ready(), second.Status().Role; err != nil || role != cluster.Starting {
+			t.Errorf("the first copy reports %v, and the second copy has the role %s", err, role)
+		}
+	})
 }
 
 // A copy that starts while the original runs does not take over when the original stops.
@@ -140,12 +221,10 @@ func TestMove_OnlyVoter_MovesByItself(t *testing.T) {
 	})
 }
 
-// A node crashes after the leader has agreed to its move, and before it has saved that. At its old
-// address it says where the cluster expects it, and there it completes the move.
+// A node crashes after the leader has admitted it, and before it has saved its new incarnation.
 func TestMove_Interrupted_CompletesAtTheNewAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		old := clustertest.AddressOf("n3")
-		address := old
+		address := clustertest.AddressOf("n3")
 		c := movable(t, 3, "n3", &address)
 		n1 := transfer(t, c, "n1")
 		time.Sleep(time.Second)
@@ -160,135 +239,101 @@ func TestMove_Interrupted_CompletesAtTheNewAddress(t *testing.T) {
 		if err := endOf(t, c, "n3"); !errors.Is(err, errNoPower) {
 			t.Fatalf("n3 stops with %v", err)
 		}
-		c.Disk("n3").Before, address = nil, old
-		if err := endOf(t, c, "n3"); !strings.Contains(err.Error(), "start it with --address "+movedAddress) {
-			t.Errorf("at its old address n3 stops with %v", err)
-		}
-		address = movedAddress
-		n3 := c.Start("n3")
-		c.Until("n3 is ready", func() bool { return n3.Ready() == nil })
+		c.Disk("n3").SetBefore(nil)
+		time.Sleep(10 * time.Second)
+		untilMembers(c, "n1 voter, n2 voter, n3 nonvoter")
+		c.Start("n3")
+		untilMembers(c, "n1 voter, n2 voter, n3 voter")
 	})
 }
 
-// The leader crashes when the other voter has stored the move, and the moving node has no response.
-func TestMove_LeaderCrashes_TwoOfThreeServe(t *testing.T) {
-	for _, restart := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			address := clustertest.AddressOf("n3")
-			c := movable(t, 3, "n3", &address)
-			transfer(t, c, "n1")
-			time.Sleep(time.Second)
-			c.Stop("n3")
-			c.Delay("n2", "n1", 10*time.Millisecond)
-			address = movedAddress
-			n3 := c.Start("n3")
-			c.Until("n2 has the entry", func() bool { return addressOf(c.Node("n2"), "n3") == movedAddress })
-			if role := n3.Status().Role; role != cluster.Starting {
-				t.Fatalf("the move has completed: n3 is a %s", role)
-			}
-			c.Net.Isolate(movedAddress)
-			c.Crash("n1")
-			if restart {
-				c.Crash("n2")
-				c.Start("n2")
-			}
-			c.Heal()
-			mustAcquire(t, c.Leader(), acquire("a", "h", "1", time.Hour))
-		})
-	}
-}
-
-// A move that only the leader has stored does not let the node vote: the third voter could still
-// form a majority with a directory at the old address.
-func TestMove_StoredByTheLeaderAlone_Waits(t *testing.T) {
+// The leader crashes after the removal. The two remaining voters need each other, so the move
+// continues when that node returns.
+func TestMove_LeaderCrashes_CompletesWhenItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		address := clustertest.AddressOf("n3")
 		c := movable(t, 3, "n3", &address)
-		n1 := transfer(t, c, "n1")
+		grant := mustAcquire(t, transfer(t, c, "n1"), acquire("a", "h", "1", time.Hour))
 		time.Sleep(time.Second)
 		c.Stop("n3")
-		cut := sync.OnceFunc(func() { c.Cut("n1", "n2") })
-		c.Disk("n1").SetBefore(func(w clustertest.Write) error {
-			if w == clustertest.WriteLog {
-				cut()
-			}
-			return nil
-		})
+		c.Delay("n2", "n1", 10*time.Millisecond)
 		address = movedAddress
 		n3 := c.Start("n3")
-		time.Sleep(20 * time.Second)
-		if addressOf(n1, "n3") != movedAddress || addressOf(c.Node("n2"), "n3") == movedAddress {
-			t.Fatal("the entry is not on the leader alone")
-		}
+		c.Until("n2 has the removal", func() bool { return addressOf(c.Node("n2"), "n3") == "" })
+		c.Crash("n1")
+		time.Sleep(10 * time.Second)
 		if role := n3.Status().Role; role != cluster.Starting {
-			t.Errorf("n3 is a %s", role)
+			t.Fatalf("n3 has the role %s, although it was not admitted", role)
 		}
+		c.Start("n1")
+		untilMembers(c, "n1 voter, n2 voter, n3 voter")
+		mustRenew(t, c.Leader(), "a", grant)
 	})
 }
 
-// beginMove starts a copy of n1 at a new address, with n2 as the leader. The next write to the log
-// of n3 takes five seconds. It calls prepare just before the copy starts.
-func (c *copyable) beginMove(prepare func(leader *cluster.Node)) *cluster.Node {
-	leader := transfer(c.t, c.Cluster, "n2")
-	time.Sleep(time.Second)
-	c.Stop("n1")
-	c.Disk("n3").SetBefore(slowOnce(5 * time.Second))
-	prepare(leader)
-	n, err := c.open(c.copy(), movedAddress)
+// editIdentity changes the identity on the disk of a stopped node.
+func editIdentity(t *testing.T, d cluster.Disk, edit func(*cluster.Identity)) {
+	t.Helper()
+	stores, err := d.Open()
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
-	c.t.Cleanup(func() { n.Close() })
-	return n
-}
-
-// slowOnce returns a hook that delays the next write to a log.
-func slowOnce(delay time.Duration) func(clustertest.Write) error {
-	var done atomic.Bool
-	return func(w clustertest.Write) error {
-		if w == clustertest.WriteLog && !done.Swap(true) {
-			time.Sleep(delay)
-		}
-		return nil
+	edit(&stores.Identity)
+	if err := errors.Join(stores.Save(stores.Identity), stores.Close()); err != nil {
+		t.Fatal(err)
 	}
 }
 
-// The original directory starts while the leader waits for a majority to confirm the log. Its
-// confirmation says nothing about the copy, so the move is not proposed.
-func TestMove_OriginalStartsWithinTheGate_IsNotCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCopyable(t, 3)
-		c.beginMove(func(leader *cluster.Node) {
-			go leader.Acquire(ctx, acquire("a", "h", "1", time.Hour)) // keeps n3 busy
-			time.Sleep(100 * time.Millisecond)
+// Earlier versions moved a member by changing its address in the configuration. Such a member keeps
+// its incarnation only if its log has that change.
+func TestMove_ByAnEarlierVersion(t *testing.T) {
+	for name, tc := range map[string]struct{ saved, received bool }{
+		"the node has not learned the outcome": {},
+		"the node has not received the entry":  {saved: true},
+		"the node has received the entry":      {saved: true, received: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				address := clustertest.AddressOf("n3")
+				c := movable(t, 3, "n3", &address)
+				n1 := transfer(t, c, "n1")
+				time.Sleep(time.Second)
+				c.Stop("n3")
+				before := c.Disk("n3").Identity()
+				move := n1.Raft().AddVoter("n3", movedAddress, 0, 0)
+				if err := move.Error(); err != nil {
+					t.Fatal(err)
+				}
+				if tc.received {
+					editIdentity(t, c.Disk("n3"), func(id *cluster.Identity) { id.Address, id.AddressSince = movedAddress, move.Index() })
+					address = movedAddress
+					n3 := c.Start("n3")
+					c.Until("n3 has the entry", func() bool { return n3.Ready() == nil })
+					c.Stop("n3")
+				}
+				editIdentity(t, c.Disk("n3"), func(id *cluster.Identity) {
+					if tc.saved {
+						id.Address, id.AddressSince, id.MoveTerm = movedAddress, move.Index(), n1.Raft().CurrentTerm()
+					} else {
+						id.RequestedAddresses = []string{movedAddress}
+					}
+				})
+				if !tc.saved {
+					if err := endOf(t, c, "n3"); !strings.Contains(err.Error(), "start it with --address "+movedAddress) {
+						t.Errorf("at its old address, n3 stops with %v", err)
+					}
+				}
+
+				address = movedAddress
+				n3 := c.Start("n3")
+				c.Until("n3 is ready", func() bool { return n3.Ready() == nil })
+				untilMembers(c, "n1 voter, n2 voter, n3 voter")
+				if kept := c.Disk("n3").Identity().Incarnation == before.Incarnation; kept != tc.received {
+					t.Errorf("n3 has kept its incarnation: %t, want %t", kept, tc.received)
+				}
+			})
 		})
-		time.Sleep(200 * time.Millisecond)
-		c.Start("n1")
-		time.Sleep(2 * time.Second)
-		if addressOf(c.Node("n2"), "n1") == movedAddress {
-			t.Error("the leader has proposed the move")
-		}
-		time.Sleep(5 * time.Second) // until the write of n3 ends
-	})
-}
-
-// The original directory starts while the leader stores the move. If it helped to commit the move,
-// the copy would form a majority with a voter that lacks what the original has acknowledged.
-func TestMove_OriginalStartsAfterTheGate_DoesNotCommitIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCopyable(t, 3)
-		moving := c.beginMove(func(*cluster.Node) { c.Disk("n2").SetBefore(slowOnce(400 * time.Millisecond)) })
-		time.Sleep(200 * time.Millisecond)
-		c.Start("n1")
-		time.Sleep(2 * time.Second)
-		if addressOf(c.Node("n2"), "n1") != movedAddress || addressOf(c.Node("n3"), "n1") == movedAddress {
-			t.Fatal("the move is not on the leader alone")
-		}
-		if role := moving.Status().Role; role != cluster.Starting {
-			t.Errorf("the copy is a %s", role)
-		}
-		time.Sleep(5 * time.Second) // until the write of n3 ends
-	})
+	}
 }
 
 // impostor opens a transport that only sends a hello.
@@ -305,69 +350,41 @@ func impostor(t *testing.T, c *clustertest.Cluster, listenAt string, hello trans
 	return node
 }
 
-// A deposed leader may still have the member at the address to which it is moving back. Its consent
-// is older than what the member knows, and does not count.
-func TestMove_OutdatedConsent_IsIgnored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		address := clustertest.AddressOf("n3")
-		c := movable(t, 3, "n3", &address)
-		c.Leader()
-		for _, id := range c.Running() {
-			c.Crash(id)
-		}
-		id := c.Disk("n1").Identity()
-		var asked atomic.Bool
-		deposed, err := transport.Open(transport.Config{
-			Address: id.Address, Network: c.Net.Host(id.Address),
-			Self: func() transport.Hello {
-				return transport.Hello{ID: id.ID, Incarnation: id.Incarnation, Founders: id.Founders}
-			},
-			Admit: func(string, transport.Hello) error { return nil },
-			Join: func(_ context.Context, from transport.Hello) transport.Admission {
-				asked.Store(true)
-				return transport.Admission{Index: from.AddressSince}
-			},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer deposed.Close()
-		address = movedAddress
-		n3 := c.Start("n3")
-		time.Sleep(5 * time.Second)
-		if s := n3.Status(); !asked.Load() || s.Role != cluster.Starting {
-			t.Errorf("asked: %t; n3 is %+v", asked.Load(), s)
-		}
-	})
-}
-
-// The leader does not move a silent member on a request that has no node behind it any more, or
-// that comes from a running node, as an earlier version sends it from a stale directory.
+// The leader removes a silent member only for a node that responds at the new address, and that
+// comes with a new incarnation.
 func TestMove_DoubtfulRequest_IsRefused(t *testing.T) {
 	old := clustertest.AddressOf("n3")
 	for name, tc := range map[string]struct {
-		hello    transport.Hello
+		edit     func(*transport.Hello)
 		listenAt string
-		moves    bool
+		refusal  string
 	}{
-		"a proper request":        {transport.Hello{MovingFrom: old}, movedAddress, true},
-		"nobody at the address":   {transport.Hello{MovingFrom: old}, "elsewhere:8000", false},
-		"from another address":    {transport.Hello{MovingFrom: "earlier:8000"}, movedAddress, false},
-		"while it runs Raft":      {transport.Hello{Running: true}, movedAddress, false},
-		"from an earlier version": {transport.Hello{}, movedAddress, true},
+		"a proper request":       {func(*transport.Hello) {}, movedAddress, ""},
+		"no node at the address": {func(*transport.Hello) {}, "elsewhere:8000", "cannot reach the new address"},
+		"another directory":      {func(h *transport.Hello) { h.Replaces = "other" }, movedAddress, "another data directory"},
+		"an earlier version": {func(h *transport.Hello) {
+			h.Incarnation, h.Replaces, h.MemberSince = h.Replaces, "", 1
+		}, movedAddress, "upgrade it"},
+		"an earlier version that names its old address": {func(h *transport.Hello) {
+			h.Incarnation, h.Replaces, h.MemberSince, h.MovingFrom = h.Replaces, "", 1, old
+		}, movedAddress, "upgrade it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := clustertest.New(t, 3, clustertest.Options{})
 				n1 := transfer(t, c, "n1")
+				time.Sleep(time.Second)
 				c.Stop("n3")
-				id, h := c.Disk("n3").Identity(), tc.hello
-				h.ID, h.Address, h.Incarnation, h.Founders, h.Formed, h.MemberSince = "n3", movedAddress, id.Incarnation, id.Founders, true, 1
-				ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-				defer cancel()
+				id := c.Disk("n3").Identity()
+				h := transport.Hello{ID: "n3", Address: movedAddress, Incarnation: "next", Replaces: id.Incarnation, Founders: id.Founders, Formed: true}
+				tc.edit(&h)
 				response, _, err := impostor(t, c, tc.listenAt, h).Join(ctx, clustertest.AddressOf("n1"))
-				if moved := addressOf(n1, "n3") == movedAddress; err != nil || moved != tc.moves {
-					t.Errorf("moved: %t; the response is %+v, %v", moved, response, err)
+				want := old
+				if tc.refusal == "" {
+					want = movedAddress
+				}
+				if got := addressOf(n1, "n3"); err != nil || got != want || !strings.Contains(response.Waiting, tc.refusal) {
+					t.Errorf("n3 has the address %q, want %q; the response is %+v, %v", got, want, response, err)
 				}
 			})
 		})

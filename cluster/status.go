@@ -137,6 +137,9 @@ func (n *Node) Ready() error {
 	if applied := n.Applied().Index; n.raft.AppliedIndex() < leaderIndex || !isApplied(leaderIndex, applied, n.stores.Log) {
 		return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
 	}
+	if n.members.awaitsVote() { // An operator who waits for readiness must not stop the next node yet.
+		return errors.New("this node has moved, and is waiting to become a voter again")
+	}
 	return nil
 }
 

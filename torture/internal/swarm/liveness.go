@@ -66,24 +66,8 @@ func (w *world) isElectable(c *process, members []*process) bool {
 	}
 	return servers.Margin(func(s oracle.Server) bool {
 		return slices.ContainsFunc(members, func(p *process) bool {
-			return p.view.disk.Member == s.Member && (p == c || p.address == s.Address && w.mayStart(p, servers, members)) &&
+			return p.view.disk.Member == s.Member && (p == c || p.address == s.Address && (p.view.started || !p.machine.moving)) &&
 				w.links.connected(c.address, p.address) && c.view.disk.Last.AtLeast(p.view.disk.Last)
-		})
-	}) >= 0
-}
-
-// mayStart reports whether a voter runs Raft, or could start it without a leader. A voter that has
-// moved can do so if a majority of the other voters is known to have its new address: those that run
-// Raft and that it reaches, and the leader that appended the entry.
-func (w *world) mayStart(p *process, servers oracle.Configuration, members []*process) bool {
-	if p.view.started || !p.machine.moving {
-		return true
-	}
-	others := slices.DeleteFunc(slices.Clone(servers), func(s oracle.Server) bool { return s.Member == p.view.disk.Member })
-	return others.Margin(func(s oracle.Server) bool {
-		return s.Member == p.machine.movedBy || slices.ContainsFunc(members, func(other *process) bool {
-			known, _ := other.view.disk.Servers.Find(p.view.disk.Member)
-			return other.view.started && other.view.disk.Member == s.Member && known.Address == p.address && w.links.connected(p.address, other.address)
 		})
 	}) >= 0
 }

@@ -25,10 +25,8 @@ type machine struct {
 
 	// moving is set from a change of its address until the cluster has committed that address.
 	moving bool
-	// movedBy is the leader that has proposed its present address.
-	movedBy oracle.Member
-	// uncertain is set if its address changed again while it was moving. The cluster may then know
-	// it at an address that it has left, and may refuse it.
+	// uncertain is set if its address changed again while it was moving. The cluster may then have
+	// removed the member that its directory belongs to.
 	uncertain bool
 	// leftBehind is the machine with the copy of its directory from before its latest move.
 	leftBehind *machine

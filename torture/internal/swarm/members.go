@@ -49,7 +49,7 @@ func (w *world) checkChange(leader *process, next oracle.Configuration) {
 		if m == nil || m.member() != s.Member || was.Address == s.Address {
 			continue
 		}
-		if m.movedBy = disk.Member; m.stale {
+		if m.stale {
 			w.checker.Report(StaleDirectory, "%s moves %s from %s back to its old copy at %s", leader.machine.id, s.ID, was.Address, s.Address)
 		}
 	}

@@ -98,13 +98,8 @@ func (w *world) stopped(p *process, err error) {
 	m := p.machine
 	w.logf("%s at %s stops: %v", m.id, p.address, err)
 	_, removed := errors.AsType[*cluster.RemovedError](err)
-	place, isMember := p.oracle.CommittedPlace()
 	switch disk := p.oracle.State(); {
-	case m.uncertain && isMember && w.machineAt(place.Address) == nil:
-		// The cluster has committed a move that the operator had given up. The operator completes it.
-		w.kill(m)
-		m.address, m.moving = place.Address, true
-	case removed && w.dropped[disk.Member], m.stale, m.uncertain:
+	case removed && w.dropped[disk.Member], m.stale:
 		w.retire(m)
 		return
 	case disk.Cluster > 1, disk.Cluster == 0 && len(m.founders) == 1 && w.load.grants > 0:

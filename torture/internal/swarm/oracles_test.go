@@ -133,15 +133,9 @@ func TestLiveness_Writes(t *testing.T) {
 			n3.view.disk.Last.Index++
 			n3.address = "a8:1"
 		}),
-		waiting("the leader has crashed within a move", NoWrite, func(w *world, n1, n2, n3 fake) {
+		waiting("the leader has crashed during a move", "", func(w *world, n1, _, n3 fake) {
 			crash(w, n1)
-			n2.view.disk.Servers[2].Address, n3.address = "a8:1", "a8:1"
-			n3.view.started, n3.machine.moving, n3.machine.movedBy = false, true, n1.view.disk.Member
-		}),
-		waiting("one of two other voters has a move", "", func(w *world, n1, n2, n3 fake) {
-			crash(w, n1)
-			n2.view.disk.Servers[2].Address, n3.address = "a8:1", "a8:1"
-			n3.view.started, n3.machine.moving, n3.machine.movedBy = false, true, n2.view.disk.Member
+			n3.address, n3.view.started, n3.machine.moving = "a8:1", false, true
 		}),
 		waiting("the leader's port has just been closed", "", func(w *world, n1, _, _ fake) { w.links.closed[n1.address]++ }),
 		waiting("the leader's port has long been closed", NoWrite, func(w *world, n1, _, _ fake) {
