@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -20,9 +21,16 @@ const commit = "\x03\x00\x00\x00\x00\x00\x00\x00"
 // returns the tail, and where in it that write begins.
 func crashedAfter(t *testing.T, d *disk, data string) (tail []byte, begin int) {
 	t.Helper()
+	return crashedAfterEntry(t, d, raft.Log{Data: []byte(data)})
+}
+
+// crashedAfterEntry is like crashedAfter, for an entry with more fields than the data.
+func crashedAfterEntry(t *testing.T, d *disk, entry raft.Log) (tail []byte, begin int) {
+	t.Helper()
 	must(t, d.open())
 	d.files.Change(d.log.Tail(), func(b []byte) []byte { begin = written(b); return b })
-	must(t, d.log.StoreLog(&raft.Log{Index: 91, Term: 1, Data: []byte(data)}))
+	entry.Index, entry.Term = 91, 1
+	must(t, d.log.StoreLog(&entry))
 	must(t, errors.Join(d.log.Close(), d.stable.SetUint64([]byte("LogEndsAt"), 0)))
 	d.files.Change(d.log.Tail(), func(b []byte) []byte { tail = bytes.Clone(b); return b })
 	return tail, begin
@@ -51,6 +59,28 @@ func TestRead_CutOffInDataLikeFrames_Opens(t *testing.T) {
 			tail[cut] = filler[0]
 			if got, err := readWith(d, tail); err != nil || got != want {
 				t.Fatalf("shifted by %d, cut after %d bytes: %v\ngot  %s\nwant %s", shift, cut-begin, err, got, want)
+			}
+		}
+	}
+}
+
+// The checksum and the time of an entry may contain the first bytes of a commit frame. A write that
+// is cut off after these bytes is still an interrupted write.
+func TestRead_CutOffAfterTrailerLikeACommit_Opens(t *testing.T) {
+	for name, at := range map[string]time.Time{
+		"in the nanoseconds and the zone": time.Unix(1_800_000_000, 123_456_515).In(time.FixedZone("UTC", 0)),
+		"in the nanoseconds":              time.Unix(1_800_000_000, 3<<24).UTC(),
+		"in the seconds":                  time.Unix(1_800_000_003, 0).UTC(),
+		"with seconds in the zone":        time.Unix(1_800_000_000, 3<<24).In(time.FixedZone("", 1)),
+	} {
+		for shift := range 8 {
+			d, want := filled(t)
+			tail, begin := crashedAfterEntry(t, d, raft.Log{Data: make([]byte, shift), Extensions: []byte(commit[:4]), AppendedAt: at})
+			for cut := written(tail) - len(commit); cut > begin; cut -= len(commit) {
+				copy(tail[cut:], strings.Repeat(filler, len(commit)))
+				if got, err := readWith(d, tail); err != nil || got != want {
+					t.Errorf("%s, shifted by %d, cut after %d bytes: %v", name, shift, cut-begin, err)
+				}
 			}
 		}
 	}

@@ -85,7 +85,7 @@ func (m image) scan() (contents, error) {
 // and none of their sectors is missing. Otherwise they are an interrupted write.
 //
 // A damaged length field may have hidden commit frames from scan, so checkRemainder searches for
-// them after the data of the last entry that scan found.
+// them after the last entry that scan found.
 func (m image) checkRemainder(from, lastEntry int) error {
 	if m.unwritten(from, len(m.data)) {
 		return nil
@@ -96,7 +96,7 @@ func (m image) checkRemainder(from, lastEntry int) error {
 	}
 	rest := m.data[from:to]
 	if lastEntry >= from {
-		after, ok := m.skipData(lastEntry)
+		after, ok := m.skipEntry(lastEntry)
 		if !ok {
 			return damaged(lastEntry)
 		}
