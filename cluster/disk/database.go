@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"syscall"
 	"time"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -127,13 +129,32 @@ func entryIndexes(path string) ([]uint64, error) {
 	return indexes, err
 }
 
-// syncDir fsyncs a directory, which makes the names of new files in it durable.
-func syncDir(path string) error {
+// syncDir fsyncs a directory, which makes the names of new files in it durable. It is a variable so
+// that a test can observe the calls.
+var syncDir = func(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// syncAncestors makes the path of a new directory durable. It cannot tell which ancestors are new
+// too, because an earlier process may have created them, so it fsyncs all of them. It skips an
+// ancestor that this process may not read, or whose file system has no fsync.
+func syncAncestors(path string) error {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	for err == nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+		err = syncDir(path)
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS) {
+			err = nil
+		}
+	}
+	return err
 }
 
 // errInUse means that another process, or another node in this process, has the data directory

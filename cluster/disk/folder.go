@@ -71,6 +71,11 @@ func (f *Folder) open() (*Stores, error) {
 	if err != nil {
 		return nil, err
 	}
+	if identity.ID == "" {
+		if err := syncAncestors(f.Path); err != nil {
+			return nil, fmt.Errorf("fsync the parent directories: %w", err)
+		}
+	}
 	bolt, err := f.openDatabase()
 	if err != nil {
 		return nil, err

@@ -2,10 +2,14 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"hash/crc32"
+	"io"
+	"io/fs"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +45,38 @@ func TestFolder_PowerCut_LosesNothingAnswered(t *testing.T) {
 	}
 	if undone < 10 || done < 3 {
 		t.Errorf("%d writes were undone and %d done; this test shows little", undone, done)
+	}
+}
+
+// A power cut keeps a new name only if its directory was fsynced afterwards.
+func TestFolder_NewNames_AreFsynced(t *testing.T) {
+	root, err := filepath.EvalSymlinks(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	durable, original := make(map[string]bool), syncDir
+	defer func() { syncDir = original }()
+	syncDir = func(dir string) error {
+		entries, err := os.ReadDir(dir)
+		for _, e := range entries {
+			durable[filepath.Join(strings.TrimSuffix(dir, ".tmp"), e.Name())] = true // a snapshot is renamed later
+		}
+		return cmp.Or(err, original(dir))
+	}
+	f := &Folder{Path: filepath.Join(root, "new", "data"), Logger: hclog.NewNullLogger()}
+	err = f.Create(Identity{ID: "n1", Incarnation: "a"}, raft.SnapshotMeta{Index: 5, Term: 1}, func(io.Writer) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+		// The libraries fsync these two directories.
+		if dir := filepath.Base(filepath.Dir(path)); !durable[path] && dir != segmentsDir && dir != snapshotsDir {
+			t.Errorf("a power cut can remove %s", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -90,7 +90,12 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotFile{sink, filepath.Join(s.path, sink.ID()+".tmp")}, nil
+	file := &snapshotFile{sink, filepath.Join(s.path, sink.ID()+".tmp")}
+	// Raft has just created both files of the snapshot. It fsyncs their content, but not their names.
+	if err := syncDir(file.unfinished); err != nil {
+		return nil, errors.Join(err, file.Cancel())
+	}
+	return file, nil
 }
 
 type snapshotFile struct {
