@@ -27,9 +27,10 @@ import (
 //
 //  1. The node chooses an incarnation (a random number that identifies the directory) and saves it.
 //  2. The node probes every address in --cluster and --join, until one of those nodes has a
-//     cluster, or all of them have responded twice without a cluster. A sole initial member also
-//     listens for probes. It may have formed a cluster before it lost its disk, and the nodes that
-//     joined that cluster still probe its address.
+//     cluster, or all of them have responded twice without a cluster. An initial member also listens
+//     for probes. It may have formed a cluster before it lost its disk, and the nodes that joined
+//     that cluster still probe its address. While it listens, or knows of such a cluster, its hello
+//     says that it is undecided, and the other initial members wait for it.
 //  3. If no node has a cluster, the node saves the incarnations of all initial members, and then
 //     writes the first Raft configuration. From then on its hello lists these incarnations.
 //
@@ -41,7 +42,7 @@ import (
 // enough.
 const (
 	formationRetry = 150 * time.Millisecond
-	// listenFor is how long a sole initial member listens for probes. It is longer than the
+	// listenFor is how long an initial member listens for probes. It is longer than the
 	// interval between two probes from a running member.
 	listenFor = reachableFor
 )
@@ -56,13 +57,14 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		return m.bootstrap(id.Founders, id.FoundersAt)
 	}
 	pause := time.Duration(0)
-	if m.isSoleFounder() {
+	if len(m.node.cfg.Founders) > 0 {
 		pause = listenFor
 	}
 	for {
 		select {
 		case <-time.After(pause):
 		case from := <-m.claims:
+			m.mayForm.Store(false)
 			if err := m.node.identity.update(addClaimant(from)); err != nil {
 				return err
 			}
@@ -99,6 +101,8 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 			members = append(members, r.dialAddress())
 		}
 	}
+	isSilentClaimant := func(r probeResponse) bool { return r.err != nil && slices.Contains(me.Claimants, r.address) }
+	m.mayForm.Store(len(members) == 0 && !slices.ContainsFunc(responses, isSilentClaimant))
 	if len(members) > 0 {
 		return m.join(ctx, members)
 	}
@@ -119,6 +123,8 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 			problems[r.address] = fmt.Sprintf("the node at that address is %s, and its --cluster list does not match", h.ID)
 		case !maps.Equal(h.Listed, listed):
 			return "", m.errOtherList(h.ID+" was started", h.Listed)
+		case h.Undecided:
+			problems[r.address] = "that node has not ruled out that a cluster exists already"
 		default:
 			founders[h.ID] = h.Incarnation
 		}

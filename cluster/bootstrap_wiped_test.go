@@ -61,3 +61,35 @@ func TestBootstrap_DiskLostBetweenTwoResponses_FormsOneCluster(t *testing.T) {
 		c.Start("n1")
 	})
 }
+
+// Both initial members lose their disks, while the nodes that joined later keep a majority. They form
+// no second cluster, even if the running nodes reach only one of them.
+func TestBootstrap_AllInitialMembersWiped_FormNoSecondCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 2, clustertest.Options{})
+		later := []string{"n3", "n4", "n5"}
+		for _, id := range later {
+			c.Add(id)
+			c.Start(id)
+		}
+		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 voter, n5 voter")
+		time.Sleep(time.Second)
+		for _, id := range []string{"n1", "n2"} {
+			c.Crash(id)
+			c.Wipe(id)
+		}
+		mustAcquire(t, c.Leader(later...), acquire("a", "first", "1", time.Hour))
+		for _, id := range later {
+			c.Cut(id, "n2")
+			c.Cut("n2", id)
+		}
+		wiped := []*cluster.Node{c.Start("n2"), c.Start("n1")}
+		time.Sleep(10 * time.Second)
+		for _, n := range wiped {
+			if s := n.Status(); s.Role != cluster.Starting {
+				t.Errorf("%s does not wait: %+v", n.ID(), s)
+			}
+			c.Close(n.ID())
+		}
+	})
+}

@@ -83,13 +83,9 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 	return nil
 }
 
-// isSoleFounder reports whether this node is the sole initial member of its cluster, or of the
-// cluster that it is about to form.
+// isSoleFounder reports whether this node is the sole initial member of its cluster.
 func (m *membership) isSoleFounder() bool {
 	me := m.node.identity.get()
-	if me.Founders == nil {
-		return len(m.node.cfg.Founders) == 1
-	}
 	return len(me.Founders) == 1 && me.Founders[me.ID] == me.Incarnation
 }
 
@@ -107,7 +103,8 @@ func (m *membership) noteClaim(from transport.Hello) {
 	if from.To.ID == "" { // Earlier versions do not name the member that they dial.
 		named = from.Formed && from.Listed[me.ID] == me.Address
 	}
-	if !named || !from.Running || !formedWithout(me, from) || !m.isSoleFounder() || checkApplicant(from) != nil {
+	listens := m.isSoleFounder() || me.Founders == nil && len(m.node.cfg.Founders) > 0
+	if !named || !from.Running || !formedWithout(me, from) || !listens || checkApplicant(from) != nil {
 		return
 	}
 	select {
