@@ -18,7 +18,7 @@
 //	1      error, including a request that may or may not have been applied
 //	2      invalid command line
 //	75     the lease was not acquired, because it is held
-//	78     serve: the node was removed, its data is a stale copy, or its state has diverged
+//	78     serve: the node was removed, is a stale copy, has diverged, or has found a conflict
 //	123    the lease was lost: the grant with this token or request ID has ended
 //	125    no server was reachable, or none could serve the request
 //	128+n  ended by signal n

@@ -96,6 +96,7 @@ func exitCode(err error) int {
 	var removed *cluster.RemovedError
 	var stale *cluster.StaleError
 	var diverged *cluster.DivergedError
+	var conflict *cluster.ConflictError
 	switch {
 	case err == nil:
 		return exitDone
@@ -103,7 +104,7 @@ func exitCode(err error) int {
 		return status.code
 	case errors.As(err, &unstarted):
 		return unstarted.Code
-	case errors.As(err, &removed), errors.As(err, &stale), errors.As(err, &diverged):
+	case errors.As(err, &removed), errors.As(err, &stale), errors.As(err, &diverged), errors.As(err, &conflict):
 		return exitRemoved
 	case errors.As(err, &signalled):
 		return exitSignal + int(signalled.Signal)

@@ -99,6 +99,7 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 			p.transferCommand(),
 			p.inspectCommand(),
 			p.snapshotCommand(),
+			p.clearConflictCommand(),
 			p.keyCommand(),
 			p.certCommand(),
 			p.logLevelCommand(),

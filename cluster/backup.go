@@ -75,7 +75,7 @@ func SaveBackup(path string, write func(io.Writer) error) (*lease.Table, error) 
 			return err
 		}
 		if exists {
-			if err := keepAccess(file, old); err != nil {
+			if err := disk.KeepAccess(file, old); err != nil {
 				return err
 			}
 		}

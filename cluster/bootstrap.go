@@ -65,7 +65,8 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		case <-time.After(pause):
 		case from := <-m.claims:
 			m.mayForm.Store(false)
-			if err := m.node.identity.update(addClaimant(from)); err != nil {
+			// The claimant is saved, so that this node still knows about its cluster after a restart.
+			if err := m.node.identity.update(func(id *Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }); err != nil {
 				return err
 			}
 			// The next attempt also probes the sender of the claim (life.go). Wait first, so that

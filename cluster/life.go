@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,10 +19,41 @@ import (
 // nodes join. The first node then loses its disk and forms a second cluster, while the other nodes
 // are still running.
 //
-// Nodes detect a conflict in two ways. First, a starting node probes the addresses that it was
-// given. Second, a sole initial member is probed by the nodes of the other cluster or life, because
-// they still expect one of their own members at its address. Such a probe is called a claim, and
-// its sender a claimant. Nodes that cannot reach each other detect nothing.
+// A node detects such a conflict from the probes that it sends, and from the probes that it
+// receives. The nodes of another cluster or life may still expect one of their own members at this
+// node's address. Such a probe is called a claim, and its sender a claimant. This table says which
+// node stops:
+//
+//	this node                     finds                                     and
+//	is starting                   a later life, or another cluster          stops
+//	is starting after a restore   any other life, also by a claim           stops
+//	is restarting or running      an earlier life                           continues
+//	is running                    a later life at a member's address        stops
+//	is a sole initial member      a claim from another cluster              stops
+//
+// So a restored cluster does not begin while the old life responds. Once it has begun, a machine of
+// the old life may boot at any time, and only that machine stops.
+//
+// A node that stops saves the conflict, and refuses to start until an operator clears it. Otherwise
+// a supervisor would restart the node until the other nodes happen to be silent. Nodes that cannot
+// reach each other detect nothing.
+
+// ConflictError reports that the node has found other nodes that could grant the same leases. The
+// node refuses to start until [Folder.ClearConflict] is called on its data directory.
+type ConflictError struct {
+	ID     string
+	Detail string // what the node has found, and how to resolve the conflict
+}
+
+func (e *ConflictError) Error() string {
+	return fmt.Sprintf(`%s; %s stays down on this data directory until you run "leasehold clear-conflict --data DIR"`, e.Detail, e.ID)
+}
+
+// stopInConflict saves a conflict and stops this node. It returns the error that stopped the node.
+func (m *membership) stopInConflict(detail string) error {
+	m.stop(func(id *Identity) { id.Conflict = detail }, &ConflictError{m.node.cfg.ID, detail})
+	return m.node.Err()
+}
 
 // lifeID returns the ID that all nodes of one life share, or "" if the node has no cluster yet. A
 // life with several initial members did not begin with a restore, so the cluster ID names it.
@@ -49,10 +81,28 @@ func isOtherLife(me Identity, h transport.Hello) bool {
 	return me.ClusterID != "" && h.ClusterID == me.ClusterID && h.Founders != nil && !shareFounder(me.Founders, h.Founders)
 }
 
-// checkNoConflict refuses to start a member if another life of its cluster is running, or if a
-// different cluster has replaced its cluster.
+// compareLife returns a negative number if the node that sent h belongs to an earlier life than
+// this node, a positive number for a later life, and 0 if the order is unknown. A restore continues
+// above all indexes of the earlier lives (backup.go), so any two indexes give the order. AddressSince
+// is preferred because it does not grow, so both nodes reach the same result.
+func (m *membership) compareLife(h transport.Hello) int {
+	last, _ := m.node.stores.Log.LastIndex()
+	mine := cmp.Or(m.node.identity.get().AddressSince, last, m.node.snapshotIndex())
+	theirs := cmp.Or(h.AddressSince, h.LastIndex)
+	if mine == 0 || theirs == 0 {
+		return 0
+	}
+	return cmp.Compare(theirs, mine)
+}
+
+// checkNoConflict stops a starting member if it finds a conflict.
 func (m *membership) checkNoConflict(ctx context.Context) error {
 	n, me := m.node, m.node.identity.get()
+	last, err := n.stores.Log.LastIndex()
+	if err != nil {
+		return err
+	}
+	justRestored := m.isSoleFounder() && last == 0 && n.snapshotIndex() <= me.AddressSince
 	addresses := m.configuredAddresses()
 	for _, p := range peersOf(me.FoundersAt) {
 		addresses = append(addresses, p.Address)
@@ -60,23 +110,25 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 	for _, r := range m.probeAll(ctx, addresses) {
 		switch h := r.hello; {
 		case r.err != nil:
+		case isOtherLife(me, h) && (justRestored || m.compareLife(h) >= 0):
+			return m.stopInConflict(m.describeOtherLife(h))
 		case isOtherLife(me, h):
-			return errOtherLife(h)
-		case slices.Contains(me.Claimants, r.address) && h.Formed && formedWithout(me, h):
-			return errSecondCluster(me, h)
+			n.log.Warn("a node from before the restore is running; stop it and empty its data directory", "node", h.ID, "address", h.Address)
+		case slices.Contains(me.Claimants, r.address) && h.Formed && h.Founders != nil && !shareFounder(me.Founders, h.Founders):
+			return m.stopInConflict(describeSecondCluster(me, h))
 		case slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID:
-			return fmt.Errorf("%s belongs to cluster %s and this node's data to cluster %s", h.ID, h.ClusterID, me.ClusterID)
+			return m.stopInConflict(fmt.Sprintf("%s at %s belongs to cluster %s, but this node's data belongs to cluster %s. Correct --data or --cluster, or stop the obsolete cluster",
+				h.ID, r.address, h.ClusterID, me.ClusterID))
 		}
 	}
-	// A node that has just been restored may have been given no addresses, so it also listens for
-	// claims.
-	if last, err := n.stores.Log.LastIndex(); err != nil || last > 0 || !m.isSoleFounder() {
-		return err
+	if !justRestored {
+		return nil
 	}
+	// The node may have been given no addresses, so it also listens for claims.
 	select {
 	case from := <-m.claims:
 		if isOtherLife(me, from) {
-			return errOtherLife(from)
+			return m.stopInConflict(m.describeOtherLife(from))
 		}
 	case <-time.After(listenFor):
 	}
@@ -120,14 +172,9 @@ func (m *membership) handleClaim(from transport.Hello) {
 	// Check isSoleFounder again, because this node may have joined the claimant's cluster since the
 	// claim arrived.
 	if me := m.node.identity.get(); m.isSoleFounder() && !isOtherLife(me, from) {
-		m.stop(addClaimant(from), errSecondCluster(me, from))
+		detail := describeSecondCluster(me, from)
+		m.stop(func(id *Identity) { id.Conflict, id.Claimants = detail, appendRecent(id.Claimants, from.Address) }, &ConflictError{me.ID, detail})
 	}
-}
-
-// addClaimant returns an update that records a claimant's address, so that this node still knows
-// about the claimant's cluster after a restart.
-func addClaimant(from transport.Hello) func(*Identity) {
-	return func(id *Identity) { id.Claimants = appendRecent(id.Claimants, from.Address) }
 }
 
 // appendRecent returns a copy of the list with the address added. It keeps only the last 8
@@ -139,13 +186,16 @@ func appendRecent(list []string, address string) []string {
 	return append(slices.Clone(list[max(len(list)-7, 0):]), address)
 }
 
-func errOtherLife(h transport.Hello) error {
-	return fmt.Errorf("%s at %s belongs to another life of this cluster, from before or after a restore, and both lives would grant the same leases; "+
-		"stop the obsolete life (the later restore has the higher indexes in leasehold status), and start its nodes on empty data directories with --join", h.ID, h.Address)
+func (m *membership) describeOtherLife(h transport.Hello) string {
+	advice := "Stop all nodes of that life, or start this node on an empty data directory with --join"
+	if m.compareLife(h) > 0 {
+		advice = "That life comes from a later restore, so start this node on an empty data directory with --join, unless the restore was a mistake"
+	}
+	return fmt.Sprintf("%s at %s belongs to another life of this cluster, and both lives would grant the same leases. %s", h.ID, h.Address, advice)
 }
 
-func errSecondCluster(me Identity, h transport.Hello) error {
-	return fmt.Errorf("%s has formed a second cluster: %s at %s belongs to an earlier cluster that expects %s at this address; "+
-		"start this node on an empty data directory with --join %s instead of --cluster, or stop the earlier cluster if it is obsolete",
-		me.ID, h.ID, h.Address, me.ID, h.Address)
+func describeSecondCluster(me Identity, h transport.Hello) string {
+	return fmt.Sprintf("%s has formed a second cluster: %s at %s belongs to an earlier cluster that expects %[1]s at this address. "+
+		"Start this node on an empty data directory with --join %[3]s instead of --cluster, or stop the earlier cluster if it is obsolete",
+		me.ID, h.ID, h.Address)
 }

@@ -81,9 +81,15 @@ func TestLoneFounder_ClaimedLater_Stops(t *testing.T) {
 			t.Error("n1 still grants leases")
 		}
 		c.Close("n1")
-		if _, err := c.TryStart("n1"); err == nil || !strings.Contains(err.Error(), "--join") {
-			t.Errorf("started again: %v", err)
-		}
+		c.Isolate("n1")
+		expectConflict(t, c, "n1", "--join")
+
+		// After the conflict is cleared, the node still checks the claimant's cluster.
+		c.Heal()
+		clearConflict(t, c.Disk("n1"))
+		expectConflict(t, c, "n1", "has formed a second cluster")
+		c.Isolate("n1")
+		expectConflict(t, c, "n1", "has formed a second cluster")
 	})
 }
 
@@ -155,8 +161,119 @@ func TestRestore_ProbedByTheOldLife_DoesNotStart(t *testing.T) {
 		time.Sleep(time.Second)
 		c.Crash("n1")
 		restored = restoreAs(t, "n1", backup)
-		if _, err := c.TryStart("n1"); err == nil || !strings.Contains(err.Error(), "another life") {
-			t.Errorf("start n1: %v", err)
+		expectConflict(t, c, "n1", "another life")
+		c.Isolate("n1")
+		expectConflict(t, c, "n1", "another life")
+		mustAcquire(t, c.Leader("n2", "n3"), acquire("a", "h", "1", time.Hour))
+
+		c.Crash("n2")
+		c.Crash("n3")
+		if _, err := restored.ClearConflict(); err != nil {
+			t.Fatal(err)
 		}
+		c.Start("n1")
+		c.Leader("n1")
+	})
+}
+
+// expectConflict starts a node, and checks that it stops with a conflict whose message contains want.
+func expectConflict(t *testing.T, c *clustertest.Cluster, id, want string) {
+	t.Helper()
+	err := endOf(t, c, id)
+	if !asError(err, new(*cluster.ConflictError)) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "clear-conflict") {
+		t.Errorf("%s stops with %v, want a conflict with %q", id, err, want)
+	}
+}
+
+func clearConflict(t *testing.T, d cluster.Disk) {
+	t.Helper()
+	editIdentity(t, d, func(id *cluster.Identity) { id.Conflict = "" })
+}
+
+// restoredOnN1 returns a cluster of three that has crashed, and whose node n1 runs a restored life.
+func restoredOnN1(t *testing.T) *clustertest.Cluster {
+	var restored *cluster.Folder
+	c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+		if cfg.ID == "n1" && restored != nil {
+			cfg.Disk = restored
+		}
+	}})
+	backup := backupOf(t, c.Leader())
+	time.Sleep(time.Second)
+	for _, id := range c.Running() {
+		c.Crash(id)
+	}
+	restored = restoreAs(t, "n1", backup)
+	c.Start("n1")
+	c.Leader("n1")
+	return c
+}
+
+// Nodes of the old life have found the restored node. They stay down while that node restarts.
+func TestRestore_OldNodesReturn_StayDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := restoredOnN1(t)
+		for _, id := range []string{"n2", "n3"} {
+			expectConflict(t, c, id, "later restore")
+		}
+		c.Stop("n1")
+		for _, id := range []string{"n2", "n3"} {
+			expectConflict(t, c, id, "later restore")
+		}
+		c.Start("n1")
+		c.Leader("n1")
+	})
+}
+
+// Nodes of the old life start while the restored node is down. The restored node starts anyway, and
+// the old nodes stop.
+func TestRestore_OldNodesStartFirst_GiveWay(t *testing.T) {
+	for _, old := range [][]string{{"n2"}, {"n2", "n3"}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := restoredOnN1(t)
+			c.Stop("n1")
+			for _, id := range old {
+				c.Start(id)
+			}
+			time.Sleep(5 * time.Second)
+			c.Start("n1")
+			for _, id := range old {
+				if err := failure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {
+					t.Errorf("%s stops with %v, want a conflict", id, err)
+				}
+				c.Close(id)
+			}
+			mustAcquire(t, c.Leader("n1"), acquire("a", "h", "1", time.Hour))
+			c.Stop("n1")
+			expectConflict(t, c, "n2", "later restore")
+		})
+	}
+}
+
+// A node has found another cluster at the addresses of its --cluster list. It stays down while those
+// nodes are silent.
+func TestStart_OtherClusterInTheList_StaysDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		c.Leader()
+		time.Sleep(time.Second)
+		c.Stop("n1")
+		editIdentity(t, c.Disk("n1"), func(id *cluster.Identity) { id.ClusterID = "other" })
+		expectConflict(t, c, "n1", "belongs to cluster other")
+		c.Isolate("n1")
+		expectConflict(t, c, "n1", "belongs to cluster other")
+	})
+}
+
+// Earlier versions saved only the claimants, and kept them after the operator had stopped their
+// cluster. Such a directory still starts.
+func TestStart_ClaimantsOfAnEarlierVersion_AreNotAConflict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 1, clustertest.Options{})
+		c.Leader()
+		c.Stop("n1")
+		editIdentity(t, c.Disk("n1"), func(id *cluster.Identity) { id.Claimants = []string{"stopped:8000"} })
+		c.Start("n1")
+		c.Leader()
 	})
 }

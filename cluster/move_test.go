@@ -322,6 +322,7 @@ func TestMove_ByAnEarlierVersion(t *testing.T) {
 					if err := endOf(t, c, "n3"); !strings.Contains(err.Error(), "start it with --address "+movedAddress) {
 						t.Errorf("at its old address, n3 stops with %v", err)
 					}
+					clearConflict(t, c.Disk("n3"))
 				}
 
 				address = movedAddress

@@ -230,13 +230,9 @@ func backupOf(t *testing.T, n *cluster.Node) func() *lease.Table {
 	}
 }
 
-// Nodes of the old cluster that still run, even a majority of them, stay apart from the
-// restored one, which a new node has joined at the address of another.
+// Nodes of the old life that still run, even a majority of them, stop when they reach the restored
+// cluster. Their entries never reach that cluster, although a new node has the address of an old one.
 func TestRestore_OldNodesStayApart(t *testing.T) {
-	rounds := 20
-	if testing.Short() {
-		rounds = 5
-	}
 	synctest.Test(t, func(t *testing.T) {
 		folder := &cluster.Folder{Logger: hclog.NewNullLogger()}
 		c := clustertest.New(t, 5, clustertest.Options{Configure: func(cfg *cluster.Config) {
@@ -267,19 +263,20 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 		n1 := c.Start("n1")
 		c.Heal()
 		n2 := c.Start("n2")
-		for i := range rounds {
-			id := fmt.Sprint(i)
-			before := mustAcquire(t, c.Leader(old...), acquire("old/"+id, "h", "1", time.Hour))
-			if g := mustAcquire(t, c.Leader("n1", "n2"), acquire("b", "new", id, time.Second)); g.Token <= after || before.Token >= after {
-				t.Errorf("the old cluster grants token %d, the restored one %d", before.Token, g.Token)
+		for _, id := range old {
+			if err := failure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {
+				t.Errorf("%s stops with %v, want a conflict", id, err)
 			}
-			time.Sleep(2 * time.Second)
+		}
+		time.Sleep(10 * time.Second) // The old nodes are not closed yet, so their leader keeps sending.
+		if g := mustAcquire(t, c.Leader("n1", "n2"), acquire("b", "new", "2", time.Hour)); g.Token <= after {
+			t.Errorf("the restored cluster grants token %d, want more than %d", g.Token, after)
 		}
 		c.Until("n2 has the state of n1", func() bool {
 			a, b := n1.Status(), n2.Status()
 			return a.AppliedIndex == b.AppliedIndex && a.StateHash == b.StateHash
 		})
-		if got := suffrages(n1); got != "n1 voter, n2 nonvoter" || token(n2, "a") != 0 || token(n2, "old/0") != 0 {
+		if got := suffrages(n1); got != "n1 voter, n2 nonvoter" || token(n2, "a") != 0 {
 			t.Errorf("the members are %s, and a has token %d", got, token(n2, "a"))
 		}
 		for _, id := range old { // what is checked at the end is for one cluster

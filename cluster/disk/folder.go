@@ -138,7 +138,7 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 		Identity: identity,
 		Save: func(id Identity) error {
 			id.Version = f.version(identity)
-			return f.saveIdentity(id)
+			return f.saveIdentity(id, nil)
 		},
 		Missing: func() error { return cmp.Or(f.missing(opened), state.missing()) },
 		Close:   state.Close,
@@ -190,22 +190,22 @@ func readIdentity(path string) (Identity, error) {
 }
 
 // saveIdentity replaces node.json atomically: a crash leaves either the old or the new identity.
-func (f *Folder) saveIdentity(id Identity) error {
+// If like is not nil, the new file gets the owner and the permissions of that file.
+func (f *Folder) saveIdentity(id Identity, like fs.FileInfo) error {
 	data, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
 		return err
 	}
-	if err := f.replace(identityFile, append(data, '\n')); err != nil {
+	err = ReplaceFile(f.path(identityFile), func(file *os.File) error {
+		if _, err := file.Write(append(data, '\n')); err != nil || like == nil {
+			return err
+		}
+		return KeepAccess(file, like)
+	})
+	if err != nil {
 		return fmt.Errorf("save %s: %w", identityFile, cause(err))
 	}
 	return nil
-}
-
-func (f *Folder) replace(name string, data []byte) error {
-	return ReplaceFile(f.path(name), func(file *os.File) error {
-		_, err := file.Write(data)
-		return err
-	})
 }
 
 // ReplaceFile atomically replaces the file at path with the content that fill writes. It writes and

@@ -187,7 +187,7 @@ func TestFolder_Missing(t *testing.T) {
 		"deleted":        func(f *Folder) error { return os.RemoveAll(f.Path) },
 		"moved":          func(f *Folder) error { return os.Rename(f.Path, f.Path+"-2") },
 		"log deleted":    func(f *Folder) error { return os.Remove(f.path(databaseFile)) },
-		"log replaced":   func(f *Folder) error { return f.replace(databaseFile, []byte("another")) },
+		"log replaced":   func(f *Folder) error { return ReplaceFile(f.path(databaseFile), (*os.File).Sync) },
 		"folder emptied": func(f *Folder) error { return errors.Join(os.RemoveAll(f.Path), os.Mkdir(f.Path, 0o755)) },
 	} {
 		t.Run(name, func(t *testing.T) { isMissed(t, remove, "raft.db was deleted, moved or replaced") })

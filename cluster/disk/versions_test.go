@@ -71,3 +71,42 @@ func TestFolder_FirstStartRepeated(t *testing.T) {
 		t.Error("the folder is no longer fresh")
 	}
 }
+
+// A node.json of an earlier version has no conflict. A conflict that is saved and cleared leaves the
+// file as it was, so the earlier version can still use it.
+func TestFolder_Conflict_KeepsAnEarlierIdentity(t *testing.T) {
+	const earlier = `{
+  "version": 1,
+  "id": "n1",
+  "address": "h:1",
+  "address_since": 7,
+  "move_term": 2,
+  "requested_addresses": [
+    "h:2"
+  ],
+  "incarnation": "i",
+  "formed": true,
+  "claimants": [
+    "h:3"
+  ]
+}
+`
+	f := folderWith(t, 0, [2]uint64{1, 7})
+	if err := os.WriteFile(f.path(identityFile), []byte(earlier), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := f.Open()
+	if err != nil || s.Identity.Conflict != "" {
+		t.Fatalf("got %+v, %v", s, err)
+	}
+	s.Identity.Conflict = "another life"
+	if err := errors.Join(s.Save(s.Identity), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if id, err := f.ClearConflict(); err != nil || id.Conflict != "another life" {
+		t.Errorf("ClearConflict returns %+v, %v", id, err)
+	}
+	if data, err := os.ReadFile(f.path(identityFile)); err != nil || string(data) != earlier {
+		t.Errorf("node.json is %s, %v", data, err)
+	}
+}
