@@ -19,7 +19,7 @@ import (
 var upgrade = flag.Bool("upgrade", false, "run the rolling upgrade from each released commit")
 
 // releases are the commits from which a cluster can be upgraded node by node.
-var releases = []string{"1e8649c", "096eb61"}
+var releases = []string{"1e8649c", "096eb61", "0e9b3058"}
 
 // releasesVariable names a directory with prebuilt binaries, called leasehold-COMMIT.
 const releasesVariable = "LEASEHOLD_RELEASES"
