@@ -23,7 +23,7 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 		return Outcome{}, err
 	}
 	if c.Wait > 0 {
-		return l.acquireWaiting(ctx, c)
+		return l.acquireWaiting(ctx, bounded, c)
 	}
 	// If the current grant is past its deadline, propose its expiry first. Otherwise this request
 	// would be refused only because the keeper has not acted yet.
@@ -35,7 +35,7 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 		// be granted. So handle this attempt as a waiting acquire that times out immediately, which
 		// removes the waiter. If the earlier attempt still has an open connection, the waiter stays
 		// and this attempt is refused.
-		return l.acquireWaiting(ctx, c)
+		return l.acquireWaiting(ctx, bounded, c)
 	}
 	return out, err
 }
@@ -45,9 +45,7 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 //
 // The response timeout (the context named bounded) limits only the steps up to the commit of the
 // acquire. The wait in the queue may take much longer, so it uses ctx.
-func (l *leadership) acquireWaiting(ctx context.Context, c lease.Acquire) (Outcome, error) {
-	bounded, cancel := withResponseTimeout(ctx)
-	defer cancel()
+func (l *leadership) acquireWaiting(ctx, bounded context.Context, c lease.Acquire) (Outcome, error) {
 	// Register with the keeper first, so that conn cannot miss the entry that grants the lease.
 	conn, err := l.keeper.Connect(bounded, c)
 	if err != nil {
