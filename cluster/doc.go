@@ -34,7 +34,7 @@
 //	a new leader        fastfailover.go, leadership.go, expiry/takeover.go
 //	start and stop      open.go, identity.go
 //	membership          membership.go, bootstrap.go, join.go, admission.go, change.go
-//	stepping down       transfer.go, watchdog.go
+//	stepping down       transfer.go, watchdog.go, stall.go
 //	backup and restore  backup.go, life.go
 //	lab mode            lab.go, trace.go
 //

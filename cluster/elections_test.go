@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,6 +122,35 @@ func TestCluster_VoteOfRestartedNode_IsNotSlow(t *testing.T) {
 			if got := leader.Raft().ReloadableConfig().ElectionTimeout; got != cluster.DefaultConfig().ElectionTimeout {
 				t.Errorf("the next election of %s may take %v", leader.ID(), got)
 			}
+		}
+	})
+}
+
+// One write of a candidate takes 7 s, and the only other voter is down meanwhile. When that voter
+// returns, all disks are fast. Only the candidate has the latest entry.
+func TestCluster_OneSlowVote_DoesNotDelayALaterElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n3 := transfer(t, c, "n3")
+		time.Sleep(time.Second)
+		c.Cut("n3", "n2")
+		mustAcquire(t, n3, acquire("job", "h", "1", time.Hour))
+		var paused atomic.Bool
+		c.Disk("n1").SetBefore(func(w clustertest.Write) error {
+			if w == clustertest.WriteVote && !paused.Swap(true) {
+				time.Sleep(7 * time.Second)
+			}
+			return nil
+		})
+		c.Crash("n3")
+		c.Until("n1 saves its vote", paused.Load)
+		c.Crash("n2")
+		time.Sleep(12500 * time.Millisecond) // The dials to n2 have timed out by then.
+		c.Start("n2")
+		started := time.Now()
+		c.Leader()
+		if took := time.Since(started); took > cluster.DefaultConfig().FailoverBound() {
+			t.Errorf("the majority served after %v", took)
 		}
 	})
 }

@@ -283,3 +283,26 @@ func TestCluster_LongestTTL(t *testing.T) {
 		}
 	})
 }
+
+// The renewal is the last command of a batch that waits for room in the proposer's queue. An Expire
+// that was proposed at the deadline would get ahead of it.
+func TestNode_Renew_WaitingForTheQueueAtTheDeadline_Wins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := settledLeader(c)
+		g := mustAcquire(t, leader, acquire("job", "h", "1", time.Second))
+		time.Sleep(900 * time.Millisecond)
+		slowDisks(c, 200*time.Millisecond, leader.ID())
+		absent := lease.Release{Name: "absent", Holder: "h", Token: 1}
+		for i := range 1 + cluster.MaxQueue {
+			if leader.Propose(absent); i == 0 {
+				synctest.Wait() // The proposer waits for this write.
+			}
+		}
+		slowDisks(c, 0, leader.ID())
+		answers, err := leader.Batch(ctx, []lease.Command{absent, lease.Renew{Name: "job", Holder: "h", Token: g.Token}})
+		if err != nil || answers[1].Err != nil {
+			t.Errorf("the renewal failed: %v, %+v", err, answers)
+		}
+	})
+}

@@ -17,6 +17,9 @@ import (
 // leadership to a certain node.
 func (n *Node) Raft() *raft.Raft { return n.raft }
 
+// MaxQueue is the number of proposals that can wait for the proposer.
+const MaxQueue = maxQueue
+
 // Snapshot is what a leader sends to a node that is too far behind.
 type Snapshot struct {
 	meta *raft.SnapshotMeta

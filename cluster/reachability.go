@@ -81,29 +81,33 @@ func (r reachReports) isMajority(counts func(voter string) bool) bool {
 	return n > len(r.voters)/2
 }
 
-// shouldWithdraw reports whether the node self should withdraw: no majority can reach it, and a
-// majority of other voters can all reach each other. The voter with the most up-to-date log in that
-// group can be elected. The vote of self does not count, because self may have a more up-to-date
-// log than the group, and a withdrawn node sends no entries.
+// shouldWithdraw reports whether the node self should withdraw: no majority can reach it, and the
+// other voters can lead without it.
+func (r reachReports) shouldWithdraw(self string, leads bool) bool {
+	return !r.isMajority(func(id string) bool { return r.reaches(id, self) }) && r.canReplace(self, leads, nil)
+}
+
+// canReplace reports whether a majority of the voters can all reach each other, without the node self
+// and the excluded voters. The voter with the most up-to-date log in that group can be elected. The
+// vote of self does not count, because self may have a more up-to-date log than the group, and a
+// withdrawn node sends no entries.
 //
 // If self is the leader, the group may also include a voter V that self cannot reach, as long as
 // the other voters reach V. V's own report is unknown, but does not matter. V receives no entries,
 // so it does not have the most up-to-date log, and only needs to respond to a request for its vote.
-func (r reachReports) shouldWithdraw(self string, leads bool) bool {
+func (r reachReports) canReplace(self string, leads bool, excluded []string) bool {
+	isExcluded := func(id string) bool { return id == self || slices.Contains(excluded, id) }
 	connected := func(a, b string) bool {
 		if leads {
 			return !slices.Contains(r.unreachable[a], b) && !slices.Contains(r.unreachable[b], a)
 		}
 		return r.reaches(a, b) && r.reaches(b, a)
 	}
-	if r.isMajority(func(id string) bool { return r.reaches(id, self) }) {
-		return false
-	}
 	return slices.ContainsFunc(r.voters, func(other string) bool {
-		if _, responds := r.unreachable[other]; !responds || other == self {
+		if _, responds := r.unreachable[other]; !responds || isExcluded(other) {
 			return false
 		}
-		group := slices.DeleteFunc(slices.Clone(r.voters), func(id string) bool { return id == self || !connected(id, other) })
+		group := slices.DeleteFunc(slices.Clone(r.voters), func(id string) bool { return isExcluded(id) || !connected(id, other) })
 		return r.isMajority(func(id string) bool {
 			return slices.Contains(group, id) && !slices.ContainsFunc(group, func(peer string) bool { return !connected(id, peer) })
 		})

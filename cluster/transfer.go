@@ -29,7 +29,7 @@ import (
 const (
 	// maxLag is how many entries a successor may lack when a transfer is requested.
 	maxLag = 2 * maxBatch
-	// transferStepTimeout bounds step 1 and step 2. Raft bounds step 3 by two election timeouts.
+	// transferStepTimeout bounds the waits for a voter in steps 1 and 2. Raft bounds step 3 by two election timeouts.
 	transferStepTimeout = time.Second
 )
 
@@ -91,13 +91,15 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 
 	defer l.keeper.HoldExpiries()()
 	defer n.proposer.inFlight.pause()()
-	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
-	defer cancel()
-	// A proposal without a command ends after all writes that were accepted earlier.
+	// A proposal without a command ends after all writes that were accepted earlier. The time that
+	// they take does not count against the successor.
 	select {
 	case <-n.proposer.propose(&proposal{term: l.term}).done:
-	case <-catchUp.Done():
+	case <-ctx.Done():
+		return &Unsafe{n.cfg.ID + " did not finish its pending writes in time; check its disk, or retry when the cluster is less busy"}
 	}
+	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
+	defer cancel()
 	switch err := n.shim.Transfer(catchUp, next, n.failed); {
 	case err == nil:
 		return nil

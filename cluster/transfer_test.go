@@ -192,3 +192,22 @@ func TestTransfer_ToALaggingNode_DoesNotBlockLaterTerms(t *testing.T) {
 		mustAcquire(t, transfer(t, c, "n1"), acquire("later-term", "alice", "1", time.Hour))
 	})
 }
+
+// The leader's pending writes take longer than a successor has for its confirmation.
+func TestTransfer_FromSlowLeader_Succeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		slowDisks(c, 700*time.Millisecond, "n1")
+		defer slowDisks(c, 0, "n1")
+		for range 2 {
+			n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+			synctest.Wait() // Each command gets its own write.
+		}
+		if _, err := n1.Transfer(ctx, "n2"); err != nil && !isUnknown(err) {
+			t.Fatalf("the transfer returned %v", err)
+		}
+		c.Leader("n2")
+	})
+}

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"leasehold/cluster/disk"
 )
 
 // watchdog detects that this node must not be the leader, although Raft considers it healthy. It
@@ -18,8 +16,9 @@ import (
 //	cause                               withdrawn until
 //	diverged (divergence.go)            the node exits; it never leads again
 //	unreachable (reachability.go)       a majority reaches it, or no other voter can lead
-//	unable to commit (stallDetector)    the other voters have had time for an election
+//	stalled or too slow (stall.go)      the other voters have had time for an election
 //
+// Unless it has diverged, a node withdraws only while the other voters can lead without it.
 // A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting
 // its own ticks, so a pause of the process counts as a single tick.
 type watchdog struct {
@@ -51,16 +50,17 @@ func (w *watchdog) run(ctx context.Context) {
 			w.divergence.stop(err)
 			return
 		}
-		w.enforce(cmp.Or(w.checkReachable(members), w.stall.check(members)))
+		reports := w.reachability.update(members)
+		w.enforce(cmp.Or(w.checkReachable(reports), w.stall.check(members, reports)))
 	}
 }
 
-func (w *watchdog) checkReachable(members []raft.Server) error {
+func (w *watchdog) checkReachable(reports reachReports) error {
 	cfg := &w.node.cfg
 	// A node that has withdrawn is still checked by the rule for a leader. Otherwise the withdrawal
 	// could end merely because the node has stepped down.
 	leads := w.node.raft.State() == raft.Leader || w.unreachableFor >= unreachableLimit
-	if !w.reachability.update(members).shouldWithdraw(cfg.ID, leads) {
+	if !reports.shouldWithdraw(cfg.ID, leads) {
 		w.unreachableFor = 0
 		return nil
 	}
@@ -117,68 +117,3 @@ func (w *withdrawal) begin(cause error) {
 }
 
 func (w *withdrawal) end() { w.cause.Store(nil) }
-
-// In Raft, a node remains the leader as long as its heartbeats are acknowledged, even if it commits
-// nothing. For example, the network may drop only large packets, or the library may refuse all
-// entries. Such a leader has stalled. A leader that is merely slow has not stalled, so any sign of
-// progress resets the timer.
-
-// stallLimit is how long a leader may go without progress. It is longer than the slowest write of a
-// working disk.
-const stallLimit = disk.WriteTimeout + 2*time.Second
-
-var errStalled = fmt.Errorf("this node could not commit an entry for %v while it was the leader", stallLimit)
-
-// commitProgress changes whenever a leader moves closer to committing and applying its entries.
-type commitProgress struct {
-	term, last, committed, applied uint64
-	confirmed                      uint64 // sum of the indexes that the members have confirmed
-	snapshotBytes                  uint64
-}
-
-// stallDetector detects that this node is the leader but cannot commit. Only the watchdog's
-// goroutine uses it.
-type stallDetector struct {
-	node           *Node
-	latest         commitProgress
-	stuckFor       time.Duration // time without progress while there was something to commit
-	withdrawalLeft time.Duration // time until the node may be the leader again
-}
-
-// check is called on every tick of the watchdog. It returns an error from the moment that it
-// detects a stall until the other voters have had time to elect a new leader.
-func (d *stallDetector) check(members []raft.Server) error {
-	if d.withdrawalLeft > 0 {
-		d.withdrawalLeft -= probeInterval
-		return errStalled
-	}
-	now, waiting := d.measure(members)
-	if !waiting || now != d.latest {
-		d.latest, d.stuckFor = now, 0
-		return nil
-	}
-	if d.stuckFor += probeInterval; d.stuckFor < stallLimit {
-		return nil
-	}
-	d.stuckFor, d.withdrawalLeft = 0, 2*d.node.cfg.FailoverBound()
-	return errStalled
-}
-
-// measure returns the progress of this node, and whether it is a leader that waits for a commit.
-// The only voter never counts as waiting, since no other node could replace it.
-func (d *stallDetector) measure(members []raft.Server) (p commitProgress, waiting bool) {
-	n := d.node
-	l := n.leading.Load()
-	if l == nil || majorityOf(members) == 1 {
-		return p, false
-	}
-	p = commitProgress{
-		term: l.term, last: n.raft.LastIndex(), committed: n.raft.CommitIndex(), applied: n.Applied().Index,
-		snapshotBytes: n.shim.SnapshotBytesSent(),
-	}
-	for _, s := range members {
-		index, _ := n.shim.Confirmed(s.ID)
-		p.confirmed += index
-	}
-	return p, p.committed < p.last || !l.isServing()
-}

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"sync"
@@ -243,40 +242,113 @@ func TestLeader_SlowDisks_KeepsLeading(t *testing.T) {
 	})
 }
 
-// The leader needs n3 for a majority, and can commit nothing while it sends n3 a snapshot.
-func TestLeader_SlowSnapshot_KeepsLeading(t *testing.T) {
+// Large packets to n3 are lost, and n2 has crashed. No other node could lead, so the leader
+// stays, and commits the entry when the path has been repaired.
+func TestLeader_ThatCannotCommit_StaysIfNobodyCanTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var slow atomic.Bool
-		options := dropsWrites(func(p []byte) bool {
-			if slow.Load() {
-				time.Sleep(time.Duration(len(p)) * time.Second / 80_000)
-			}
-			return false
-		})
-		throttle := options.Configure
+		var faulty atomic.Bool
+		c := clustertest.New(t, 3, dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 }))
+		n1 := transfer(t, c, "n1")
+		c.Crash("n2")
+		faulty.Store(true)
+		outcome := n1.Propose(acquires("large", 1, 3000)[0])
+		mustKeepLeading(t, n1)
+		if _, known := outcome(); known {
+			t.Fatal("the large entry was not blocked")
+		}
+		faulty.Store(false)
+		c.Until("the entry is committed", func() bool { err, known := outcome(); return known && err == nil })
+	})
+}
+
+// The leader does not wait forever for a snapshot that never arrives.
+func TestLeader_ThatCannotSendASnapshot_StepsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var faulty atomic.Bool
+		options := dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 })
+		drop := options.Configure
 		options.Configure = func(cfg *cluster.Config) {
-			throttle(cfg)
+			drop(cfg)
 			cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 10
 		}
 		c := clustertest.New(t, 3, options)
 		n1 := transfer(t, c, "n1")
 		c.Crash("n3")
-		time.Sleep(time.Second) // the request that waits for n3 must not contain the large entries
-		for i := range 450 {
-			large := acquire(fmt.Sprint("job/", i), "h", "1", time.Hour)
-			large.Value = strings.Repeat("x", 3000)
-			mustAcquire(t, n1, large)
-		}
-		time.Sleep(5 * time.Second)
-		slow.Store(true)
-		c.Start("n3")
 		time.Sleep(time.Second)
-		c.Crash("n2")
-		term, begun := n1.Status().Term, time.Now()
-		outcome := n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
-		c.Until("the entry has an outcome", func() bool { _, known := outcome(); return known })
-		if err, _ := outcome(); err != nil || n1.Status().Term != term || time.Since(begun) < 13*time.Second {
-			t.Errorf("after %v the outcome is %v, want a commit that takes longer than a stall", time.Since(begun), err)
+		mustBatch(t, n1, acquires("job", 30, 3000))
+		time.Sleep(3 * time.Second)
+		faulty.Store(true)
+		c.Start("n3")
+		n1.Propose(acquires("large", 1, 3000)[0])
+		for end := time.Now().Add(time.Minute); n1.Ready() == nil && time.Now().Before(end); {
+			time.Sleep(time.Second)
+		}
+		c.Leader("n2", "n3")
+		faulty.Store(false)
+	})
+}
+
+// slowDisks makes each write to the disks of the nodes take that long.
+func slowDisks(c *clustertest.Cluster, d time.Duration, ids ...string) {
+	for _, id := range ids {
+		c.Disk(id).SetBefore(func(clustertest.Write) error { time.Sleep(d); return nil })
+	}
+}
+
+// keepWriting proposes a command twice per second until stop is called.
+func keepWriting(leader *cluster.Node) (stop func()) {
+	var stopped atomic.Bool
+	var writes sync.WaitGroup
+	writes.Go(func() {
+		for ; !stopped.Load(); time.Sleep(500 * time.Millisecond) {
+			leader.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
 		}
 	})
+	return func() { stopped.Store(true); writes.Wait() }
+}
+
+func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
+	for _, flush := range []time.Duration{1500 * time.Millisecond, 2 * time.Second, 9 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{})
+			n1 := transfer(t, c, "n1")
+			g := mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
+			slowDisks(c, flush, "n1")
+			defer slowDisks(c, 0, "n1")
+			began := time.Now()
+			defer keepWriting(n1)()
+			next := c.Leader("n2", "n3")
+			if took := time.Since(began); took > flush+5*time.Second+cluster.DefaultConfig().FailoverBound() {
+				t.Errorf("with writes of %v, another node served after %v", flush, took)
+			}
+			mustRenew(t, next, "job", g)
+			mustKeepLeadingFor(t, next, 20*time.Second)
+		})
+	}
+}
+
+func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
+	for name, fault := range map[string]func(*clustertest.Cluster){
+		"writes are still in time": func(c *clustertest.Cluster) { slowDisks(c, 900*time.Millisecond, "n1") },
+		"a follower is down":       func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1"); c.Crash("n3") },
+		"a follower is slow too":   func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1", "n3") },
+		// The request times out, and its retry succeeds immediately.
+		"a follower is very slow": func(c *clustertest.Cluster) { slowDisks(c, 5100*time.Millisecond, "n1", "n3") },
+		"a single write is slow": func(c *clustertest.Cluster) {
+			var once sync.Once
+			c.Disk("n1").SetBefore(func(clustertest.Write) error { once.Do(func() { time.Sleep(8 * time.Second) }); return nil })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := clustertest.New(t, 3, clustertest.Options{})
+				n1 := transfer(t, c, "n1")
+				time.Sleep(time.Second)
+				fault(c)
+				defer slowDisks(c, 0, "n1", "n3")
+				defer keepWriting(n1)()
+				mustKeepLeadingFor(t, n1, 20*time.Second)
+			})
+		})
+	}
 }

@@ -32,8 +32,7 @@ func (g *Guarded) WatchFiles(ctx context.Context) error {
 // WatchWrites blocks until a write hangs, and then returns [ErrHung]. It returns nil when ctx ends.
 //
 // Raft's main goroutine hangs with the write, but a leader sends heartbeats from other goroutines,
-// so the followers would keep following a leader that cannot write. The node therefore sends no
-// heartbeats while [Guarded.Hung] returns an error.
+// so the followers would keep following a leader that cannot write. The node must therefore stop.
 func (g *Guarded) WatchWrites(ctx context.Context) error { return watch(ctx, g.writes.check) }
 
 // Hung returns [ErrHung] while a write hangs.

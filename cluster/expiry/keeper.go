@@ -157,6 +157,9 @@ func (k *Keeper) removeLocked(d *deadline) {
 // Renewing holds back the expiry of the given grants while their renewals are in flight. The caller
 // calls Renewing before it proposes the renewals, and calls done when the proposal has finished,
 // whether or not it succeeded.
+//
+// The order of the proposals alone does not protect a renewal. While the leader's queue is full, an
+// Expire can get ahead of a renewal that waits for room behind the other commands of its batch.
 func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

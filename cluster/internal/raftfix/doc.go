@@ -13,9 +13,9 @@
 //
 // The shim never sends a message of its own to another node. Refusing, limiting or delaying a
 // message is always safe, because Raft tolerates a network that loses and delays messages. Only
-// five workarounds change a message in another way, or create a message for this node's own Raft.
-// They deserve the closest reading: skipApplied, acceptCandidate, staleLeader, the response in
-// installSnapshot, and [Shim.Campaign].
+// six workarounds change a message in another way, or create a message for this node's own Raft.
+// They deserve the closest reading: skipApplied, skipConflicts, acceptCandidate, staleLeader, the
+// response in installSnapshot, and [Shim.Campaign].
 //
 // The library handles requests and changes its state on a single goroutine, here called Raft's main
 // goroutine. A check that depends on Raft's state runs on that goroutine, when Raft calls a store
@@ -27,7 +27,8 @@
 // A connection belongs to a member, not to an address, because an address can pass from one node to
 // another (routes.go).
 //
-// tap.go is not a workaround: it lets package trace observe the messages on the wire.
+// Two files are not workarounds. tap.go lets package trace observe the messages on the wire, and
+// confirmations.go records what the followers have stored.
 //
 // The library uses two requests from the thesis that the paper does not have. With a pre-vote
 // (section 9.6), a node asks whether it could win an election before it increases its term. With

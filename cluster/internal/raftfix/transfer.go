@@ -3,9 +3,7 @@ package raftfix
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -85,12 +83,14 @@ func (s *Shim) Transfer(ctx context.Context, to raft.Server, failed <-chan struc
 // until this call returns. In the thesis (section 3.10) the leader resumes after an election
 // timeout. So the call returns by then, which to Raft is a lost response.
 func (s *Shim) TimeoutNow(id raft.ServerID, address raft.ServerAddress, request *raft.TimeoutNowRequest, response *raft.TimeoutNowResponse) error {
-	if s.role().state != raft.Leader {
-		return errTermEnded
-	}
+	term := s.role().term
 	var received raft.TimeoutNowResponse // the call may outlive this method
 	result := make(chan error, 1)
-	go func() { result <- s.NetworkTransport.TimeoutNow(id, Route(id, address), request, &received) }()
+	go func() {
+		result <- s.callWithRetries(raft.Leader, term, func() error {
+			return s.NetworkTransport.TimeoutNow(id, Route(id, address), request, &received)
+		})
+	}()
 	timer := time.NewTimer(s.cfg.ElectionTimeout)
 	defer timer.Stop()
 	select {
@@ -114,20 +114,4 @@ func poll(ctx context.Context, done func() bool) bool {
 		}
 	}
 	return true
-}
-
-// SnapshotBytesSent returns how many bytes of snapshots this node has sent. A follower confirms
-// nothing while it receives a snapshot, so only this number shows that it makes progress.
-func (s *Shim) SnapshotBytesSent() uint64 { return s.snapshotBytes.Load() }
-
-// countingReader adds the number of bytes that are read to a total.
-type countingReader struct {
-	io.Reader
-	total *atomic.Uint64
-}
-
-func (r countingReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	r.total.Add(uint64(n))
-	return n, err
 }
