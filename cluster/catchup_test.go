@@ -100,12 +100,14 @@ type proxyConn struct {
 }
 
 func (c *proxyConn) Write(p []byte) (int, error) {
-	select {
-	case c.buffer <- bytes.Clone(p):
-		return len(p), nil
-	case <-c.closed:
-		return 0, net.ErrClosed
+	for packet := range slices.Chunk(bytes.Clone(p), 4096) {
+		select {
+		case c.buffer <- packet:
+		case <-c.closed:
+			return 0, net.ErrClosed
+		}
 	}
+	return len(p), nil
 }
 
 func (c *proxyConn) SetDeadline(t time.Time) error { return c.Conn.SetReadDeadline(t) }
@@ -145,7 +147,7 @@ func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
 	}{
 		{"entries", 500, 100_000, false},
 		{"entries on a very slow link", 16, 2_500, false},
-		{"snapshot", 100, 15_000, true},
+		{"snapshot", 200, 15_000, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -168,7 +170,7 @@ func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
 				term, began := n1.Status().Term, time.Now()
 				needed := time.Duration(tc.leases*valueSize) * time.Second / time.Duration(tc.rate)
 				outcome := n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
-				for _, known := outcome(); !known && time.Since(began) < 3*needed; _, known = outcome() {
+				for _, known := outcome(); !known && time.Since(began) < needed*5/4; _, known = outcome() {
 					time.Sleep(100 * time.Millisecond)
 				}
 				err, known := outcome()

@@ -89,7 +89,7 @@ func (r reachReports) shouldWithdraw(self string, leads bool) bool {
 
 // canReplace reports whether a majority of the voters can all reach each other, without the node self
 // and the excluded voters. The voter with the most up-to-date log in that group can be elected. The
-// vote of self does not count, because self may have a more up-to-date log than the group, and a
+// vote of self is not certain, because self may have a more up-to-date log than the group, and a
 // withdrawn node sends no entries.
 //
 // If self is the leader, the group may also include a voter V that self cannot reach, as long as

@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,27 +17,27 @@ import (
 // write. A leader withdraws in two such cases (watchdog.go):
 //
 //   - It has stalled: it makes no progress at all. For example, its network may drop large packets.
-//   - Its disk is so slow that writes exceed the response timeout.
+//   - It is so slow that writes exceed the response timeout, usually because of its disk.
 //
 // An election helps only if the next leader can do better. Otherwise the election would merely abort
-// the work in progress, and could do so forever. So a majority of the voters, without this node, must
-// be connected and must not have the same problem.
+// the work in progress, and could do so forever. So another voter must be able to win, and a slow
+// leader gives way only to a majority that is faster.
 
 const (
 	// stallLimit is how long a leader may go without progress. It is longer than the slowest write of
 	// a working disk.
 	stallLimit = disk.WriteTimeout + 2*time.Second
-	// slowWrite is the duration of a write to the log at which requests begin to time out, because a
-	// request waits for the previous batch as well as its own.
-	slowWrite = responseTimeout / 2
-	// overrunLimit is by how much time, in total, consecutive slow writes may exceed slowWrite. The
-	// first slow write does not count, because a working disk also pauses now and then.
-	overrunLimit = time.Second
+	// slowCommit is the duration of a commit at which requests begin to time out, because a request
+	// waits for the previous batch as well as its own.
+	slowCommit = responseTimeout / 2
+	// A leader is too slow after lateLimit late batches, each at most lateDistance batches after the
+	// previous one. A working disk also pauses now and then.
+	lateLimit, lateDistance = 3, 4
 )
 
 var (
-	errStalled  = fmt.Errorf("this node could not commit an entry for %v while it was the leader", stallLimit)
-	errSlowDisk = fmt.Errorf("the disk of this node keeps taking more than %v for a write, and the other voters are faster", slowWrite)
+	errStalled = fmt.Errorf("this node could not commit an entry for %v while it was the leader", stallLimit)
+	errTooSlow = errors.New("writes keep timing out on this node, although the other voters store them quickly; check its disk")
 )
 
 // stallDetector detects that this node is the leader but serves no writes. Only the watchdog's
@@ -43,11 +45,13 @@ var (
 type stallDetector struct {
 	node *Node
 
-	latest   commitProgress
-	stuckFor time.Duration // time without progress while there was something to commit
-	overrun  time.Duration // see overrunLimit
+	latest    commitProgress
+	stuckFor  time.Duration // time without progress while there was something to commit
+	lastLate  int           // number of the latest batch that lateCount includes
+	lateCount int
 
 	cause          error         // why the node has withdrawn, or nil
+	successors     []string      // the voters that had the whole log then
 	withdrawalLeft time.Duration // time until the node may be the leader again
 }
 
@@ -57,114 +61,99 @@ func (d *stallDetector) check(members []raft.Server, reports reachReports) error
 	n := d.node
 	switch l := n.leading.Load(); {
 	case d.cause != nil:
-		if d.withdrawalLeft -= probeInterval; d.withdrawalLeft < 0 || !reports.canReplace(n.cfg.ID, true, nil) {
+		if d.withdrawalLeft -= probeInterval; d.withdrawalLeft < 0 || !d.hasSuccessor(reports) {
 			*d = stallDetector{node: n}
 		}
 	case l == nil:
 		*d = stallDetector{node: n}
 	default:
-		d.cause = cmp.Or(d.checkProgress(l, members, reports), d.checkDisk(members, reports))
+		d.cause = cmp.Or(d.checkProgress(l, members, reports), d.checkSpeed(members, reports))
 		d.withdrawalLeft = 2 * n.cfg.FailoverBound()
 	}
 	return d.cause
 }
 
-// idsWhere returns the node IDs of the members that meet a condition.
-func idsWhere(members []raft.Server, condition func(raft.ServerID) bool) (ids []string) {
-	for _, s := range members {
-		if condition(s.ID) {
-			ids = append(ids, peerOf(s.ID, s.Address).ID)
-		}
-	}
-	return ids
+// hasSuccessor reports whether another voter can be elected. A voter that has the whole log can count
+// on the vote of this node too.
+func (d *stallDetector) hasSuccessor(reports reachReports) bool {
+	return reports.canReplace(d.node.cfg.ID, true, nil) || slices.ContainsFunc(d.successors, func(next string) bool {
+		return reports.isMajority(func(id string) bool { return reports.reaches(next, id) })
+	})
 }
 
 // commitProgress changes whenever a leader moves closer to committing and applying its entries.
 type commitProgress struct {
 	term, last, committed, applied uint64
-	confirmed                      uint64 // sum of the indexes that the members have confirmed
+	confirmed                      uint64 // sum of the indexes that the voters have confirmed
 }
 
 func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, reports reachReports) error {
 	n := d.node
 	now := commitProgress{term: l.term, last: n.raft.LastIndex(), committed: n.raft.CommitIndex(), applied: n.Applied().Index}
-	for _, s := range members {
+	d.stuckFor, d.successors = d.stuckFor+probeInterval, nil
+	for _, s := range votersOf(members) {
 		index, _ := n.shim.Confirmed(s.ID)
 		now.confirmed += index
+		if index >= now.last {
+			d.successors = append(d.successors, peerOf(s.ID, s.Address).ID)
+		} else if index < now.committed || !l.isServing() {
+			// A request that is still arriving counts only here, because the next leader would have to
+			// send the same entries again. In contrast, it can drop this leader's uncommitted entries.
+			d.stuckFor = min(d.stuckFor, time.Since(n.shim.LastProgress(s.ID)))
+		}
 	}
-	d.stuckFor += probeInterval
 	if now != d.latest || now.committed == now.last && l.isServing() {
 		d.latest, d.stuckFor = now, 0
 	}
-	// A voter that is catching up on a slow link shows no progress during a request, and the next leader
-	// would have to send the same data again.
-	isCatchingUp := func(id raft.ServerID) bool {
-		index, _ := n.shim.Confirmed(id)
-		return index < max(now.committed, 1) && n.shim.SendsLargeRequest(id)
-	}
-	if d.stuckFor >= stallLimit && reports.canReplace(n.cfg.ID, true, idsWhere(members, isCatchingUp)) {
+	if d.stuckFor >= stallLimit && d.hasSuccessor(reports) {
 		return errStalled
 	}
 	return nil
 }
 
-func (d *stallDetector) checkDisk(members []raft.Server, reports reachReports) error {
+func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) error {
 	n := d.node
-	latest, writingFor := n.logWrites.get()
-	if latest.took < slowWrite {
-		d.overrun = 0
-	}
-	if min(latest.took, writingFor) < slowWrite {
+	batch := n.proposer.late.latest.Load()
+	if batch == nil || batch.number == d.lastLate {
 		return nil
 	}
-	// A successor must have stored the latest write twice as fast, and without being slow itself.
-	deadline := latest.ended.Add(min(latest.took/2, slowWrite))
-	isSlow := func(id raft.ServerID) bool { return !n.shim.ConfirmedBy(id, latest.index, deadline) }
-	if reports.canReplace(n.cfg.ID, true, idsWhere(members, isSlow)) {
-		d.overrun += probeInterval
+	// A commit is a write of the leader, followed by a write of a follower. So a voter that needs less
+	// than a third of that time is twice as fast as the leader.
+	var slow []string
+	for _, s := range members {
+		if index, _ := n.shim.Confirmed(s.ID); index < batch.index || n.shim.AppendTime(s.ID) >= min(batch.took/3, slowCommit) {
+			slow = append(slow, peerOf(s.ID, s.Address).ID)
+		}
 	}
-	if d.overrun >= overrunLimit {
-		return errSlowDisk
+	if !reports.canReplace(n.cfg.ID, true, slow) {
+		return nil
+	}
+	if batch.number-d.lastLate > lateDistance {
+		d.lateCount = 0
+	}
+	if d.lastLate, d.lateCount = batch.number, d.lateCount+1; d.lateCount >= lateLimit {
+		return errTooSlow
 	}
 	return nil
 }
 
-// logWrite is a completed write to the log.
-type logWrite struct {
-	index uint64 // of the last entry
-	took  time.Duration
-	ended time.Time
+// lateBatch is a batch whose slow commit has made a request exceed the response timeout.
+type lateBatch struct {
+	number int    // counts all batches of this node
+	index  uint64 // of its last entry
+	took   time.Duration
 }
 
-// timedLog is a log that measures its writes. Only Raft's main goroutine writes to it.
-type timedLog struct {
-	raft.LogStore
-
-	mu     sync.Mutex // guards the fields below
-	began  time.Time  // zero unless a write is in progress
-	latest logWrite
+// lateBatches passes the latest late batch from the proposer to the watchdog.
+type lateBatches struct {
+	count  int // number of batches; the proposer commits one batch at a time
+	latest atomic.Pointer[lateBatch]
 }
 
-func (l *timedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
-
-func (l *timedLog) StoreLogs(entries []*raft.Log) error {
-	l.mu.Lock()
-	l.began = time.Now()
-	l.mu.Unlock()
-	err := l.LogStore.StoreLogs(entries)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.latest = logWrite{entries[len(entries)-1].Index, time.Since(l.began), time.Now()}
-	l.began = time.Time{}
-	return err
-}
-
-// get returns the latest completed write, and the duration so far of the write in progress.
-func (l *timedLog) get() (latest logWrite, writingFor time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.began.IsZero() {
-		writingFor = time.Since(l.began)
+// note is called when a batch has ended. Its first proposal was queued at the given time.
+func (b *lateBatches) note(index uint64, queued, commitBegan time.Time) {
+	b.count++
+	if took := time.Since(commitBegan); took >= slowCommit && time.Since(queued) >= responseTimeout {
+		b.latest.Store(&lateBatch{b.count, index, took})
 	}
-	return l.latest, writingFor
 }

@@ -29,7 +29,8 @@ import (
 const (
 	// maxLag is how many entries a successor may lack when a transfer is requested.
 	maxLag = 2 * maxBatch
-	// transferStepTimeout bounds the waits for a voter in steps 1 and 2. Raft bounds step 3 by two election timeouts.
+	// transferStepTimeout bounds the waits for a voter in steps 1 and 2. Raft bounds step 3 by
+	// two election timeouts.
 	transferStepTimeout = time.Second
 )
 
@@ -96,7 +97,7 @@ func (l *leadership) transfer(ctx context.Context, id string) error {
 	select {
 	case <-n.proposer.propose(&proposal{term: l.term}).done:
 	case <-ctx.Done():
-		return &Unsafe{n.cfg.ID + " did not finish its pending writes in time; check its disk, or retry when the cluster is less busy"}
+		return &Unsafe{n.cfg.ID + " could not commit its pending writes in time; retry when the cluster is less busy"}
 	}
 	catchUp, cancel := context.WithTimeout(ctx, transferStepTimeout)
 	defer cancel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,11 +154,12 @@ func TestLeader_BehindAClosedPort_StaysIfTheOthersNeedItsVote(t *testing.T) {
 	})
 }
 
-// dropsWrites makes the connections that n1 opens silently drop the writes that drop selects.
-func dropsWrites(drop func([]byte) bool) clustertest.Options {
+// dropsWrites makes the connections that n1 opens silently drop the writes that drop selects. If
+// nodes are given, only the connections to those nodes are affected.
+func dropsWrites(drop func([]byte) bool, to ...string) clustertest.Options {
 	return clustertest.Options{Configure: func(cfg *cluster.Config) {
 		if cfg.ID == "n1" {
-			cfg.Network = droppingNetwork{cfg.Network, drop}
+			cfg.Network = droppingNetwork{cfg.Network, drop, to}
 		}
 	}}
 }
@@ -165,12 +167,13 @@ func dropsWrites(drop func([]byte) bool) clustertest.Options {
 type droppingNetwork struct {
 	transport.Network
 	drop func([]byte) bool
+	to   []string
 }
 
 func (n droppingNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	c, err := n.Network.Dial(ctx, address)
-	if err != nil {
-		return nil, err
+	if id, _, _ := strings.Cut(address, ":"); err != nil || n.to != nil && !slices.Contains(n.to, id) {
+		return c, err
 	}
 	return droppingConn{c, n.drop}, nil
 }
@@ -261,6 +264,20 @@ func TestLeader_ThatCannotCommit_StaysIfNobodyCanTakeOver(t *testing.T) {
 	})
 }
 
+// Only the path from n1 to n2 loses large packets. n3 has the whole log, but needs the vote of n1.
+func TestLeader_ThatCannotCommit_VotesForItsSuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var faulty atomic.Bool
+		c := clustertest.New(t, 5, dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 }, "n2"))
+		n1 := transfer(t, c, "n1")
+		c.Crash("n4")
+		c.Crash("n5")
+		faulty.Store(true)
+		n1.Propose(acquires("large", 1, 3000)[0])
+		c.Leader("n3")
+	})
+}
+
 // The leader does not wait forever for a snapshot that never arrives.
 func TestLeader_ThatCannotSendASnapshot_StepsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -280,9 +297,6 @@ func TestLeader_ThatCannotSendASnapshot_StepsDown(t *testing.T) {
 		faulty.Store(true)
 		c.Start("n3")
 		n1.Propose(acquires("large", 1, 3000)[0])
-		for end := time.Now().Add(time.Minute); n1.Ready() == nil && time.Now().Before(end); {
-			time.Sleep(time.Second)
-		}
 		c.Leader("n2", "n3")
 		faulty.Store(false)
 	})
@@ -317,14 +331,30 @@ func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
 			defer slowDisks(c, 0, "n1")
 			began := time.Now()
 			defer keepWriting(n1)()
+			time.Sleep(2 * flush)
 			next := c.Leader("n2", "n3")
-			if took := time.Since(began); took > flush+5*time.Second+cluster.DefaultConfig().FailoverBound() {
+			if took := time.Since(began); took > 4*flush+cluster.DefaultConfig().FailoverBound() {
 				t.Errorf("with writes of %v, another node served after %v", flush, took)
 			}
 			mustRenew(t, next, "job", g)
 			mustKeepLeadingFor(t, next, 20*time.Second)
 		})
 	}
+}
+
+func TestLeader_WithUnevenDisk_GivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		var writes atomic.Int64
+		c.Disk("n1").SetBefore(func(clustertest.Write) error {
+			time.Sleep(time.Duration(writes.Add(1)%2) * 4 * time.Second)
+			return nil
+		})
+		defer slowDisks(c, 0, "n1")
+		defer keepWriting(n1)()
+		c.Leader("n2", "n3")
+	})
 }
 
 func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
@@ -334,9 +364,14 @@ func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
 		"a follower is slow too":   func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1", "n3") },
 		// The request times out, and its retry succeeds immediately.
 		"a follower is very slow": func(c *clustertest.Cluster) { slowDisks(c, 5100*time.Millisecond, "n1", "n3") },
-		"a single write is slow": func(c *clustertest.Cluster) {
-			var once sync.Once
-			c.Disk("n1").SetBefore(func(clustertest.Write) error { once.Do(func() { time.Sleep(8 * time.Second) }); return nil })
+		"few writes are slow": func(c *clustertest.Cluster) {
+			var writes atomic.Int64
+			c.Disk("n1").SetBefore(func(clustertest.Write) error {
+				if writes.Add(1)%8 == 1 {
+					time.Sleep(2 * time.Second)
+				}
+				return nil
+			})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -347,7 +382,7 @@ func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
 				fault(c)
 				defer slowDisks(c, 0, "n1", "n3")
 				defer keepWriting(n1)()
-				mustKeepLeadingFor(t, n1, 20*time.Second)
+				mustKeepLeadingFor(t, n1, 30*time.Second)
 			})
 		})
 	}

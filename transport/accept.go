@@ -149,6 +149,9 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 	}
 	switch channel {
 	case ChannelRaft:
+		if from.Progress && t.cfg.Self().Progress {
+			return t.raft.deliver(&reportingConn{conn: c})
+		}
 		return t.raft.deliver(c)
 	case ChannelJoin:
 		return t.serveJoin(c, from)

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -63,9 +64,13 @@ func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (ne
 	defer context.AfterFunc(t.ctx, func() { cancel(net.ErrClosed) })()
 	var reason error // error of the latest attempt that was not merely interrupted by ctx
 	for {
-		c, _, err := t.dial(ctx, Target{Member: to, Address: address}, kindRaft)
+		c, peer, err := t.dial(ctx, Target{Member: to, Address: address}, kindRaft)
 		if err == nil {
-			return &idleTimeoutConn{conn: c}, nil
+			raftConn := &idleTimeoutConn{conn: c}
+			if peer.Progress && t.cfg.Self().Progress {
+				raftConn.reports = bufio.NewReader(c)
+			}
+			return raftConn, nil
 		}
 		if reason == nil || ctx.Err() == nil {
 			reason = err

@@ -51,9 +51,9 @@
 // pass from one node to another, so a response must never be attributed to a member only because it
 // came from the member's address.
 //
-// After an ok, a raft connection carries the bytes of raft.NetworkTransport. On a probe connection
-// the dialer sends probe requests, each of which is the single byte '?'. The receiver responds with
-// an ok frame whose Hello was sampled after the request arrived:
+// After an ok, a raft connection carries the bytes of raft.NetworkTransport, and the progress reports
+// of progress.go. On a probe connection the dialer sends probe requests, each of which is the single
+// byte '?'. The receiver responds with an ok frame whose Hello was sampled after the request arrived:
 //
 //	dialer     preamble ─────▶         '?' ─────▶          '?' ─────▶
 //	receiver             ◀───── Hello      ◀───── Hello        ◀───── Hello

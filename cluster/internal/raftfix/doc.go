@@ -28,7 +28,7 @@
 // another (routes.go).
 //
 // Two files are not workarounds. tap.go lets package trace observe the messages on the wire, and
-// confirmations.go records what the followers have stored.
+// followers.go records what the followers have stored.
 //
 // The library uses two requests from the thesis that the paper does not have. With a pre-vote
 // (section 9.6), a node asks whether it could win an election before it increases its term. With

@@ -26,15 +26,15 @@ var errTimeoutNowLate = errors.New("no response to TimeoutNow within an election
 // choose a crashed node. The thesis (section 3.10) leaves the choice open, and any choice is safe.
 func (s *Shim) AwaitConfirmation(ctx context.Context, candidates []raft.Server, eligible func(raft.Server) bool) (raft.Server, bool) {
 	committed := s.raft.Load().CommitIndex()
-	before := make(map[raft.ServerID]confirmation, len(candidates))
+	before := make(map[raft.ServerID]follower, len(candidates))
 	for _, c := range candidates {
-		before[c.ID] = s.confirmed.get(c.ID)
+		before[c.ID] = s.follower(c.ID)
 	}
 	found := -1
 	poll(ctx, func() bool {
 		found = slices.IndexFunc(candidates, func(c raft.Server) bool {
-			index, _ := s.Confirmed(c.ID)
-			return index >= committed && s.confirmed.get(c.ID) != before[c.ID] && eligible(c)
+			now, old := s.follower(c.ID), before[c.ID]
+			return now.confirmed >= committed && (now.confirmed > old.confirmed || now.sentAt.After(old.sentAt)) && eligible(c)
 		})
 		return found >= 0
 	})

@@ -1,11 +1,13 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
 	"os"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,4 +93,66 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 		}
 		conntest.WantElapsed(t, start, timeout)
 	})
+}
+
+// The receiver reads a request slowly, as if through a proxy. Writes of the large request block for
+// longer than the timeout, and the small request fits into the buffer of the network.
+func TestTransport_Raft_ProgressReportsExtendTheDeadline(t *testing.T) {
+	const timeout, pieceSize = 5 * time.Second, 1000
+	response := []byte{1, progressByte}
+	for _, tc := range []struct {
+		name                          string
+		size                          int
+		nearReports, farReports, stop bool
+	}{
+		{"small request", 10_000, true, true, false},
+		{"large request", 150_000, true, true, false},
+		{"receiver stops reading", 150_000, true, true, true},
+		{"dialer of an earlier version", 10_000, false, true, false},
+		{"receiver of an earlier version", 10_000, true, false, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := memory.New()
+				node := func(id string, reports bool) *Transport {
+					return open(t, id, m.Host(id+":1"), id+":1", func(cfg *Config) {
+						cfg.Self = func() Hello { return Hello{ID: id, Progress: reports} }
+					})
+				}
+				near, far := node("n1", tc.nearReports), node("n2", tc.farReports)
+				var receiver sync.WaitGroup
+				defer receiver.Wait()
+				receiver.Go(func() {
+					c, err := far.Raft().Accept()
+					for read := pieceSize; err == nil && !(tc.stop && read > tc.size/10); read += pieceSize {
+						time.Sleep(time.Second)
+						if _, err = io.ReadFull(c, make([]byte, pieceSize)); err == nil && read%tc.size == 0 {
+							_, err = c.Write(response)
+						}
+					}
+				})
+				c, err := near.Raft().Dial("n2:1", timeout)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				for range 2 { // The connection is reused.
+					c.SetDeadline(time.Now().Add(timeout))
+					got := make([]byte, len(response))
+					if _, err = c.Write(make([]byte, tc.size)); err == nil {
+						_, err = io.ReadFull(c, got)
+					}
+					if !tc.nearReports || !tc.farReports || tc.stop {
+						if !errors.Is(err, os.ErrDeadlineExceeded) {
+							t.Errorf("got %v and %v, want a timeout", got, err)
+						}
+						return
+					}
+					if err != nil || !bytes.Equal(got, response) {
+						t.Fatalf("got %v and %v, want %v", got, err, response)
+					}
+				}
+			})
+		})
+	}
 }

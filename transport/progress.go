@@ -1,0 +1,149 @@
+package transport
+
+import (
+	"bufio"
+	"sync/atomic"
+	"time"
+)
+
+// Raft sets a single deadline for a request and its response. A request to a lagging follower carries
+// hundreds of entries or a snapshot, and on a slow link it can take longer than that deadline. Each
+// retry would start from the beginning, so the request would never arrive. The deadline of a Raft
+// connection therefore limits the time without progress instead of the total time.
+//
+// The sender cannot see that progress by itself, because a proxy may accept a whole request
+// immediately. So the receiver reports it, if both nodes set [Hello.Progress]:
+//
+//	dialer     request ══════════════════════════════▶
+//	receiver             ◀── 0xc1   ◀── 0xc1   ◀── 0xc1   ◀── response
+//
+// A report is sent only when more bytes of the request have arrived, and never inside a response. No
+// response begins with that byte, because MessagePack does not use it.
+
+const (
+	progressByte = 0xc1
+	// progressInterval is the shortest time between two reports, and before the first report.
+	progressInterval = 500 * time.Millisecond
+	// bytesPerDeadline is how many bytes must be written before the deadline is extended.
+	bytesPerDeadline = 16 << 10
+)
+
+// reportingConn is the receiver's end of a Raft connection with progress reports. Raft reads a whole
+// request before it writes the response, so Read and Write are never concurrent.
+type reportingConn struct {
+	*conn
+	next time.Time // when the next report is due; zero until a request has begun
+}
+
+func (c *reportingConn) Read(p []byte) (int, error) {
+	n, err := c.conn.Read(p)
+	if now := time.Now(); err == nil && !now.Before(c.next) {
+		if !c.next.IsZero() {
+			_, _ = c.conn.Write([]byte{progressByte}) // If the dialer has left, a later Read fails.
+		}
+		c.next = now.Add(progressInterval)
+	}
+	return n, err
+}
+
+func (c *reportingConn) Write(p []byte) (int, error) {
+	c.next = time.Time{}
+	return c.conn.Write(p)
+}
+
+// idleTimeoutConn is the dialer's end of a Raft connection. With progress reports, it has these states:
+//
+//	idle ──Write──▶ sending ──Read──▶ awaiting ──first byte of the response──▶ idle
+//
+// A large request can block in Write, so a goroutine reads the reports while it is being sent. That
+// goroutine ends at the first byte of the response or at an error, and the next Read waits for it.
+type idleTimeoutConn struct {
+	*conn
+	reports  *bufio.Reader // nil if the receiver sends no reports
+	progress atomic.Pointer[time.Time]
+
+	// Only the caller changes these fields. It sets no deadline while the goroutine runs.
+	timeout time.Duration // duration of the most recent deadline, or 0 if there is no deadline
+	written int           // bytes of the current request; 0 while idle
+	awaited chan error    // result of the goroutine; nil if none was started
+}
+
+// LastProgress returns when a slow request on this connection last made progress, or the zero time.
+func (c *idleTimeoutConn) LastProgress() time.Time {
+	if t := c.progress.Load(); t != nil {
+		return *t
+	}
+	return time.Time{}
+}
+
+func (c *idleTimeoutConn) SetDeadline(t time.Time) error {
+	c.timeout = 0
+	if !t.IsZero() {
+		c.timeout = time.Until(t)
+	}
+	return c.conn.SetDeadline(t)
+}
+
+func (c *idleTimeoutConn) extendDeadline() error {
+	if c.timeout <= 0 {
+		return nil
+	}
+	return c.conn.SetDeadline(time.Now().Add(c.timeout))
+}
+
+// Write writes p in chunks and extends the deadline after each chunk.
+func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		switch {
+		case c.written < bytesPerDeadline:
+		case c.reports == nil: // The bytes that the socket has accepted are the only sign of progress.
+			c.progress.Store(new(time.Now()))
+		case c.awaited == nil:
+			awaited := make(chan error, 1)
+			c.awaited = awaited
+			go func() { awaited <- c.awaitResponse() }()
+		}
+		var n int
+		n, err = c.conn.Write(p[written:min(written+bytesPerDeadline, len(p))])
+		written, c.written = written+n, c.written+n
+		if err == nil {
+			err = c.extendDeadline()
+		}
+	}
+	return written, err
+}
+
+func (c *idleTimeoutConn) Read(p []byte) (int, error) {
+	isFirst := c.written > 0
+	c.written = 0
+	var err error
+	switch {
+	case c.reports == nil:
+		return c.conn.Read(p)
+	case c.awaited != nil:
+		err, c.awaited = <-c.awaited, nil
+	case isFirst:
+		err = c.awaitResponse()
+	}
+	if err != nil {
+		return 0, err
+	}
+	return c.reports.Read(p)
+}
+
+// awaitResponse consumes the reports that precede a response, and extends the deadline for each.
+func (c *idleTimeoutConn) awaitResponse() error {
+	for {
+		b, err := c.reports.ReadByte()
+		if err != nil {
+			return err
+		}
+		if b != progressByte {
+			return c.reports.UnreadByte()
+		}
+		c.progress.Store(new(time.Now()))
+		if err := c.extendDeadline(); err != nil {
+			return err
+		}
+	}
+}
