@@ -108,7 +108,7 @@ func (n *Node) snapshotIndex() uint64 {
 }
 
 // Ready returns nil if this node is a leader that serves requests, or a follower that can reach its
-// leader and has caught up with it.
+// leader and has caught up with it. After a move, it also waits for the node's promotion.
 func (n *Node) Ready() error {
 	if err := cmp.Or(n.Err(), n.withdrawal.reason(), n.cfg.TLS.Err()); err != nil {
 		return err

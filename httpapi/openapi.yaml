@@ -1319,7 +1319,7 @@ components:
             required: [retry_after_ms]
             properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum]}}
     NotReady:
-      description: No leader is known, or this node has not caught up. Send clients to another node.
+      description: No leader is known, or this node has not caught up or not completed its move. Send clients to another node.
       headers: *commonHeadersAndRetry
       content:
         application/problem+json:
