@@ -12,46 +12,63 @@ import (
 	"leasehold/transport"
 )
 
-// When a process crashes, its kernel closes its connections and refuses new ones. Fast failover
-// starts the election on that signal instead of waiting for the heartbeat timeout. It does nothing
-// else, and the time at which an election starts never affects Raft's safety. The only risk is an
-// unnecessary election.
+// Fast failover starts an election as soon as a majority of the voters has lost the leader. It does
+// nothing else, and the time at which an election starts never affects Raft's safety. The only risk
+// is an unnecessary election. There are two kinds of evidence:
+//
+//   - A crash. The kernel closes the connections of a crashed process and refuses new connections,
+//     so the followers need not wait for the heartbeat timeout at all.
+//   - Silence. A leader that is frozen, partitioned, without power or withdrawn (watchdog.go) sends
+//     no Raft request for a heartbeat timeout. Raft alone takes up to three timeouts to react: each
+//     follower checks at random intervals, and refuses pre-votes until its own check has failed.
 //
 // Every follower goes through these states:
 //
-//	following
-//	    │ the last connection from the leader has closed
-//	    ▼
-//	suspecting     It delays client requests, and probes all nodes at short intervals.
-//	    │ the leader's address refuses a connection
-//	    ▼
-//	reporting      Its responses to probes carry a crash report.
+//	following ──────────────────────────────────────────────────┐
+//	    │ the last connection from the leader has closed        │ the leader has been silent
+//	    ▼                                                       │ for a heartbeat timeout
+//	suspecting     It delays client requests.                   │
+//	    │ the leader's address refuses a connection             │
+//	    ▼                                                       │
+//	reporting ◀─────────────────────────────────────────────────┘
+//	    │          Its responses to probes carry a crash report, until it hears the leader again.
+//	    │
 //	    │ a majority of the voters reports, and this node's log is the most up-to-date of them
 //	    ▼
 //	campaigning    The election starts a new term, so there is at most one attempt per term.
 //
-// The time that a follower spends outside the following state is called a suspicion. It ends when
-// the leader reconnects, when a new leader is known, or after a heartbeat timeout. Raft's timers
-// run all the time, and start the election if fast failover does not. A leader that is frozen,
-// partitioned or without power sends no signal, so only the timers replace it.
+// The time that a follower spends outside the following state is called a suspicion. During a
+// suspicion, the follower probes all nodes at short intervals. The suspicion ends when the leader
+// is back, when a new leader is known, or after a heartbeat timeout. Raft's timers run all the
+// time, and start the election if fast failover does not.
+//
+// The election skips Pre-Vote. The reports of a majority take its place, so a follower that alone
+// is cut off cannot disturb the leader. Silence delays no client requests, because the leader may
+// still serve everybody except this follower.
 //
 // These races can delay the failover, but cannot affect safety:
 //
-//   - Entries may still be in flight when the leader crashes. A connection closes only after Raft
-//     has processed its last request, so a report describes the follower's final log of the term.
+//   - Entries may still be in flight when the leader fails. A connection closes only after Raft
+//     has processed its last request, and a request from a silent leader invalidates the report.
+//     So a report describes the follower's current log.
 //   - The kernel may close the connections before the listener. A probe may then still connect,
 //     but the next probe is refused.
 //   - Two followers may see different majorities, and both campaign. So each follower waits briefly
 //     for the reports of all other voters. Followers with the same reports choose the same
-//     candidate.
-//   - A new term may begin just before this node campaigns. See raftfix.Shim.Campaign.
+//     candidate. A follower that has been withdrawn during the suspicion never reports, because
+//     its report could arrive just when the others stop waiting.
+//   - Raft's timer may fire during the suspicion, or a new term may begin just before this node
+//     campaigns. See raftfix.Shim.Campaign.
 
 const (
+	// silenceChecks is how often per heartbeat timeout a follower checks whether it has heard from
+	// the leader.
+	silenceChecks = 10
 	// minSuspicionPause is the shortest pause between the probes of a suspicion. The pause grows
 	// to an eighth of the suspicion's age, so a long suspicion sends few probes.
 	minSuspicionPause = time.Millisecond
-	// reportGrace is how long a majority waits for the remaining voters. They may never report,
-	// because they are frozen, have the feature turned off, or run an older version.
+	// reportGrace is how long a majority waits for the remaining voters after a crash. They may
+	// never report, because they are frozen, have the feature turned off, or run an older version.
 	reportGrace = 50 * time.Millisecond
 )
 
@@ -61,45 +78,91 @@ type fastFailover struct {
 	current atomic.Pointer[suspicion] // nil while following
 }
 
-// suspicion is the state of a follower that suspects that the leader of a term has crashed.
+// leaderContact is the latest contact of a follower with its leader.
+type leaderContact struct {
+	leader      string // empty if no leader was known
+	term        uint64
+	lastContact time.Time
+}
+
+func (n *Node) leaderContact() leaderContact {
+	// Read the term before the leader, so that the leader is from this term or a later one.
+	lastContact, term := n.raft.LastContact(), n.raft.CurrentTerm()
+	return leaderContact{n.knownLeader().ID, term, lastContact}
+}
+
+// silence measures how long the leader has been silent. It counts checks instead of reading the
+// clock, so a pause of this process counts as a single check. Otherwise a follower would blame the
+// leader for heartbeats that are waiting in the follower's own sockets.
+type silence struct {
+	since  leaderContact // outlasts Raft's knowledge of the leader, which ends when its timer fires
+	checks int
+}
+
+// check reports whether the silence has just reached a heartbeat timeout.
+func (s *silence) check(latest leaderContact) bool {
+	if !latest.lastContact.Equal(s.since.lastContact) {
+		*s = silence{since: latest}
+		return false
+	}
+	s.checks++
+	return s.checks == silenceChecks
+}
+
+// suspicion is the state of a follower that suspects that the leader of a term has failed.
 type suspicion struct {
+	leaderContact
 	node     *Node
-	leader   string
-	term     uint64
+	silent   bool // the evidence is silence, not a crash
 	began    time.Time
 	delaying context.Context                       // ends when client requests no longer wait
-	report   atomic.Pointer[transport.CrashReport] // nil until the leader has refused a connection
+	report   atomic.Pointer[transport.CrashReport] // nil unless this node is reporting
 
-	majoritySince time.Time // zero until a majority reports; only the goroutine of run uses it
+	// The remaining fields belong to the goroutine of run.
+	majoritySince time.Time // zero until a majority reports
+	wasWithdrawn  bool
+	campaigned    bool
 }
 
 // run investigates each loss of contact with the leader, until ctx ends.
 func (f *fastFailover) run(ctx context.Context) {
 	n := f.node
+	tick := time.NewTicker(n.cfg.HeartbeatTimeout / silenceChecks)
+	defer tick.Stop()
+	var quiet silence
 	for {
 		select {
 		case <-n.transport.Disconnects():
+			if c := n.leaderContact(); !n.transport.ConnectedFrom(c.leader) {
+				f.investigate(ctx, &suspicion{leaderContact: c})
+			}
+		case <-tick.C:
+			if quiet.check(n.leaderContact()) {
+				f.investigate(ctx, &suspicion{leaderContact: quiet.since, silent: true})
+			}
 		case <-ctx.Done():
 			return
-		}
-		term := n.raft.CurrentTerm() // Read the term first, so that the leader is from this term or a later one.
-		if leader := n.knownLeader().ID; leader != "" && leader != n.cfg.ID && !n.transport.ConnectedFrom(leader) {
-			f.investigate(ctx, leader, term)
 		}
 	}
 }
 
-func (f *fastFailover) investigate(ctx context.Context, leader string, term uint64) {
-	ctx, cancel := context.WithTimeout(ctx, f.node.cfg.HeartbeatTimeout)
+func (f *fastFailover) investigate(ctx context.Context, s *suspicion) {
+	n := f.node
+	if s.leader == "" || s.leader == n.cfg.ID || s.term != n.raft.CurrentTerm() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.HeartbeatTimeout)
 	defer cancel()
 	delaying, stopDelaying := context.WithTimeout(ctx, nextLeaderTimeout)
 	defer stopDelaying()
-	s := &suspicion{node: f.node, leader: leader, term: term, began: time.Now(), delaying: delaying}
+	s.node, s.began, s.delaying = n, time.Now(), delaying
 	f.current.Store(s)
 	defer f.current.Store(nil)
 
 	for !s.isResolved() {
-		if s.mayCampaign() {
+		if s.wasWithdrawn = s.wasWithdrawn || n.withdrawal.reason() != nil; s.wasWithdrawn {
+			s.report.Store(nil)
+		} else if n.raft.CurrentTerm() == s.term {
 			s.advance()
 		}
 		select {
@@ -112,17 +175,17 @@ func (f *fastFailover) investigate(ctx context.Context, leader string, term uint
 
 // report returns the crash report for this node's hello, or nil.
 func (f *fastFailover) report() *transport.CrashReport {
-	if s := f.current.Load(); s != nil {
+	if s := f.current.Load(); s != nil && !s.hasHeardLeader() {
 		return s.report.Load()
 	}
 	return nil
 }
 
-// delayRequest delays a client's request during a suspicion, so that the client is not redirected
-// to a crashed leader. It returns an error only if ctx ends first.
+// delayRequest delays a client's request while this node suspects a crash, so that the client is
+// not redirected to a crashed leader. It returns an error only if ctx ends first.
 func (f *fastFailover) delayRequest(ctx context.Context) error {
 	s := f.current.Load()
-	if s == nil {
+	if s == nil || s.silent {
 		return nil
 	}
 	select {
@@ -133,23 +196,27 @@ func (f *fastFailover) delayRequest(ctx context.Context) error {
 	}
 }
 
+// hasHeardLeader reports whether Raft has accepted a request from a leader, or has granted a vote,
+// since the contact that preceded the suspicion.
+func (s *suspicion) hasHeardLeader() bool {
+	return !s.node.raft.LastContact().Equal(s.lastContact)
+}
+
 // isResolved reports whether there is a leader to which requests can go.
 func (s *suspicion) isResolved() bool {
 	n := s.node
-	switch leader := n.knownLeader().ID; leader {
-	case "":
+	switch leader := n.knownLeader().ID; {
+	case leader == "":
 		return false
-	case n.cfg.ID:
+	case leader == n.cfg.ID:
 		return n.leading.Load() != nil
+	case leader != s.leader:
+		return true
+	case s.silent:
+		return s.hasHeardLeader()
 	default:
-		return leader != s.leader || n.transport.ConnectedFrom(leader)
+		return n.transport.ConnectedFrom(leader)
 	}
-}
-
-// mayCampaign reports whether the suspected leader's term is still the current term, and this node
-// is allowed to lead.
-func (s *suspicion) mayCampaign() bool {
-	return s.node.raft.CurrentTerm() == s.term && s.node.withdrawal.reason() == nil
 }
 
 // advance evaluates the probe responses so far, and triggers new probes.
@@ -157,7 +224,7 @@ func (s *suspicion) advance() {
 	n := s.node
 	defer n.peers.probeNow()
 	if s.report.Load() == nil {
-		if !s.hasRefused(s.leader) {
+		if !s.silent && !s.hasRefused(s.leader) {
 			return
 		}
 		lastTerm, lastIndex := n.shim.LastEntry()
@@ -170,11 +237,19 @@ func (s *suspicion) advance() {
 	if s.majoritySince.IsZero() {
 		s.majoritySince = time.Now()
 	}
-	if pending > 0 && time.Since(s.majoritySince) < reportGrace {
+	grace, message := reportGrace, "the leader refuses connections from a majority, starting an election early"
+	if s.silent {
+		// The followers notice silence at different times. Their last heartbeats are up to a fifth
+		// of the timeout apart, and their checks up to a tenth.
+		grace += n.cfg.HeartbeatTimeout/5 + n.cfg.HeartbeatTimeout/silenceChecks
+		message = "a majority has not heard from the leader for a heartbeat timeout, starting an election early"
+	}
+	if pending > 0 && time.Since(s.majoritySince) < grace {
 		return
 	}
-	if bestCandidate(witnesses) == n.cfg.ID && n.shim.Campaign(s.term) {
-		n.log.Warn("the leader refuses connections from a majority, starting an election early", "leader", s.leader, "term", s.term)
+	if bestCandidate(witnesses) == n.cfg.ID && n.shim.Campaign(s.term) && !s.campaigned {
+		s.campaigned = true
+		n.log.Warn(message, "leader", s.leader, "term", s.term)
 	}
 }
 
@@ -183,7 +258,7 @@ func (s *suspicion) hasRefused(id string) bool {
 	return !s.node.peers.contact(id).connRefusedAt.Before(s.began)
 }
 
-// witness is a voter that has reported the crash.
+// witness is a voter that has reported the loss of the leader.
 type witness struct {
 	id string
 	transport.CrashReport
@@ -199,7 +274,7 @@ func (s *suspicion) collect() (witnesses []witness, voters, pending int) {
 		id := peerOf(server.ID, server.Address).ID
 		if report := s.reportOf(id); report != nil && report.Term == s.term {
 			witnesses = append(witnesses, witness{id, *report})
-		} else if !s.hasRefused(id) {
+		} else if id != s.leader && !s.hasRefused(id) {
 			pending++
 		}
 	}
@@ -209,7 +284,7 @@ func (s *suspicion) collect() (witnesses []witness, voters, pending int) {
 // reportOf returns the report that a node has made during this suspicion, or nil.
 func (s *suspicion) reportOf(id string) *transport.CrashReport {
 	if id == s.node.cfg.ID {
-		return s.report.Load()
+		return s.node.failover.report()
 	}
 	if c := s.node.peers.contact(id); !c.heard.Before(s.began) {
 		return c.hello.Crash

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"leasehold/transport"
 )
@@ -19,6 +20,26 @@ func TestBestCandidate_ComparesLastTermThenLastIndexThenID(t *testing.T) {
 			if got := bestCandidate(witnesses); got != tc.better.id {
 				t.Errorf("bestCandidate(%v) = %s, want %s", witnesses, got, tc.better.id)
 			}
+		}
+	}
+}
+
+// The last contact is long ago, as it is for a follower that has just resumed after a pause.
+func TestSilence_CountsChecksInsteadOfTime(t *testing.T) {
+	var s silence
+	for _, seconds := range []int64{1, 2} {
+		first := leaderContact{"n1", 2, time.Unix(seconds, 0)}
+		if s.check(first) {
+			t.Fatal("a new contact counts as silence")
+		}
+		forgotten := leaderContact{"", 2, first.lastContact} // Raft's timer has fired.
+		for i := 1; i <= 2*silenceChecks; i++ {
+			if got, want := s.check(forgotten), i == silenceChecks; got != want {
+				t.Errorf("check %d after the contact returns %v, want %v", i, got, want)
+			}
+		}
+		if s.since != first {
+			t.Errorf("the silence began with %v, want %v", s.since, first)
 		}
 	}
 }

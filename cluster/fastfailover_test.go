@@ -18,9 +18,11 @@ import (
 	"leasehold/transport"
 )
 
+var heartbeatTimeout = cluster.DefaultConfig().HeartbeatTimeout
+
 // earliestTimer is the earliest time after a leader's failure at which Raft's timers start an
 // election: the heartbeat timeout, less the longest interval between heartbeats.
-var earliestTimer = cluster.DefaultConfig().HeartbeatTimeout * 8 / 10
+var earliestTimer = heartbeatTimeout * 8 / 10
 
 // settledLeader returns the leader after every node has connected to every other.
 func settledLeader(c *clustertest.Cluster) *cluster.Node {
@@ -195,14 +197,6 @@ func TestFastFailover_WaitsForLateReport(t *testing.T) {
 	})
 }
 
-func TestFastFailover_LeavesSilentLeaderToTimers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := clustertest.New(t, 3, clustertest.Options{})
-		old := settledLeader(c)
-		mustWaitForTimers(t, c, old, func() { c.Isolate(old.ID()) })
-	})
-}
-
 // All connections of the leader are reset, but its address is unreachable instead of refusing.
 func TestFastFailover_IgnoresErrorsOtherThanRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -354,8 +348,30 @@ func TestFastFailover_SkipsWithdrawnNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 5, clustertest.Options{})
 		old := settledLeader(c)
-		c.Node(followersOf(c, old)[0]).Withdraw()
-		mustFailOverFast(t, c, old)
+		withdrawn := c.Node(followersOf(c, old)[0])
+		synctest.Wait() // so that no check of the watchdog ends the withdrawal before the crash
+		withdrawn.Withdraw()
+		if next := mustFailOverFast(t, c, old); next == withdrawn {
+			t.Errorf("the withdrawn node %s leads", next.ID())
+		}
+	})
+}
+
+// A report that arrived just when the others stop waiting for it would result in two candidates.
+func TestFastFailover_DoesNotReportAfterWithdrawalHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f firewall
+		c := clustertest.New(t, 3, clustertest.Options{Configure: f.install})
+		defer f.heal()
+		leader := settledLeader(c)
+		follower := c.Node(followersOf(c, leader)[0])
+		synctest.Wait()
+		follower.Withdraw()
+		f.separate(follower.ID(), leader.ID())
+		time.Sleep(earliestTimer) // The watchdog ends the withdrawal in half of this time.
+		if follower.ReportsCrash() {
+			t.Error("the follower reports a crash, although it was withdrawn when the suspicion began")
+		}
 	})
 }
 
@@ -368,7 +384,7 @@ func TestFastFailover_IgnoresEarlierRefusal(t *testing.T) {
 		for _, id := range followersOf(c, old) {
 			f.refuse(id, old.ID())
 		}
-		time.Sleep(time.Second)
+		time.Sleep(time.Second + time.Microsecond) // so that no probe is refused at the instant of the failure
 		mustWaitForTimers(t, c, old, func() {
 			f.failWith(syscall.EHOSTUNREACH)
 			for _, id := range followersOf(c, old) {
@@ -433,9 +449,10 @@ func TestFastFailover_SuspicionIsShortAndSendsFewProbes(t *testing.T) {
 		if dials := f.refusedDials(); !follower.ReportsCrash() || dials > 100 {
 			t.Errorf("the report is %v after %d dials, want true after at most 100", follower.ReportsCrash(), dials)
 		}
-		time.Sleep(earliestTimer)
+		// A suspicion of silence may follow, and ends after another heartbeat timeout.
+		time.Sleep(3 * heartbeatTimeout)
 		if follower.ReportsCrash() {
-			t.Error("the follower still reports a crash after a heartbeat timeout")
+			t.Error("the follower still reports a crash")
 		}
 	})
 }

@@ -25,7 +25,7 @@ const (
 
 // peers is this node's view of the other nodes. It probes each of them every probeInterval, which
 // shows whether the node is reachable. It also probes immediately when a read must rule out a newer
-// leader (readindex.go), and when the leader may have crashed (fastfailover.go).
+// leader (readindex.go), and when the leader may have failed (fastfailover.go).
 type peers struct {
 	node *Node
 

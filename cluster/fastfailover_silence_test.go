@@ -1,0 +1,106 @@
+package cluster_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+)
+
+// silenceNoticed is the time after which every follower has noticed that its leader is silent.
+var silenceNoticed = heartbeatTimeout*11/10 + time.Millisecond
+
+// Raft's timers alone meet the limit in about one of five failovers. In some of the failovers, a
+// timer fires before the followers have chosen their candidate.
+func TestFastFailover_ReplacesSilentLeaderAfterOneTimeout(t *testing.T) {
+	for name, silence := range map[string]func(*clustertest.Cluster, *cluster.Node){
+		"partitioned": func(c *clustertest.Cluster, leader *cluster.Node) { c.Isolate(leader.ID()) },
+		"withdrawn":   func(_ *clustertest.Cluster, leader *cluster.Node) { leader.Withdraw() },
+	} {
+		for _, size := range []int{3, 5} {
+			t.Run(fmt.Sprintf("%s, %d nodes", name, size), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := clustertest.New(t, size, clustertest.Options{})
+					c.DelayAll(time.Millisecond)
+					g := mustAcquire(t, c.Leader(), acquire("job", "h", "1", time.Hour))
+					for range 5 {
+						old := settledLeader(c)
+						term, failed := old.Status().Term, time.Now()
+						silence(c, old)
+						next := c.Leader(followersOf(c, old)...)
+						// The limit includes the time for which a candidate gives way to a rival.
+						limit := silenceNoticed + 150*time.Millisecond
+						if took, got := time.Since(failed), next.Status().Term; took < earliestTimer || took > limit || got != term+1 {
+							t.Fatalf("%s leads in term %d after %v, want term %d after %v to %v", next.ID(), got, took, term+1, earliestTimer, limit)
+						}
+						mustRenew(t, next, "job", g)
+						c.Heal()
+						c.Until("the old leader follows", func() bool { return token(old, "job") == g.Token && old.Status().AppliedIndex == next.Status().AppliedIndex })
+					}
+				})
+			})
+		}
+	}
+}
+
+// Each follower loses the leader just after the previous follower has heard it again.
+func TestFastFailover_KeepsLeaderThatMajorityHears(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := settledLeader(c)
+		term := leader.Status().Term
+		for _, id := range followersOf(c, leader) {
+			c.Cut(leader.ID(), id)
+			time.Sleep(silenceNoticed)
+			if !c.Node(id).ReportsCrash() {
+				t.Errorf("%s does not report the silence", id)
+			}
+			c.Heal()
+			c.Until("the follower hears the leader", func() bool { return !c.Node(id).ReportsCrash() })
+		}
+		c.Cut(leader.ID(), followersOf(c, leader)[0])
+		time.Sleep(3 * time.Second)
+		for _, id := range c.Running() {
+			if got := c.Node(id).Status().Term; got != term {
+				t.Errorf("%s is in term %d, want %d", id, got, term)
+			}
+		}
+	})
+}
+
+func TestFastFailover_WithdrawsReportWhenLeaderIsHeard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := settledLeader(c)
+		follower := c.Node(followersOf(c, leader)[0])
+		c.Cut(leader.ID(), follower.ID())
+		time.Sleep(silenceNoticed + 100*time.Millisecond)
+		if !follower.ReportsCrash() {
+			t.Fatal("the follower does not report the silence")
+		}
+		before := follower.Raft().LastContact()
+		c.Heal()
+		c.Until("the follower hears the leader", func() bool { return follower.Raft().LastContact().After(before) })
+		if follower.ReportsCrash() {
+			t.Error("the follower still reports the silence")
+		}
+	})
+}
+
+func TestFastFailover_SilenceDelaysNoRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := settledLeader(c)
+		follower := c.Node(followersOf(c, leader)[0])
+		c.Cut(leader.ID(), follower.ID())
+		c.Until("the follower reports the silence", follower.ReportsCrash)
+		began := time.Now()
+		_, err := follower.Acquire(ctx, acquire("job", "h", "1", time.Hour))
+		if took := time.Since(began); err == nil || took != 0 {
+			t.Errorf("the request returns %v after %v, want an error immediately", err, took)
+		}
+	})
+}
