@@ -17,6 +17,9 @@ const (
 	// searchGrace is how long a search continues after it has found a leader. A former leader that
 	// does not yet know that it was replaced may respond faster than its successor.
 	searchGrace = 30 * time.Millisecond
+	// statusRepeat is the pause between two status requests to one server during a search. While a
+	// silent server keeps the search open, the other servers may elect a leader.
+	statusRepeat = 50 * time.Millisecond
 )
 
 // search finds the leader by requesting the status of all servers concurrently. Calls that look for
@@ -122,7 +125,9 @@ type serverStatus struct {
 	err    error
 }
 
-// runSearch requests the status of all known servers, and of any leader that they name.
+// runSearch requests the status of all known servers, and of any leader that they name. Until
+// it finds a leader, it repeats each request that has succeeded, so at most one request per server
+// is in flight. The search ends when every server has responded or failed once.
 func (api *API) runSearch(ctx context.Context) searchResult {
 	defer func() {
 		if !errors.Is(ctx.Err(), context.Canceled) { // a cancelled search is incomplete
@@ -130,18 +135,25 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 		}
 	}()
 	var requested []string
-	statuses := make(chan serverStatus)
-	ask := func(server string) {
-		if slices.Contains(requested, server) {
-			return
+	statuses, repeated := make(chan serverStatus), make(chan serverStatus)
+	fetch := func(server string, results chan<- serverStatus) {
+		select {
+		case results <- api.fetchStatus(ctx, server):
+		case <-ctx.Done():
 		}
-		requested = append(requested, server)
-		go func() {
-			select {
-			case statuses <- api.fetchStatus(ctx, server):
-			case <-ctx.Done():
-			}
-		}()
+	}
+	repeat := func(server string) {
+		select {
+		case <-time.After(statusRepeat):
+			fetch(server, repeated)
+		case <-ctx.Done():
+		}
+	}
+	ask := func(server string) {
+		if !slices.Contains(requested, server) {
+			requested = append(requested, server)
+			go fetch(server, statuses)
+		}
 	}
 	for _, server := range api.servers.order() {
 		ask(server)
@@ -149,10 +161,12 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 	var found searchResult
 	var seen []serverStatus
 	var grace <-chan time.Time
-	for responses := 0; responses < len(requested); responses++ {
+	for responses := 0; responses < len(requested); {
 		var v serverStatus
 		select {
 		case v = <-statuses:
+			responses++
+		case v = <-repeated:
 		case <-grace:
 			return found
 		case <-ctx.Done():
@@ -163,16 +177,22 @@ func (api *API) runSearch(ctx context.Context) searchResult {
 		}
 		api.pin.setSize(v.origin, 1+len(v.status.Peers))
 		api.pin.observe(v.server, v.origin)
-		seen = append(seen, v)
+		if i := slices.IndexFunc(seen, func(earlier serverStatus) bool { return earlier.server == v.server }); i >= 0 {
+			seen[i] = v
+		} else {
+			seen = append(seen, v)
+		}
 		if l := v.status.Leader; l != nil && l.Address != "" && v.status.Role != "leader" {
 			if named := baseURL(api.servers.scheme, l.Address); !slices.ContainsFunc(requested, sameHost(named)) {
 				ask(named)
 			}
 		}
 		before := found.leader
-		found = api.evaluate(seen)
+		if found = api.evaluate(seen); found.leader == "" {
+			go repeat(v.server)
+		}
 		// Until enough servers have responded, the leader may belong to another cluster.
-		if found.leader != "" && (found.leader != before || grace == nil) && !api.pin.mayChange(len(requested)-responses-1) {
+		if found.leader != "" && (found.leader != before || grace == nil) && !api.pin.mayChange(len(requested)-responses) {
 			grace = time.After(searchGrace)
 		}
 	}
