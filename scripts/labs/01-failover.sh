@@ -167,11 +167,11 @@ result="After each crash, the followers waited for their timers. Alice kept her 
 
 chapter "Turn fast failover on"
 say "Fast failover is an extension in leasehold: an election starts as soon as a majority of the nodes" \
-  "has had a connection to the leader refused. So far, scripts/cluster.sh has turned it off."
-predict "One leader is crashed with kill -9, and the next is paused with kill -STOP. Which of them is replaced without waiting for the timers?" \
-  "Both are replaced early." \
-  "*Only the crashed leader is replaced early." \
-  "Only the paused leader is replaced early."
+  "reports that it has lost the leader. So far, scripts/cluster.sh has turned it off."
+predict "One leader is crashed with kill -9, and the next is paused with kill -STOP. Which of them is replaced in less than a heartbeat timeout?" \
+  "Both are replaced that quickly." \
+  "*Only the crashed leader is replaced that quickly." \
+  "Only the paused leader is replaced that quickly."
 restore_cluster
 filter=only_leader must env LEASEHOLD_SERVE_FLAGS=--fast-failover scripts/cluster.sh restart
 start_stopwatch
@@ -188,10 +188,11 @@ find_leader
 earlier_elections=$(early_elections) earlier_gaps=$(gaps)
 must scripts/cluster.sh pause "$leader"
 await_gap "$earlier_gaps"
-expect "the elections that started early after the pause" "$earlier_elections" "$(early_elections)"
+expect "the elections that skipped the timeout after the pause" "$earlier_elections" "$(early_elections)"
 must scripts/cluster.sh resume "$leader"
 end_worker stopwatch
 reveal "The kernel closes the connections of a crashed process and refuses new ones. The connections of a" \
-  "paused process stay open, and a machine without power or network sends nothing at all. Those cases" \
-  "are left to the timers, so a TTL must still be longer than such a failover."
-end_lab "$result Fast failover shortened the outage after a crash, but not after a pause."
+  "paused process stay open, and a machine without power or network sends nothing at all. In those" \
+  "cases the followers must wait for one heartbeat timeout, and fast failover saves only the random" \
+  "part of the wait. A TTL must still be longer than such a failover."
+end_lab "$result Fast failover skipped the heartbeat timeout after a crash, but not after a pause."

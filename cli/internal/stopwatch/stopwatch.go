@@ -113,7 +113,7 @@ type Gap struct {
 	TermBefore uint64  `json:"term_before,omitempty"`
 	Leader     string  `json:"leader"`
 	Term       uint64  `json:"term"`
-	// Fast marks an outage that fast failover ended.
+	// Fast marks an outage that fast failover ended after a crash.
 	Fast bool `json:"fast_failover,omitempty"`
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestEarlyElections_FollowOnlyAnnouncedCrashesWithFastFailover(t *testing.T) {
+func TestEarlyElections_FollowOnlyLeaderFailuresWithFastFailover(t *testing.T) {
 	on := Switches{true}
 	for _, tc := range []struct {
 		name     string
@@ -20,7 +20,8 @@ func TestEarlyElections_FollowOnlyAnnouncedCrashesWithFastFailover(t *testing.T)
 		{"a kill with the feature off", nil, Kill, 0},
 		{"a kill with the feature on for a minority", Switches{true, true, false, false, false}, Kill, 0},
 		{"a kill with the feature off on one node", Switches{false, true, true, true, true}, Kill, 1},
-		{"a power cut", on, PowerCut, 0},
+		{"a power cut with the feature on", on, PowerCut, 1},
+		{"a power cut with the feature off", nil, PowerCut, 0},
 		{"a transfer", on, Transfer, 0},
 		{"an orderly stop", on, Stop, 0},
 	} {
