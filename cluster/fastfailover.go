@@ -133,8 +133,8 @@ func (f *fastFailover) run(ctx context.Context) {
 	for {
 		select {
 		case <-n.transport.Disconnects():
-			if c := n.leaderContact(); !n.transport.ConnectedFrom(c.leader) {
-				f.investigate(ctx, &suspicion{leaderContact: c})
+			if !n.transport.ConnectedFrom(n.knownLeader().ID) { // The last contact is final only after this check.
+				f.investigate(ctx, &suspicion{leaderContact: n.leaderContact()})
 			}
 		case <-tick.C:
 			if quiet.check(n.leaderContact()) {

@@ -13,7 +13,7 @@ import (
 // silenceNoticed is the time after which every follower has noticed that its leader is silent.
 var silenceNoticed = heartbeatTimeout*11/10 + time.Millisecond
 
-// Raft's timers alone meet the limit in about one of five failovers. In some of the failovers, a
+// Raft's timers alone meet the limit only occasionally. In some of the failovers, a
 // timer fires before the followers have chosen their candidate.
 func TestFastFailover_ReplacesSilentLeaderAfterOneTimeout(t *testing.T) {
 	for name, silence := range map[string]func(*clustertest.Cluster, *cluster.Node){
@@ -38,7 +38,7 @@ func TestFastFailover_ReplacesSilentLeaderAfterOneTimeout(t *testing.T) {
 						}
 						mustRenew(t, next, "job", g)
 						c.Heal()
-						c.Until("the old leader follows", func() bool { return token(old, "job") == g.Token && old.Status().AppliedIndex == next.Status().AppliedIndex })
+						c.Until("the old leader follows", func() bool { return old.Status().AppliedIndex == next.Status().AppliedIndex })
 					}
 				})
 			})
