@@ -22,6 +22,7 @@ func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
 				return follows("b:2")(r)
 			}
 			api := network{"a:1": silent, "b:2": g.RoundTrip}.client(t, Config{Servers: []string{"a:1", "b:2"}})
+			defer api.Close() // the first leader search may outlive the call
 			a := acquireA
 			a.WaitMillis = 60_000
 			if _, err := api.Acquire(t.Context(), a); err != nil {
