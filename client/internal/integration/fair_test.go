@@ -27,7 +27,9 @@ func TestAPI_SharedRequests_LeaveRoomForOthers(t *testing.T) {
 			}
 			return most
 		}
-		cycle(t, lone, "first") // finds the leader
+		// The first calls are not measured. The client has to find the leader, and the leader has to
+		// open a second connection to each follower when a heartbeat first overlaps with a write.
+		slowest()
 		alone := slowest()
 		stop := make(chan struct{})
 		var callers sync.WaitGroup
