@@ -163,6 +163,9 @@ func TestMembers_RemoveLeader_Twice(t *testing.T) {
 		errs, _ := answers(2, func(int) error {
 			_, err := old.Remove(ctx, old.ID())
 			if next, ok := errors.AsType[*cluster.NotLeader](err); ok {
+				// Following a redirect takes time. Without any delay, the request could arrive
+				// before the successor has processed Raft's notification that it is the leader.
+				time.Sleep(time.Millisecond)
 				_, err = c.Node(next.Leader.ID).Remove(ctx, old.ID())
 			}
 			return err
