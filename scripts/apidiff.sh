@@ -36,7 +36,7 @@ compare() {
   while read -r directory; do
     [[ -z $directory ]] || rm -- "$directory"/*.go
   done <<<"$commands"
-  [[ $(find "$old" -name '*.go') ]] || return 0
+  [[ $(find "$old" -name '*.go' -not -name '*_test.go') ]] || return 0
 
   (cd "$old" && apidiff -m -w "$work/old.api" "$module")
   (cd "$new" && apidiff -m -w "$work/new.api" "$module")
