@@ -110,6 +110,10 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	if len(n.cfg.Founders) == 0 {
 		return noMemberIn(responses), nil
 	}
+	if i := slices.IndexFunc(responses, isSilentClaimant); i >= 0 {
+		return fmt.Sprintf("the node at %s belongs to an existing cluster that expects this node; waiting for a response from it (%s). If that cluster is permanently gone, empty the data directory of this node",
+			responses[i].address, briefCause(responses[i].err)), nil
+	}
 
 	listed := addressesByID(n.cfg.Founders)
 	founders := map[string]string{me.ID: me.Incarnation}

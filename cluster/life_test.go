@@ -225,29 +225,38 @@ func TestRestore_OldNodesReturn_StayDown(t *testing.T) {
 	})
 }
 
-// Nodes of the old life start while the restored node is down. The restored node starts anyway, and
-// the old nodes stop.
-func TestRestore_OldNodesStartFirst_GiveWay(t *testing.T) {
-	for _, old := range [][]string{{"n2"}, {"n2", "n3"}} {
-		synctest.Test(t, func(t *testing.T) {
-			c := restoredOnN1(t)
-			c.Stop("n1")
-			for _, id := range old {
-				c.Start(id)
-			}
-			time.Sleep(5 * time.Second)
-			c.Start("n1")
-			for _, id := range old {
-				if err := failure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {
-					t.Errorf("%s stops with %v, want a conflict", id, err)
-				}
-				c.Close(id)
-			}
-			mustAcquire(t, c.Leader("n1"), acquire("a", "h", "1", time.Hour))
-			c.Stop("n1")
-			expectConflict(t, c, "n2", "later restore")
-		})
-	}
+// A node of the old life starts while the restored node is down. It cannot serve alone, so it gives way.
+func TestRestore_OldMinorityStartsFirst_GivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := restoredOnN1(t)
+		c.Stop("n1")
+		n2 := c.Start("n2")
+		time.Sleep(5 * time.Second)
+		c.Start("n1")
+		if err := failure(t, n2); !asError(err, new(*cluster.ConflictError)) {
+			t.Errorf("n2 stops with %v, want a conflict", err)
+		}
+		c.Close("n2")
+		mustAcquire(t, c.Leader("n1"), acquire("a", "h", "1", time.Hour))
+		c.Stop("n1")
+		expectConflict(t, c, "n2", "later restore")
+	})
+}
+
+// The restore was abandoned, and the old life serves again when the restored node boots.
+func TestRestore_OldLifeServes_RestoredNodeStaysDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := restoredOnN1(t)
+		c.Stop("n1")
+		c.Start("n2")
+		c.Start("n3")
+		leader := c.Leader()
+		expectConflict(t, c, "n1", "another life")
+		mustKeepLeadingFor(t, leader, 5*time.Second)
+		c.Crash("n2")
+		c.Crash("n3")
+		expectConflict(t, c, "n1", "another life")
+	})
 }
 
 // A node has found another cluster at the addresses of its --cluster list. It stays down while those

@@ -175,7 +175,7 @@ func TestMove_WithASpare_SpareBecomesTheVoter(t *testing.T) {
 }
 
 // A second copy that moves does not displace the first copy, which is still a nonvoter.
-func TestMove_SecondCopy_Waits(t *testing.T) {
+func TestMove_SecondCopy_IsStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCopyable(t, 3)
 		c.Stop("n1")
@@ -190,10 +190,10 @@ func TestMove_SecondCopy_Waits(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer second.Close()
-		time.Sleep(10 * time.Second)
-		if err, role := first.Ready(), second.Status().Role; err != nil || role != cluster.Starting {
-			t.Errorf("the first copy reports %v, and the second copy has the role %s", err, role)
+		if err := failure(t, second); !asError(err, new(*cluster.StaleError)) {
+			t.Errorf("the second copy stops with %v, want that it is stale", err)
 		}
+		c.Until("the first copy is ready", func() bool { return first.Ready() == nil })
 	})
 }
 
@@ -390,4 +390,22 @@ func TestMove_DoubtfulRequest_IsRefused(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The move would leave the cluster with a single voter.
+func TestMove_OneOfTwoVoters_Waits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCopyable(t, 2)
+		n2 := transfer(t, c.Cluster, "n2")
+		c.Crash("n1")
+		moved, err := c.open(c.original, movedAddress)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer moved.Close()
+		time.Sleep(10 * time.Second)
+		if role := moved.Status().Role; role != cluster.Starting || n2.Ready() == nil {
+			t.Errorf("the moved node has the role %s, and n2 reports %v", role, n2.Ready())
+		}
+	})
 }
