@@ -57,8 +57,9 @@ import (
 //     for the reports of all other voters. Followers with the same reports choose the same
 //     candidate. A follower that has been withdrawn during the suspicion never reports, because
 //     its report could arrive just when the others stop waiting.
-//   - Raft's timer may fire during the suspicion, or a new term may begin just before this node
-//     campaigns. See raftfix.Shim.Campaign.
+//   - Raft's timer may fire on the best candidate before it campaigns. The election is then left to
+//     Raft's timers.
+//   - A new term may begin just before this node campaigns. See raftfix.Shim.Campaign.
 
 const (
 	// silenceChecks is how often per heartbeat timeout a follower checks whether it has heard from
@@ -121,7 +122,6 @@ type suspicion struct {
 	// The remaining fields belong to the goroutine of run.
 	majoritySince time.Time // zero until a majority reports
 	wasWithdrawn  bool
-	campaigned    bool
 }
 
 // run investigates each loss of contact with the leader, until ctx ends.
@@ -247,8 +247,7 @@ func (s *suspicion) advance() {
 	if pending > 0 && time.Since(s.majoritySince) < grace {
 		return
 	}
-	if bestCandidate(witnesses) == n.cfg.ID && n.shim.Campaign(s.term) && !s.campaigned {
-		s.campaigned = true
+	if bestCandidate(witnesses) == n.cfg.ID && n.shim.Campaign(s.term) {
 		n.log.Warn(message, "leader", s.leader, "term", s.term)
 	}
 }

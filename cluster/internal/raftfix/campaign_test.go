@@ -4,7 +4,6 @@ import (
 	"io"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -26,64 +25,6 @@ func TestCampaign_StartsElectionOnlyInGivenTerm(t *testing.T) {
 		}
 		if f.shim.Campaign(3) {
 			t.Error("a leader campaigns")
-		}
-	})
-}
-
-// awaitRefusedPreVote waits until the timer of n1 has fired in term 2, and n3 has refused its
-// pre-vote with a response of the given term. n3 grants only the votes of a leadership transfer,
-// like a follower that still knows a leader.
-func (f *fixture) awaitRefusedPreVote(responseTerm uint64) {
-	trans := f.transport("n3:1")
-	go func() {
-		for {
-			select {
-			case rpc := <-trans.Consumer():
-				switch request := rpc.Command.(type) {
-				case *raft.RequestPreVoteRequest:
-					rpc.Respond(&raft.RequestPreVoteResponse{Term: responseTerm}, nil)
-				case *raft.RequestVoteRequest:
-					rpc.Respond(&raft.RequestVoteResponse{Term: request.Term, Granted: request.LeadershipTransfer}, nil)
-				}
-			case <-f.t.Context().Done():
-				return
-			}
-		}
-	}()
-	f.fill(3, 3)
-	f.until("the timer of n1 fires", func() bool { return f.raft.State() == raft.Candidate })
-	synctest.Wait()
-}
-
-func TestCampaign_OverrulesPreVoteRefusedForKnownLeader(t *testing.T) {
-	// A voter that objects to the candidate's log responds with the term of the request.
-	for responseTerm, want := range map[uint64]role{2: {raft.Leader, 3}, 3: {raft.Candidate, 2}} {
-		run(t, func(t *testing.T, f *fixture) {
-			f.awaitRefusedPreVote(responseTerm)
-			if !f.shim.Campaign(2) {
-				t.Fatal("a node that waits for pre-votes does not campaign")
-			}
-			synctest.Wait()
-			if got := f.shim.role(); got != want {
-				t.Errorf("after a refusal with term %d the node is %v, want %v", responseTerm, got, want)
-			}
-		})
-	}
-}
-
-func TestCampaign_GivesWayToRivalThatGotPreVote(t *testing.T) {
-	run(t, func(t *testing.T, f *fixture) {
-		f.awaitRefusedPreVote(2)
-		var response raft.RequestPreVoteResponse
-		f.must(f.remote.RequestPreVote("n1", "n1:1", &raft.RequestPreVoteRequest{RPCHeader: header("n3"), Term: 3, LastLogIndex: 3, LastLogTerm: 2}, &response))
-		synctest.Wait()
-		if campaigns := f.shim.Campaign(2); !response.Granted || campaigns {
-			t.Fatalf("the pre-vote is %v and Campaign returns %v, want true and false", response.Granted, campaigns)
-		}
-		time.Sleep(rivalGrace)
-		synctest.Wait()
-		if !f.shim.Campaign(2) {
-			t.Error("the node does not campaign, although the rival has requested no vote")
 		}
 	})
 }

@@ -15,7 +15,7 @@
 // message is always safe, because Raft tolerates a network that loses and delays messages. Only
 // six workarounds change a message in another way, or create a message for this node's own Raft.
 // They deserve the closest reading: skipApplied, skipConflicts, acceptCandidate, staleLeader, the
-// response in installSnapshot, and [Shim.Campaign] with its awaitCampaign.
+// response in installSnapshot, and [Shim.Campaign].
 //
 // The library handles requests and changes its state on a single goroutine, here called Raft's main
 // goroutine. A check that depends on Raft's state runs on that goroutine, when Raft calls a store
