@@ -181,3 +181,44 @@ func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
 		})
 	}
 }
+
+// n3 receives a snapshot for 27 s, and meanwhile large packets from n1 to n2 are lost. If the path back
+// works, n2 can lead. Otherwise elections do not help, and must not keep restarting the snapshot.
+func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
+	for _, tc := range []struct {
+		dropsFrom []string
+		limit     time.Duration
+	}{
+		{[]string{"n1"}, 16 * time.Second},
+		{[]string{"n1", "n2"}, 75 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var faulty atomic.Bool
+			p := &proxy{to: []string{"n3"}}
+			c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+				if p.options(true).Configure(cfg); slices.Contains(tc.dropsFrom, cfg.ID) {
+					cfg.Network = droppingNetwork{cfg.Network, func(p []byte) bool { return faulty.Load() && len(p) > 1500 }, []string{"n1", "n2"}}
+				}
+			}})
+			n1 := transfer(t, c, "n1")
+			c.Crash("n3")
+			time.Sleep(time.Second)
+			mustBatch(t, n1, acquires("job", 100, 4000))
+			time.Sleep(3 * time.Second)
+			p.rate.Store(15_000)
+			defer p.rate.Store(0)
+			c.Start("n3")
+			faulty.Store(true)
+			defer faulty.Store(false)
+			grants := func(id string) bool {
+				_, err := c.Node(id).Acquire(ctx, acquires("large", 1, 3000)[0].(lease.Acquire))
+				return err == nil
+			}
+			for began := time.Now(); !slices.ContainsFunc(c.Running(), grants); time.Sleep(100 * time.Millisecond) {
+				if time.Since(began) > tc.limit {
+					t.Fatalf("with losses from %v, no node has served within %v", tc.dropsFrom, tc.limit)
+				}
+			}
+		})
+	}
+}

@@ -20,8 +20,10 @@ import (
 //   - It is so slow that writes exceed the response timeout, usually because of its disk.
 //
 // An election helps only if the next leader can do better. Otherwise the election would merely abort
-// the work in progress, and could do so forever. So another voter must be able to win, and a slow
-// leader gives way only to a majority that is faster.
+// the work in progress, and could do so forever. So another voter must be able to win, and the other
+// voters must look healthier than the leader. That impression can be wrong. For example, if all disks
+// pause together, only the leader seems slow, because it writes first. So a node that has given way
+// recently is more patient the next time.
 
 const (
 	// stallLimit is how long a leader may go without progress. It is longer than the slowest write of
@@ -33,6 +35,10 @@ const (
 	// A leader is too slow after lateLimit late batches, each at most lateDistance batches after the
 	// previous one. A working disk also pauses now and then.
 	lateLimit, lateDistance = 3, 4
+	// For patientFor after a withdrawal, the node tolerates patientLateLimit late batches, and waits for
+	// every voter that is catching up.
+	patientFor       = 10 * time.Minute
+	patientLateLimit = 20
 )
 
 var (
@@ -43,7 +49,8 @@ var (
 // stallDetector detects that this node is the leader but serves no writes. Only the watchdog's
 // goroutine uses it.
 type stallDetector struct {
-	node *Node
+	node         *Node
+	patientUntil time.Time // outlasts the leadership; see patientFor
 
 	latest    commitProgress
 	stuckFor  time.Duration // time without progress while there was something to commit
@@ -62,16 +69,18 @@ func (d *stallDetector) check(members []raft.Server, reports reachReports) error
 	switch l := n.leading.Load(); {
 	case d.cause != nil:
 		if d.withdrawalLeft -= probeInterval; d.withdrawalLeft < 0 || !d.hasSuccessor(reports) {
-			*d = stallDetector{node: n}
+			*d = stallDetector{node: n, patientUntil: time.Now().Add(patientFor)}
 		}
 	case l == nil:
-		*d = stallDetector{node: n}
+		*d = stallDetector{node: n, patientUntil: d.patientUntil}
 	default:
 		d.cause = cmp.Or(d.checkProgress(l, members, reports), d.checkSpeed(members, reports))
 		d.withdrawalLeft = 2 * n.cfg.FailoverBound()
 	}
 	return d.cause
 }
+
+func (d *stallDetector) isPatient() bool { return time.Now().Before(d.patientUntil) }
 
 // hasSuccessor reports whether another voter can be elected. A voter that has the whole log can count
 // on the vote of this node too.
@@ -91,15 +100,24 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 	n := d.node
 	now := commitProgress{term: l.term, last: n.raft.LastIndex(), committed: n.raft.CommitIndex(), applied: n.Applied().Index}
 	d.stuckFor, d.successors = d.stuckFor+probeInterval, nil
-	for _, s := range votersOf(members) {
+	isBehind := func(s raft.Server) bool {
 		index, _ := n.shim.Confirmed(s.ID)
-		now.confirmed += index
-		if index >= now.last {
-			d.successors = append(d.successors, peerOf(s.ID, s.Address).ID)
-		} else if index < now.committed || !l.isServing() {
-			// A request that is still arriving counts only here, because the next leader would have to
-			// send the same entries again. In contrast, it can drop this leader's uncommitted entries.
+		return index < now.committed || !l.isServing() || !n.peers.responds(peerOf(s.ID, s.Address).ID)
+	}
+	voters := votersOf(members)
+	current := slices.DeleteFunc(slices.Clone(voters), isBehind) // This node has no confirmations, so it is missing.
+	// If no majority is up to date, any leader has to wait for the voters that are catching up, and an
+	// election would restart their requests. Even a request that is still arriving then counts as progress.
+	if 1+len(current) < majorityOf(members) || d.isPatient() {
+		for _, s := range without(voters, current) {
 			d.stuckFor = min(d.stuckFor, time.Since(n.shim.LastProgress(s.ID)))
+		}
+		current = voters
+	}
+	for _, s := range current {
+		index, _ := n.shim.Confirmed(s.ID)
+		if now.confirmed += index; index >= now.last {
+			d.successors = append(d.successors, peerOf(s.ID, s.Address).ID)
 		}
 	}
 	if now != d.latest || now.committed == now.last && l.isServing() {
@@ -117,11 +135,9 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 	if batch == nil || batch.number == d.lastLate {
 		return nil
 	}
-	// A commit is a write of the leader, followed by a write of a follower. So a voter that needs less
-	// than a third of that time is twice as fast as the leader.
 	var slow []string
 	for _, s := range members {
-		if index, _ := n.shim.Confirmed(s.ID); index < batch.index || n.shim.AppendTime(s.ID) >= min(batch.took/3, slowCommit) {
+		if index, _ := n.shim.Confirmed(s.ID); index < batch.index || n.shim.AppendTime(s.ID) >= batch.fast {
 			slow = append(slow, peerOf(s.ID, s.Address).ID)
 		}
 	}
@@ -131,17 +147,19 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 	if batch.number-d.lastLate > lateDistance {
 		d.lateCount = 0
 	}
-	if d.lastLate, d.lateCount = batch.number, d.lateCount+1; d.lateCount >= lateLimit {
+	d.lastLate, d.lateCount = batch.number, d.lateCount+1
+	if d.lateCount >= patientLateLimit || d.lateCount >= lateLimit && !d.isPatient() {
 		return errTooSlow
 	}
 	return nil
 }
 
-// lateBatch is a batch whose slow commit has made a request exceed the response timeout.
+// lateBatch is a batch that has made a request exceed the response timeout, because the leader
+// was slow to commit it.
 type lateBatch struct {
-	number int    // counts all batches of this node
-	index  uint64 // of its last entry
-	took   time.Duration
+	number int           // counts all batches of this node
+	index  uint64        // of its last entry
+	fast   time.Duration // a voter that stores the batch in less time is a better leader
 }
 
 // lateBatches passes the latest late batch from the proposer to the watchdog.
@@ -151,9 +169,20 @@ type lateBatches struct {
 }
 
 // note is called when a batch has ended. Its first proposal was queued at the given time.
-func (b *lateBatches) note(index uint64, queued, commitBegan time.Time) {
+func (b *lateBatches) note(n *Node, queued, commitBegan time.Time) {
 	b.count++
-	if took := time.Since(commitBegan); took >= slowCommit && time.Since(queued) >= responseTimeout {
-		b.latest.Store(&lateBatch{b.count, index, took})
+	took := time.Since(commitBegan)
+	if took < slowCommit || time.Since(queued) < responseTimeout {
+		return
+	}
+	// A commit is a write of the leader, followed by a write of a follower. So a voter that needs less
+	// than a third of that time is twice as fast as the leader.
+	batch := &lateBatch{b.count, n.raft.LastIndex(), min(took/3, slowCommit)}
+	hasDelayed := func(s raft.Server) bool {
+		index, _ := n.shim.Confirmed(s.ID)
+		return index >= batch.index && n.shim.AppendTime(s.ID) >= batch.fast
+	}
+	if !slices.ContainsFunc(votersOf(n.servers()), hasDelayed) {
+		b.latest.Store(batch)
 	}
 }

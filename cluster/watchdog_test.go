@@ -309,6 +309,17 @@ func slowDisks(c *clustertest.Cluster, d time.Duration, ids ...string) {
 	}
 }
 
+// pauseDisks makes the disks of the nodes pause together, for three seconds out of four.
+func pauseDisks(c *clustertest.Cluster, ids ...string) {
+	began := time.Now()
+	for _, id := range ids {
+		c.Disk(id).SetBefore(func(clustertest.Write) error {
+			time.Sleep(3*time.Second - time.Since(began)%(4*time.Second))
+			return nil
+		})
+	}
+}
+
 // keepWriting proposes a command twice per second until stop is called.
 func keepWriting(leader *cluster.Node) (stop func()) {
 	var stopped atomic.Bool
@@ -342,6 +353,25 @@ func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
 	}
 }
 
+// Every leader seems slower than its followers, but a node that has given way becomes patient.
+func TestLeader_OnSharedDiskThatPauses_SoonStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		term := settledLeader(c).Status().Term
+		pauseDisks(c, c.Running()...)
+		defer slowDisks(c, 0, c.Running()...)
+		leaders := make(map[uint64]bool)
+		for end := time.Now().Add(100 * time.Second); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+			leader := c.Leader()
+			leader.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+			leaders[leader.Status().Term] = true
+		}
+		if delete(leaders, term); len(leaders) > 3 {
+			t.Errorf("there were %d new leaders", len(leaders))
+		}
+	})
+}
+
 func TestLeader_WithUnevenDisk_GivesWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -363,7 +393,8 @@ func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
 		"a follower is down":       func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1"); c.Crash("n3") },
 		"a follower is slow too":   func(c *clustertest.Cluster) { slowDisks(c, 2*time.Second, "n1", "n3") },
 		// The request times out, and its retry succeeds immediately.
-		"a follower is very slow": func(c *clustertest.Cluster) { slowDisks(c, 5100*time.Millisecond, "n1", "n3") },
+		"a follower is very slow":  func(c *clustertest.Cluster) { slowDisks(c, 5100*time.Millisecond, "n1", "n3") },
+		"only the followers pause": func(c *clustertest.Cluster) { pauseDisks(c, "n2", "n3") },
 		"few writes are slow": func(c *clustertest.Cluster) {
 			var writes atomic.Int64
 			c.Disk("n1").SetBefore(func(clustertest.Write) error {
@@ -380,7 +411,7 @@ func TestLeader_WithSlowDisk_StaysUnlessAnElectionHelps(t *testing.T) {
 				n1 := transfer(t, c, "n1")
 				time.Sleep(time.Second)
 				fault(c)
-				defer slowDisks(c, 0, "n1", "n3")
+				defer slowDisks(c, 0, "n1", "n2", "n3")
 				defer keepWriting(n1)()
 				mustKeepLeadingFor(t, n1, 30*time.Second)
 			})
