@@ -161,7 +161,8 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 			index, sentAt := n.shim.Confirmed(s.ID)
 			return s.ID == me || index >= committed && sentAt.After(begun)
 		})
-		if done(silent) || sleep(ctx, changePoll) != nil {
+		// Only a leader receives confirmations, so a node that has stepped down stops waiting.
+		if done(silent) || n.leading.Load() == nil || sleep(ctx, changePoll) != nil {
 			return silent
 		}
 	}
