@@ -59,12 +59,12 @@ func (c *reportingConn) Write(p []byte) (int, error) {
 // goroutine ends at the first byte of the response or at an error, and the next Read waits for it.
 type idleTimeoutConn struct {
 	*conn
-	reports  *bufio.Reader // nil if the receiver sends no reports
 	progress atomic.Pointer[time.Time]
+	timeout  atomic.Int64 // duration of the most recent deadline, or 0 if there is no deadline
+	written  atomic.Int64 // bytes of the current request; 0 while idle
 
-	// Only the caller changes these fields. It sets no deadline while the goroutine runs.
-	timeout time.Duration // duration of the most recent deadline, or 0 if there is no deadline
-	written int           // bytes of the current request; 0 while idle
+	// These fields are used only with progress reports, when Read and Write are never concurrent.
+	reports *bufio.Reader // nil if the receiver sends no reports
 	awaited chan error    // result of the goroutine; nil if none was started
 }
 
@@ -77,25 +77,27 @@ func (c *idleTimeoutConn) LastProgress() time.Time {
 }
 
 func (c *idleTimeoutConn) SetDeadline(t time.Time) error {
-	c.timeout = 0
+	var timeout time.Duration
 	if !t.IsZero() {
-		c.timeout = time.Until(t)
+		timeout = time.Until(t)
 	}
+	c.timeout.Store(int64(timeout))
 	return c.conn.SetDeadline(t)
 }
 
 func (c *idleTimeoutConn) extendDeadline() error {
-	if c.timeout <= 0 {
+	timeout := time.Duration(c.timeout.Load())
+	if timeout <= 0 {
 		return nil
 	}
-	return c.conn.SetDeadline(time.Now().Add(c.timeout))
+	return c.conn.SetDeadline(time.Now().Add(timeout))
 }
 
 // Write writes p in chunks and extends the deadline after each chunk.
 func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		switch {
-		case c.written < bytesPerDeadline:
+		case c.written.Load() < bytesPerDeadline:
 		case c.reports == nil: // The bytes that the socket has accepted are the only sign of progress.
 			c.progress.Store(new(time.Now()))
 		case c.awaited == nil:
@@ -105,7 +107,8 @@ func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 		}
 		var n int
 		n, err = c.conn.Write(p[written:min(written+bytesPerDeadline, len(p))])
-		written, c.written = written+n, c.written+n
+		written += n
+		c.written.Add(int64(n))
 		if err == nil {
 			err = c.extendDeadline()
 		}
@@ -114,8 +117,7 @@ func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 }
 
 func (c *idleTimeoutConn) Read(p []byte) (int, error) {
-	isFirst := c.written > 0
-	c.written = 0
+	isFirst := c.written.Swap(0) > 0
 	var err error
 	switch {
 	case c.reports == nil:
