@@ -182,16 +182,22 @@ func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
 	}
 }
 
-// n3 receives a snapshot for 27 s, and meanwhile large packets from n1 to n2 are lost. If the path back
-// works, n2 can lead. Otherwise elections do not help, and must not keep restarting the snapshot.
+// n3 receives a snapshot over a slow link, and meanwhile large packets from n1 to n2 are lost. If the path
+// back works, n2 can lead. Otherwise elections do not help, and must not keep restarting the snapshot.
 func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
 	for _, tc := range []struct {
 		dropsFrom []string
+		leases    int
+		rate      int64 // bytes per second
 		limit     time.Duration
 	}{
-		{[]string{"n1"}, 16 * time.Second},
-		{[]string{"n1", "n2"}, 75 * time.Second},
+		{[]string{"n1"}, 100, 15_000, 16 * time.Second}, // The snapshot takes 27 s.
+		{[]string{"n1", "n2"}, 100, 15_000, 75 * time.Second},
+		{[]string{"n1", "n2"}, 500, 2_900, 15 * time.Minute}, // The snapshot takes 12 minutes.
 	} {
+		if tc.limit > 10*time.Minute && testing.Short() {
+			continue
+		}
 		synctest.Test(t, func(t *testing.T) {
 			var faulty atomic.Bool
 			p := &proxy{to: []string{"n3"}}
@@ -203,9 +209,9 @@ func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
 			n1 := transfer(t, c, "n1")
 			c.Crash("n3")
 			time.Sleep(time.Second)
-			mustBatch(t, n1, acquires("job", 100, 4000))
+			mustBatch(t, n1, acquires("job", tc.leases, 4000))
 			time.Sleep(3 * time.Second)
-			p.rate.Store(15_000)
+			p.rate.Store(tc.rate)
 			defer p.rate.Store(0)
 			c.Start("n3")
 			faulty.Store(true)

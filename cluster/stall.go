@@ -16,7 +16,7 @@ import (
 // In Raft, a node remains the leader as long as its heartbeats are acknowledged, even if it serves no
 // write. A leader withdraws in two such cases (watchdog.go):
 //
-//   - It has stalled: it makes no progress at all. For example, its network may drop large packets.
+//   - It has stalled: it cannot commit its entries. For example, its network may drop large packets.
 //   - It is so slow that writes exceed the response timeout, usually because of its disk.
 //
 // An election helps only if the next leader can do better. Otherwise the election would merely abort
@@ -53,8 +53,9 @@ type stallDetector struct {
 	patientUntil time.Time // outlasts the leadership; see patientFor
 
 	latest    commitProgress
-	stuckFor  time.Duration // time without progress while there was something to commit
-	lastLate  int           // number of the latest batch that lateCount includes
+	confirmed map[raft.ServerID]uint64 // highest index that each voter has confirmed in latest.term
+	stuckFor  time.Duration            // time without progress while there was something to commit
+	lastLate  int                      // number of the latest batch that lateCount includes
 	lateCount int
 
 	cause          error         // why the node has withdrawn, or nil
@@ -90,11 +91,8 @@ func (d *stallDetector) hasSuccessor(reports reachReports) bool {
 	})
 }
 
-// commitProgress changes whenever a leader moves closer to committing and applying its entries.
-type commitProgress struct {
-	term, last, committed, applied uint64
-	confirmed                      uint64 // sum of the indexes that the voters have confirmed
-}
+// commitProgress changes whenever a leader appends, commits or applies an entry.
+type commitProgress struct{ term, last, committed, applied uint64 }
 
 func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, reports reachReports) error {
 	n := d.node
@@ -110,13 +108,22 @@ func (d *stallDetector) checkProgress(l *leadership, members []raft.Server, repo
 	// election would restart their requests. Even a request that is still arriving then counts as progress.
 	if 1+len(current) < majorityOf(members) || d.isPatient() {
 		for _, s := range without(voters, current) {
-			d.stuckFor = min(d.stuckFor, time.Since(n.shim.LastProgress(s.ID)))
+			since := time.Since(n.shim.LastProgress(s.ID))
+			if d.stuckFor = min(d.stuckFor, since); since < stallLimit && d.isPatient() {
+				d.patientUntil = time.Now().Add(patientFor) // The patience must outlast the request.
+			}
 		}
 		current = voters
 	}
+	if now.term != d.latest.term {
+		d.confirmed = make(map[raft.ServerID]uint64)
+	}
 	for _, s := range current {
 		index, _ := n.shim.Confirmed(s.ID)
-		if now.confirmed += index; index >= now.last {
+		if index > d.confirmed[s.ID] {
+			d.confirmed[s.ID], d.stuckFor = index, 0
+		}
+		if index >= now.last {
 			d.successors = append(d.successors, peerOf(s.ID, s.Address).ID)
 		}
 	}

@@ -220,6 +220,27 @@ func TestLeader_ThatCannotCommit_StepsDown(t *testing.T) {
 	})
 }
 
+// A voter that keeps leaving and returning does not count as progress.
+func TestLeader_ThatCannotCommit_StepsDownWhileAVoterRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var faulty atomic.Bool
+		c := clustertest.New(t, 5, dropsWrites(func(p []byte) bool { return faulty.Load() && len(p) > 1500 }))
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		faulty.Store(true)
+		n1.Propose(acquires("large", 1, 3000)[0])
+		for range 3 {
+			time.Sleep(5 * time.Second)
+			c.Crash("n5")
+			time.Sleep(2 * time.Second)
+			c.Start("n5")
+		}
+		if n1.Status().Role == cluster.Leader {
+			t.Error("n1 still leads after 21 s without a commit")
+		}
+	})
+}
+
 // Every commit takes longer than a stall may last: 9 s on the leader, and then 9 s on a follower.
 func TestLeader_SlowDisks_KeepsLeading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
