@@ -439,17 +439,14 @@ func TestOpen_DiskInUse(t *testing.T) {
 // A node whose disk belongs to another cluster refuses to start when it hears of
 // it, although that cluster has the same ids and addresses.
 func TestOpen_DiskOfAnotherCluster(t *testing.T) {
-	diskOfAnotherCluster := func() (d *clustertest.Disk) {
-		synctest.Test(t, func(t *testing.T) {
-			c := clustertest.New(t, 3, clustertest.Options{})
-			c.Leader()
-			c.Until("n3 knows the cluster", func() bool { return c.Disk("n3").Identity().ClusterID != "" })
-			c.Stop("n3")
-			d = c.Disk("n3")
-		})
-		return d
-	}
-	foreign, stray := diskOfAnotherCluster(), diskOfAnotherCluster()
+	var foreign *clustertest.Disk
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		c.Leader()
+		c.Until("n3 knows the cluster", func() bool { return c.Disk("n3").Identity().ClusterID != "" })
+		c.Stop("n3")
+		foreign = c.Disk("n3")
+	})
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		c.Leader()
@@ -463,16 +460,6 @@ func TestOpen_DiskOfAnotherCluster(t *testing.T) {
 		} else if !strings.Contains(err.Error(), foreign.Identity().ClusterID) || !strings.Contains(err.Error(), own.Identity().ClusterID) {
 			t.Errorf("it refuses with %q, want both cluster ids in it", err)
 		}
-
-		// A stray node that starts first has no leader, and does not keep the majority down.
-		c.Stop("n1")
-		c.Stop("n2")
-		c.SetDisk("n3", stray)
-		c.Start("n3")
-		c.Start("n1")
-		c.Start("n2")
-		c.Leader("n1", "n2")
-		c.Stop("n3")
 		c.SetDisk("n3", own)
 		c.Start("n3")
 		c.Leader()

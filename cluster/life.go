@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -24,18 +25,15 @@ import (
 // node's address. Such a probe is called a claim, and its sender a claimant. This table says which
 // node stops:
 //
-//	this node                     finds                                          and
-//	is starting                   a later life                                   stops
-//	is starting                   an earlier life or another cluster
-//	                                that has a leader                            stops
-//	                                that has no leader                           continues
-//	is starting after a restore   any other life, also by a claim                stops
-//	is running                    an earlier life                                continues
-//	is running                    a later life at a member's address             stops
-//	is a sole initial member      a claim from another cluster                   stops
+//	this node                     finds                                  and
+//	is starting                   another life, or another cluster       stops
+//	is starting after a restore   another life, also by a claim          stops
+//	is running                    an earlier life                        continues
+//	is running                    a later life at a member's address     stops
+//	is a sole initial member      a claim from another cluster           stops
 //
-// So no node starts beside a cluster that serves. But a single machine of an old life may boot at any
-// time, and then only that machine stops.
+// The first row has one exception, so that a forgotten machine of an old life cannot keep the restored
+// cluster from restarting; see willGiveWay.
 //
 // A node that stops saves the conflict, and refuses to start until an operator clears it. Otherwise
 // a supervisor would restart the node until the other nodes happen to be silent. Nodes that cannot
@@ -98,6 +96,14 @@ func (m *membership) compareLife(h transport.Hello) int {
 	return cmp.Compare(theirs, mine)
 }
 
+// willGiveWay reports whether the node that sent h belongs to an earlier life that cannot serve now,
+// and will not serve while this node runs. That life needs more nodes for a quorum. Each of them
+// probes the addresses of its initial members when it starts, and stops if it finds this node there.
+func (m *membership) willGiveWay(h transport.Hello) bool {
+	knowsThisNode := slices.Contains(slices.Collect(maps.Values(h.Listed)), m.node.cfg.Address)
+	return m.compareLife(h) < 0 && (h.NoQuorum || !h.Running) && knowsThisNode
+}
+
 // checkNoConflict stops a starting member if it finds a conflict.
 func (m *membership) checkNoConflict(ctx context.Context) error {
 	n, me := m.node, m.node.identity.get()
@@ -111,20 +117,17 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 		addresses = append(addresses, p.Address)
 	}
 	for _, r := range m.probeAll(ctx, addresses) {
-		h := r.hello
-		mayServe := h.Running && !h.Leaderless
-		isOtherCluster := slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID
-		switch {
+		switch h := r.hello; {
 		case r.err != nil:
-		case isOtherLife(me, h) && (justRestored || mayServe || m.compareLife(h) >= 0):
+		case isOtherLife(me, h) && (justRestored || !m.willGiveWay(h)):
 			return m.stopInConflict(m.describeOtherLife(h))
+		case isOtherLife(me, h):
+			n.log.Warn("a node from before the restore is running; stop it and empty its data directory", "node", h.ID, "address", h.Address)
 		case slices.Contains(me.Claimants, r.address) && h.Formed && h.Founders != nil && !shareFounder(me.Founders, h.Founders):
 			return m.stopInConflict(describeSecondCluster(me, h))
-		case isOtherCluster && (mayServe || m.isOnlyVoter()): // An only voter would serve without any response.
+		case slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID:
 			return m.stopInConflict(fmt.Sprintf("%s at %s belongs to cluster %s, but this node's data belongs to cluster %s. Correct --data or --cluster, or stop the obsolete cluster",
 				h.ID, r.address, h.ClusterID, me.ClusterID))
-		case isOtherLife(me, h) || isOtherCluster:
-			n.log.Warn("a node runs on data from another cluster or from before a restore; stop it and check its data directory", "node", h.ID, "address", h.Address)
 		}
 	}
 	if !justRestored {

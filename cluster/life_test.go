@@ -243,30 +243,66 @@ func TestRestore_OldMinorityStartsFirst_GivesWay(t *testing.T) {
 	})
 }
 
-// The restore was abandoned, and the old life serves again when the restored node boots.
-func TestRestore_OldLifeServes_RestoredNodeStaysDown(t *testing.T) {
+// The restore was abandoned, and the restored node boots while the old life elects a leader, or later.
+func TestRestore_OldLifeHasAQuorum_RestoredNodeStaysDown(t *testing.T) {
+	for _, after := range []time.Duration{300 * time.Millisecond, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := restoredOnN1(t)
+			c.Stop("n1")
+			c.Start("n2")
+			c.Start("n3")
+			time.Sleep(after)
+			expectConflict(t, c, "n1", "another life")
+			mustKeepLeadingFor(t, c.Leader(), 5*time.Second)
+			c.Crash("n2")
+			c.Crash("n3")
+			expectConflict(t, c, "n1", "another life")
+		})
+	}
+}
+
+// The old life does not know the address of the restored node, so its nodes would never give way.
+func TestRestore_OldMinorityCannotFindIt_RestoredNodeStaysDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := restoredOnN1(t)
-		c.Stop("n1")
+		c := clustertest.New(t, 3, clustertest.Options{})
+		backup := backupOf(t, c.Leader())
+		time.Sleep(time.Second)
+		for _, id := range c.Running() {
+			c.Crash(id)
+		}
+		cfg := cluster.DefaultConfig()
+		cfg.ID, cfg.Address, cfg.Join = "n9", clustertest.AddressOf("n9"), []string{clustertest.AddressOf("n2")}
+		cfg.Network, cfg.Disk = c.Net.Host(cfg.Address), restoreAs(t, "n9", backup)
+		n9, err := cluster.Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Until("the restored node serves", func() bool { return n9.Ready() == nil })
+		if err := n9.Close(); err != nil {
+			t.Fatal(err)
+		}
+
 		c.Start("n2")
-		c.Start("n3")
-		leader := c.Leader()
-		expectConflict(t, c, "n1", "another life")
-		mustKeepLeadingFor(t, leader, 5*time.Second)
-		c.Crash("n2")
-		c.Crash("n3")
-		expectConflict(t, c, "n1", "another life")
+		time.Sleep(5 * time.Second)
+		if n9, err = cluster.Open(cfg); err == nil {
+			err = n9.Close()
+		}
+		if !asError(err, new(*cluster.ConflictError)) {
+			t.Errorf("the restored node starts with %v, want a conflict", err)
+		}
 	})
 }
 
-// A node has found another cluster at the addresses of its --cluster list. It stays down while those
-// nodes are silent.
+// A node has found another cluster at the addresses of its --cluster list, even one without a quorum.
+// It stays down while those nodes are silent.
 func TestStart_OtherClusterInTheList_StaysDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		c.Leader()
 		time.Sleep(time.Second)
 		c.Stop("n1")
+		c.Stop("n2")
+		time.Sleep(5 * time.Second)
 		editIdentity(t, c.Disk("n1"), func(id *cluster.Identity) { id.ClusterID = "other" })
 		expectConflict(t, c, "n1", "belongs to cluster other")
 		c.Isolate("n1")
