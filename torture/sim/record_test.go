@@ -39,11 +39,13 @@ func TestRecord(t *testing.T) {
 	}
 	write(t, filepath.Join(*record, "history.jsonl"), func(w io.Writer) error { return writeHistory(w, o.History) })
 	write(t, filepath.Join(*record, "outcome.json"), func(w io.Writer) error {
+		effects, hashes := replayLog(o.History.Merge())
 		return json.NewEncoder(w).Encode(struct {
 			Params   check.Params
 			Failures []string
 			Effects  map[uint64][]effect
-		}{params(c), o.Failures, effectsOf(o.History.Merge())})
+			Hashes   map[uint64]history.Hash
+		}{params(c), o.Failures, effects, hashes})
 	})
 }
 
@@ -55,9 +57,9 @@ type effect struct {
 	Refusal      string
 }
 
-// effectsOf replays a log, and returns the effects of each entry by its index.
-func effectsOf(log history.Log) map[uint64][]effect {
-	all, table := make(map[uint64][]effect), new(lease.Table)
+// replayLog applies a log, and returns the effects of each entry and the state hash after it, by index.
+func replayLog(log history.Log) (map[uint64][]effect, map[uint64]history.Hash) {
+	all, hashes, table := make(map[uint64][]effect), make(map[uint64]history.Hash), new(lease.Table)
 	for _, e := range log.Entries {
 		if e.Command == nil {
 			continue
@@ -69,6 +71,7 @@ func effectsOf(log history.Log) map[uint64][]effect {
 			}
 			all[e.Index] = append(all[e.Index], one)
 		}
+		hashes[e.Index] = history.Hash(table.Hash())
 	}
-	return all
+	return all, hashes
 }

@@ -38,8 +38,9 @@ type scenario struct {
 type recording struct {
 	History  *history.History `json:"-"`
 	Params   check.Params
-	Failures []string            // of the simulation's own checks, such as Raft's invariants
-	Effects  map[uint64][]effect // of each log entry, when the student's table replays the log
+	Failures []string                // of the simulation's own checks, such as Raft's invariants
+	Effects  map[uint64][]effect     // of each log entry, when the student's table replays the log
+	Hashes   map[uint64]history.Hash // of the state after each entry of that replay
 }
 
 // reportsDir holds the files of the last run of each stage. Git ignores it.

@@ -15,7 +15,7 @@ import (
 // kind of mistake:
 //
 //	nodes differ, and only restored nodes are wrong    a snapshot loses something
-//	nodes differ otherwise                             applying an entry is not deterministic
+//	nodes differ otherwise, or differ from the replay  applying an entry is not deterministic
 //	the student's replay has other effects             the table decides wrongly
 //	the effects are right, but the hashes are not      the table stores or hashes wrongly
 
@@ -73,6 +73,13 @@ func (r *run) checkTable() *finding {
 		for _, later := range r.steps[i:] {
 			if disagree(fromLog[later.Index]) {
 				return &finding{s.Index, r.explainDivergence(later, fromLog[later.Index])}
+			}
+		}
+		// The nodes may also agree until the end, so the replay counts as one more node.
+		for _, later := range r.steps[i:] {
+			marks := append(slices.Clone(fromLog[later.Index]), mark{node: "a replay of the log", hash: r.Hashes[later.Index]})
+			if disagree(marks) && !r.hashChanged {
+				return &finding{s.Index, r.explainDivergence(later, marks)}
 			}
 		}
 		if !sameEffects {
