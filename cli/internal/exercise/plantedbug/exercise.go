@@ -63,8 +63,8 @@ var Exercise = exercise.Exercise{
 // before the first crash, while runs still hardly differ. An odd seed would make one node slow.
 var crashes = scenario{
 	name: "crashes", exactTimes: true,
-	Seed: 12, Nodes: 3, Duration: 14 * time.Second,
-	Schedule: faults.Schedule{killLeader(5 * time.Second), killLeader(9 * time.Second)},
+	Seed: 12, Nodes: 3, Duration: 15 * time.Second,
+	Schedule: faults.Schedule{killLeader(6 * time.Second), killLeader(10 * time.Second)},
 }
 
 // manyFaults has partitions, pauses, failing disks and wrong clocks during its first 20 seconds.

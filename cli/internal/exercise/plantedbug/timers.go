@@ -169,7 +169,7 @@ func (r *run) explainLate(t timer, i int) exercise.Failure {
 			"but a holder that crashes then blocks its lease forever. Package cluster/expiry must still propose each expiry."
 	case t.lead != nil:
 		f.Explanation = fmt.Sprintf("The %s began under an earlier leader, and the new leader did not end it in time. If the holder has crashed, "+
-			"the lease stays blocked. Read what package cluster/expiry does at the start of a leadership.", t.what)
+			"the lease stays blocked. A longer timer only hides an early expiry. Read what package cluster/expiry does at the start of a leadership.", t.what)
 	default:
 		f.Explanation = fmt.Sprintf("The leader did not end the %s that entry %d started. If the holder has crashed, the lease stays blocked. "+
 			"Follow the result of that entry through package cluster/expiry.", t.what, t.start.Index)
