@@ -274,6 +274,7 @@ func TestMembers_NoVoteUnderAnOldName(t *testing.T) {
 			c.Start(id)
 		}
 		c.Until("five nodes vote", func() bool { return strings.Count(suffrages(leader), " voter") == 5 })
+		transfer(t, c, "n3") // A promotion can cause an election; see membership.commit.
 		mustRemove(t, leader, "n2")
 		failure(t, c.Node("n2"))
 		c.Close("n2")
