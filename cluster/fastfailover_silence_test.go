@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,9 +32,17 @@ func TestFastFailover_ReplacesSilentLeaderAfterOneTimeout(t *testing.T) {
 					var slow []time.Duration
 					for range failovers {
 						old := settledLeader(c)
-						failed := time.Now()
+						failed, term := time.Now(), old.Status().Term
 						silence(c, old)
-						next := c.Leader(followersOf(c, old)...)
+						// Withdraw ends when the node has stepped down, so that node may win a slow election.
+						var next *cluster.Node
+						c.Until("the leader of a later term serves", func() bool {
+							return slices.ContainsFunc(c.Running(), func(id string) bool {
+								next = c.Node(id)
+								s := next.Status()
+								return s.Role == cluster.Leader && s.Term > term && next.Ready() == nil
+							})
+						})
 						if took := time.Since(failed); took < earliestTimer {
 							t.Errorf("%s leads after %v, before the heartbeat timeout", next.ID(), took)
 						} else if took > limit {

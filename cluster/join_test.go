@@ -172,8 +172,7 @@ func TestJoin_EndedBeforeTheLog_NeedsNoAddress(t *testing.T) {
 			}
 			return nil
 		}
-		_ = failure(t, c.Start("n2"))
-		c.Crash("n2")
+		_ = endOf(t, c, "n2")
 		if id := c.Disk("n2").Identity(); id.JoinedAt == 0 || id.Formed {
 			t.Fatalf("it ended at another moment: %+v", id)
 		}
