@@ -9,20 +9,20 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// batch acquires several leases of its own at the same time, by calls that share requests, and
-// renews all of them by one request, among them some that it has given back or that have run
-// out.
+// batch acquires several leases with concurrent calls, which package client may combine into one
+// request. It then renews them all with renew-many requests, which also include leases that it has
+// already released or that have expired.
 func batch(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(0, 500*time.Millisecond)) {
 		ttl := w.between(w.cfg.MaxTTL/2, w.cfg.MaxTTL)
 		many := wire.RenewManyRequest{Holder: w.id}
 		got := make([]wire.Grant, 2+w.rand.IntN(5))
-		var asking sync.WaitGroup
+		var acquiring sync.WaitGroup
 		for i := range got {
-			ask := wire.AcquireRequest{Name: fmt.Sprintf("batch/%d", i), Holder: w.id, TTLMillis: ttl.Milliseconds(), RequestID: w.requestID()}
-			asking.Go(func() { got[i], _ = w.acquireUntilKnown(ctx, ask) })
+			req := wire.AcquireRequest{Name: fmt.Sprintf("batch/%d", i), Holder: w.id, TTLMillis: ttl.Milliseconds(), RequestID: w.requestID()}
+			acquiring.Go(func() { got[i], _ = w.acquireUntilKnown(ctx, req) })
 		}
-		asking.Wait()
+		acquiring.Wait()
 		for _, g := range got {
 			if g.Token != 0 {
 				many.Renewals = append(many.Renewals, wire.Renewal{Name: g.Name, Token: g.Token})

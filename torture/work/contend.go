@@ -9,23 +9,23 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// contend competes for leases with single calls: it asks without waiting, repeats requests
-// whether or not it knows their outcome, renews by hand, is paused, and comes back with
-// tokens that are over.
+// contend competes for leases using the low-level client.API. It acquires without waiting, retries
+// requests even if it knows their outcome, and sends its own renewals. It also pauses, and uses the
+// tokens of grants that have ended.
 func contend(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(0, 150*time.Millisecond)) {
-		ask := wire.AcquireRequest{Name: w.name(), Holder: w.id, TTLMillis: w.ttl().Milliseconds(), RequestID: w.requestID()}
+		req := wire.AcquireRequest{Name: w.name(), Holder: w.id, TTLMillis: w.ttl().Milliseconds(), RequestID: w.requestID()}
 		if w.oneIn(8) {
-			ask.LockDelayMillis = w.between(50*time.Millisecond, 500*time.Millisecond).Milliseconds()
+			req.LockDelayMillis = w.between(50*time.Millisecond, 500*time.Millisecond).Milliseconds()
 		}
 		from, sent := w.cfg.Log.Now(), time.Now()
-		g, err := w.acquireUntilKnown(ctx, ask)
-		if errors.Is(err, client.ErrHeld) && w.oneIn(4) { // the refusal tells when it will be free
+		g, err := w.acquireUntilKnown(ctx, req)
+		if errors.Is(err, client.ErrHeld) && w.oneIn(4) { // retry when the server expects the lease to be free
 			var refusal *client.Error
 			if errors.As(err, &refusal) && refusal.RetryAfter() > 0 && Sleep(ctx, refusal.RetryAfter()) {
-				ask.RequestID = w.requestID()
+				req.RequestID = w.requestID()
 				from, sent = w.cfg.Log.Now(), time.Now()
-				g, err = w.acquireUntilKnown(ctx, ask)
+				g, err = w.acquireUntilKnown(ctx, req)
 			}
 		}
 		if err != nil {
@@ -35,42 +35,44 @@ func contend(ctx context.Context, w *Worker) error {
 			return err
 		}
 		if w.oneIn(4) {
-			_, _ = w.api.Acquire(ctx, ask) // the same grant again, or its end
+			_, _ = w.api.Acquire(ctx, req) // a duplicate must return the same grant, or report its end
 		}
 		w.renewByHand(ctx, g, from, sent)
 		if w.oneIn(4) {
-			_, _ = w.api.Acquire(ctx, ask) // this request has ended
+			_, _ = w.api.Acquire(ctx, req) // a late duplicate must not create a second grant
 		}
 	}
 	return nil
 }
 
-// acquireUntilKnown asks again, under the same request id, as long as the outcome is unknown.
-func (w *Worker) acquireUntilKnown(ctx context.Context, ask wire.AcquireRequest) (wire.Grant, error) {
+// acquireUntilKnown retries an acquire with the same request ID until the outcome is known or ctx
+// ends.
+func (w *Worker) acquireUntilKnown(ctx context.Context, req wire.AcquireRequest) (wire.Grant, error) {
 	for {
-		g, err := w.api.Acquire(ctx, ask)
+		g, err := w.api.Acquire(ctx, req)
 		if !errors.Is(err, client.ErrUnknown) || !Sleep(ctx, 100*time.Millisecond) {
 			return g, err
 		}
 	}
 }
 
-// readAnyNode asks one node of the cluster, whichever, for a lease that has just been
-// granted. It may be one that was replaced and does not know it yet.
+// readAnyNode sends a linearizable read of a lease that has just been granted to a random node. The
+// node may be a deposed leader that does not yet know about its successor.
 func (w *Worker) readAnyNode(ctx context.Context, name string) error {
 	node := w.cfg.Servers[w.rand.IntN(len(w.cfg.Servers))]
-	of, err := client.NewAPI(w.config([]string{node}))
+	api, err := client.NewAPI(w.config([]string{node}))
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	_, _ = of.Lease(ctx, name, client.Linearizable)
+	_, _ = api.Lease(ctx, name, client.Linearizable)
 	return nil
 }
 
-// renewByHand keeps a grant for a while and lets go of it in one way or another. It
-// counts its TTL from before its latest renewal was sent, as a client must.
+// renewByHand renews a grant a few times, and then releases it, revokes it or lets it expire. Like
+// any correct client, it counts the TTL from the time at which it sent the last successful request.
+// from and sent are both the time at which the acquire was sent; from is on the clock of the run.
 func (w *Worker) renewByHand(ctx context.Context, g wire.Grant, from time.Duration, sent time.Time) {
 	ttl := millis(g.TTLMillis)
 	renew := wire.RenewRequest{Name: g.Name, Holder: w.id, Token: g.Token}
@@ -81,7 +83,7 @@ func (w *Worker) renewByHand(ctx context.Context, g wire.Grant, from time.Durati
 		}
 		if w.oneIn(8) {
 			w.pause(ctx, ttl)
-			w.writeUnchecked(ctx, g.Name, g.Token) // as if nothing had happened
+			w.writeUnchecked(ctx, g.Name, g.Token) // the worker has not noticed the pause
 		}
 		at := time.Now()
 		if _, err := w.api.Renew(ctx, renew); errors.Is(err, client.ErrLost) || errors.Is(err, client.ErrNotHolder) {
@@ -93,17 +95,17 @@ func (w *Worker) renewByHand(ctx context.Context, g wire.Grant, from time.Durati
 	w.recordBelief(g.Name, g.Token, from)
 	release := wire.ReleaseRequest{Name: g.Name, Holder: w.id, Token: g.Token}
 	switch w.rand.IntN(4) {
-	case 0: // lets it run out, and comes back
+	case 0: // let the grant expire, then use its token
 		if Sleep(ctx, ttl+ttl/2) {
 			_, _ = w.api.Renew(ctx, renew)
 			_, _ = w.api.Release(ctx, release)
 			w.writeUnchecked(ctx, g.Name, g.Token)
 		}
-	case 1: // as a retry after an answer that was lost
+	case 1: // release twice, as if the first response had been lost
 		_, _ = w.api.Release(ctx, release)
 		_, _ = w.api.Release(ctx, release)
 		_, _ = w.api.Renew(ctx, renew)
-	case 2: // an operator breaks it
+	case 2: // revoke the grant, as an operator would
 		_, _ = w.api.Revoke(ctx, wire.RevokeRequest{Name: g.Name, Token: g.Token, Reason: "for the test"})
 	default:
 		_, _ = w.api.Release(ctx, release)

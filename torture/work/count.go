@@ -10,18 +10,19 @@ import (
 	"leasehold/torture/history"
 )
 
-// The registers of the counters.
+// These are the names of the registers that count writes.
 const (
 	fencedCounter   = "counter/fenced"
 	unfencedCounter = "counter/unfenced"
-	// notes takes any token that is no lower than the highest it has seen, as a
-	// resource outside of the cluster does, which cannot know whether a lease is live.
+	// notes is written with a token but without a lease name, so it accepts any token that is at
+	// least the highest token it has seen. It behaves like an external resource, which cannot know
+	// whether a grant is live.
 	notes = "notes"
 )
 
-// count adds one to what it reads from a register, under a lease, now and then after
-// a pause between reading and writing. One register compares tokens, and may lose
-// nothing of what it has acknowledged; the other does not.
+// count increments two counters while it holds a lease, and sometimes pauses between a read and the
+// following write. The fenced counter checks tokens, and must never lose an acknowledged update.
+// The unfenced counter is written without a token, and is expected to lose updates.
 func count(ctx context.Context, w *Worker) error {
 	const name = "counter"
 	for Sleep(ctx, w.between(50*time.Millisecond, 500*time.Millisecond)) {
@@ -54,7 +55,7 @@ func (w *Worker) addOne(ctx context.Context, register string, write wire.WriteRe
 	if w.oneIn(16) {
 		w.pause(ctx, ttl)
 	}
-	n, _ := strconv.Atoi(r.Value) // it begins without a value
+	n, _ := strconv.Atoi(r.Value) // a register that was never written counts as 0
 	write.Value = strconv.Itoa(n + 1)
 	ctx = withNote(ctx, func(op *history.Operation) { op.Counter = true })
 	_, _ = w.api.PutRegister(ctx, register, write)

@@ -6,7 +6,7 @@ import (
 	"leasehold/client"
 )
 
-// elect campaigns for one lease, leads for a while, and begins again.
+// elect repeatedly campaigns in an election, leads for a while, and resigns.
 func elect(ctx context.Context, w *Worker) error {
 	c, err := client.New(w.config(w.cfg.Servers))
 	if err != nil {

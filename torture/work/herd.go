@@ -8,23 +8,23 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// herdSize is how many want one lease at the same time.
+// herdSize is the number of concurrent acquires that herd sends.
 const herdSize = 100
 
-// herd asks for one lease a hundred times at once, some time in each half minute or
-// so. Some of the hundred wait, and all give it back as soon as they have it.
+// herd imitates a thundering herd: about twice a minute, it sends herdSize concurrent acquires for
+// one lease. A quarter of the requests wait in the queue. Each grant is released immediately.
 func herd(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(5*time.Second, time.Minute)) {
 		var all sync.WaitGroup
 		for i := range herdSize {
-			ask := wire.AcquireRequest{
+			req := wire.AcquireRequest{
 				Name: "herd", Holder: w.id, TTLMillis: w.cfg.MaxTTL.Milliseconds(), RequestID: w.requestID(),
 			}
 			if i%4 == 0 {
-				ask.WaitMillis = 3000
+				req.WaitMillis = 3000
 			}
 			all.Go(func() {
-				if g, err := w.api.Acquire(ctx, ask); err == nil {
+				if g, err := w.api.Acquire(ctx, req); err == nil {
 					_, _ = w.api.Release(ctx, wire.ReleaseRequest{Name: g.Name, Holder: w.id, Token: g.Token})
 				}
 			})

@@ -13,8 +13,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// hold holds leases by means of client.Client, which renews them. Sometimes it is
-// paused between its look at the lease and what it does on the strength of it.
+// hold holds leases through client.Client, which renews them automatically. The worker sometimes
+// pauses after it has checked that it holds a lease, and before it acts on that check.
 func hold(ctx context.Context, w *Worker) error {
 	c, err := client.New(w.config(w.cfg.Servers))
 	if err != nil {
@@ -40,40 +40,42 @@ func hold(ctx context.Context, w *Worker) error {
 	return nil
 }
 
-// keep works under a lease for a while.
+// keep holds a lease for a while and performs random actions with it. It then releases the lease or
+// lets it expire.
 func (w *Worker) keep(ctx context.Context, l *client.Lease) {
 	from := w.cfg.Log.Now()
 	for range 1 + w.rand.IntN(8) {
 		if !Sleep(ctx, l.TTL()/3) || l.Err() != nil {
 			break
 		}
-		// Here it has just made sure that it holds the lease.
+		// The worker has just checked that it holds the lease.
 		switch w.rand.IntN(16) {
 		case 0:
 			w.pause(ctx, l.TTL())
 			w.writeUnchecked(ctx, l.Name(), l.Token())
 		case 1, 2, 3:
 			w.change(ctx, l)
-			if w.oneIn(3) { // no renewal tells it what came of that
+			if w.oneIn(3) { // the pause keeps later renewals from revealing the outcome
 				w.pause(ctx, l.TTL())
 			}
 		case 4:
 			w.takeAway(ctx, l)
 		case 5:
-			w.delayAnswers(ctx, l.TTL()/2)
+			w.delayResponses(ctx, l.TTL()/2)
 			w.pause(ctx, l.TTL())
 		}
 	}
 	w.recordBelief(l.Name(), l.Token(), from)
 	if w.oneIn(3) {
-		l.Drop() // as if it had died
+		l.Drop() // stop renewing, as if the client had crashed
 	} else {
-		_ = l.Release() // the history has what came of it
+		_ = l.Release() // the history records the outcome
 	}
 }
 
-// watch records for how long a lease says that it is held. Who asks it after its deadline is
-// told that it is over, however late its context ends.
+// watch records the period during which l reports that it is held. The period ends at the deadline
+// at the latest, because l.Err reports the loss from then on, even if the lease's context ends
+// later.
 func (w *Worker) watch(l *client.Lease) {
 	b := history.Belief{Client: w.id, Name: l.Name(), Token: l.Token(), From: w.cfg.Log.Now(), Said: true}
 	context.AfterFunc(l.Context(), func() {
@@ -82,14 +84,15 @@ func (w *Worker) watch(l *client.Lease) {
 	})
 }
 
-// recordContradiction records what a lease says against what its client has been told.
+// recordContradiction records that the state of l contradicts information that its client has
+// already received. against describes the contradiction.
 func (w *Worker) recordContradiction(l *client.Lease, against string) {
 	now := w.cfg.Log.Now()
 	w.cfg.Log.Add(history.Belief{Client: w.id, Name: l.Name(), Token: l.Token(), From: now, To: now, Said: true, Against: against})
 }
 
-// change gives a lease another TTL or another value. The first answer may get lost, and it does
-// not wait long for the next.
+// change sets a new TTL or value for a lease. It uses a short timeout and sometimes drops the first
+// response, so the outcome is often unknown to the client.
 func (w *Worker) change(ctx context.Context, l *client.Lease) {
 	ctx, cancel := context.WithTimeout(ctx, w.between(5*time.Millisecond, 50*time.Millisecond))
 	defer cancel()
@@ -103,11 +106,12 @@ func (w *Worker) change(ctx context.Context, l *client.Lease) {
 		_ = l.Refresh(ctx, w.cfg.MinTTL)
 	case 2:
 		_ = l.SetValue(ctx, w.requestID())
-		_ = l.SetValue(context.WithoutCancel(ctx), w.requestID()) // which has the last word
+		_ = l.SetValue(context.WithoutCancel(ctx), w.requestID()) // no late retry may overwrite this value
 	}
 }
 
-// keepTwice stops keeping a lease, and has two goroutines keep it on at the same time.
+// keepTwice stops renewing a lease, and then resumes it with two concurrent calls of Keep, whose
+// results must agree. It returns one of the resumed leases, or l if both calls failed.
 func (w *Worker) keepTwice(ctx context.Context, c *client.Client, l *client.Lease) *client.Lease {
 	l.Drop()
 	var kept [2]*client.Lease
@@ -128,12 +132,14 @@ func (w *Worker) keepTwice(ctx context.Context, c *client.Client, l *client.Leas
 	return a
 }
 
-// takeAway reclaims a lease as another program of the same holder does, and has the client
-// learn of it by one of its calls. Nobody gives the new grant back. It outlasts any other, so
-// that nothing seems to have ended early if it comes late.
+// takeAway reclaims a lease, as another process with the same holder name would. It then makes a
+// call whose response reveals that the old grant has ended, and checks that the client notices.
+//
+// The new grant is never released. It has the maximum TTL, so that no grant appears to have ended
+// early if the reclaim is applied late.
 func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
-	ask := wire.AcquireRequest{Name: l.Name(), Holder: w.id, TTLMillis: w.cfg.MaxTTL.Milliseconds(), RequestID: w.requestID(), Reclaim: true}
-	if !w.once(ctx, http.MethodPost, "/v1/acquire", ask) {
+	req := wire.AcquireRequest{Name: l.Name(), Holder: w.id, TTLMillis: w.cfg.MaxTTL.Milliseconds(), RequestID: w.requestID(), Reclaim: true}
+	if !w.once(ctx, http.MethodPost, "/v1/acquire", req) {
 		return
 	}
 	var shown uint64
@@ -151,7 +157,7 @@ func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
 		}
 	case 2:
 		how = "the request id"
-		known, _ := w.api.Requests(ctx, ask.RequestID, l.Name())
+		known, _ := w.api.Requests(ctx, req.RequestID, l.Name())
 		for _, found := range known {
 			shown = found.Token
 		}
@@ -159,7 +165,7 @@ func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
 		how = "a write"
 		_, err := w.api.PutRegister(ctx, "own/"+w.id, wire.WriteRequest{Value: w.id, Token: l.Token(), Lease: l.Name()})
 		if refused, ok := errors.AsType[*client.Error](err); ok && refused.How != "" {
-			shown = l.Token() + 1 // or a later one
+			shown = l.Token() + 1 // the exact token is unknown, but it is higher
 		}
 	}
 	if shown > l.Token() && l.Err() == nil {
@@ -167,8 +173,8 @@ func (w *Worker) takeAway(ctx context.Context, l *client.Lease) {
 	}
 }
 
-// writeUnchecked writes to the register beside a lease, without another look at the
-// lease: the register has to be the judge. It compares tokens alone.
+// writeUnchecked writes to the register that belongs to a lease, without checking that the worker
+// still holds the lease. Only the register's comparison of tokens can reject a stale write.
 func (w *Worker) writeUnchecked(ctx context.Context, name string, token uint64) {
 	_, _ = w.api.PutRegister(ctx, "beside/"+name, wire.WriteRequest{Value: w.id, Token: token})
 }

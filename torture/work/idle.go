@@ -13,18 +13,18 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// idleLeases is how many leases are held at once by somebody who does nothing.
+// idleLeases is the number of idle holders that run concurrently.
 const idleLeases = 12
 
-// idleTTLs are those of somebody who does not mean to renew.
+// idleTTLs are typical TTLs for a holder that does not intend to renew.
 var idleTTLs = []time.Duration{10 * time.Second, time.Minute, time.Hour, 24 * time.Hour}
 
-// kept is how many leases are taken at the beginning and held to the end.
+// kept is the number of leases that keepAll holds for the whole run.
 const kept = 100
 
-// idle holds leases as a person with curl does: it waits in the queue until it is
-// granted, with a long TTL, and then does nothing. After a while somebody looks who holds
-// the lease. Whatever happened to the cluster meanwhile, it must be the same one.
+// idle holds leases as a person with curl does: it waits in the queue for a grant with a long TTL,
+// and then sends nothing. Later it reads the lease. Until the TTL has passed, the holder must be
+// unchanged, regardless of any faults in between.
 func idle(ctx context.Context, w *Worker) error {
 	var all sync.WaitGroup
 	for i := range idleLeases {
@@ -42,14 +42,14 @@ func idle(ctx context.Context, w *Worker) error {
 	return err
 }
 
-// keepAll takes leases for as long as can be, never renews them, and looks now and then
-// whether they are still there. Each new leader has to take them over.
+// keepAll acquires leases with the longest TTL that the servers allow, never renews them, and
+// occasionally reads one of them. Every new leader has to take over these leases.
 func (w *Worker) keepAll(ctx context.Context) error {
 	name := func(i int) string { return fmt.Sprintf("kept/%d", i) }
 	for i := range kept {
 		_, err := w.acquireUntilKnown(ctx, wire.AcquireRequest{Name: name(i), Holder: w.id, TTLMillis: w.cfg.LongestTTL.Milliseconds(), RequestID: w.requestID()})
 		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusBadRequest {
-			return err // the servers have another configuration
+			return err // Config.LongestTTL exceeds the servers' limit
 		}
 	}
 	for Sleep(ctx, w.between(0, 2*time.Second)) {
@@ -58,33 +58,34 @@ func (w *Worker) keepAll(ctx context.Context) error {
 	return nil
 }
 
-// holdIdle waits for a lease until the one before gives it back, and does nothing with it.
+// holdIdle queues behind another holder, receives the lease when that holder releases it, and then
+// holds it without renewing.
 func (w *Worker) holdIdle(ctx context.Context, name string) {
 	before, err := w.acquireUntilKnown(ctx, wire.AcquireRequest{Name: name, Holder: w.id + "-before", TTLMillis: 60_000, RequestID: w.requestID(), WaitMillis: 30_000})
 	if err != nil {
 		return
 	}
-	ask := wire.AcquireRequest{
+	req := wire.AcquireRequest{
 		Name: name, Holder: w.id, TTLMillis: idleTTLs[w.rand.IntN(len(idleTTLs))].Milliseconds(), RequestID: w.requestID(), WaitMillis: 30_000,
 	}
 	if w.oneIn(3) {
-		ask.LockDelayMillis = w.between(500*time.Millisecond, 5*time.Second).Milliseconds()
+		req.LockDelayMillis = w.between(500*time.Millisecond, 5*time.Second).Milliseconds()
 	}
-	its := w.between(50*time.Millisecond, 500*time.Millisecond) // turn comes
-	var giving sync.WaitGroup
-	giving.Go(func() {
-		if Sleep(ctx, its) {
+	releaseAfter := w.between(50*time.Millisecond, 500*time.Millisecond)
+	var releasing sync.WaitGroup
+	releasing.Go(func() {
+		if Sleep(ctx, releaseAfter) {
 			_, _ = w.api.Release(ctx, wire.ReleaseRequest{Name: name, Holder: before.Holder, Token: before.Token})
 		}
 	})
-	if !w.oneIn(4) { // its connection breaks just before its turn, and it comes back
-		waiting, hangUp := context.WithTimeout(ctx, its-w.between(0, 30*time.Millisecond))
-		_, _ = w.api.Acquire(waiting, ask)
-		hangUp()
+	if !w.oneIn(4) { // disconnect just before the handover, then retry
+		waiting, disconnect := context.WithTimeout(ctx, releaseAfter-w.between(0, 30*time.Millisecond))
+		_, _ = w.api.Acquire(waiting, req)
+		disconnect()
 		Sleep(ctx, w.between(0, 60*time.Millisecond))
 	}
-	g, err := w.acquireUntilKnown(ctx, ask)
-	giving.Wait()
+	g, err := w.acquireUntilKnown(ctx, req)
+	releasing.Wait()
 	if err != nil {
 		return
 	}
@@ -92,10 +93,10 @@ func (w *Worker) holdIdle(ctx context.Context, name string) {
 	Sleep(ctx, w.between(6*time.Second, 12*time.Second))
 	w.recordBelief(name, g.Token, from)
 	_, _ = w.api.Lease(ctx, name, client.Linearizable)
-	if w.oneIn(4) && ask.TTLMillis <= 10_000 {
-		return // it runs out
+	if w.oneIn(4) && req.TTLMillis <= 10_000 {
+		return // let the grant expire
 	}
-	if w.oneIn(4) { // and then its lock delay runs
+	if w.oneIn(4) { // a revoke starts the lock delay, if there is one
 		_, _ = w.api.Revoke(ctx, wire.RevokeRequest{Name: name, Token: g.Token, Reason: "for the test"})
 		return
 	}

@@ -7,16 +7,16 @@ import (
 	"leasehold/torture/history"
 )
 
-// Log is where the workers write what they do and see, with the one clock of the
-// run.
+// Log records the workers' operations and observations, and provides the clock that all workers
+// share.
 type Log struct {
 	*history.Recorder
 	begun   time.Time
-	batches atomic.Uint64 // so many so far
+	batches atomic.Uint64 // number of renew-many requests so far; used for batch IDs
 }
 
-// NewLog begins the time of the run now.
+// NewLog returns a Log whose clock starts now.
 func NewLog(to *history.Recorder) *Log { return &Log{Recorder: to, begun: time.Now()} }
 
-// Now is the time of the run.
+// Now returns the time since the start of the run.
 func (l *Log) Now() time.Duration { return time.Since(l.begun) }

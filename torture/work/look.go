@@ -13,8 +13,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// look sends each request once. If it does not learn what came of it, it does not repeat
-// it but looks, and believes what it finds.
+// look sends each request only once. If the outcome is unknown, it does not retry. Instead it looks
+// up the request ID or reads the register, and trusts the result (P18).
 func look(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(0, 500*time.Millisecond)) {
 		if w.oneIn(2) {
@@ -31,12 +31,12 @@ func look(ctx context.Context, w *Worker) error {
 
 func (w *Worker) acquireAndLook(ctx context.Context) {
 	name := "look/" + w.id
-	ask := wire.AcquireRequest{Name: name, Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID(), Reclaim: true}
-	if w.once(ctx, http.MethodPost, "/v1/acquire", ask) {
+	acquire := wire.AcquireRequest{Name: name, Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID(), Reclaim: true}
+	if w.once(ctx, http.MethodPost, "/v1/acquire", acquire) {
 		return
 	}
 	asMine := withNote(ctx, func(op *history.Operation) { op.Holder = w.id })
-	known, err := w.api.Requests(asMine, ask.RequestID, name)
+	known, err := w.api.Requests(asMine, acquire.RequestID, name)
 	if err == nil && len(known) == 1 && known[0].Token != 0 {
 		_, _ = w.api.Release(ctx, wire.ReleaseRequest{Name: name, Holder: w.id, Token: known[0].Token})
 	}
@@ -49,18 +49,19 @@ func (w *Worker) writeAndLook(ctx context.Context) {
 	}
 }
 
-// writeTimestamp takes the time for a token, as if any number that rises would do. No
-// grant will ever have one that high.
+// writeTimestamp writes with a timestamp as the token, as a user might who thinks that any
+// increasing number works. The cluster must refuse the write, because no grant will ever have such
+// a high token.
 func (w *Worker) writeTimestamp(ctx context.Context) {
 	_, _ = w.api.PutRegister(ctx, "stamped", wire.WriteRequest{Value: w.id, Token: uint64(time.Now().UnixMilli())})
 }
 
-// once sends a request to any server, and follows where that sends it, as curl -L does. It
-// reports whether there was an answer that tells what came of it.
+// once sends a request to a random server and follows redirects, as curl -L does, but never
+// retries. It reports whether it received a complete response other than 504 (outcome unknown).
 func (w *Worker) once(ctx context.Context, method, path string, body any) bool {
 	text, err := json.Marshal(body)
 	if err != nil {
-		return false // it cannot be
+		return false // unreachable: the request types always encode
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

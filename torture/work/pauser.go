@@ -8,16 +8,16 @@ import (
 	"sync/atomic"
 )
 
-// Dial makes a connection.
+// Dial opens a connection, like [net.Dialer.DialContext].
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// pauser pauses all connections of a worker. During a pause nothing comes
-// and nothing goes, as in a process that is stopped.
+// pauser pauses all connections of a worker. During a pause, reads and writes block, as if the
+// process had been stopped.
 type pauser struct {
 	mu           sync.Mutex
-	changed      *sync.Cond // shared by all connections; signalled when the rest changes
-	pauses       int        // that have not ended
-	readsBlocked bool       // what comes has to wait, and what goes does not
+	changed      *sync.Cond // signaled when a pause ends or readsBlocked changes
+	pauses       int        // number of pauses in progress
+	readsBlocked bool       // reads block, but writes continue
 }
 
 func newPauser() *pauser {
@@ -39,7 +39,7 @@ func (p *pauser) resume() {
 	p.changed.Broadcast()
 }
 
-// awaitResume waits until no pause is left.
+// awaitResume waits until all pauses have ended.
 func (p *pauser) awaitResume() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,7 +48,7 @@ func (p *pauser) awaitResume() {
 	}
 }
 
-// blockReads has what comes wait, or lets it in.
+// blockReads blocks or unblocks reads. It does not affect writes.
 func (p *pauser) blockReads(blocked bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,7 +56,7 @@ func (p *pauser) blockReads(blocked bool) {
 	p.changed.Broadcast()
 }
 
-// awaitReads waits until something may come.
+// awaitReads waits until all pauses have ended and reads are not blocked.
 func (p *pauser) awaitReads() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,10 +65,10 @@ func (p *pauser) awaitReads() {
 	}
 }
 
-// conns numbers connections, to tell which reads came over the same one.
+// conns numbers the connections, so that the history shows which reads used the same connection.
 var conns atomic.Uint64
 
-// wrap makes the connections of dial pausable.
+// wrap returns a Dial whose connections p can pause.
 func (p *pauser) wrap(dial Dial) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		p.awaitResume()
@@ -80,7 +80,7 @@ func (p *pauser) wrap(dial Dial) Dial {
 	}
 }
 
-// pausableConn is a connection of a worker.
+// pausableConn is a connection that blocks while its worker is paused.
 type pausableConn struct {
 	net.Conn
 	pauser *pauser
@@ -89,7 +89,7 @@ type pausableConn struct {
 
 func (c *pausableConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.pauser.awaitReads() // what has arrived meanwhile is not seen before
+	c.pauser.awaitReads() // hold back data that arrived during a pause
 	return n, err
 }
 

@@ -12,28 +12,28 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// probeTimeout is more than any server may take to say that it cannot serve.
+// probeTimeout is longer than the time within which a server must report that it cannot serve a
+// request.
 const probeTimeout = 4 * time.Second
 
-// probe asks once a second for a lease of a fresh name, which nobody else wants: only
-// the cluster can stand in the way. It asks one server, follows where that sends it,
-// and does not try again: what a client makes up for by trying again is to be seen
-// here. It lets the grants run out.
+// probe tests whether the cluster is available. About once a second it acquires a lease with a new
+// name, so no other client can cause a refusal. It sends the request to one server and follows
+// redirects, but never retries, because retries would hide an outage. It lets the grants expire.
 func probe(ctx context.Context, w *Worker) error {
 	bare := &http.Client{Transport: w.transport, Timeout: probeTimeout}
 	for n := 0; Sleep(ctx, w.between(500*time.Millisecond, 1500*time.Millisecond)); n++ {
-		ask := wire.AcquireRequest{
+		acquire := wire.AcquireRequest{
 			Name: fmt.Sprintf("probe/%d", n), Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID(),
 		}
-		if err := w.probeOnce(ctx, bare, ask); err != nil {
+		if err := w.probeOnce(ctx, bare, acquire); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (w *Worker) probeOnce(ctx context.Context, bare *http.Client, ask wire.AcquireRequest) error {
-	body, err := json.Marshal(ask)
+func (w *Worker) probeOnce(ctx context.Context, bare *http.Client, acquire wire.AcquireRequest) error {
+	body, err := json.Marshal(acquire)
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (w *Worker) probeOnce(ctx context.Context, bare *http.Client, ask wire.Acqu
 	}
 	op.Return = w.cfg.Log.Now()
 	x.conclude(&op, 0, err)
-	op.Probe = err == nil || ctx.Err() == nil // else we hung up ourselves
+	op.Probe = err == nil || ctx.Err() == nil // a call cut short by the end of the run is not a probe
 	w.cfg.Log.Add(op)
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// queue waits for a few leases that many want. Some of those who wait give up:
-// their wait is over, or they hang up.
+// queue waits for a few heavily contended leases. Some waits end without a grant, because they time
+// out or because the worker disconnects.
 func queue(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(0, 100*time.Millisecond)) {
 		w.waitFor(ctx, w.contendedName(), w.between(200*time.Millisecond, 3*time.Second), w.ttl())
@@ -16,21 +16,21 @@ func queue(ctx context.Context, w *Worker) error {
 	return nil
 }
 
-// waitFor queues for a lease, holds it for a moment, and gives it back or not.
+// waitFor queues for a lease, holds it briefly, and then releases it or lets it expire.
 func (w *Worker) waitFor(ctx context.Context, name string, wait, ttl time.Duration) {
-	ask := wire.AcquireRequest{
+	req := wire.AcquireRequest{
 		Name: name, Holder: w.id, TTLMillis: ttl.Milliseconds(), RequestID: w.requestID(), WaitMillis: wait.Milliseconds(),
 	}
-	waiting, hangUp := context.WithCancel(ctx)
-	defer hangUp()
+	waiting, disconnect := context.WithCancel(ctx)
+	defer disconnect()
 	if w.oneIn(4) {
-		defer time.AfterFunc(w.between(10*time.Millisecond, wait), hangUp).Stop()
+		defer time.AfterFunc(w.between(10*time.Millisecond, wait), disconnect).Stop()
 	}
-	g, err := w.api.Acquire(waiting, ask)
+	g, err := w.api.Acquire(waiting, req)
 	if err != nil {
 		return
 	}
-	// Its TTL may have begun long ago: only a renewal tells.
+	// The TTL began at an unknown time during the wait, so only a renewal gives a safe deadline.
 	from := w.cfg.Log.Now()
 	if _, err := w.api.Renew(ctx, wire.RenewRequest{Name: name, Holder: w.id, Token: g.Token}); err != nil {
 		return

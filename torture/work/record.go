@@ -18,34 +18,36 @@ type recorder struct {
 	log    *Log
 }
 
-// transport returns a transport that records. Package client trusts what an
-// *http.Transport reports about its connections, so it gets one: whose requests,
-// all with the scheme http, go to a protocol of ours.
+// transport returns an *http.Transport that passes all http requests to r. Package client trusts
+// the connection reports of an *http.Transport only, so r is registered as a protocol instead of
+// being used directly as the RoundTripper.
 func (r *recorder) transport() *http.Transport {
 	t := new(http.Transport)
 	t.RegisterProtocol("http", r)
 	return t
 }
 
-// noteKey of a context: a func(*history.Operation) that adds to what is recorded.
+// noteKey is the context key for a func(*history.Operation) that annotates recorded operations.
 type noteKey struct{}
 
-// withNote has note called with each operation that ctx leads to.
+// withNote returns a context that makes the recorder call note for each operation, before it sends
+// the request.
 func withNote(ctx context.Context, note func(*history.Operation)) context.Context {
 	return context.WithValue(ctx, noteKey{}, note)
 }
 
-// lossKey of a context: an *atomic.Int32 that counts the answers which are still to be lost.
+// lossKey is the context key for an *atomic.Int32 that holds the number of responses still to drop.
 type lossKey struct{}
 
-// withLoss has the first answer get lost to a request that ctx leads to.
+// withLoss returns a context that makes the recorder drop the first response to any request that
+// uses the context.
 func withLoss(ctx context.Context) context.Context {
 	left := new(atomic.Int32)
 	left.Store(1)
 	return context.WithValue(ctx, lossKey{}, left)
 }
 
-func losesAnswer(ctx context.Context) bool {
+func dropsResponse(ctx context.Context) bool {
 	left, ok := ctx.Value(lossKey{}).(*atomic.Int32)
 	return ok && left.Add(-1) >= 0
 }
@@ -81,12 +83,12 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 		x.responseBody, err = io.ReadAll(resp.Body)
 		resp.Body.Close()
 		resp.Body = io.NopCloser(bytes.NewReader(x.responseBody))
-		if losesAnswer(ctx) {
+		if dropsResponse(ctx) {
 			err = io.ErrUnexpectedEOF
 		}
 	}
 	if err != nil && !conn.sent.Load() {
-		return nil, err // there was no exchange
+		return nil, err // the request was never sent
 	}
 	for i, op := range ops {
 		op.Call, op.Return, op.Client = call, r.log.Now(), r.client
@@ -102,13 +104,14 @@ func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// usedConn is the connection that a request was sent on.
+// usedConn describes the connection on which a request was sent.
 type usedConn struct {
-	sent atomic.Bool // there is one
+	sent atomic.Bool // the request got a connection, so it may have been sent
 	name atomic.Value
 }
 
-// traceConn returns a context for one request, which reports its connection.
+// traceConn returns a context for one request, and a usedConn that is filled in when the request
+// gets a connection.
 func traceConn(ctx context.Context) (context.Context, *usedConn) {
 	conn := new(usedConn)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
@@ -131,13 +134,13 @@ func again(req *http.Request, ctx context.Context, body []byte) *http.Request {
 	return req
 }
 
-// exchange is one request and its answer.
+// exchange is one HTTP request and its response.
 type exchange struct {
 	recorder                  *recorder
 	method                    string
 	path, query               string
-	requestBody, responseBody []byte // the bodies
+	requestBody, responseBody []byte
 	status                    int
 	header                    http.Header
-	parts                     []*exchange // the calls of a batch
+	parts                     []*exchange // one exchange for each call of a /v1/batch request
 }

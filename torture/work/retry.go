@@ -13,9 +13,9 @@ import (
 func retry(ctx context.Context, w *Worker) error {
 	const copies, lead = 6, 10 * time.Millisecond
 	for Sleep(ctx, w.between(0, time.Second)) {
-		ask := wire.AcquireRequest{Name: "retry/" + w.id, Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID()}
+		req := wire.AcquireRequest{Name: "retry/" + w.id, Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID()}
 		sent := w.cfg.Log.Now()
-		g, err := w.acquireUntilKnown(ctx, ask)
+		g, err := w.acquireUntilKnown(ctx, req)
 		if err != nil {
 			continue
 		}
@@ -25,7 +25,7 @@ func retry(ctx context.Context, w *Worker) error {
 			delay := millis(g.RemainingMillis) - w.between(0, took+lead)
 			all.Go(func() {
 				if Sleep(ctx, delay) {
-					_, _ = w.api.Acquire(ctx, ask)
+					_, _ = w.api.Acquire(ctx, req)
 				}
 			})
 		}

@@ -11,25 +11,26 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// sharers is how many calls of one program come at the same time.
+// sharers is the number of goroutines that share runs concurrently.
 const sharers = 8
 
-// share is a program with many goroutines, each a holder of its own, whose calls share
-// requests. They compete with the others for a lease each, renew it and give it back.
+// share imitates a program with many goroutines, whose concurrent calls package client combines
+// into batch requests. Each goroutine is a separate holder. It competes with the other workers for
+// a lease, renews the lease once, and releases it.
 func share(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(0, 200*time.Millisecond)) {
 		var all sync.WaitGroup
 		for i := range sharers {
-			ask := wire.AcquireRequest{Name: w.name(), Holder: fmt.Sprintf("%s-%d", w.id, i), TTLMillis: w.ttl().Milliseconds(), RequestID: w.requestID()}
-			all.Go(func() { takeTurn(ctx, w, ask) })
+			req := wire.AcquireRequest{Name: w.name(), Holder: fmt.Sprintf("%s-%d", w.id, i), TTLMillis: w.ttl().Milliseconds(), RequestID: w.requestID()}
+			all.Go(func() { takeTurn(ctx, w, req) })
 		}
 		all.Wait()
 	}
 	return nil
 }
 
-func takeTurn(ctx context.Context, w *Worker, ask wire.AcquireRequest) {
-	g, err := w.acquireUntilKnown(ctx, ask)
+func takeTurn(ctx context.Context, w *Worker, req wire.AcquireRequest) {
+	g, err := w.acquireUntilKnown(ctx, req)
 	if err != nil {
 		return
 	}

@@ -10,11 +10,12 @@ import (
 	"leasehold/torture/history"
 )
 
-// watched are prefixes of names: of leases that change hands, and of some that are renewed
-// together with others.
+// watched lists the name prefixes to watch. They cover leases that often change holders, and a
+// lease that is renewed by renew-many.
 var watched = []string{"batch/1", "elect", "l01", "look/"}
 
-// watch follows what happens, for some hundred entries of the log at a time.
+// watch records the event stream, in ranges of 100 to 1,000 log entries. It acquires a lease only
+// to learn a current index from which to start.
 func watch(ctx context.Context, w *Worker) error {
 	for Sleep(ctx, w.between(0, time.Second)) {
 		g, err := w.acquireUntilKnown(ctx, wire.AcquireRequest{Name: "watch", Holder: w.id, TTLMillis: w.cfg.MinTTL.Milliseconds(), RequestID: w.requestID()})
@@ -28,15 +29,15 @@ func watch(ctx context.Context, w *Worker) error {
 	return nil
 }
 
-// follow records the events after an index. It returns up to which one, and false if they could
-// not be read.
+// follow records the events in a range of indexes that begins after the given index. It returns the
+// last index of the range. ok is false if the events could not be read.
 func (w *Worker) follow(ctx context.Context, after uint64) (upTo uint64, ok bool) {
 	s := history.Stream{Client: w.id, Prefix: watched[w.rand.IntN(len(watched))], After: after, UpTo: after + 100 + w.rand.Uint64N(900)}
 	for ev, err := range w.api.Watch(ctx, client.WatchOptions{Prefix: s.Prefix, Since: &s.After, Until: &s.UpTo}) {
 		if err != nil {
 			return after, false
 		}
-		if ev.Index > s.UpTo { // it may show that all before it have come
+		if ev.Index > s.UpTo { // a later event shows that the range is complete
 			break
 		}
 		s.Events = append(s.Events, history.Event{Index: ev.Index, Kind: ev.Kind, Name: cmp.Or(ev.Name, ev.Register, ev.Node), Token: ev.Token})

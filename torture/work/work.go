@@ -9,32 +9,34 @@ import (
 	"time"
 )
 
-// Config of the work.
+// Config configures the workload.
 type Config struct {
-	// Servers of the cluster, each as host:port.
+	// Servers lists the addresses of the nodes, as host:port.
 	Servers []string
-	// Dial gives the network of a worker.
+	// Dial returns the dial function for the named worker.
 	Dial func(worker string) Dial
-	// Seed of all that is random.
+	// Seed determines all random choices of the workers.
 	Seed uint64
-	// Log gets what the workers do and see.
+	// Log records the workers' operations and observations.
 	Log *Log
 
-	Names          int           // to compete for
-	MinTTL, MaxTTL time.Duration // of their leases, in whole milliseconds
-	// LongestTTL that the servers grant, and Waiters, how many may wait for a lease there.
+	Names          int           // number of lease names for which the workers compete
+	MinTTL, MaxTTL time.Duration // range of the TTLs of those leases, in whole milliseconds
+	// LongestTTL and Waiters must match the servers' limits: the longest TTL that they grant, and
+	// the number of requests that may wait for one lease.
 	LongestTTL time.Duration
 	Waiters    int
-	// Until: after so long the workers bring what they do to an end.
+	// Until is the time, on the clock of Log, at which the workers stop.
 	Until time.Duration
 }
 
-// DefaultConfig lacks only servers, network, seed and log.
+// DefaultConfig returns the default workload. The caller must set Servers, Dial and Log, and should
+// set Seed.
 func DefaultConfig() Config {
 	return Config{Names: 24, MinTTL: 400 * time.Millisecond, MaxTTL: 2 * time.Second, LongestTTL: time.Duration(math.MaxInt64).Truncate(time.Millisecond), Waiters: 16, Until: time.Minute}
 }
 
-// Validate says what is wrong with the configuration, if anything.
+// Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Servers) == 0 || c.Dial == nil || c.Log == nil:
@@ -53,19 +55,19 @@ func (c *Config) Validate() error {
 
 func (c *Config) name(i int) string { return fmt.Sprintf("l%02d", i) }
 
-// Role is what a worker does until ctx ends.
+// Role is the behavior of a worker. Play runs until ctx ends.
 type Role struct {
 	Name string
 	Play func(ctx context.Context, p *Worker) error
 }
 
-// Roles of the workers: twelve that hold leases, and others.
+// Roles returns one role for each worker. Several workers may have the same role.
 func Roles() []Role {
-	hold, fight := Role{"hold", hold}, Role{"contend", contend}
+	hold, contend := Role{"hold", hold}, Role{"contend", contend}
 	queue, count := Role{"queue", queue}, Role{"count", count}
 	batch, elect := Role{"batch", batch}, Role{"elect", elect}
 	return []Role{
-		hold, hold, hold, fight, fight, queue, queue, count, count, batch, elect, elect,
+		hold, hold, hold, contend, contend, queue, queue, count, count, batch, elect, elect,
 		{"read", read},
 		{"probe", probe},
 		{"herd", herd},
@@ -79,8 +81,8 @@ func Roles() []Role {
 	}
 }
 
-// Run lets the workers work until the time is up, or ctx ends, and returns when all
-// of them have come to their end.
+// Run runs one worker for each of the [Roles] until cfg.Until is reached or ctx ends. It returns
+// when all workers have stopped.
 func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err

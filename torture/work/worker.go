@@ -11,19 +11,20 @@ import (
 	"leasehold/torture/history"
 )
 
-// Worker is one client of the cluster: a name, a random source, and a network of its own.
+// Worker is one client of the cluster, with its own name, random source and connections.
 type Worker struct {
 	id        string
 	cfg       *Config
-	rand      *rand.Rand // of its role alone: not safe for concurrent use
+	rand      *rand.Rand // not safe for concurrent use
 	pauser    *pauser
 	transport *http.Transport
 	http      *http.Client
 	api       *client.API
-	requests  int // request ids so far
+	requests  int // number of request IDs generated so far
 }
 
-// newWorker makes no connection yet.
+// newWorker returns a worker whose random source depends on cfg.Seed and number. It does not open
+// any connection.
 func newWorker(cfg *Config, id string, number uint64) (*Worker, error) {
 	w := &Worker{id: id, cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, number)), pauser: newPauser()}
 	w.transport = &http.Transport{
@@ -36,36 +37,36 @@ func newWorker(cfg *Config, id string, number uint64) (*Worker, error) {
 	return w, err
 }
 
-// config of a client of this worker.
+// config returns a client configuration whose requests are recorded and can be paused.
 func (w *Worker) config(servers []string) client.Config {
 	return client.Config{Servers: servers, HTTPClient: w.http, Timeout: 5 * time.Second, Holder: w.id}
 }
 
 func (w *Worker) close() { w.transport.CloseIdleConnections() }
 
-// oneIn is true once in n times.
+// oneIn returns true with probability 1/n.
 func (w *Worker) oneIn(n int) bool { return w.rand.IntN(n) == 0 }
 
-// between draws a time in whole milliseconds.
+// between returns a random duration from low to high inclusive, in steps of one millisecond.
 func (w *Worker) between(low, high time.Duration) time.Duration {
 	return low + time.Duration(w.rand.Int64N((high-low).Milliseconds()+1))*time.Millisecond
 }
 
 func (w *Worker) ttl() time.Duration { return w.between(w.cfg.MinTTL, w.cfg.MaxTTL) }
 
-// name is one of those that the workers compete for.
+// name returns a random one of the lease names for which the workers compete.
 func (w *Worker) name() string { return w.cfg.name(w.rand.IntN(w.cfg.Names)) }
 
-// contendedName is one of the few names that some queue for.
+// contendedName returns a random one of the first few lease names, for which workers also queue.
 func (w *Worker) contendedName() string { return w.cfg.name(w.rand.IntN(min(w.cfg.Names, 4))) }
 
-// requestID is one that was never used before.
+// requestID returns a new, unique request ID.
 func (w *Worker) requestID() string {
 	w.requests++
 	return fmt.Sprintf("%s-%d", w.id, w.requests)
 }
 
-// Sleep waits for d, and returns false if ctx has ended by then.
+// Sleep waits until d has passed or ctx ends. It reports whether ctx is still active.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -77,8 +78,7 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// pause stops the worker, as SIGSTOP stops a process, for longer than a TTL: up to
-// three of them.
+// pause stops the worker as SIGSTOP stops a process. The pause lasts 1.1 to 3 times ttl.
 func (w *Worker) pause(ctx context.Context, ttl time.Duration) {
 	from := w.cfg.Log.Now()
 	w.pauser.pause()
@@ -87,17 +87,19 @@ func (w *Worker) pause(ctx context.Context, ttl time.Duration) {
 	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id})
 }
 
-// delayAnswers has all answers wait for some time. What they say is then that old.
-func (w *Worker) delayAnswers(ctx context.Context, d time.Duration) {
+// delayResponses holds back all responses for d, so that they are outdated when the client reads
+// them. The client can still send requests.
+func (w *Worker) delayResponses(ctx context.Context, d time.Duration) {
 	from := w.cfg.Log.Now()
 	w.pauser.blockReads(true)
 	Sleep(ctx, d)
 	w.pauser.blockReads(false)
-	Sleep(ctx, time.Millisecond) // they are heard, whatever follows
-	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id, Detail: "of what comes"})
+	Sleep(ctx, time.Millisecond) // let the client read the responses before another pause
+	w.cfg.Log.Add(history.Fault{From: from, To: w.cfg.Log.Now(), Kind: "pause", Client: w.id, Detail: "responses delayed"})
 }
 
-// recordBelief records that it held a lease by its own rule, from then until now.
+// recordBelief records that the worker believed that it held a lease, from the given time until
+// now.
 func (w *Worker) recordBelief(name string, token uint64, from time.Duration) {
 	w.cfg.Log.Add(history.Belief{Client: w.id, Name: name, Token: token, From: from, To: w.cfg.Log.Now()})
 }

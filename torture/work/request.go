@@ -12,8 +12,9 @@ import (
 	"leasehold/torture/history"
 )
 
-// operations are what the request asks for: one, or one for each lease of a batch.
-// There are none if it is not about a lease or a register.
+// operations returns the operations that the request contains: usually one, or one for each part of
+// a batch or renew-many. It returns none for requests that the history does not record, such as
+// lists and watches.
 func (x *exchange) operations() ([]history.Operation, error) {
 	one := func(op history.Operation, err error) ([]history.Operation, error) {
 		return []history.Operation{op}, err
@@ -69,7 +70,7 @@ func (x *exchange) operations() ([]history.Operation, error) {
 	return nil, nil
 }
 
-// renewals are the operations of a renew-many.
+// renewals returns one operation for each lease of a renew-many request.
 func (x *exchange) renewals() (ops []history.Operation, err error) {
 	var a wire.RenewManyRequest
 	err = x.decodeRequest(&a)
@@ -80,7 +81,7 @@ func (x *exchange) renewals() (ops []history.Operation, err error) {
 	return ops, err
 }
 
-// calls are the operations of a batch.
+// calls returns one operation for each call of a /v1/batch request.
 func (x *exchange) calls() (ops []history.Operation, err error) {
 	if err := x.divide(); err != nil {
 		return nil, err
@@ -95,7 +96,7 @@ func (x *exchange) calls() (ops []history.Operation, err error) {
 	return ops, nil
 }
 
-// decodeRequest decodes the body of the request.
+// decodeRequest decodes the JSON body of the request.
 func (x *exchange) decodeRequest(into any) error { return json.Unmarshal(x.requestBody, into) }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -13,11 +13,12 @@ import (
 	"leasehold/torture/history"
 )
 
-// redirected is the outcome of an exchange that only said where to go. It is not
-// recorded: the one that follows is.
+// redirected is the outcome of an exchange whose response is only a redirect. Such an exchange is
+// not recorded, but the exchange that follows the redirect is.
 const redirected history.Outcome = "redirected"
 
-// conclude adds what came of the i-th operation of the exchange.
+// conclude fills in the outcome and the response of op, the i-th operation of the exchange. err is
+// the error from sending the request or reading the response.
 func (x *exchange) conclude(op *history.Operation, i int, err error) {
 	if strings.Contains(x.query, "via=") {
 		op.Redirects = 1
@@ -43,23 +44,23 @@ func (x *exchange) conclude(op *history.Operation, i int, err error) {
 	op.Outcome = history.OK
 	headers := *op
 	if err := x.answered(op, i); err != nil {
-		*op = headers // half a body says nothing
+		*op = headers // discard the fields of a partly decoded body
 		op.Outcome, op.Code = history.Unknown, "unreadable"
 	}
 }
 
 func number(header string) uint64 {
-	n, _ := strconv.ParseUint(header, 10, 64) // 0 if there is none
+	n, _ := strconv.ParseUint(header, 10, 64) // 0 if the header is missing
 	return n
 }
 
-// decodeResponse decodes the body of an answer.
-func decodeResponse[T any](x *exchange) (answer T, err error) {
-	err = json.Unmarshal(x.responseBody, &answer)
-	return answer, err
+// decodeResponse decodes the JSON body of the response.
+func decodeResponse[T any](x *exchange) (body T, err error) {
+	err = json.Unmarshal(x.responseBody, &body)
+	return body, err
 }
 
-// answered records what a 200 says.
+// answered copies the fields of a response with status 200 into op.
 func (x *exchange) answered(op *history.Operation, i int) error {
 	a := &op.Answer
 	switch op.Kind {
@@ -119,7 +120,7 @@ func (x *exchange) renewedMany(op *history.Operation, i int) error {
 	return nil
 }
 
-// read records the state of a lease.
+// read copies the state of a lease from the response into op.
 func (x *exchange) read(op *history.Operation) error {
 	l, err := decodeResponse[wire.Lease](x)
 	a := &op.Answer
@@ -133,10 +134,10 @@ func (x *exchange) read(op *history.Operation) error {
 	return err
 }
 
-// refused records what a problem says.
+// refused sets the outcome of op from a response with a status other than 200.
 func (x *exchange) refused(op *history.Operation) {
 	var p wire.Problem
-	_ = json.Unmarshal(x.responseBody, &p) // else it stays without a code
+	_ = json.Unmarshal(x.responseBody, &p) // an invalid body leaves the code empty
 	op.Code = p.Code
 	if op.Kind == history.Acquire && op.RequestID == "" {
 		op.RequestID = p.RequestID
@@ -146,7 +147,9 @@ func (x *exchange) refused(op *history.Operation) {
 	if p.Lease != nil {
 		a.State, a.Holder, a.Token, a.RemainingMillis = p.Lease.State, p.Lease.Holder, p.Lease.Token, p.Lease.RemainingMillis
 	}
-	if p.Code == "renewed" { // a read showed that it had been overtaken: it has no entry
+	if p.Code == "renewed" {
+		// The leader refused a conditional renewal without a log entry, because a read showed that
+		// the grant had been renewed in the meantime.
 		op.Outcome = history.Nothing
 		return
 	}
@@ -157,17 +160,17 @@ func (x *exchange) refused(op *history.Operation) {
 		op.Outcome = redirected
 		switch op.Redirects++; {
 		case op.Wait > 0 && op.Redirects > 1:
-			// It waited at the leader it had been sent to, until that led no more. The
-			// next hop is the first of a new way.
+			// The request may have waited at the leader to which it was redirected, until that node
+			// lost its leadership. This redirect therefore starts a new count.
 			op.Redirects, op.Outcome = 1, history.Unknown
-		case op.Wait > 0: // leadership may have moved while it was in the queue
+		case op.Wait > 0: // the leader may have changed while the request was queued
 			op.Outcome = history.Unknown
-		case op.Redirects > 1: // one too many
+		case op.Redirects > 1: // P14 allows only one redirect, so record the second
 			op.Outcome = history.Nothing
 		}
 	case http.StatusServiceUnavailable:
 		op.Outcome = history.Nothing
-		if op.Wait > 0 && p.RequestID != "" { // it may have a place in the queue
+		if op.Wait > 0 && p.RequestID != "" { // the request may still be queued
 			op.Outcome = history.Unknown
 		}
 	case http.StatusInternalServerError, http.StatusGatewayTimeout:

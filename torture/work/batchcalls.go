@@ -9,7 +9,8 @@ import (
 	"leasehold/torture/history"
 )
 
-// divide makes exchanges of their own of the calls of a batch, without their answers.
+// divide splits a /v1/batch request into x.parts, with one exchange for each call. concludePart
+// adds the responses later.
 func (x *exchange) divide() error {
 	var batch struct{ Calls []map[string]json.RawMessage }
 	if err := x.decodeRequest(&batch); err != nil {
@@ -23,7 +24,8 @@ func (x *exchange) divide() error {
 	return nil
 }
 
-// concludePart adds what came of the i-th call of a batch that was answered.
+// concludePart fills in the outcome of op, the i-th call of a batch whose response has status 200.
+// It converts the call's result into the response that a separate request would have received.
 func (x *exchange) concludePart(op *history.Operation, i int) {
 	var batch struct{ Results []map[string]json.RawMessage }
 	if err := json.Unmarshal(x.responseBody, &batch); err != nil || len(batch.Results) != len(x.parts) {
@@ -35,10 +37,10 @@ func (x *exchange) concludePart(op *history.Operation, i int) {
 	for _, body := range batch.Results[i] {
 		part.responseBody = body
 	}
-	index := uint64(0) // of its entry; a grant has it in its body
+	index := uint64(0) // index of the call's entry; a grant has the index in its body
 	if problem := batch.Results[i]["problem"]; problem != nil {
 		var p wire.Problem
-		_ = json.Unmarshal(problem, &p) // else it stays without a status
+		_ = json.Unmarshal(problem, &p) // an invalid body leaves the status 0
 		part.status = p.Status
 		if p.Lease != nil {
 			index = p.Lease.Index
