@@ -55,7 +55,7 @@ func (etcd) status(ctx context.Context, server string) (status, error) {
 	return status{leads: s.Leader == s.Header.MemberId, term: s.RaftTerm, applied: s.RaftAppliedIndex}, nil
 }
 
-// etcdClient has an etcd lease for as long as it is open, and locks with that.
+// etcdClient keeps one etcd lease for its whole lifetime, and attaches its locks to that lease.
 type etcdClient struct {
 	api     *clientv3.Client
 	session *concurrency.Session

@@ -11,7 +11,7 @@ import (
 // A fault is a way in which the leader fails.
 type fault struct {
 	name   string
-	label  string // for the table
+	label  string // row label in the table
 	inject func(c *cluster, node int) error
 	repair func(c *cluster, node int) error
 }
@@ -106,7 +106,8 @@ func firstSuccess(ctx context.Context, c client, prefix string) (time.Time, erro
 	}
 }
 
-// awaitSuccessor proves that a fault caused an election: one of the servers leads in a later term.
+// awaitSuccessor waits until one of the servers leads in a later term, which proves that the fault
+// caused an election.
 func awaitSuccessor(ctx context.Context, p peer, servers []string, term uint64) error {
 	for {
 		all, _ := statuses(ctx, p, servers...) // a follower may still be rejoining

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// comparison is what the command line asks for.
+// comparison holds the settings from the command line.
 type comparison struct {
 	peers    []peer // in the order of the columns
 	ports    ports
@@ -20,10 +20,10 @@ type comparison struct {
 	faults   []fault
 	busy     []int // numbers of clients that work during a fault
 	rounds   int
-	trials   int           // of each fault in each round
-	measured time.Duration // in each run
-	dir      string        // for the files of the nodes
-	program  string        // of leasehold
+	trials   int           // number of trials of each fault in each round
+	measured time.Duration // length of the measured period of each run
+	dir      string        // parent directory for the nodes' data
+	program  string        // path of the leasehold binary
 	certs    string        // directory for the certificates of leasehold; empty without TLS
 }
 
@@ -75,7 +75,7 @@ func parse(flags *flag.FlagSet, args []string) (c comparison, err error) {
 	return c, err
 }
 
-// list splits at spaces and commas.
+// list splits text at spaces and commas.
 func list(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 // choosePeers returns the peers that are named, in the order of all.

@@ -65,7 +65,7 @@ func (c *cluster) awaitHealthy(ctx context.Context) (leader int, err error) {
 	return 0, fmt.Errorf("%s is not healthy after %v: %w", c.peer, healthTimeout, err)
 }
 
-// sleep returns false if ctx ends first.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):

@@ -14,7 +14,8 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// The names of the program that is measured, and of another version that it is compared with.
+// These are the peer names of the leasehold binary under test and of the version that it is
+// compared with.
 const (
 	currentName  = "leasehold"
 	baselineName = "baseline"
@@ -89,18 +90,18 @@ func (l leasehold) status(ctx context.Context, server string) (status, error) {
 type leaseholdClient struct {
 	api    *api.API
 	holder string
-	token  uint64 // of its lease
+	token  uint64 // token of the current grant
 }
 
 func (c *leaseholdClient) acquire(ctx context.Context, name string) error {
-	return c.ask(ctx, wire.AcquireRequest{Name: name})
+	return c.requestGrant(ctx, wire.AcquireRequest{Name: name})
 }
 
 func (c *leaseholdClient) queue(ctx context.Context, name string) error {
-	return c.ask(ctx, wire.AcquireRequest{Name: name, WaitMillis: ttl.Milliseconds()})
+	return c.requestGrant(ctx, wire.AcquireRequest{Name: name, WaitMillis: ttl.Milliseconds()})
 }
 
-func (c *leaseholdClient) ask(ctx context.Context, a wire.AcquireRequest) error {
+func (c *leaseholdClient) requestGrant(ctx context.Context, a wire.AcquireRequest) error {
 	a.Holder, a.TTLMillis = c.holder, ttl.Milliseconds()
 	grant, err := c.api.Acquire(ctx, a)
 	c.token = grant.Token

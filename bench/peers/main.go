@@ -30,7 +30,7 @@ func main() {
 	fmt.Print(c.tables(found))
 }
 
-// measureAll gives every peer its turn in every round.
+// measureAll measures every peer once in each round.
 func (c comparison) measureAll(ctx context.Context) (results, error) {
 	if c.certs != "" {
 		defer os.RemoveAll(c.certs)
@@ -96,8 +96,8 @@ func (r results) record(of cell, value float64, err error) {
 	r[of] = append(r[of], value)
 }
 
-// warmUp waits until the cluster serves, and keeps it busy until a JVM has compiled what it
-// needs most. All peers have that time.
+// warmUp waits until the cluster serves requests, and then keeps it busy long enough for
+// ZooKeeper's JVM to compile its hot code. For fairness, every peer gets the same warm-up.
 func warmUp(ctx context.Context, p peer, servers []string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		_, err := run(ctx, p, servers, works[0], 64, 12*time.Second)

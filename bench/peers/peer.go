@@ -8,21 +8,22 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A peer is a product that is measured, as a cluster of nodes on this machine.
+// A peer is one of the systems being compared. It runs as a cluster of nodes on this machine.
 type peer interface {
 	String() string
 	// command returns the command line of a node, counted from 0. The node keeps its files in dir.
 	command(ports ports, node int, dir string) ([]string, error)
-	// connect opens clients that work until ctx ends, whatever they wait for then.
+	// connect opens count clients. When ctx ends, the clients stop, even if they are blocked in a
+	// call.
 	connect(ctx context.Context, servers []string, count int) ([]client, error)
 	// status returns what one server reports about itself.
 	status(ctx context.Context, server string) (status, error)
 }
 
-// A client has one lease at a time.
+// A client holds at most one lease at a time, apart from its probes.
 type client interface {
-	acquire(ctx context.Context, name string) error // a lease that is free
-	queue(ctx context.Context, name string) error   // the same, after all who wait for it already
+	acquire(ctx context.Context, name string) error // acquires a lease that is free
+	queue(ctx context.Context, name string) error   // acquires a lease after all earlier waiters
 	renew(ctx context.Context, name string) error
 	release(ctx context.Context, name string) error
 	// probe acquires a free lease that is never released. Unlike the other methods, it may be
@@ -31,16 +32,16 @@ type client interface {
 	close()
 }
 
-// ttl is that of all leases. ZooKeeper allows 40 s at most.
+// ttl is the TTL of all leases. ZooKeeper allows at most 40 s.
 const ttl = 30 * time.Second
 
-// ports assigns a port to each node and use.
+// ports assigns a port to each combination of node and use.
 type ports struct {
-	base  int // the ports after this number are free
+	base  int // the assigned ports start at base+1
 	nodes int
 }
 
-// What a node uses its ports for. Those of leasehold have one for everything.
+// These are the uses of a node's ports. A leasehold node uses its client port for all traffic.
 const (
 	forClients = iota
 	forNodes
@@ -51,7 +52,7 @@ func (p ports) port(node, use int) int { return p.base + 1 + p.nodes*use + node 
 
 func (p ports) address(node, use int) string { return fmt.Sprintf("127.0.0.1:%d", p.port(node, use)) }
 
-// addresses are those of all nodes.
+// addresses returns the address of every node for one use.
 func (p ports) addresses(use int) (all []string) {
 	for node := range p.nodes {
 		all = append(all, p.address(node, use))
@@ -59,7 +60,7 @@ func (p ports) addresses(use int) (all []string) {
 	return all
 }
 
-// open makes clients, all at the same time.
+// open creates count clients concurrently.
 func open(count int, one func() (client, error)) ([]client, error) {
 	clients := make([]client, count)
 	var g errgroup.Group

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/text/message"
 )
 
-// results are the rates per second, and the gaps in milliseconds, of all rounds.
+// results holds the measurements of all rounds for each table cell: rates per second, or gaps in
+// milliseconds.
 type results map[cell][]float64
 
 type cell struct {
@@ -18,13 +19,14 @@ type cell struct {
 	peer    string
 }
 
-// missing stands in a table for a figure that was not measured.
+// missing is the table's placeholder for a figure that was not measured.
 const missing = "–"
 
-// english writes thousands as in 1,234.
+// english formats numbers with thousands separators, as in 1,234.
 var english = message.NewPrinter(language.English)
 
-// tables returns the Markdown tables of the rates and of the gaps, as far as they were requested.
+// tables returns the Markdown tables of the rates and of the gaps. It omits a table if none of its
+// workloads was requested.
 func (c comparison) tables(found results) string {
 	var tables []string
 	if len(c.works) > 0 {
@@ -141,7 +143,7 @@ func (t table) compare(medians map[string]float64, others []string) string {
 
 func line(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
-// median is 0 if there are no values.
+// median returns the median of values, or 0 if there are none.
 func median(values []float64) float64 {
 	n := len(values)
 	if n == 0 {

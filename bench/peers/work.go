@@ -9,18 +9,18 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A work is what clients do again and again.
+// A work is a workload: an operation that the clients repeat.
 type work struct {
 	name    string
-	counts  string // what its rate is, for the table
-	clients []int  // how many, in one run after the other
-	shared  bool   // all want the same lease, else each has its own
-	before  step   // once
+	counts  string // row label in the table; says what the rate counts
+	clients []int  // number of clients in each run
+	shared  bool   // all clients compete for one lease instead of having their own
+	before  step   // runs once per client, before the repetitions
 	repeat  step
-	after   step // once
+	after   step // runs once per client, after the repetitions
 }
 
-// A step is something that one client does with the lease of this name.
+// A step is an action that one client performs on the named lease.
 type step func(c client, ctx context.Context, name string) error
 
 var works = []work{
@@ -41,12 +41,12 @@ func thenRelease(get step) step {
 }
 
 const (
-	settle     = time.Second      // before the time that is measured
-	runTimeout = 30 * time.Second // for all else that a run does
+	settle     = time.Second      // how long the load runs before a measurement begins
+	runTimeout = 30 * time.Second // time allowed for a run's setup and cleanup
 )
 
-// run returns how often so many clients of a peer did a work in a second. It ends with the first
-// step that fails.
+// run runs a workload with count clients, and returns their total rate in operations per second. It
+// stops at the first step that fails.
 func run(ctx context.Context, p peer, servers []string, w work, count int, measured time.Duration) (rate float64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, settle+measured+runTimeout)
 	defer cancel()
@@ -54,7 +54,7 @@ func run(ctx context.Context, p peer, servers []string, w work, count int, measu
 	if err != nil {
 		return 0, err
 	}
-	// Leases that a failed run has left must not be in the way of the next one.
+	// Use a new name, because an earlier run that failed may have left leases behind.
 	lease := fmt.Sprintf("%s-%d", w.name, time.Now().UnixNano())
 	all := func(do step) error {
 		g, ctx := errgroup.WithContext(ctx)
@@ -79,7 +79,8 @@ func run(ctx context.Context, p peer, servers []string, w work, count int, measu
 	return float64(done.Load()) / measured.Seconds(), all(w.after)
 }
 
-// between repeats the work until the measured time is over, and counts what was done in it.
+// between returns a step that repeats the workload until the measured period ends. The step adds
+// the operations that finish within that period to done.
 func (w work) between(begin time.Time, measured time.Duration, done *atomic.Int64) step {
 	end := begin.Add(measured)
 	return func(c client, ctx context.Context, name string) error {

@@ -20,8 +20,8 @@ type zookeeper struct {
 
 func (zookeeper) String() string { return "ZooKeeper" }
 
-// command has the memory that ZooKeeper's own script gives a node. A node takes 60 connections
-// from one address, unless it is told not to count them.
+// command gives the node the same heap size as ZooKeeper's own start script. It sets
+// maxClientCnxns=0, because by default a node accepts only 60 connections from one address.
 func (z zookeeper) command(ports ports, node int, dir string) ([]string, error) {
 	var config strings.Builder
 	fmt.Fprintf(&config, "dataDir=%s\nclientPortAddress=127.0.0.1\nclientPort=%d\n", dir, ports.port(node, forClients))
@@ -42,7 +42,7 @@ func (zookeeper) connect(ctx context.Context, servers []string, count int) ([]cl
 		if err != nil {
 			return nil, err
 		}
-		context.AfterFunc(ctx, conn.Close) // its calls know no context
+		context.AfterFunc(ctx, conn.Close) // the calls of package zk take no context
 		for event := range events {
 			if event.State == zk.StateHasSession {
 				return &zookeeperClient{conn: conn}, nil
@@ -81,10 +81,11 @@ func parseSrvr(response string) (status, error) {
 	return status{leads: mode == "leader", term: zxid >> 32, applied: zxid}, nil
 }
 
-// zookeeperClient has a session for as long as it is open, and its nodes end with that.
+// zookeeperClient keeps one session for its whole lifetime. Its ephemeral znodes are deleted when
+// the session ends.
 type zookeeperClient struct {
 	conn *zk.Conn
-	lock *zk.Lock // the one that it has queued for, if it has
+	lock *zk.Lock // the lock from the last call of queue, or nil
 }
 
 var anyone = zk.WorldACL(zk.PermAll)
