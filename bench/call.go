@@ -13,18 +13,19 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// tryError is a try that failed.
-type tryError struct {
-	code   string // of the problem, or "connection", "timeout"
-	status int    // 0 without an answer
+// attemptError describes a failed attempt.
+type attemptError struct {
+	code   string // the API's error code, or "connection" or "timeout"
+	status int    // HTTP status, or 0 if there was no response
 	cause  error
-	// retryAfter is when the server thinks that another try may succeed.
+	// retryAfter is the server's estimate of how long to wait before a retry can succeed.
 	retryAfter time.Duration
 }
 
-func (e *tryError) Error() string { return fmt.Sprintf("%s: %v", e.code, e.cause) }
+func (e *attemptError) Error() string { return fmt.Sprintf("%s: %v", e.code, e.cause) }
 
-// call makes one call, whose kind is that of the request. The token is that of an acquire.
+// call sends an acquire, renew or release, depending on the type of request. It returns a token
+// only for an acquire.
 func (w *worker) call(ctx context.Context, request any) (token uint64, err error) {
 	if now := time.Now(); !now.Before(w.run.begin) && now.Before(w.run.end) {
 		w.requests++
@@ -49,7 +50,7 @@ func (w *worker) call(ctx context.Context, request any) (token uint64, err error
 	return 0, w.post(ctx, "/v1/release", body, 0, nil)
 }
 
-// callBy makes a call as a program does.
+// callBy sends a request through package client, as an application would.
 func callBy(ctx context.Context, program *client.API, request any) (token uint64, err error) {
 	switch r := request.(type) {
 	case wire.AcquireRequest:
@@ -62,43 +63,43 @@ func callBy(ctx context.Context, program *client.API, request any) (token uint64
 		_, err = program.Release(ctx, r)
 	}
 	if failed, ok := errors.AsType[*client.Error](err); ok {
-		return 0, &tryError{code: failed.Code, status: failed.Status, cause: err, retryAfter: failed.RetryAfter()}
+		return 0, &attemptError{code: failed.Code, status: failed.Status, cause: err, retryAfter: failed.RetryAfter()}
 	}
 	return token, err
 }
 
-// post sends one request over the worker's own connection, for which the server may wait,
-// and decodes its answer, if into is not nil.
+// post sends one request over the worker's own connection, and connects first if necessary. wait is
+// how long the request may wait in a queue. If into is not nil, post decodes the response into it.
 func (w *worker) post(ctx context.Context, path string, body []byte, wait time.Duration, into any) error {
 	if w.conn == nil {
 		w.address = w.run.target()
 		conn, err := dial(ctx, w.address, w.run.config)
 		if err != nil {
-			return &tryError{code: "connection", cause: err}
+			return &attemptError{code: "connection", cause: err}
 		}
 		w.conn = conn
 	}
-	status, answer, err := w.conn.post(path, body, wait)
+	status, response, err := w.conn.post(path, body, wait)
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return &tryError{code: "timeout", cause: err}
+		return &attemptError{code: "timeout", cause: err}
 	case err != nil:
-		return &tryError{code: "connection", cause: err}
+		return &attemptError{code: "connection", cause: err}
 	case status != http.StatusOK:
-		return refusal(status, answer)
+		return refusal(status, response)
 	case into == nil:
 		return nil
 	}
-	return json.Unmarshal(answer, into)
+	return json.Unmarshal(response, into)
 }
 
-func refusal(status int, answer []byte) error {
+func refusal(status int, response []byte) error {
 	var problem wire.Problem
-	if json.Unmarshal(answer, &problem) != nil || problem.Code == "" {
+	if json.Unmarshal(response, &problem) != nil || problem.Code == "" {
 		problem.Code, problem.Detail = fmt.Sprintf("status_%d", status), http.StatusText(status)
 	}
-	failed := &tryError{code: problem.Code, status: status, cause: errors.New(problem.Detail)}
+	failed := &attemptError{code: problem.Code, status: status, cause: errors.New(problem.Detail)}
 	if problem.RetryAfterMillis != nil {
 		failed.retryAfter = time.Duration(*problem.RetryAfterMillis) * time.Millisecond
 	}

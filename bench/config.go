@@ -7,35 +7,36 @@ import (
 	"leasehold/client"
 )
 
-// Config says what a bench does.
+// Config configures a benchmark.
 type Config struct {
 	Clients  int
-	Duration time.Duration // that is measured
-	Warmup   time.Duration // before that
-	TTL      time.Duration // of the leases
+	Duration time.Duration // length of the measured period
+	Warmup   time.Duration // how long the load runs before the measured period
+	TTL      time.Duration // TTL of the leases
 	Work     string        // one of Works
-	Key      string        // that the nodes ask for; empty if they ask for none
-	TLS      *tls.Config   // whom to trust; nil if the nodes speak in the clear
-	// Programs that make the calls, if any: the clients are divided among them, and are what
-	// goroutines are in a real one. Else each client has a bare connection, which costs less.
+	Key      string        // API key; empty if the nodes do not require one
+	TLS      *tls.Config   // client TLS configuration; nil for plaintext
+	// Programs, if not empty, are the API clients that send the requests. The benchmark's clients
+	// are divided among them, like the goroutines of real programs. If Programs is empty, each
+	// client uses its own raw connection, which needs less CPU.
 	Programs []*client.API
 
-	// For WorkQueue and WorkPoll:
+	// The following fields apply only to WorkQueue and WorkPoll.
 
-	Hold      time.Duration // how long a turn lasts
-	PollEvery time.Duration // how long to pause before asking again, give or take a half
+	Hold      time.Duration // how long a client holds the lease in each turn
+	PollEvery time.Duration // average pause between attempts in WorkPoll; varies by ±50%
 }
 
-// The kinds of work that a bench can do.
+// These are the workloads that [Config.Work] can select.
 const (
-	WorkCycle = "cycle" // acquire and release a lease of one's own
-	WorkRenew = "renew" // renew a lease of one's own
-	WorkQueue = "queue" // wait in the queue of one lease, hold it, release it
-	WorkPoll  = "poll"  // the same without the queue: ask again until it is free
+	WorkCycle = "cycle" // each client acquires and releases its own lease
+	WorkRenew = "renew" // each client renews its own lease
+	WorkQueue = "queue" // all clients queue for one lease, hold it and release it
+	WorkPoll  = "poll"  // like WorkQueue, but clients poll instead of queuing
 )
 
-// Works lists the kinds of work.
+// Works lists all workloads.
 var Works = []string{WorkCycle, WorkRenew, WorkQueue, WorkPoll}
 
-// shared reports whether all clients want the same lease.
+// shared reports whether all clients compete for the same lease.
 func (c Config) shared() bool { return c.Work == WorkQueue || c.Work == WorkPoll }

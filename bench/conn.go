@@ -22,17 +22,18 @@ type conn struct {
 	net.Conn
 	r    *bufio.Reader
 	host string
-	key  string // of the client; empty if none is asked for
+	key  string // API key; empty if the nodes do not require one
 
-	out []byte // the request, kept for its memory
-	in  []byte // the body of the answer, likewise
+	out []byte // buffer for the request, reused between calls
+	in  []byte // buffer for the response body, reused between calls
 }
 
-// callTimeout bounds one request. A server answers within 2 s, or that much after the wait
-// that it was asked for.
+// callTimeout limits the duration of one request, in addition to any wait in a queue. A server
+// responds within 2 s, or within 2 s after the requested wait has ended.
 const callTimeout = 5 * time.Second
 
-// maxBody bounds an answer; those of the calls made here are below 10 KB.
+// maxBody limits the size of a response body. The responses to this package's requests are smaller
+// than 10 KB.
 const maxBody = 1 << 20
 
 func dial(ctx context.Context, address string, config Config) (*conn, error) {
@@ -55,9 +56,9 @@ func newConn(c net.Conn, host, key string) *conn {
 	return &conn{Conn: c, r: bufio.NewReader(c), host: host, key: key}
 }
 
-// post sends a request and returns the status and the body of the answer, which is valid
-// until the next call. After an error the connection is of no use. wait is how long the
-// server was asked to wait.
+// post sends a request and returns the status and body of the response. The body is valid until the
+// next call. wait is how long the request may wait in a queue. After an error, the connection must
+// not be used again.
 func (c *conn) post(path string, body []byte, wait time.Duration) (int, []byte, error) {
 	if err := c.SetDeadline(time.Now().Add(wait + callTimeout)); err != nil {
 		return 0, nil, err
@@ -77,43 +78,44 @@ func (c *conn) post(path string, body []byte, wait time.Duration) (int, []byte, 
 	if _, err := c.Write(c.out); err != nil {
 		return 0, nil, err
 	}
-	return c.answer()
+	return c.readResponse()
 }
 
-func (c *conn) answer() (int, []byte, error) {
-	answer, err := http.ReadResponse(c.r, nil)
+func (c *conn) readResponse() (int, []byte, error) {
+	resp, err := http.ReadResponse(c.r, nil)
 	if err != nil {
 		return 0, nil, err
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 	switch {
-	case answer.StatusCode < 200:
-		return 0, nil, fmt.Errorf("unexpected response status %s", answer.Status)
-	case answer.ContentLength < 0 && len(answer.TransferEncoding) == 0:
+	case resp.StatusCode < 200:
+		return 0, nil, fmt.Errorf("unexpected response status %s", resp.Status)
+	case resp.ContentLength < 0 && len(resp.TransferEncoding) == 0:
 		return 0, nil, errors.New("the response has no Content-Length")
-	case answer.ContentLength > maxBody:
-		return 0, nil, fmt.Errorf("unexpected response length %d", answer.ContentLength)
+	case resp.ContentLength > maxBody:
+		return 0, nil, fmt.Errorf("unexpected response length %d", resp.ContentLength)
 	}
-	if err := c.readBody(answer); err != nil {
+	if err := c.readBody(resp); err != nil {
 		return 0, nil, err
 	}
-	if answer.Close {
-		// The answer counts; the next request fails and finds a new connection.
+	if resp.Close {
+		// This response is still valid. The next request will fail, and the worker will then
+		// reconnect.
 		c.Close()
 	}
-	return answer.StatusCode, c.in, nil
+	return resp.StatusCode, c.in, nil
 }
 
-// readBody reads the whole body, with the memory of the one before.
-func (c *conn) readBody(answer *http.Response) (err error) {
-	if answer.ContentLength < 0 { // in chunks
-		c.in, err = io.ReadAll(io.LimitReader(answer.Body, maxBody))
+// readBody reads the whole body into c.in. It reuses the buffer if the length is known.
+func (c *conn) readBody(resp *http.Response) (err error) {
+	if resp.ContentLength < 0 { // chunked encoding
+		c.in, err = io.ReadAll(io.LimitReader(resp.Body, maxBody))
 		return err
 	}
-	if int64(cap(c.in)) < answer.ContentLength {
-		c.in = make([]byte, answer.ContentLength)
+	if int64(cap(c.in)) < resp.ContentLength {
+		c.in = make([]byte, resp.ContentLength)
 	}
-	c.in = c.in[:answer.ContentLength]
-	_, err = io.ReadFull(answer.Body, c.in)
+	c.in = c.in[:resp.ContentLength]
+	_, err = io.ReadFull(resp.Body, c.in)
 	return err
 }

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// latencies is a histogram of durations in nanoseconds, with buckets that grow
-// with the value: 128 of the same width for each power of two. A value is known to
-// 1 part in 128, in the space of 35 KB, however many there are.
+// latencies is a histogram of durations in nanoseconds. Each power of two is divided into 128
+// buckets of equal width, so the relative error is at most 1/128. The histogram takes 35 KB,
+// regardless of the number of values.
 //
 //	value     0 … 127   128 … 255   256 … 511   512 … 1023   …
 //	width     1         1           2           4
 //	buckets   128       128         128         128
 //
-// Values beyond the last bucket, 18 minutes, are counted in it.
+// The last bucket ends at about 18 minutes, and also counts all larger values.
 type latencies struct {
 	buckets [powers * perPower]uint64
 	count   uint64
-	max     time.Duration // exact
+	max     time.Duration // the largest value, not rounded to a bucket
 }
 
 const (
@@ -40,8 +40,8 @@ func (l *latencies) merge(other *latencies) {
 	l.max = max(l.max, other.max)
 }
 
-// quantile returns the value that a share q of the durations does not exceed,
-// rounded up to the end of its bucket so that nothing looks faster than it was.
+// quantile returns the duration that a fraction q of the values does not exceed. It rounds up to
+// the end of the bucket, so that it never understates a latency.
 func (l *latencies) quantile(q float64) time.Duration {
 	if l.count == 0 {
 		return 0
@@ -60,12 +60,12 @@ func bucket(v uint64) int {
 	if v < perPower {
 		return int(v)
 	}
-	shift := bits.Len64(v) - bits.Len64(perPower) // halvings until v is below 2·perPower
+	shift := bits.Len64(v) - bits.Len64(perPower) // number of halvings that bring v below 2·perPower
 	i := shift*perPower + int(v>>shift)
 	return min(i, powers*perPower-1)
 }
 
-// bucketEnd returns the largest value of a bucket.
+// bucketEnd returns the largest value that belongs to bucket i.
 func bucketEnd(i int) time.Duration {
 	if i < 2*perPower {
 		return time.Duration(i)

@@ -5,35 +5,37 @@ import (
 	"time"
 )
 
-// Result is what a bench found. Rates and latencies are of the operations that succeeded.
+// Result holds the measurements of a benchmark. Rates and latencies cover only the operations that
+// succeeded.
 type Result struct {
 	Work           string  `json:"work"`
 	Clients        int     `json:"clients"`
 	DurationMillis int64   `json:"duration_ms"`
 	TTLMillis      int64   `json:"ttl_ms"`
-	Leader         string  `json:"leader"` // the last one
+	Leader         string  `json:"leader"` // address of the last known leader
 	Operations     uint64  `json:"operations"`
 	PerSecond      float64 `json:"ops_per_second"`
 	P50            float64 `json:"p50_ms"`
 	P99            float64 `json:"p99_ms"`
 	P999           float64 `json:"p99_9_ms"`
 	Max            float64 `json:"max_ms"`
-	// Errors are tries that failed in the time measured, by the code of the
-	// problem, or "connection", "timeout".
+	// Errors counts the failed attempts in the measured period. The key is the API's error code, or
+	// "connection" or "timeout".
 	Errors map[string]uint64 `json:"errors"`
-	// Unfinished operations were still without success when time was up. Their
-	// latencies are in no figure.
+	// Unfinished counts the operations that had not succeeded when the benchmark ended. The latency
+	// figures do not include them.
 	Unfinished uint64 `json:"unfinished"`
-	// Handovers of the lease that all wanted, nil if each had its own.
+	// Handovers describes the handovers of the shared lease. It is nil if each client had its own
+	// lease.
 	Handovers *Handovers `json:"handovers,omitempty"`
-	// Programs that made the calls, 0 if they came over bare connections.
+	// Programs is the number of API clients that sent the requests, or 0 for raw connections.
 	Programs int `json:"programs,omitempty"`
 }
 
-// result adds up what the workers found. They have ended.
+// result combines the measurements of all workers, which must have stopped.
 func (b *run) result() *Result {
 	measured := b.config.Duration
-	if now := time.Now(); now.Before(b.end) { // cut short
+	if now := time.Now(); now.Before(b.end) { // the benchmark ended early
 		measured = max(now.Sub(b.begin), time.Millisecond)
 	}
 	r := &Result{
@@ -61,7 +63,7 @@ func (b *run) result() *Result {
 
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// ctxErr returns why ctx ended, nil if it has not.
+// ctxErr returns the cause for which ctx ended, or nil if ctx is still active.
 func ctxErr(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil

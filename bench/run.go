@@ -13,23 +13,25 @@ import (
 	"leasehold/client"
 )
 
-// run is one bench: its workers, and what they share.
+// run holds the workers of one benchmark and the state that they share.
 type run struct {
 	config  Config
-	client  *client.API // finds the leader; the load goes past it
+	client  *client.API // finds the leader and reads events; carries no load
 	workers []*worker
 
-	// begin and end bound the time measured. They are set before the workers
-	// start and do not change then.
+	// begin and end delimit the measured period. They are set before the workers' loops start, and
+	// never change afterward.
 	begin, end time.Time
 
-	mu     sync.Mutex // guards leader, and lets one worker at a time look for it
+	mu     sync.Mutex // guards leader; held during a search, so that only one worker searches
 	leader string     // host:port
 }
 
-// Run runs a bench, and writes a progress line a second. The leader is found by c; the
-// load goes past it. What was measured until an error, or until ctx ended, is returned
-// too; the result is nil if nothing was.
+// Run runs a benchmark and writes one line to progress every second. It uses c to find the leader
+// and to check the queue order, but not to send the load.
+//
+// If an error occurs or ctx ends, Run returns the measurements so far together with the error. The
+// result is nil if the measured period had not begun.
 func Run(ctx context.Context, config Config, c *client.API, progress io.Writer) (*Result, error) {
 	b := newRun(config, c)
 	err := b.work(ctx, progress)
@@ -47,7 +49,7 @@ func Run(ctx context.Context, config Config, c *client.API, progress io.Writer) 
 
 func newRun(config Config, c *client.API) *run {
 	b := &run{config: config, client: c}
-	id := strings.ToLower(rand.Text()[:8]) // so that runs do not meet each other's leases
+	id := strings.ToLower(rand.Text()[:8]) // keeps the lease names of different runs apart
 	for i := range config.Clients {
 		w := &worker{
 			run:  b,
@@ -65,7 +67,7 @@ func newRun(config Config, c *client.API) *run {
 	return b
 }
 
-// work has all workers work until time is up.
+// work runs all workers until the measured period ends.
 func (b *run) work(ctx context.Context, progress io.Writer) error {
 	if err := b.findLeader(ctx, ""); err != nil {
 		return err
@@ -78,7 +80,7 @@ func (b *run) work(ctx context.Context, progress io.Writer) error {
 	stop := make(chan struct{})
 	var reporter sync.WaitGroup
 	reporter.Go(func() { b.report(progress, stop) })
-	// One worker that cannot go on ends the bench.
+	// A fatal error in one worker stops all workers.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	err := b.each(func(w *worker) error {
@@ -93,7 +95,7 @@ func (b *run) work(ctx context.Context, progress io.Writer) error {
 	return err
 }
 
-// each runs f for every worker at once, and returns the first error.
+// each calls f concurrently for every worker, waits for all calls, and returns the first error.
 func (b *run) each(f func(*worker) error) error {
 	errs := make(chan error, len(b.workers))
 	for _, w := range b.workers {
@@ -108,14 +110,15 @@ func (b *run) each(f func(*worker) error) error {
 	return first
 }
 
-// prepare connects the worker, and gets it the lease that it is to renew.
+// prepare acquires the lease that the worker renews in WorkRenew. Other workloads need no
+// preparation.
 func (w *worker) prepare(ctx context.Context) error {
 	if w.run.config.Work != WorkRenew {
 		return nil
 	}
-	const tries = 10
+	const attempts = 10
 	var err error
-	for range tries {
+	for range attempts {
 		if err = w.acquire(ctx); err == nil {
 			return nil
 		}
@@ -129,27 +132,27 @@ func (w *worker) prepare(ctx context.Context) error {
 	return errors.Join(err, ctxErr(ctx))
 }
 
-// target is where the load goes.
+// target returns the address of the last known leader.
 func (b *run) target() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.leader
 }
 
-// findLeader finds the leader again after from did not serve. Workers that come while
-// another one looks wait, and then use its answer.
+// findLeader looks for the leader after a request to the address from has failed. Concurrent
+// callers wait for the first caller's search, and use its result if it found a different address.
 func (b *run) findLeader(ctx context.Context, from string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.leader != from {
 		return nil
 	}
-	if !b.end.IsZero() { // later, no one needs to know
+	if !b.end.IsZero() { // the result is useless after the benchmark has ended
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, b.end)
 		defer cancel()
 	}
-	// A read that only a leader answers teaches the client who that is.
+	// Only the leader serves a linearizable read, so the read makes the client find the leader.
 	if _, err := b.client.Lease(ctx, "bench", client.Linearizable); err != nil {
 		return err
 	}
@@ -157,7 +160,7 @@ func (b *run) findLeader(ctx context.Context, from string) error {
 	return nil
 }
 
-// report writes a progress line a second until stop is closed.
+// report writes one progress line every second until stop is closed.
 func (b *run) report(out io.Writer, stop <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

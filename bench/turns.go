@@ -12,28 +12,28 @@ import (
 	"leasehold/lease"
 )
 
-// turn is one grant of the lease that all clients of a bench want.
+// turn is one grant of the lease for which all clients compete.
 type turn struct {
 	token    uint64
-	granted  time.Time // when the client knew
-	released time.Time // when it began to release
+	granted  time.Time // when the client received the grant
+	released time.Time // when the client began to release the lease
 }
 
-// queueWait is how long a client waits in the queue before it asks again.
+// queueWait is how long an acquire may wait in the queue before the client has to retry.
 const queueWait = 30 * time.Second
 
-// takeTurn acquires the lease that all want, holds it for a moment and releases it. After
-// a failure it goes on where it was.
+// takeTurn acquires the shared lease, holds it for Config.Hold, and releases it. After a failure,
+// the next call resumes at the step that failed.
 func (w *worker) takeTurn(ctx context.Context) error {
 	if w.token == 0 {
-		if !w.maybeGranted { // else the same request again: it may be in the queue, or granted
+		if !w.maybeGranted { // otherwise reuse the request ID, which may be queued or granted
 			w.acquires++
 		}
 		var a wire.AcquireRequest
 		if w.run.config.Work == WorkQueue {
 			a.WaitMillis = queueWait.Milliseconds()
 		}
-		if err := w.ask(ctx, a); err != nil {
+		if err := w.requestGrant(ctx, a); err != nil {
 			return err
 		}
 		w.turns = append(w.turns, turn{token: w.token, granted: time.Now()})
@@ -43,17 +43,17 @@ func (w *worker) takeTurn(ctx context.Context) error {
 	return w.release(ctx)
 }
 
-// pause is what a polling client does when the lease is held. It does not wait as long
-// as the server says, which is until the holder's TTL is over: the holder may release
-// at any moment.
+// pause delays a polling client after it has found the lease held. retryAfter is only an upper
+// limit: it is the holder's remaining TTL, but the holder may release the lease at any moment.
 func (w *worker) pause(ctx context.Context, retryAfter time.Duration) error {
-	w.maybeGranted = false // it was refused, so it has no grant
+	w.maybeGranted = false // a refusal proves that the request has no grant
 	every := w.run.config.PollEvery
 	w.sleep(ctx, min(retryAfter, every/2+rand.N(every)))
 	return nil
 }
 
-// sleep ends early when the bench does: others wait for the lease.
+// sleep waits for d, but not beyond the end of the benchmark, because other workers may be waiting
+// for the lease.
 func (w *worker) sleep(ctx context.Context, d time.Duration) {
 	if d = min(d, time.Until(w.run.end)); d <= 0 {
 		return
@@ -64,23 +64,23 @@ func (w *worker) sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Handovers is how a lease went from one client to the next.
+// Handovers describes how the shared lease passed from one client to the next.
 type Handovers struct {
 	Requests float64 `json:"requests_per_turn"`
-	// From the moment in which a client begins to release until the next one knows
-	// that it was granted.
+	// P50 and P99 are percentiles of the handover time, which runs from the start of one client's
+	// release until the next client receives its grant.
 	P50 float64 `json:"p50_ms"`
 	P99 float64 `json:"p99_ms"`
-	// Turns of the clients that had the fewest and the most.
+	// Fewest and Most are the lowest and the highest number of turns that any client had.
 	Fewest uint64 `json:"fewest_turns"`
 	Most   uint64 `json:"most_turns"`
-	// InQueue counts the latest grants that were compared with the queue, OutOfTurn
-	// those of them that came before one who had queued earlier.
+	// InQueue is the number of recent grants that were compared with the queue order. OutOfTurn
+	// counts those grants whose request was overtaken by a request that was queued later.
 	InQueue   int `json:"in_queue"`
 	OutOfTurn int `json:"out_of_turn"`
 }
 
-// turns returns those of all workers, in the order of their tokens.
+// turns returns the turns of all workers, in token order.
 func (b *run) turns() (all []turn) {
 	for _, w := range b.workers {
 		all = append(all, w.turns...)
@@ -115,9 +115,9 @@ func (b *run) handovers() *Handovers {
 	return &h
 }
 
-// compareWithQueue looks whether the latest grants were made in the order of the queue,
-// which the events tell. A node keeps at least the last 10,000 of them, and a turn has
-// three: queued, released, granted.
+// compareWithQueue uses the event stream to check whether the most recent grants followed the queue
+// order. It checks at most 3,000 turns, because a node is only certain to keep the last 10,000
+// events, and each turn has three: queued, granted and released.
 func (h *Handovers) compareWithQueue(ctx context.Context, b *run) error {
 	const most = 3000
 	turns := b.turns()
@@ -128,12 +128,12 @@ func (h *Handovers) compareWithQueue(ctx context.Context, b *run) error {
 	since, last := turns[0].token-1, turns[len(turns)-1].token
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
 	defer cancel()
-	latest := uint64(0) // place in the queue of those who were granted
+	latest := uint64(0) // the highest queue position that has been granted so far
 	for ev, err := range b.client.Watch(ctx, client.WatchOptions{Prefix: b.workers[0].name, Since: &since}) {
 		if err != nil {
 			return err
 		}
-		if ev.Kind == string(lease.KindGranted) && ev.Place != 0 { // 0: the lease was free
+		if ev.Kind == string(lease.KindGranted) && ev.Place != 0 { // Place is 0 if the request did not wait
 			h.InQueue++
 			if ev.Place < latest {
 				h.OutOfTurn++

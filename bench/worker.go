@@ -12,32 +12,33 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// worker is one client of a bench, with a lease of its own unless all want the same
-// one. One goroutine runs it; others read only its done and failed.
+// worker is one client of a benchmark. It has its own lease, unless the workload shares one lease.
+// One goroutine owns the worker; while it runs, other goroutines read only done and failed.
 type worker struct {
 	run          *run
 	name, holder string
 
-	program  *client.API // that makes the calls; nil: conn does
-	conn     *conn       // nil: to be made
-	address  string      // that conn goes to
-	token    uint64      // of the grant it holds, 0 if none
-	acquires int         // numbers the request ids
-	// maybeGranted: an acquire may have been granted unseen. The next one reclaims.
+	program  *client.API // sends the requests; if nil, conn is used
+	conn     *conn       // nil until the next request connects
+	address  string      // address to which conn is connected
+	token    uint64      // token of the current grant, or 0
+	acquires int         // counter for request IDs
+	// maybeGranted is true if an acquire may have been granted although no response said so. The
+	// next acquire then reclaims the lease or, for a shared lease, reuses the request ID.
 	maybeGranted bool
 
-	done, failed atomic.Uint64 // operations and failed tries so far, for the progress line
+	done, failed atomic.Uint64 // completed operations and failed attempts, for the progress line
 
-	completed  uint64 // operations that ended in the time measured
+	completed  uint64 // operations that ended in the measured period
 	unfinished uint64
-	latencies  latencies         // of the operations that began in it
-	errors     map[string]uint64 // failed tries in it
-	requests   uint64            // sent in it
-	turns      []turn            // with the lease that all want
+	latencies  latencies         // latencies of operations that began in the measured period
+	errors     map[string]uint64 // failed attempts in the measured period, by error code
+	requests   uint64            // requests sent in the measured period
+	turns      []turn            // this worker's grants of the shared lease
 }
 
-// loop does operations until time is up. It returns an error if going on makes
-// no sense.
+// loop performs operations until the benchmark ends. It returns an error if ctx ends, or after a
+// failure that a retry cannot fix.
 func (w *worker) loop(ctx context.Context) error {
 	defer w.leave()
 	for {
@@ -59,8 +60,8 @@ func (w *worker) loop(ctx context.Context) error {
 		}
 		w.done.Add(1)
 		if counts {
-			// Also when it ended after the time measured: to leave out the slow
-			// operations at the end would flatter the figures.
+			// Include an operation that ended after the measured period. Leaving out the slow
+			// operations at the end would make the latencies look too good.
 			w.latencies.add(end.Sub(start))
 		}
 		if !end.Before(w.run.begin) && end.Before(w.run.end) {
@@ -69,11 +70,11 @@ func (w *worker) loop(ctx context.Context) error {
 	}
 }
 
-// operation does one operation, trying until it succeeds. It gives false when
-// time is up before that.
+// operation performs one operation and retries until it succeeds. It returns false if the benchmark
+// ends first.
 func (w *worker) operation(ctx context.Context) (bool, error) {
 	for {
-		err := w.try(ctx)
+		err := w.attempt(ctx)
 		if err == nil {
 			return true, nil
 		}
@@ -86,10 +87,10 @@ func (w *worker) operation(ctx context.Context) (bool, error) {
 	}
 }
 
-func (w *worker) try(ctx context.Context) error {
+func (w *worker) attempt(ctx context.Context) error {
 	switch w.run.config.Work {
 	case WorkRenew:
-		if w.token == 0 { // lost to a failure
+		if w.token == 0 { // the grant was lost after a failure
 			if err := w.acquire(ctx); err != nil {
 				return err
 			}
@@ -107,11 +108,12 @@ func (w *worker) try(ctx context.Context) error {
 
 func (w *worker) acquire(ctx context.Context) error {
 	w.acquires++
-	return w.ask(ctx, wire.AcquireRequest{Reclaim: w.maybeGranted})
+	return w.requestGrant(ctx, wire.AcquireRequest{Reclaim: w.maybeGranted})
 }
 
-// ask sends an acquire and takes the grant. What a sets stays as it is.
-func (w *worker) ask(ctx context.Context, a wire.AcquireRequest) error {
+// requestGrant sends an acquire and stores the token of the grant. It sets the name, holder, TTL
+// and request ID of a, and keeps the other fields.
+func (w *worker) requestGrant(ctx context.Context, a wire.AcquireRequest) error {
 	a.Name, a.Holder, a.TTLMillis = w.name, w.holder, w.run.config.TTL.Milliseconds()
 	a.RequestID = fmt.Sprintf("%s-%d", w.holder, w.acquires)
 	w.maybeGranted = true
@@ -131,10 +133,9 @@ func (w *worker) release(ctx context.Context) error {
 	return nil
 }
 
-// afterFailure prepares the next try. It returns an error if
-// there should be none.
+// afterFailure prepares the worker for a retry. It returns an error if the worker should not retry.
 func (w *worker) afterFailure(ctx context.Context, err error) error {
-	var failed *tryError
+	var failed *attemptError
 	if !errors.As(err, &failed) {
 		return err
 	}
@@ -144,18 +145,18 @@ func (w *worker) afterFailure(ctx context.Context, err error) error {
 	w.count(failed.code)
 	switch failed.status {
 	case http.StatusConflict, http.StatusGone:
-		// The grant ended meanwhile, or an acquire was granted unseen.
+		// The grant has ended, or an earlier acquire was granted but its response was lost.
 		w.token, w.maybeGranted = 0, !w.run.config.shared()
 		return nil
 	case 0, http.StatusTemporaryRedirect, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		w.hangUp()
+		w.disconnect()
 		w.maybeGranted = true
 		if err := w.run.findLeader(ctx, w.address); err != nil && ctx.Err() == nil && time.Now().Before(w.run.end) {
 			return err
 		}
 		return nil
 	}
-	return err // a bad request stays bad
+	return err // a retry would fail in the same way
 }
 
 func (w *worker) count(code string) {
@@ -165,18 +166,18 @@ func (w *worker) count(code string) {
 	}
 }
 
-func (w *worker) hangUp() {
+func (w *worker) disconnect() {
 	if w.conn != nil {
 		w.conn.Close()
 		w.conn = nil
 	}
 }
 
-// leave releases what the worker holds, if that is easily done or others wait for
-// it; otherwise the TTL does it.
+// leave releases the worker's lease and disconnects. If the release would need a new connection and
+// no other worker waits for the lease, leave lets the lease expire instead.
 func (w *worker) leave() {
 	if w.token != 0 && (w.conn != nil || w.program != nil || w.run.config.shared()) {
 		_ = w.release(context.Background())
 	}
-	w.hangUp()
+	w.disconnect()
 }
