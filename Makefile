@@ -133,7 +133,7 @@ sim: ## simulate clusters of 3 and 5 nodes under faults (SEEDS=2000)
 	@scripts/sim.sh $(SEEDS)
 
 swarm: ## search for safety and liveness bugs in Raft (SEEDS=2000)
-	go test ./torture/internal/swarm -run 'TestSearch$$' -v -count 1 -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
+	go run ./internal/replay/gotest ./torture/internal/swarm -run 'TestSearch$$' -v -timeout 0 -seeds $(SEEDS) -workers 2 -keep-going $(ARGS)
 
 mutants: ## check that the tests catch deliberate bugs (30 minutes)
 	@echo 'Building and simulating each mutant in turn. This takes about 30 minutes.'

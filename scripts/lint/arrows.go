@@ -132,6 +132,11 @@ var arrows = map[string][]string{
 	"torture/internal/oracle": {"cluster"},
 	"torture/internal/swarm":  {"cluster/clustertest", "torture/internal/oracle"},
 
+	// The build overlay that makes simulated runs repeatable, and the tools that use it.
+	"internal/replay":        {},
+	"internal/replay/gotest": {"internal/replay"},
+	"internal/replay/seeded": {"internal/replay"},
+
 	"scripts":       {}, // contains only tests
 	"scripts/lint":  {},
 	"scripts/dist":  {},

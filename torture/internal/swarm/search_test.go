@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/replay/seeded"
 	"leasehold/torture/internal/oracle"
 )
 
@@ -23,10 +24,10 @@ var (
 	keepGoing = flag.Bool("keep-going", false, "continue the search after a violation")
 	crashes   = flag.Bool("crashes", false, "add crashes of the leader to the plan of each seed")
 	only      = flag.String("oracle", "", "consider only the violations that this oracle reports")
-	replay    = flag.Bool("replay", false, "run the plan until a violation appears, and print the trace")
+	replay    = flag.Bool("replay", false, "run one plan, and print its trace")
 	shrink    = flag.Bool("shrink", false, "look for a simpler plan with the same violation")
 	planFile  = flag.String("plan", "", "replay or shrink the plan in this `FILE` instead of the plan of -seed")
-	attempts  = flag.Int("attempts", 20, "run a plan this many times before concluding that it passes")
+	_         = flag.Int("attempts", 1, "ignored, because a seeded run repeats exactly")
 	verbose   = flag.Bool("trace", false, "add the logs of the nodes and their requests to the trace of a replay")
 )
 
@@ -36,12 +37,22 @@ const (
 	defaultSeeds = 300
 )
 
-// command returns the beginning of a command line under which a seed has the same plan as now.
-func command() string {
-	if *crashes {
-		return "go test ./torture/internal/swarm -v -crashes"
+// arguments returns the arguments of "go test" that run a test with a seed, and with the plan in a
+// file if file is not empty.
+func arguments(test string, seed uint64, file string, name oracle.Name) string {
+	args := fmt.Sprintf("./torture/internal/swarm -v -run Test%s -%s -seed %d -oracle %s", test, strings.ToLower(test), seed, name)
+	if file != "" {
+		return args + " -plan " + file
 	}
-	return "go test ./torture/internal/swarm -v"
+	if *crashes {
+		return args + " -crashes"
+	}
+	return args
+}
+
+// howToReplay returns the advice on how to repeat a run that has failed.
+func howToReplay(seed uint64, file string, name oracle.Name) string {
+	return seeded.Advice(arguments("Replay", seed, file, name)) + "\nAdd -trace to see the logs of the nodes in the same run."
 }
 
 // planOf returns the plan of a seed under the flags.
@@ -107,8 +118,8 @@ func (s *summary) add(t *testing.T, r result) {
 		}
 		s.failed[v.Oracle] = append(s.failed[v.Oracle], r.Seed)
 		if n := len(s.failed[v.Oracle]); n == 1 {
-			t.Errorf("seed %d violates %v\n%s\n%s\nTo replay: %s -run Replay -replay -seed %d -oracle %s -trace\nTo shrink: %[5]s -run Shrink -shrink -seed %[6]d -oracle %[7]s",
-				r.Seed, v, planOf(r.Seed).Setting(), strings.Join(r.Trace, "\n"), command(), r.Seed, v.Oracle)
+			t.Errorf("seed %d violates %v\n%s\n%s\n%s\nTo find a simpler plan: %s %s -timeout 0", r.Seed, v, planOf(r.Seed).Setting(),
+				strings.Join(r.Trace, "\n"), howToReplay(r.Seed, "", v.Oracle), seeded.GoTest, arguments("Shrink", r.Seed, "", v.Oracle))
 		} else if n <= listedSeeds {
 			t.Errorf("seed %d violates %v", r.Seed, v)
 		}
@@ -171,25 +182,20 @@ func chosenPlan(t *testing.T) (p Plan) {
 	return p
 }
 
-// attempt runs a plan until the oracle reports a violation. It returns the last outcome, and the
-// number of runs.
-func attempt(t *testing.T, p Plan, name oracle.Name, verbose bool) (out Outcome, runs int) {
-	for runs == 0 || runs < *attempts && !out.Violates(name) {
-		out = runWatched(t, p, verbose)
-		runs++
-	}
-	return out, runs
-}
-
 func TestReplay(t *testing.T) {
 	if !*replay {
 		t.Skip("needs -replay")
 	}
+	var w worker
+	defer w.close(t)
 	p := chosenPlan(t)
-	out, runs := attempt(t, p, oracle.Name(*only), *verbose)
+	out := w.run(job{Seed: *firstSeed, Plan: p, Verbose: *verbose, KeepTrace: true})
 	fmt.Printf("%v\n\n%s\n", p, strings.Join(out.Trace, "\n"))
 	if out.Violates(oracle.Name(*only)) {
-		t.Errorf("run %d violates %v", runs, out.Violations)
+		t.Errorf("the run violates %v", out.Violations)
+	}
+	if out.Choices == 0 && !out.Violates(Crash) {
+		t.Logf("This run was not seeded. To get the same run every time, replace \"go test\" with %q.", seeded.GoTest)
 	}
 }
 
@@ -197,10 +203,12 @@ func TestShrink(t *testing.T) {
 	if !*shrink {
 		t.Skip("needs -shrink")
 	}
+	var w worker
+	defer w.close(t)
 	p, begun, name := chosenPlan(t), time.Now(), oracle.Name(*only)
-	out, runs := attempt(t, p, name, false)
+	out := w.run(job{Seed: *firstSeed, Plan: p})
 	if !out.Violates(name) {
-		t.Fatalf("no violation in %d runs; try more with -attempts", runs)
+		t.Fatalf("the plan has no such violation; use the command that the search has printed, which begins with %q", seeded.GoTest)
 	}
 	if name == "" {
 		name = out.Violations[0].Oracle
@@ -209,8 +217,7 @@ func TestShrink(t *testing.T) {
 		if *duration > 0 && time.Since(begun) > *duration {
 			return false
 		}
-		out, _ := attempt(t, q, name, false)
-		return out.Violates(name)
+		return w.run(job{Seed: *firstSeed, Plan: q}).Violates(name)
 	})
 	text, err := json.MarshalIndent(small, "", "\t")
 	if err != nil {
@@ -224,8 +231,7 @@ func TestShrink(t *testing.T) {
 	if err := os.WriteFile(file, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	t.Errorf("%d of %d steps are enough to violate %s:\n%v\nTo replay: %s -run Replay -replay -plan %s -oracle %s -trace",
-		len(small.Steps), len(p.Steps), name, small, command(), file, name)
+	t.Errorf("%d of %d steps are enough to violate %s:\n%v\n%s", len(small.Steps), len(p.Steps), name, small, howToReplay(*firstSeed, file, name))
 }
 
 // TestProfile runs seeds in this process, for -cpuprofile.
@@ -234,6 +240,6 @@ func TestProfile(t *testing.T) {
 		t.Skip("needs -cpuprofile")
 	}
 	for i := range uint64(max(*seeds, 1)) {
-		runWatched(t, planOf(*firstSeed+i), false)
+		job{Seed: *firstSeed + i, Plan: planOf(*firstSeed + i)}.run(t)
 	}
 }

@@ -8,52 +8,56 @@ import (
 	"iter"
 	"os"
 	"os/exec"
-	"runtime"
-	"runtime/debug"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"leasehold/internal/replay/seeded"
 	"leasehold/torture/internal/oracle"
 )
 
-// The search runs its seeds in child processes, each on one processor. A bubble gains nothing from a
-// second processor, and a node that panics or hangs then costs one seed instead of the search.
+// Plans run in child processes, each on one processor. A bubble gains nothing from a second processor,
+// and a node that panics or hangs then costs one seed instead of the search.
 
-// workerEnv marks a child process. It reads seeds from its standard input, and writes results in JSON
-// to its standard output.
+// workerEnv marks a child process. It reads jobs from its standard input and writes results to its
+// standard output, both in JSON.
 const workerEnv = "LEASEHOLD_SWARM_WORKER"
 
+// job is one run.
+type job struct {
+	Seed      uint64 // for the choices of the runtime
+	Plan      Plan
+	Verbose   bool
+	KeepTrace bool // return the trace even if there is no violation
+}
+
 type result struct {
-	Seed uint64
+	Seed    uint64
+	Choices uint64 // the result of seeded.Run
 	Outcome
 }
 
 // hangsAfter is the real time after which a run counts as hanging.
 const hangsAfter = 2 * time.Minute
 
-// runWatched runs a plan, and ends the process with the stacks of all goroutines if it hangs.
-func runWatched(t *testing.T, p Plan, verbose bool) Outcome {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	watchdog := time.AfterFunc(hangsAfter, func() {
-		debug.SetTraceback("all")
-		panic("the run hangs")
-	})
-	defer watchdog.Stop()
-	return Run(t, p, verbose)
+// run runs the job in this process.
+func (j job) run(t *testing.T) result {
+	r := result{Seed: j.Seed}
+	r.Choices = seeded.Run(t, j.Seed, func() { r.Outcome = Run(t, j.Plan, j.Verbose) })
+	if len(r.Violations) == 0 && !j.KeepTrace {
+		r.Trace = nil
+	}
+	return r
 }
 
 func TestWorker(t *testing.T) {
 	if os.Getenv(workerEnv) == "" {
-		t.Skip("runs only as a child of TestSearch")
+		t.Skip("runs only as a child of another test")
 	}
 	in, out := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	for r := (result{}); in.Decode(&r.Seed) == nil; {
-		if r.Outcome = runWatched(t, planOf(r.Seed), false); len(r.Violations) == 0 {
-			r.Trace = nil
-		}
-		if err := out.Encode(r); err != nil {
+	for j := (job{}); in.Decode(&j) == nil; j = (job{}) {
+		if err := out.Encode(j.run(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -77,11 +81,9 @@ func search(t *testing.T, workers int, next func() (uint64, bool)) iter.Seq[resu
 		for range max(workers, 1) {
 			running.Go(func() {
 				var w worker
+				defer w.close(t)
 				for seed := range todo {
-					results <- w.run(seed)
-				}
-				if err := w.stop(); err != nil {
-					t.Errorf("a worker has failed: %v\n%s", err, &w.stderr)
+					results <- w.run(job{Seed: seed, Plan: planOf(seed)})
 				}
 			})
 		}
@@ -102,24 +104,34 @@ func search(t *testing.T, workers int, next func() (uint64, bool)) iter.Seq[resu
 // worker is a child process, which is started when it is needed.
 type worker struct {
 	cmd     *exec.Cmd
-	seeds   io.WriteCloser
+	jobs    io.WriteCloser
 	results *json.Decoder
 	stderr  bytes.Buffer
 }
 
-func (w *worker) run(seed uint64) (r result) {
-	err := w.start()
+// run runs a job in the child process. If the child panics or hangs, the trace has its stacks.
+func (w *worker) run(j job) (r result) {
+	what, err := "has ended", w.start()
 	if err == nil {
-		_, err = fmt.Fprintln(w.seeds, seed)
-	}
-	if err == nil {
-		err = w.results.Decode(&r)
+		// A seeded run cannot interrupt itself. SIGQUIT makes the child print its stacks and exit.
+		child := w.cmd.Process
+		watchdog := time.AfterFunc(hangsAfter, func() {
+			if child.Signal(syscall.SIGQUIT) != nil {
+				_ = child.Kill() // Windows has no SIGQUIT
+			}
+		})
+		if err = json.NewEncoder(w.jobs).Encode(j); err == nil {
+			err = w.results.Decode(&r)
+		}
+		if !watchdog.Stop() {
+			what, err = "hangs", fmt.Errorf("no result within %v", hangsAfter)
+		}
 	}
 	if err == nil {
 		return r
 	}
-	crash := oracle.Violation{Oracle: Crash, Detail: fmt.Sprintf("the worker has ended (%v): %v", w.stop(), err)}
-	return result{seed, Outcome{Violations: []oracle.Violation{crash}, Trace: []string{w.stderr.String()}}}
+	crash := oracle.Violation{Oracle: Crash, Detail: fmt.Sprintf("the worker %s (%v): %v", what, w.stop(), err)}
+	return result{Seed: j.Seed, Outcome: Outcome{Violations: []oracle.Violation{crash}, Trace: []string{w.stderr.String()}}}
 }
 
 func (w *worker) start() error {
@@ -130,10 +142,10 @@ func (w *worker) start() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, "-test.run=^TestWorker$", "-test.timeout=0", fmt.Sprint("-crashes=", *crashes))
+	cmd := exec.Command(self, "-test.run=^TestWorker$", "-test.timeout=0")
 	w.stderr.Reset()
 	cmd.Env, cmd.Stderr = append(os.Environ(), workerEnv+"=1", "GOMAXPROCS=1", "GOGC=800"), &w.stderr
-	if w.seeds, err = cmd.StdinPipe(); err != nil {
+	if w.jobs, err = cmd.StdinPipe(); err != nil {
 		return err
 	}
 	stdout, err := cmd.StdoutPipe()
@@ -153,6 +165,13 @@ func (w *worker) stop() error {
 	}
 	cmd := w.cmd
 	w.cmd = nil
-	w.seeds.Close()
+	w.jobs.Close()
 	return cmd.Wait()
+}
+
+// close stops the child process, and fails the test if the child has failed.
+func (w *worker) close(t *testing.T) {
+	if err := w.stop(); err != nil {
+		t.Errorf("a worker has failed: %v\n%s", err, &w.stderr)
+	}
 }

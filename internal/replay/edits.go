@@ -1,0 +1,51 @@
+package replay
+
+import _ "embed"
+
+// addedSource is a new file of package runtime. It defines the functions that the edits call.
+//
+//go:embed runtime.go.txt
+var addedSource string
+
+// edit replaces every occurrence of a text in a file of the standard library.
+type edit struct{ file, before, after string }
+
+var edits = []edit{
+	// The seed decides Raft's election timeouts, which of the ready cases of a select runs, the order
+	// of timers that fire at the same instant, and whether a woken goroutine runs next or last.
+	{"math/rand/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"},
+	{"math/rand/v2/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.seededRand\n"},
+	{"runtime/select.go", "cheaprandn(", "selectRandn("},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(seededRand())"},
+	{"runtime/proc.go", "randomizeScheduler && next && randn(2) == 0", "next && runsLast(gp)"},
+
+	// Real time must not preempt a goroutine, not even in a system call. It must not switch a mutex to
+	// its starvation mode either, or decide when the global run queue gets its turn.
+	{"runtime/proc.go", "func retake(now int64) uint32 {\n", "func retake(now int64) uint32 {\nif seeded.on { return 0 }\n"},
+	{"runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "func internal_sync_nanotime() int64 {\nif seeded.on { return 1 }\n"},
+	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !seeded.on && pp.schedtick%61 == 0 &&"},
+
+	// Garbage is collected only while all goroutines of the bubble are blocked.
+	{"runtime/synctest.go", "waitReasonSynctestRun, traceBlockSynctest, 0)\n", "waitReasonSynctestRun, traceBlockSynctest, 0)\ncollectWhileIdle()\n"},
+
+	// A select starts the timers of its channels in the order of the channels' addresses, which differ
+	// between processes. The order of creation replaces that order.
+	{"runtime/chan.go", "\ntype hchan struct {\n\tqcount   uint           // total data in the queue\n\tdataqsiz uint           // size of the circular queue\n",
+		"\ntype hchan struct {\nqcount, dataqsiz uint\nserial uintptr\n"},
+	{"runtime/chan.go", "c.dataqsiz = uint(size)\n", "c.dataqsiz, c.serial = uint(size), channelSerial.Add(1)\n"},
+	{"runtime/select.go", "sortkey() uintptr {\n\treturn uintptr(unsafe.Pointer(c))", "sortkey() uintptr {\nreturn c.serial"},
+
+	// Hashes are constant, and the seed decides only where the iteration of a map starts. Maps must not
+	// draw from the seeded stream: a cache that is filled once per process would shift all later
+	// choices, and a run would depend on the runs before it. Temporary files still need random names.
+	{"runtime/rand.go", "func rand() uint64 {\n", "func rand() uint64 { return golden }\n\n//go:nosplit\n//go:linkname unseededRand\nfunc unseededRand() uint64 {\n"},
+	{"os/tempfile.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.unseededRand\n"},
+	{"runtime/alg.go", "func alginit() {\n", "func alginit() { initConstantHashKey() }\n\nfunc unusedAlginit() {\n"},
+	{"internal/runtime/maps/table.go", "Offset = rand()", "Offset = IterationOffset"},
+
+	// All heap pointers get the same hash, so that the order of a map does not depend on addresses.
+	// Equal hashes must fit into one table, which limits a map to about 7,000 pointer keys.
+	{"runtime/hash64.go", "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n",
+		"func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\nif spanOfHeap(r8(p)) != nil { return seed }\n"},
+	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024\n", "const maxTableCapacity = 8192\n\nvar IterationOffset uint64\n"},
+}
