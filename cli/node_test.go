@@ -421,12 +421,11 @@ func (s *server) wasReleased(t *testing.T, name string) {
 	}
 }
 
-// ports are those of which dead gives out addresses. The system gives none of them to who
-// asks for any port, nor do the scripts take them: a node can be stopped and started again
-// beside other tests. Who has the first of 400 has them all, should this package be tested
-// twice at a time.
+// ports returns the pool from which dead takes its ports. Neither the system nor another package
+// uses this range (see CONTRIBUTING.md), so a port stays free while its node is down. Listening on
+// the first port of a block of 400 reserves the block, in case this package is tested twice at a time.
 var ports = sync.OnceValue(func() (free chan int) {
-	for first := 10_000; first < 20_000; first += 400 {
+	for first := 10_000; first < 14_000; first += 400 {
 		if guard, err := net.Listen("tcp", loopback(first)); err == nil {
 			free = make(chan int, 400)
 			for port := first + 1; port < first+400; port++ {

@@ -54,10 +54,10 @@ func needHAProxy(t *testing.T) string {
 	return ""
 }
 
-// lastPort counts up from below the range in which the system chooses ports for clients.
+// lastPort counts up in the range that CONTRIBUTING.md assigns to this package.
 var lastPort = func() *atomic.Int32 {
 	var port atomic.Int32
-	port.Store(10000 + rand.Int32N(9000))
+	port.Store(18000 + rand.Int32N(400))
 	return &port
 }()
 

@@ -55,7 +55,7 @@ func freeAddresses(count, port int) ([]string, error) {
 	for range 100 {
 		from := port
 		if from == 0 {
-			from = 20000 + 10*rand.IntN(1000)
+			from = 14000 + 10*rand.IntN(400) // CONTRIBUTING.md lists the ranges
 		}
 		addresses, err := checkFree(from, count)
 		if err == nil {

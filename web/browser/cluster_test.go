@@ -107,7 +107,7 @@ func reservePorts(t testing.TB) int {
 		return err != nil || l.Close() != nil
 	}
 	for range 100 {
-		base := 22000 + 10*rand.IntN(1000)
+		base := 18500 + 10*rand.IntN(150) // CONTRIBUTING.md lists the ranges
 		reservation, err := net.Listen("tcp", loopback(base))
 		if err != nil {
 			continue
