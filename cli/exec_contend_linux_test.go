@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"math/rand/v2"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -265,10 +265,10 @@ func signalAll(sig syscall.Signal, pids ...int) {
 // stopped stops processes for a while. The last goes on a little before the others.
 func stopped(pause time.Duration, pids ...int) {
 	signalAll(syscall.SIGSTOP, pids...)
-	<-time.After(pause)
+	elapse(pause)
 	for _, pid := range slices.Backward(pids) {
 		signalAll(syscall.SIGCONT, pid)
-		<-time.After(20 * time.Millisecond)
+		elapse(20 * time.Millisecond)
 	}
 }
 
@@ -282,7 +282,7 @@ func TestExec_Contenders(t *testing.T) {
 	defer c.judge(t) // also what was noted until something else went wrong
 	// Every other round ends a grant for sure, so that a few rounds have some.
 	kinds := [2][]string{{"exec killed", "guard killed", "command killed", "TERM"}}
-	for kind := range disturbances {
+	for _, kind := range slices.Sorted(maps.Keys(disturbances)) {
 		if !slices.Contains(kinds[0], kind) {
 			kinds[1] = append(kinds[1], kind)
 		}
@@ -291,12 +291,13 @@ func TestExec_Contenders(t *testing.T) {
 	if testing.Short() {
 		rounds /= 3
 	}
+	random := seededRandom(t)
 	for round := range rounds {
 		c.contend(t)
 		c.holder(t)
-		<-time.After(rand.N(contenderTTL / 2))
+		elapse(randomDelay(random, contenderTTL/2))
 		of := kinds[round%2]
-		kind, pause := of[rand.N(len(of))], contenderTTL/4+rand.N(2*contenderTTL)
+		kind, pause := of[random.IntN(len(of))], contenderTTL/4+randomDelay(random, 2*contenderTTL)
 		t.Logf("round %d: %s, %v", round, kind, pause)
 		disturbances[kind](t, c, pause)
 	}

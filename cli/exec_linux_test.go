@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -119,11 +118,12 @@ func TestExec_SignalAtAnyMoment(t *testing.T) {
 	if testing.Short() {
 		rounds = 20
 	}
+	random := seededRandom(t)
 	started, usual := 0, 30*time.Millisecond // about what it takes until the command runs
 	for round := range rounds {
 		sig := supervise.StopSignals[round%len(supervise.StopSignals)]
 		p := launch(t, s.address, "exec", "--ttl", "1h", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
-		<-time.After(rand.N(2 * usual))
+		elapse(randomDelay(random, 2*usual))
 		p.signal(t, sig)
 		code := p.code(t)
 		// Before the first packages are initialized, Go's runtime answers a QUIT with a trace.
@@ -218,7 +218,7 @@ func TestExec_SameSignalTwice(t *testing.T) {
 	p := launch(t, s.address, "exec", "a", "--", "sh", "-c", "trap 'sleep 0.5; exit 4' TERM; echo up; while :; do sleep 0.02; done")
 	p.line(t)
 	p.signal(t, syscall.SIGTERM)
-	<-time.After(5 * time.Millisecond) // together they might arrive as one
+	s.until(t, "the first signal is delivered", p.signalsDelivered)
 	p.signal(t, syscall.SIGTERM)
 	if code := p.code(t); code != 4 {
 		t.Errorf("exit code %d", code)
@@ -229,7 +229,7 @@ func TestExec_SameSignalTwice(t *testing.T) {
 	p.line(t)
 	p.line(t) // it works now, and will not end before it has written
 	p.signal(t, syscall.SIGINT)
-	<-time.After(5 * time.Millisecond)
+	s.until(t, "the first signal is delivered", p.signalsDelivered)
 	p.signal(t, syscall.SIGINT)
 	if code := p.code(t); code != 128+int(syscall.SIGINT) {
 		t.Errorf("exit code %d", code)

@@ -3,7 +3,6 @@ package cli
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"syscall"
@@ -40,8 +39,9 @@ func TestExec_SignalsOnce(t *testing.T) {
 			want = []syscall.Signal{syscall.SIGINT, syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM, syscall.SIGTERM}
 		}
 		for _, sig := range want {
-			// Not the same again; nor one that may have come before the command was there.
-			<-time.After(250 * time.Millisecond)
+			// For 200 ms, exec treats a signal as a repetition of the previous signal, or as a
+			// signal that the group may have received before the command existed.
+			elapse(250 * time.Millisecond)
 			if err := syscall.Kill(to, sig); err != nil {
 				t.Fatal(err)
 			}
@@ -75,17 +75,18 @@ func TestExec_GroupSignalAtAnyMoment(t *testing.T) {
 	if testing.Short() {
 		rounds /= 4
 	}
+	random := seededRandom(t)
 	begun := time.Now()
 	launch(t, s.address, "exec", "--ttl", "1h", "a", "--", "true").code(t)
 	started, usual := 0, time.Since(begun)/2 // about what it takes until the command runs
 	for round := range rounds {
 		sig := supervise.StopSignals[round%len(supervise.StopSignals)]
-		command := []string{"exec", "elect"}[rand.N(2)]
+		command := []string{"exec", "elect"}[random.IntN(2)]
 		if sig == syscall.SIGHUP {
 			command = "exec" // without a terminal, elect ignores HUP until its command starts
 		}
 		p := launch(t, s.address, command, "--ttl", "1h", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
-		<-time.After(rand.N(2 * usual))
+		elapse(randomDelay(random, 2*usual))
 		if err := syscall.Kill(-p.cmd.Process.Pid, sig); err != nil {
 			t.Fatal(err)
 		}
@@ -121,12 +122,12 @@ func TestExec_StartsOnlyUnderItsLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	stoppedBefore := 0
+	random, stoppedBefore := seededRandom(t), 0
 	for round := range 10 {
 		name, ran := fmt.Sprint("a", round), t.TempDir()+"/ran"
 		p := launch(t, s.address, "exec", "--ttl", "500ms", name, "--", "touch", ran)
 		s.until(t, "exec has the lease, or had it", func() bool { l := s.lease(t, name); return l.State == "held" || l.Last != nil })
-		<-time.After(rand.N(20 * time.Millisecond)) // somewhere in the start of the monitor and the guard
+		elapse(randomDelay(random, 20*time.Millisecond)) // somewhere in the start of the monitor and the guard
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGSTOP)
 		if _, err := os.Stat(ran); err == nil || s.lease(t, name).State != "held" {
 			_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGCONT)

@@ -270,7 +270,7 @@ func TestHold_WriteToldLate(t *testing.T) {
 		node.ServeHTTP(landed, r)
 		h := <-processes
 		h.signal(t, syscall.SIGSTOP)
-		<-time.After(hold.MinPause + 200*time.Millisecond) // to be noticed
+		elapse(hold.MinPause + 200*time.Millisecond) // hold does not report a shorter pause
 		w.Write(landed.Body.Bytes())
 		h.signal(t, syscall.SIGCONT)
 	})

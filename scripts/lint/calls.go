@@ -2,6 +2,7 @@ package main
 
 import (
 	"go/ast"
+	"go/token"
 	"regexp"
 	"slices"
 	"strings"
@@ -43,6 +44,13 @@ var mayPanic = []string{
 	"httpapi/response.go", "httpapi/events.go", "httpapi/lab.go", "httpapi/problem.go", "httpapi/routes.go", "httpapi/stream.go",
 }
 
+// maySleep lists the test files that may sleep in real time, because real processes cannot use the
+// virtual time of testing/synctest.
+var maySleep = []string{
+	"cli/delay_linux_test.go",      // the length of a pause and the moment of a signal are inputs of the tests
+	"examples/child/child_test.go", // the child processes sleep until they are killed
+}
+
 func isProgram(s *source) bool { return s.tree.Name.Name == "main" || s.pkg == "cli" }
 
 func (s *source) checkCalls() {
@@ -77,13 +85,19 @@ func (s *source) function(n ast.Node) string {
 	return ""
 }
 
-// checkSleeps reports tests that sleep in real time. Sleeping is allowed in a testing/synctest
-// bubble, where time is virtual. The check does not follow calls, so in a file that imports synctest
-// it assumes that helpers and stored functions run in a bubble. It still checks the body of each
-// test, and the subtests and goroutines that the body starts directly.
+// checkSleeps reports tests that sleep in real time, with time.Sleep or with the statement
+// <-time.After(d). Sleeping is allowed in a testing/synctest bubble, where time is virtual. The
+// check does not follow calls, so in a file that imports synctest it assumes that helpers and stored
+// functions run in a bubble. It still checks the body of each test, and the subtests and goroutines
+// that the body starts directly.
 func (s *source) checkSleeps() {
+	if slices.Contains(maySleep, s.path) {
+		return
+	}
+	const reason = "a test that sleeps in real time is slow and fails on a busy machine; use testing/synctest, or wait for the event itself with a deadline"
 	bubbles := s.imports["synctest"] != ""
 	runsHere := make(map[ast.Expr]bool) // function literals that run outside a bubble
+	inSelect := make(map[ast.Stmt]bool) // in a select, time.After is a deadline and not a sleep
 	ast.Inspect(s.tree, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
@@ -99,9 +113,25 @@ func (s *source) checkSleeps() {
 			return !bubbles || runsHere[n]
 		case *ast.SelectorExpr:
 			if s.function(n) == "time.Sleep" {
-				s.found(n, "sleep", "a test that sleeps in real time is slow and fails on a busy machine; use testing/synctest, or wait for the event itself with a deadline")
+				s.found(n, "sleep", reason)
+			}
+		case *ast.CommClause:
+			inSelect[n.Comm] = true
+		case *ast.ExprStmt:
+			if !inSelect[n] && s.receivesFromAfter(n.X) {
+				s.found(n, "sleep", reason)
 			}
 		}
 		return true
 	})
+}
+
+// receivesFromAfter reports whether an expression has the form <-time.After(d).
+func (s *source) receivesFromAfter(e ast.Expr) bool {
+	receive, ok := e.(*ast.UnaryExpr)
+	if !ok || receive.Op != token.ARROW {
+		return false
+	}
+	call, ok := receive.X.(*ast.CallExpr)
+	return ok && s.function(call.Fun) == "time.After"
 }

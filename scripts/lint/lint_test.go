@@ -77,6 +77,21 @@ var cases = []struct {
 	{"sleeping tests", map[string]string{
 		"fsm/a.go":      "package fsm\n",
 		"fsm/a_test.go": "package fsm\n\nimport \"time\"\n\nfunc wait() { time.Sleep(1) } // want sleep\n",
+		"fsm/after_test.go": `package fsm
+
+import "time"
+
+func wait(done chan struct{}) {
+	<-time.After(1) // want sleep
+	select {
+	case <-done:
+		<-time.After(1) // want sleep
+	case <-time.After(1):
+	}
+}
+`,
+		"cli/a.go":                "package cli\n",
+		"cli/delay_linux_test.go": "package cli\n\nimport \"time\"\n\nfunc elapse() { time.Sleep(1) }\n",
 		"fsm/b_test.go": `package fsm
 
 import (
@@ -93,6 +108,7 @@ func TestIn(t *testing.T) {
 		})
 	})
 	bubble(t, func() { time.Sleep(1) })
+	bubble(t, func() { <-time.After(1) })
 	stored := func(t *testing.T) { time.Sleep(1) }
 	synctest.Test(t, stored)
 }
