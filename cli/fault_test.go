@@ -181,10 +181,9 @@ func TestFault_StopDuringCut(t *testing.T) {
 	x.fault(id, "delay", "--delay", "200ms", "--for", "10m")
 	x.fault(id, "cut", "--peers", "clients", "--for", "10m")
 	x.said(id, "FAULT begins: id=f3") // after its answer
-	start := time.Now()
 	x.nodes[id].stop(t)
-	if took := time.Since(start); took > 5*time.Second {
-		t.Errorf("it took %v", took)
+	if log := x.nodes[id].stderr.String(); strings.Count(log, `why="this node is stopping"`) != 3 || strings.Contains(log, "deadline exceeded") {
+		t.Errorf("the node must heal all three faults, so that no step of the shutdown times out:\n%s", log)
 	}
 	x.said(id, `FAULT healed: id=f3 what="cut to and from clients for 10m0s" why="this node is stopping"`)
 	x.leader(id)

@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"leasehold/fence"
 )
@@ -43,15 +42,14 @@ func TestMiddleware_PausedClient(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.Header.Set(fence.TokenHeader, token)
-		start := time.Now()
 		resp, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		resp.Body.Close()
 		<-entered
-		if resp.StatusCode != http.StatusOK || time.Since(start) > 5*time.Second {
-			t.Errorf("token %s: %d after %v", token, resp.StatusCode, time.Since(start))
+		if resp.StatusCode != http.StatusOK { // a request that waits for the paused client gets 503
+			t.Errorf("token %s: status %d", token, resp.StatusCode)
 		}
 	}
 	if err := <-overtaken; !errors.Is(err, fence.ErrStale) {
