@@ -34,52 +34,33 @@ const (
 )
 
 // node is one process of the cluster under test: it, or the ones after it that go on
-// from its folder.
+// from its dir.
 type node struct {
 	id, address string
-	folder      string
+	dir         string
 	args        []string
 	output      *output
 	start       func(*exec.Cmd) error
 	program     string
 
 	mu    sync.Mutex // guards what follows
-	busy  bool       // somebody stops or starts it
 	cmd   *exec.Cmd  // nil while it is down
 	ended chan struct{}
 	exit  int // exit code of the last process that has ended
 }
 
-// newNode prepares a node in a folder of its own, with its output in a file.
-func newNode(cfg *Config, id, address, members, folder string, start func(*exec.Cmd) error) (*node, error) {
-	n := &node{id: id, address: address, folder: folder, start: start, program: cfg.Program}
+// newNode prepares a node in a dir of its own, with its output in a file.
+func newNode(cfg *Config, id, address, members, dir string, start func(*exec.Cmd) error) (*node, error) {
+	n := &node{id: id, address: address, dir: dir, start: start, program: cfg.Program}
 	n.args = []string{
-		"serve", "--id", id, "--address", address, "--data", filepath.Join(folder, "data", id), "--cluster", members, "--lab",
+		"serve", "--id", id, "--address", address, "--data", filepath.Join(dir, "data", id), "--cluster", members, "--lab",
 		"--lab-seed", strconv.FormatUint(cfg.Seed, 10), "--heartbeat-timeout", heartbeatTimeout.String(), "--election-timeout", heartbeatTimeout.String(),
 		"--snapshot-threshold", strconv.Itoa(snapshotThreshold), "--snapshot-interval", snapshotInterval.String(), "--trailing-logs", strconv.Itoa(trailingLogs),
 		"--max-ttl", work.DefaultConfig().LongestTTL.String(), "--max-waiters", strconv.Itoa(work.DefaultConfig().Waiters),
 	}
 	var err error
-	n.output, err = newOutput(filepath.Join(folder, id+".log"))
+	n.output, err = newOutput(filepath.Join(dir, id+".log"))
 	return n, err
-}
-
-// claim makes the caller the one who stops and starts the node, if it runs and nobody
-// else does.
-func (n *node) claim() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.busy || n.cmd == nil {
-		return false
-	}
-	n.busy = true
-	return true
-}
-
-func (n *node) free() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.busy = false
 }
 
 // begin starts the process. ended is closed when it has ended.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"leasehold/lease"
@@ -49,7 +50,7 @@ func (p *progress) line() string {
 			p.expiries[e.Index] = true
 		}
 	}
-	active := p.run.nemesis.activeFaults()
+	active := strings.Join(p.run.nemesis.Active(), ", ")
 	if active == "" {
 		active = "no fault"
 	}

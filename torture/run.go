@@ -1,20 +1,19 @@
 package torture
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
 	"leasehold/faults"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
+	"leasehold/torture/internal/nemesis"
 	"leasehold/torture/work"
 )
 
@@ -65,7 +64,7 @@ type run struct {
 	log      *work.Log
 	cluster  *cluster
 	monitor  *monitor
-	nemesis  *nemesis
+	nemesis  *nemesis.Nemesis
 	machine  *machine
 	notes    []string
 }
@@ -102,7 +101,7 @@ func (r *run) do(ctx context.Context) (err error) {
 	r.log = work.NewLog(r.recorder)
 	r.log.Add(history.Run{Title: r.cfg.title(), Seed: r.cfg.Seed, Version: r.cfg.Version, Command: r.cfg.Command})
 	r.monitor = newMonitor(r.cluster, r.log)
-	r.nemesis = newNemesis(r.cluster, r.monitor, r.log)
+	r.nemesis = nemesis.New(&realNodes{r.cluster, r.monitor, r.log, cancel}, r.cluster.ids(), r.log)
 	r.machine = newMachine(r.cfg.Out)
 	schedule, err := r.cfg.schedule(r.cluster.ids())
 	if err != nil {
@@ -111,26 +110,19 @@ func (r *run) do(ctx context.Context) (err error) {
 	return r.play(ctx, cancel, schedule)
 }
 
-// play runs clients, faults and monitors beside each other, until the clients are done.
+// play runs the clients, the nemesis and the monitors concurrently until the clients have finished.
 func (r *run) play(ctx context.Context, cancel context.CancelCauseFunc, schedule faults.Schedule) error {
-	var beside, injecting sync.WaitGroup
-	defer r.nemesis.supervisors.Wait()
-	defer beside.Wait()
+	var background, injecting sync.WaitGroup
+	defer r.nemesis.Wait()
+	defer background.Wait()
 	defer cancel(errStopped)
 	for _, n := range r.cluster.nodes {
-		r.nemesis.supervise(ctx, n)
+		r.nemesis.Supervise(ctx, n.id)
 	}
-	beside.Go(func() { r.monitor.watch(ctx) })
-	beside.Go(func() { r.machine.watch(ctx) })
-	beside.Go(func() { newProgress(r).report(ctx) })
-	beside.Go(func() {
-		select {
-		case <-r.nemesis.failed:
-			cancel(r.nemesis.err)
-		case <-ctx.Done():
-		}
-	})
-	injecting.Go(func() { r.nemesis.play(ctx, schedule) })
+	background.Go(func() { r.monitor.watch(ctx) })
+	background.Go(func() { r.machine.watch(ctx) })
+	background.Go(func() { newProgress(r).report(ctx) })
+	injecting.Go(func() { r.nemesis.Play(ctx, schedule) })
 	err := work.Run(ctx, r.work())
 	injecting.Wait()
 	if err == nil && ctx.Err() == nil {
@@ -165,14 +157,14 @@ func (r *run) finish(ctx context.Context) {
 	if err != nil {
 		r.notes = append(r.notes, "the end of the log was not read: "+err.Error())
 	}
+	r.nemesis.RecordQuorumLoss()
 	r.log.Add(history.End{At: r.log.Now(), LogComplete: err == nil})
 }
 
 // judge checks the history.
 func (r *run) judge() *Outcome {
-	out := &Outcome{Config: r.cfg, History: r.recorder.History(), Applied: r.nemesis.applied, Skipped: r.nemesis.skipped, Notes: r.notes}
+	out := &Outcome{Config: r.cfg, History: r.recorder.History(), Applied: r.nemesis.Applied(), Skipped: r.nemesis.Skipped(), Notes: r.notes}
 	out.LateCPU, out.LateDisk = r.machine.late()
-	slices.SortStableFunc(out.Applied, func(a, b faults.Step) int { return cmp.Compare(a.AtMillis, b.AtMillis) })
 	if err := r.recorder.Err(); err != nil {
 		out.Notes = append(out.Notes, "the history file is incomplete: "+err.Error())
 	}

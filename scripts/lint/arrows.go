@@ -64,7 +64,7 @@ var arrows = map[string][]string{
 	// The logic of the commands that the labs use. Their flags and output are in cli.
 	"cli/internal/grade":     {"cli/internal/exercise"},
 	"cli/internal/hold":      {"client", "supervise", "timeline"},
-	"cli/internal/schedule":  {"client"},
+	"cli/internal/schedule":  {"client", "internal/steps"},
 	"cli/internal/stopwatch": {"client", "cluster"},
 
 	// These packages run the child process of exec and elect.
@@ -122,11 +122,16 @@ var arrows = map[string][]string{
 	// The workload uses only the client, so it runs against real and simulated clusters. The
 	// simulation combines servers, workload and checker. It is for tests, so no arrow leads to it.
 	"torture/work":          {"client", "torture/history"},
-	"torture/sim":           {"cluster/clustertest", "httpapi", "torture/work", "torture/check", "torture/internal/oracle"},
-	"torture/sets":          {"faults"},
+	"torture/sim":           {"cluster/clustertest", "httpapi", "torture/work", "torture/check", "torture/internal/oracle", "torture/internal/nemesis", "torture/internal/recipe"},
+	"torture/sets":          {"torture/internal/recipe"},
 	"torture/mutants":       {},
 	"torture/mutants/build": {"torture/mutants"},
-	"torture":               {"torture/check", "torture/work", "torture/sets", "picture"},
+	"torture":               {"torture/check", "torture/work", "torture/sets", "torture/internal/nemesis", "picture"},
+
+	// Real and simulated clusters share the code that generates and plays fault schedules.
+	"internal/steps":           {"faults"},
+	"torture/internal/recipe":  {"faults"},
+	"torture/internal/nemesis": {"internal/steps", "torture/work"},
 
 	// The oracles check Raft's invariants from outside a node, and swarm searches for violations.
 	"torture/internal/oracle": {"cluster"},

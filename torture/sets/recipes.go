@@ -5,99 +5,86 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/torture/internal/recipe"
 )
 
-// ms and s are durations in the recipes.
+// These abbreviations keep each recipe on one line.
 const (
 	ms = time.Millisecond
 	s  = time.Second
 )
 
-// on is a recipe: that fault on that node, for a time between two bounds. An empty
-// node is any one of them.
-func on(node string, f faults.Fault, low, high time.Duration) func(*drawing) {
-	return func(d *drawing) {
-		of := node
-		if of == "" {
-			of = d.node()
-		}
-		d.add(of, f, low, high)
-	}
-}
+var on, kind = recipe.On, recipe.Kind
 
-// kind is a fault without more to say.
-func kind(k faults.Kind) faults.Fault { return faults.Fault{Kind: k} }
+type generator = recipe.Generator
 
-// hung is a disk on which no write ends before the fault does.
+// nodesAndClients lists every possible peer. The nemesis ignores the nodes that a cluster lacks.
+func nodesAndClients() []string { return []string{"n1", "n2", "n3", "n4", "n5", faults.Clients} }
+
+// hung blocks every write to the disk until the fault ends.
 var hung = faults.Fault{Kind: faults.SlowFsync, DelayMillis: faults.MaxDelay.Milliseconds()}
 
 var (
-	kill = []func(*drawing){
+	kill = []recipe.Recipe{
 		on(faults.Leader, kind(faults.Kill), 200*ms, 5*s),
 		on(faults.Follower, kind(faults.Kill), 2*s, 8*s),
 		on(faults.Minority, kind(faults.Kill), 500*ms, 8*s),
 		on(faults.Leader, kind(faults.Stop), 200*ms, 3*s),
 		on(faults.Leader, kind(faults.Kill), 3*s, 8*s),
 	}
-	blackout = []func(*drawing){
+	blackout = []recipe.Recipe{
 		on(faults.Majority, kind(faults.Kill), 2*s, 5*s),
 		on(faults.All, kind(faults.Kill), 200*ms, 3*s),
 		on(faults.Majority, kind(faults.Kill), 200*ms, 2*s),
 		on(faults.All, kind(faults.Stop), 200*ms, 2*s),
 	}
-	// One to three of the longest TTLs, and shorter than an election.
-	pause = []func(*drawing){
+	// Most pauses outlast the TTL of a lease, and some are too short to cause an election.
+	pause = []recipe.Recipe{
 		on(faults.Leader, kind(faults.Pause), 2*s, 6*s),
 		on(faults.Leader, kind(faults.Pause), 300*ms, 900*ms),
 		on(faults.Follower, kind(faults.Pause), 2*s, 6*s),
 		on(faults.Minority, kind(faults.Pause), s, 6*s),
 		on(faults.All, kind(faults.Pause), 300*ms, 3*s),
 	}
-	isolate = []func(*drawing){
+	isolate = []recipe.Recipe{
 		on(faults.Leader, kind(faults.Cut), s, 6*s),
-		on(faults.Leader, faults.Fault{Kind: faults.Cut, Peers: everybody()}, s, 6*s),
+		on(faults.Leader, faults.Fault{Kind: faults.Cut, Peers: nodesAndClients()}, s, 6*s),
 		on(faults.Follower, kind(faults.Cut), s, 6*s),
 		on(faults.Leader, kind(faults.Cut), 200*ms, s),
 		on(faults.All, kind(faults.LateExpiry), 10*s, 20*s),
 	}
-	split  = []func(*drawing){partition, ring, partition}
-	oneWay = []func(*drawing){
+	split  = []recipe.Recipe{recipe.Partition(s, 6*s), ring, recipe.Partition(s, 6*s)}
+	oneWay = []recipe.Recipe{
 		on(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: faults.In}, s, 6*s),
 		on(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: faults.Out}, s, 6*s),
-		func(d *drawing) {
-			d.add(faults.Follower, faults.Fault{Kind: faults.Cut, Direction: d.direction()}, s, 6*s)
-		},
-		func(d *drawing) {
-			d.add(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: d.direction(), Peers: []string{faults.Clients}}, 500*ms, 3*s)
-		},
+		func(g *generator) { g.Add(faults.Follower, g.OneWay(faults.Cut), s, 6*s) },
+		func(g *generator) { g.Add(faults.Leader, g.OneWay(faults.Cut, faults.Clients), 500*ms, 3*s) },
 	}
-	slowLinks = []func(*drawing){
-		delay(faults.Leader), delay(""), loss(faults.Leader), loss(""),
+	slowLinks = []recipe.Recipe{
+		delay(faults.Leader), delay(recipe.AnyNode), loss(faults.Leader), loss(recipe.AnyNode),
 		on(faults.Leader, faults.Fault{Kind: faults.Delay, DelayMillis: 50, JitterMillis: 400, Peers: []string{faults.Clients}}, 2*s, 6*s),
 	}
-	jam = []func(*drawing){
+	jam = []recipe.Recipe{
 		on(faults.Leader, kind(faults.Jam), 300*ms, 3*s),
-		on("", kind(faults.Jam), 300*ms, 3*s),
+		on(recipe.AnyNode, kind(faults.Jam), 300*ms, 3*s),
 		on(faults.Leader, faults.Fault{Kind: faults.Jam, Peers: []string{faults.Clients}}, 500*ms, 3*s),
-		func(d *drawing) {
-			d.add(faults.Leader, faults.Fault{Kind: faults.Jam, Direction: d.direction(), Peers: everybody()}, 300*ms, 3*s)
-		},
+		func(g *generator) { g.Add(faults.Leader, g.OneWay(faults.Jam, nodesAndClients()...), 300*ms, 3*s) },
 	}
-	replies = []func(*drawing){
+	replies = []recipe.Recipe{
 		dropReplies(""), dropReplies("/v1/acquire"), dropReplies(""), dropReplies("/v1/release"),
 		on(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: faults.Out, Peers: []string{faults.Clients}}, 300*ms, 3*s),
 	}
-	disk = []func(*drawing){
+	disk = []recipe.Recipe{
 		on(faults.Leader, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 50}, 2*s, 6*s),
 		on(faults.Leader, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 300}, s, 4*s),
 		on(faults.All, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 20}, 2*s, 6*s),
 		on(faults.Leader, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 2500}, 4*s, 8*s),
-		on(faults.Leader, hung, 12*s, 14*s), // for longer than a node waits for its disk
-		on("", hung, 2*s, 8*s),
+		on(faults.Leader, hung, 12*s, 14*s), // longer than a node waits for its disk
+		on(recipe.AnyNode, hung, 2*s, 8*s),
 		on(faults.Leader, kind(faults.DiskFull), 100*ms, 3*s),
-		on("", kind(faults.DiskFull), 100*ms, 5*s),
+		on(recipe.AnyNode, kind(faults.DiskFull), 100*ms, 5*s),
 	}
-	clock = []func(*drawing){
+	clock = []recipe.Recipe{
 		on(faults.All, faults.Fault{Kind: faults.ClockRate, Percent: 90}, 3*s, 10*s),
 		on(faults.All, faults.Fault{Kind: faults.ClockRate, Percent: 110}, 3*s, 10*s),
 		on(faults.Leader, kind(faults.ClockStall), 300*ms, 4*s),
@@ -105,7 +92,7 @@ var (
 		on(faults.All, faults.Fault{Kind: faults.WallShift, ShiftMillis: time.Hour.Milliseconds()}, 2*s, 10*s),
 		on(faults.Leader, faults.Fault{Kind: faults.WallShift, ShiftMillis: -time.Hour.Milliseconds()}, 2*s, 10*s),
 	}
-	members = []func(*drawing){
+	members = []recipe.Recipe{
 		on(faults.Follower, kind(faults.Replace), 500*ms, 2*s),
 		on(faults.Leader, kind(faults.Transfer), 100*ms, 100*ms),
 		on(faults.Leader, kind(faults.Replace), 500*ms, 2*s),
@@ -129,49 +116,19 @@ var all = []Set{
 	{"members", "disks are lost and nodes replaced, leadership is transferred, the leader is killed", members},
 }
 
-func delay(node string) func(*drawing) {
-	return func(d *drawing) {
-		on(node, faults.Fault{Kind: faults.Delay, DelayMillis: 5 + d.rand.Int64N(100), JitterMillis: 1 + d.rand.Int64N(100)}, 2*s, 6*s)(d)
+func delay(node string) recipe.Recipe {
+	return func(g *generator) { g.Add(node, g.Delay(), 2*s, 6*s) }
+}
+
+func loss(node string) recipe.Recipe {
+	return func(g *generator) { g.Add(node, g.Loss(), 2*s, 6*s) }
+}
+
+// dropReplies drops responses of the leader, to which the other nodes redirect clients.
+func dropReplies(path string) recipe.Recipe {
+	return func(g *generator) {
+		g.Add(faults.Leader, faults.Fault{Kind: faults.DropReply, Count: 2 + g.Rand.Int64N(12), Path: path}, s, 4*s)
 	}
 }
 
-func loss(node string) func(*drawing) {
-	return func(d *drawing) {
-		on(node, faults.Fault{Kind: faults.Loss, Percent: 5 + d.rand.Int64N(40)}, 2*s, 6*s)(d)
-	}
-}
-
-// dropReplies loses answers of the leader, which is where the others send clients.
-func dropReplies(path string) func(*drawing) {
-	return func(d *drawing) {
-		d.add(faults.Leader, faults.Fault{Kind: faults.DropReply, Count: 2 + d.rand.Int64N(12), Path: path}, s, 4*s)
-	}
-}
-
-// partition cuts as many nodes as the rest can do without off from that rest.
-func partition(d *drawing) {
-	order := d.rand.Perm(len(d.nodes))
-	few := (len(d.nodes) - 1) / 2
-	var rest []string
-	for _, i := range order[few:] {
-		rest = append(rest, d.nodes[i])
-	}
-	lasts := d.between(s, 6*s)
-	for _, i := range order[:few] {
-		d.add(d.nodes[i], faults.Fault{Kind: faults.Cut, Peers: rest}, lasts, lasts)
-	}
-}
-
-// ring makes majorities that overlap: each of five nodes reaches its two neighbours,
-// and no two reach the same nodes. Three nodes have one link cut instead.
-func ring(d *drawing) {
-	lasts := d.between(s, 6*s)
-	n, cuts := len(d.nodes), len(d.nodes)
-	if n < 5 {
-		cuts = 1
-	}
-	start := d.rand.IntN(n)
-	for i := range cuts {
-		d.add(d.nodes[(start+i)%n], faults.Fault{Kind: faults.Cut, Peers: []string{d.nodes[(start+i+2)%n]}}, lasts, lasts)
-	}
-}
+func ring(g *generator) { g.Ring(g.Between(s, 6*s), g.Rand.IntN(len(g.Nodes))) }

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"slices"
 
 	"leasehold/faults"
 	"leasehold/faults/lab"
@@ -10,49 +9,44 @@ import (
 	"leasehold/torture/work"
 )
 
-// disk makes a disk slow or full until the time of the fault is over, whatever becomes of
-// the process.
-func (nm *nemesis) disk(ctx context.Context, id string, f faults.Fault) bool {
-	now := nm.log.Now()
-	step := faults.Step{AtMillis: now.Milliseconds(), Node: id, Fault: f}
-	nm.mu.Lock()
-	nm.disks[id] = append(nm.disks[id], step)
-	nm.mu.Unlock()
-	if injector := nm.cluster.Lab(id); injector != nil && nm.cluster.Node(id) != nil {
-		_, _ = injector.Begin(f) // or else the node is on its way down, and has it when it is back
+// injectDiskFault makes a disk slow or full for the duration of the step, even if the node is down
+// or restarts in the meantime.
+func (sn *simulatedNodes) injectDiskFault(ctx context.Context, step faults.Step) {
+	step.AtMillis = sn.log.Now().Milliseconds()
+	sn.mu.Lock()
+	sn.disks = append(sn.disks, step)
+	sn.mu.Unlock()
+	if injector := sn.cluster.Lab(step.Node); injector != nil && sn.Running(step.Node) {
+		_, _ = injector.Begin(step.Fault) // a node that is stopping gets the fault when it restarts
 	}
-	work.Sleep(ctx, f.Duration())
-	nm.mu.Lock()
-	defer nm.mu.Unlock()
-	nm.disks[id] = slices.DeleteFunc(nm.disks[id], func(s faults.Step) bool { return s.AtMillis == step.AtMillis })
-	return true
+	work.Sleep(ctx, step.Duration())
 }
 
-// restoreDiskFaults puts on the injector of a new process what is still wrong with its disk.
-func (nm *nemesis) restoreDiskFaults(id string, injector *lab.Injector) {
-	for _, f := range nm.diskFaults(id) {
-		_, _ = injector.Begin(f) // a new injector has room
+// restoreDiskFaults starts the remaining disk faults of a node on the injector of its new process.
+func (sn *simulatedNodes) restoreDiskFaults(id string, injector *lab.Injector) {
+	for _, f := range sn.diskFaults(id) {
+		_, _ = injector.Begin(f) // a new injector is neither full nor closed
 	}
 }
 
-// diskFaults is what is wrong with the disk of a node, for as long as it will be.
-func (nm *nemesis) diskFaults(id string) (all []faults.Fault) {
-	now := nm.log.Now()
-	nm.mu.Lock()
-	defer nm.mu.Unlock()
-	for _, s := range nm.disks[id] {
-		f := s.Fault
-		if f.DurationMillis -= (now - s.At()).Milliseconds(); f.DurationMillis > 0 {
-			all = append(all, f)
+// diskFaults returns the active disk faults of a node, each with its remaining duration.
+func (sn *simulatedNodes) diskFaults(id string) (active []faults.Fault) {
+	now := sn.log.Now()
+	sn.mu.Lock()
+	defer sn.mu.Unlock()
+	for _, step := range sn.disks {
+		f := step.Fault
+		if f.DurationMillis -= (now - step.At()).Milliseconds(); step.Node == id && f.DurationMillis > 0 {
+			active = append(active, f)
 		}
 	}
-	return all
+	return active
 }
 
-// awaitDisk waits until the disk no longer hangs. A process on such a disk does not even
-// end, and none can begin.
-func (nm *nemesis) awaitDisk(ctx context.Context, id string) {
-	for _, f := range nm.diskFaults(id) {
+// awaitDisk waits until a node's disk no longer hangs. On a real machine, a process cannot exit
+// while its disk hangs, so no new process could start.
+func (sn *simulatedNodes) awaitDisk(ctx context.Context, id string) {
+	for _, f := range sn.diskFaults(id) {
 		if history.KindOf(f) == history.HungDisk {
 			work.Sleep(ctx, f.Duration())
 		}

@@ -20,10 +20,10 @@ const overdue = 5 * time.Second
 
 // deliverOverdue is called when the process of a node begins to write a new term to its disk. It
 // has the overdue messages of the other nodes arrive now.
-func (nm *nemesis) deliverOverdue(id string, p *process) {
-	for _, other := range nm.running() {
-		injector := nm.cluster.Lab(other.ID())
-		if other.ID() == id || injector == nil {
+func (sn *simulatedNodes) deliverOverdue(id string, p *process) {
+	for _, other := range sn.cluster.Running() {
+		injector := sn.cluster.Lab(other)
+		if other == id || injector == nil {
 			continue
 		}
 		for a := range injector.On(faults.Delay) {

@@ -1,67 +1,44 @@
 package sim
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"leasehold/cluster"
-	"leasehold/faults"
-	"leasehold/torture/history"
+	"leasehold/torture/internal/nemesis"
 	"leasehold/torture/work"
 )
 
-// operatorLooks is how often whoever changes the members tries again.
-const operatorLooks = 200 * time.Millisecond
-
-// replace loses the disk of a node. It starts again with an empty one, and takes part when
-// the member that it was has been removed, as an operator does after some time. One node at
-// a time: of those that are left, fewer could be a majority than the schedule thinks.
-func (nm *nemesis) replace(ctx context.Context, id string, lasts time.Duration) bool {
-	select {
-	case nm.replacing <- struct{}{}:
-		defer func() { <-nm.replacing }()
-	default:
-		return false
-	}
-	if !nm.claim(id) {
-		return false
-	}
-	from := nm.log.Now()
-	nm.crash(id)
-	nm.cluster.Wipe(id)
-	nm.start(ctx, id)
-	nm.free(id)
-	work.Sleep(ctx, lasts)
-	var back time.Duration // since when it may have counted for a majority again
-	looked := from         // when the look before this one began
-	for removed, done := false, false; !done && ctx.Err() == nil; {
-		now := nm.log.Now()
-		done = nm.replaced(ctx, id)
-		removed = removed || !nm.votes(nm.leader(), id)
-		if (done || removed && slices.ContainsFunc(nm.nodes, func(of string) bool { return nm.votes(of, id) })) && back == 0 {
-			back = looked
+// Rejoin assumes that the node may count toward a majority as soon as the old member has been
+// removed and any node lists the new member as a voter.
+func (sn *simulatedNodes) Rejoin(ctx context.Context, id string) (absentUntil time.Duration) {
+	listsVoter := func(observer string) bool { return sn.listsVoter(observer, id) }
+	var removed, mayCount, done bool
+	for !done && ctx.Err() == nil {
+		now := sn.log.Now()
+		done = sn.tryRejoin(ctx, id)
+		removed = removed || !listsVoter(sn.Leader())
+		mayCount = mayCount || done || removed && slices.ContainsFunc(sn.ids, listsVoter)
+		if !mayCount {
+			absentUntil = now
 		}
-		looked = now
-		work.Sleep(ctx, operatorLooks)
+		work.Sleep(ctx, nemesis.RejoinInterval)
 	}
-	nm.out(outage{from, cmp.Or(back, nm.log.Now()), id, faults.Fault{Kind: faults.Kill}})
-	return true
+	return absentUntil
 }
 
-// votes reports whether a node takes another one for a voter. One that does not run takes
-// everybody for one.
-func (nm *nemesis) votes(of, id string) bool {
-	n := nm.cluster.Node(of)
+// listsVoter reports whether the observer lists id as a voter. If the observer is down, its
+// configuration is unknown and listsVoter returns true.
+func (sn *simulatedNodes) listsVoter(observer, id string) bool {
+	n := sn.cluster.Node(observer)
 	return n == nil || slices.ContainsFunc(n.Members().Members, func(m cluster.MemberStatus) bool { return m.ID == id && m.Suffrage == "voter" })
 }
 
-// replaced reports whether the new member votes. The old one is removed if it is still there:
-// it is a voter that does not answer.
-func (nm *nemesis) replaced(ctx context.Context, id string) bool {
-	n, leader := nm.cluster.Node(id), nm.cluster.Node(nm.leader())
+// tryRejoin reports whether the new member is a voter. If the old member, an unreachable voter with
+// the same ID, still exists, tryRejoin removes it.
+func (sn *simulatedNodes) tryRejoin(ctx context.Context, id string) bool {
+	n, leader := sn.cluster.Node(id), sn.cluster.Node(sn.Leader())
 	if leader == nil || n == nil {
 		return false
 	}
@@ -73,32 +50,22 @@ func (nm *nemesis) replaced(ctx context.Context, id string) bool {
 	if !members[i].Reachable {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		_, _ = leader.Remove(ctx, id) // if it was not, that is seen soon
+		_, _ = leader.Remove(ctx, id) // the next attempt repeats a failed removal
 	}
-	// What the leader knows of its start may be a second old. And it may die before its entry that
-	// makes a voter is committed, which it is when the new one has it too.
-	return members[i].Reachable && n.Status().Role != cluster.Starting && nm.votes(id, id)
+	// The leader's information may be a second old, and the leader may crash before it has replicated
+	// the promotion. The new member must therefore list itself as a voter, too.
+	return members[i].Reachable && n.Status().Role != cluster.Starting && sn.listsVoter(id, id)
 }
 
-// transfer has another node lead. If that fails there is no leader for a moment, too.
-func (nm *nemesis) transfer(ctx context.Context, id string) bool {
-	n := nm.cluster.Node(id)
+// transfer makes a node transfer its leadership. A failed transfer also counts as a fault, because
+// it interrupts the service for a moment.
+func (sn *simulatedNodes) transfer(ctx context.Context, id string) error {
+	n := sn.cluster.Node(id)
 	if n == nil {
-		return false
+		return nemesis.ErrDown
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, _ = n.Transfer(ctx, "")
-	return true
+	return nil
 }
-
-// wasRemoved reports whether a node has stopped because it is no member any more. That is in
-// order only for one that is being replaced: a removal whose outcome was unknown came late,
-// and hit the node that had joined by then.
-func (nm *nemesis) wasRemoved(n *cluster.Node) bool {
-	_, removed := errors.AsType[*cluster.RemovedError](n.Err())
-	return removed && len(nm.replacing) > 0
-}
-
-// removed is what the history says of such a node.
-func removed(f *history.Fault) { f.Kind, f.Detail = string(faults.Replace), "removed while it joined" }

@@ -192,6 +192,6 @@ func drawCrashPoint(r *rand.Rand, within int32) *crashPoint {
 
 // crashPointOf draws where the process of a node crashes in a step that kills it: always at the
 // same write, also when other steps are left out of the schedule.
-func crashPointOf(s faults.Step, id string) *crashPoint {
-	return drawCrashPoint(rand.New(rand.NewPCG(uint64(s.AtMillis), uint64(id[len(id)-1]))), soon)
+func crashPointOf(s faults.Step) *crashPoint {
+	return drawCrashPoint(rand.New(rand.NewPCG(uint64(s.AtMillis), uint64(s.Node[len(s.Node)-1]))), soon)
 }

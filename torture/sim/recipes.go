@@ -1,199 +1,149 @@
 package sim
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"leasehold/faults"
 	"leasehold/torture/history"
+	"leasehold/torture/internal/recipe"
 )
 
-// recipes are drawn with the same chance each.
-var recipes = []func(*generator){
+// These abbreviations keep each recipe on one line.
+const (
+	ms       = time.Millisecond
+	sec      = time.Second
+	someNode = recipe.LeaderOrAny
+)
+
+var on, kind = recipe.On, recipe.Kind
+
+type generator = recipe.Generator
+
+// drawn is like [recipe.On] for a fault whose parameters are drawn after the node.
+func drawn(node string, f func(*generator) faults.Fault, low, high time.Duration) recipe.Recipe {
+	return func(g *generator) { g.Add(g.Pick(node), f(g), low, high) }
+}
+
+// recipes are drawn with equal probability, so a recipe that is listed twice is twice as likely.
+var recipes = []recipe.Recipe{
 	// Processes.
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Kill}, 200*time.Millisecond, 5*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Follower, faults.Fault{Kind: faults.Kill}, 200*time.Millisecond, 10*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Minority, faults.Fault{Kind: faults.Kill}, 200*time.Millisecond, 10*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Majority, faults.Fault{Kind: faults.Kill}, 100*time.Millisecond, 3*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.All, faults.Fault{Kind: faults.Kill}, 100*time.Millisecond, 2*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Stop}, 200*time.Millisecond, 3*time.Second)
-	},
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.Stop}, 200*time.Millisecond, 6*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Pause}, 400*time.Millisecond, 6*time.Second)
-	},
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.Pause}, 400*time.Millisecond, 6*time.Second)
-	},
+	on(faults.Leader, kind(faults.Kill), 200*ms, 5*sec),
+	on(faults.Follower, kind(faults.Kill), 200*ms, 10*sec),
+	on(faults.Minority, kind(faults.Kill), 200*ms, 10*sec),
+	on(faults.Majority, kind(faults.Kill), 100*ms, 3*sec),
+	on(faults.All, kind(faults.Kill), 100*ms, 2*sec),
+	on(faults.Leader, kind(faults.Stop), 200*ms, 3*sec),
+	on(someNode, kind(faults.Stop), 200*ms, 6*sec),
+	on(faults.Leader, kind(faults.Pause), 400*ms, 6*sec),
+	on(someNode, kind(faults.Pause), 400*ms, 6*sec),
 	// Links between nodes.
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Cut}, 300*time.Millisecond, 6*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Cut, Peers: g.everybody()}, 300*time.Millisecond, 6*time.Second)
-	},
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: g.direction()}, 300*time.Millisecond, 6*time.Second)
-	},
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.Cut, Direction: g.direction()}, 300*time.Millisecond, 6*time.Second)
-	},
-	partition, ring, twoLeaders, twoLeaders, twoLeaders, lateHeartbeats, lateHeartbeats, isolatedLeader, isolatedLeader, isolatedLeader,
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.Jam}, 200*time.Millisecond, 3*time.Second)
-	},
-	func(g *generator) { g.add(faults.Leader, g.delay(), 500*time.Millisecond, 6*time.Second) },
-	func(g *generator) { g.add(g.node(), g.delay(), 500*time.Millisecond, 6*time.Second) },
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.Loss, Percent: 5 + g.rand.Int64N(40)}, 500*time.Millisecond, 6*time.Second)
-	},
+	on(faults.Leader, kind(faults.Cut), 300*ms, 6*sec),
+	drawn(faults.Leader, totalCut, 300*ms, 6*sec),
+	drawn(faults.Leader, oneWayCut(), 300*ms, 6*sec),
+	drawn(someNode, oneWayCut(), 300*ms, 6*sec),
+	recipe.Partition(300*ms, 6*sec),
+	func(g *generator) { g.Ring(g.Between(500*ms, 6*sec), 0) },
+	twoLeaders, twoLeaders, twoLeaders, lateHeartbeats, lateHeartbeats, isolatedLeader, isolatedLeader, isolatedLeader,
+	on(someNode, kind(faults.Jam), 200*ms, 3*sec),
+	drawn(faults.Leader, (*generator).Delay, 500*ms, 6*sec),
+	drawn(someNode, (*generator).Delay, 500*ms, 6*sec),
+	drawn(someNode, (*generator).Loss, 500*ms, 6*sec),
 	// Clients.
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.Cut, Peers: []string{faults.Clients}, Direction: g.direction()}, 300*time.Millisecond, 3*time.Second)
-	},
+	drawn(faults.Leader, oneWayCut(faults.Clients), 300*ms, 3*sec),
 	dropReplies, dropReplies,
 	// Disks and clocks.
+	drawn(someNode, delayed(faults.SlowFsync, 5, 200), sec, 6*sec),
+	drawn(faults.All, delayed(faults.SlowFsync, 50, 250), sec, 6*sec), // also slows elections and snapshots
+	on(someNode, faults.Fault{Kind: faults.SlowFsync, DelayMillis: history.HungFrom.Milliseconds()}, sec, 12*sec),
+	on(someNode, kind(faults.DiskFull), 100*ms, 3*sec),
 	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.SlowFsync, DelayMillis: 5 + g.rand.Int64N(200)}, time.Second, 6*time.Second)
+		g.Add(someNode, faults.Fault{Kind: faults.ClockRate, Percent: []int64{90, 110}[g.Rand.IntN(2)]}, 2*sec, 20*sec)
 	},
-	func(g *generator) { // also while a node elects, or installs a snapshot
-		g.add(faults.All, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 50 + g.rand.Int64N(250)}, time.Second, 6*time.Second)
-	},
+	on(someNode, kind(faults.ClockStall), 300*ms, 4*sec),
+	on(someNode, kind(faults.LateExpiry), 20*sec, 60*sec), // long enough to lose and regain leadership
+	drawn(faults.Leader, delayed(faults.LateProposal, 10, 500), sec, 10*sec),
 	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.SlowFsync, DelayMillis: history.HungFrom.Milliseconds()}, time.Second, 12*time.Second)
-	},
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.DiskFull}, 100*time.Millisecond, 3*time.Second)
-	},
-	func(g *generator) {
-		percent := []int64{90, 110}[g.rand.IntN(2)]
-		g.add(g.node(), faults.Fault{Kind: faults.ClockRate, Percent: percent}, 2*time.Second, 20*time.Second)
-	},
-	func(g *generator) {
-		g.add(g.node(), faults.Fault{Kind: faults.ClockStall}, 300*time.Millisecond, 4*time.Second)
-	},
-	func(g *generator) { // long enough to lose the leadership and to win it again
-		g.add(g.node(), faults.Fault{Kind: faults.LateExpiry}, 20*time.Second, time.Minute)
-	},
-	func(g *generator) {
-		g.add(faults.Leader, faults.Fault{Kind: faults.LateProposal, DelayMillis: 10 + g.rand.Int64N(500)}, time.Second, 10*time.Second)
-	},
-	func(g *generator) {
-		hour := []int64{-3_600_000, 3_600_000}[g.rand.IntN(2)]
-		g.add(g.node(), faults.Fault{Kind: faults.WallShift, ShiftMillis: hour}, time.Second, 20*time.Second)
+		g.Add(someNode, faults.Fault{Kind: faults.WallShift, ShiftMillis: []int64{-3_600_000, 3_600_000}[g.Rand.IntN(2)]}, sec, 20*sec)
 	},
 }
 
-// dropReplies loses answers of the leader, which is where the others send clients.
-func dropReplies(g *generator) {
-	g.add(faults.Leader, faults.Fault{Kind: faults.DropReply, Count: 1 + g.rand.Int64N(12)}, time.Second, 4*time.Second)
+// memberChanges are the recipes that replace nodes and transfer leadership.
+var memberChanges = []recipe.Recipe{
+	on(faults.Leader, kind(faults.Transfer), sec, sec),
+	loseLatest,
+	on(someNode, kind(faults.Replace), 500*ms, 5*sec),
+	on(someNode, kind(faults.Replace), 500*ms, 5*sec),
 }
 
-// A long run begins with one of badDisks. Nothing else is wrong then, so it shows for how long bad
-// disks keep the cluster from serving (P20).
-var badDisks = []func(*generator){
+// badDisks are the recipes with which a long run begins. No other fault is active at that time, so
+// the run shows how long bad disks alone keep the cluster from serving (P20).
+var badDisks = []recipe.Recipe{
 	func(g *generator) { // the leader's disk hangs
-		g.add(faults.Leader, faults.Fault{Kind: faults.SlowFsync, DelayMillis: badDisksFor.Milliseconds()}, badDisksFor, badDisksFor)
-		g.at += badDisksFor
+		g.Add(faults.Leader, faults.Fault{Kind: faults.SlowFsync, DelayMillis: badDisksFor.Milliseconds()}, badDisksFor, badDisksFor)
+		g.At += badDisksFor
 	},
-	func(g *generator) { // all disks are slow, and the leader dies
-		const down = badDisksFor - 2*time.Second
-		g.add(faults.All, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 200 + g.rand.Int64N(100)}, badDisksFor, badDisksFor)
-		g.at += time.Second
-		g.add(faults.Leader, faults.Fault{Kind: faults.Kill}, down, down)
-		g.at += badDisksFor
+	func(g *generator) { // all disks are slow, and the leader crashes
+		const down = badDisksFor - 2*sec
+		g.Add(faults.All, delayed(faults.SlowFsync, 200, 100)(g), badDisksFor, badDisksFor)
+		g.At += sec
+		g.Add(faults.Leader, kind(faults.Kill), down, down)
+		g.At += badDisksFor
 	},
 }
 
-const badDisksFor = 30 * time.Second
+const badDisksFor = 30 * sec
 
-// partition cuts a minority off from the majority.
-func partition(g *generator) {
-	minority, majority := g.split()
-	lasts := g.between(300*time.Millisecond, 6*time.Second)
-	for _, id := range minority {
-		g.add(id, faults.Fault{Kind: faults.Cut, Peers: majority}, lasts, lasts)
+var (
+	// lateHeartbeats delays a leader's last heartbeats until the next election; see late.go.
+	lateHeartbeats = on(faults.Leader, faults.Fault{Kind: faults.Delay, Direction: faults.Out, DelayMillis: overdue.Milliseconds()}, 2*sec, overdue)
+
+	// isolatedLeader cuts a leader off from the other nodes, but not from its clients. When it
+	// reconnects, it has entries that no other node has, and it needs a snapshot to catch up.
+	isolatedLeader = on(faults.Leader, kind(faults.Cut), 3*sec, 8*sec)
+)
+
+func totalCut(g *generator) faults.Fault {
+	return faults.Fault{Kind: faults.Cut, Peers: nodesAndClients(g.Nodes)}
+}
+
+func oneWayCut(peers ...string) func(*generator) faults.Fault {
+	return func(g *generator) faults.Fault { return g.OneWay(faults.Cut, peers...) }
+}
+
+// delayed draws a fault with a delay of least milliseconds plus less than spread milliseconds.
+func delayed(k faults.Kind, least, spread int64) func(*generator) faults.Fault {
+	return func(g *generator) faults.Fault {
+		return faults.Fault{Kind: k, DelayMillis: least + g.Rand.Int64N(spread)}
 	}
 }
 
-// ring makes majorities that overlap: each of five nodes reaches its two neighbours,
-// and no two reach the same nodes. Three nodes have one link cut instead.
-func ring(g *generator) {
-	lasts := g.between(500*time.Millisecond, 6*time.Second)
-	n, cuts := len(g.nodes), len(g.nodes)
-	if n < 5 {
-		cuts = 1
-	}
-	for i := range cuts {
-		g.add(g.nodes[i], faults.Fault{Kind: faults.Cut, Peers: []string{g.nodes[(i+2)%n]}}, lasts, lasts)
-	}
+// dropReplies drops responses of the leader, to which the other nodes redirect clients.
+func dropReplies(g *generator) {
+	g.Add(faults.Leader, faults.Fault{Kind: faults.DropReply, Count: 1 + g.Rand.Int64N(12)}, sec, 4*sec)
 }
 
-// twoLeaders lets an old leader go on for a moment beside its successor. What others send reaches
-// it late, and after a second nothing that it sends arrives. So it still gets acknowledgements, and
-// does not know of the next term yet, while the others elect.
+// twoLeaders makes an old leader overlap briefly with its successor. Messages to the leader are
+// delayed, and after a second its own messages are dropped. While the other nodes hold an election,
+// the old leader therefore still receives acknowledgments and does not learn of the new term.
 func twoLeaders(g *generator) {
-	const before = time.Second
-	late := faults.Fault{Kind: faults.Delay, Direction: faults.In, DelayMillis: 300 + g.rand.Int64N(130)}
-	lasts := g.between(1500*time.Millisecond, 3*time.Second)
-	g.add(faults.Leader, late, before+lasts, before+lasts)
-	g.at += before
-	g.add(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: faults.Out}, lasts, lasts)
+	late := faults.Fault{Kind: faults.Delay, Direction: faults.In, DelayMillis: 300 + g.Rand.Int64N(130)}
+	d := g.Between(1500*ms, 3*sec)
+	g.Add(faults.Leader, late, sec+d, sec+d)
+	g.At += sec
+	g.Add(faults.Leader, faults.Fault{Kind: faults.Cut, Direction: faults.Out}, d, d)
 }
 
-// lateHeartbeats delays the last heartbeats of a leader until the others elect; see late.go.
-func lateHeartbeats(g *generator) {
-	late := faults.Fault{Kind: faults.Delay, Direction: faults.Out, DelayMillis: overdue.Milliseconds()}
-	g.add(faults.Leader, late, 2*time.Second, overdue)
-}
-
-// isolatedLeader cuts a leader off from the other nodes, and not from its clients. It has entries
-// that nobody else has, and lacks some that the others have in a snapshot alone when it is back.
-func isolatedLeader(g *generator) {
-	g.add(faults.Leader, faults.Fault{Kind: faults.Cut}, 3*time.Second, 8*time.Second)
-}
-
-// changeMembers draws a second schedule, which goes on beside the first: nodes lose their disks and
-// are replaced, and leadership is transferred.
-func changeMembers(seed uint64, nodes []string, from, to time.Duration) faults.Schedule {
-	g := &generator{rand: rand.New(rand.NewPCG(seed, 0x3e3be5)), nodes: nodes, end: to, at: from}
-	for ; g.at < g.end; g.at += g.between(3*time.Second, 20*time.Second) {
-		switch g.rand.IntN(4) {
-		case 0:
-			g.add(faults.Leader, faults.Fault{Kind: faults.Transfer}, time.Second, time.Second)
-		case 1:
-			loseLatest(g)
-		default:
-			g.add(g.node(), faults.Fault{Kind: faults.Replace}, 500*time.Millisecond, 5*time.Second)
-		}
-	}
-	return g.all
-}
-
-// loseLatest leaves a majority in which nobody has the latest entries: a minority was cut off, and
-// one node has lost its disk. The others, which have these entries, are down.
+// loseLatest leaves a majority in which no node has the latest entries: a minority was cut off, and
+// one more node has lost its disk. The remaining nodes have the entries, but they are down.
 func loseLatest(g *generator) {
-	const missing, down = 4 * time.Second, 3 * time.Second
-	minority, majority := g.split()
+	const missing, down = 4 * sec, 3 * sec
+	minority, majority := g.Split()
 	for _, id := range minority {
-		g.add(id, faults.Fault{Kind: faults.Cut}, missing+200*time.Millisecond, missing+200*time.Millisecond)
+		g.Add(id, kind(faults.Cut), missing+200*ms, missing+200*ms)
 	}
-	g.at += missing
-	g.add(majority[0], faults.Fault{Kind: faults.Replace}, down, down)
+	g.At += missing
+	g.Add(majority[0], kind(faults.Replace), down, down)
 	for _, id := range majority[1:] {
-		g.add(id, faults.Fault{Kind: faults.Kill}, down, down)
+		g.Add(id, kind(faults.Kill), down, down)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"leasehold/faults/lab"
 	"leasehold/httpapi"
 	"leasehold/torture/history"
+	"leasehold/torture/internal/nemesis"
 	"leasehold/torture/internal/oracle"
 	"leasehold/torture/work"
 )
@@ -44,7 +45,7 @@ func (c Config) hasFastFailover(id string) bool {
 
 // faultsAllowed reports whether things may go wrong that no step of the schedule tells of.
 func (c Config) faultsAllowed(log *work.Log) func() bool {
-	from, to := time.Duration(0), c.Duration-recoveryTime-restartAfter
+	from, to := time.Duration(0), c.Duration-recoveryTime-nemesis.RestartDelay
 	if c.Duration >= longRun {
 		from = firstFault + badDisksFor
 	}
@@ -86,7 +87,7 @@ func Run(t *testing.T, cfg Config) (out Outcome) {
 		q.finish()
 		out.History, out.Failures = s.log.History(), q.failed()
 		if s.nemesis != nil {
-			out.Skipped, out.Snapshots = s.nemesis.skipped, int(s.watcher.snapshots)
+			out.Skipped, out.Snapshots = s.nemesis.Skipped(), int(s.watcher.snapshots)
 		}
 	})
 	return out
@@ -99,7 +100,8 @@ type simulation struct {
 	cluster *clustertest.Cluster
 	watcher *watcher
 	checker *oracle.Checker
-	nemesis *nemesis
+	nodes   *simulatedNodes
+	nemesis *nemesis.Nemesis
 
 	mu        sync.Mutex               // guards what follows
 	injectors map[string]*lab.Injector // of the nodes that were started last
@@ -109,11 +111,7 @@ type simulation struct {
 
 func (s *simulation) run(t testing.TB) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var beside sync.WaitGroup
-	defer func() {
-		cancel()
-		beside.Wait()
-	}()
+	defer cancel()
 	ids := NodeIDs(s.cfg.Nodes)
 	s.watcher = newWatcher(s.log, ids)
 	s.cluster = clustertest.Prepare(t, s.cfg.Nodes, clustertest.Options{Configure: s.configure, Serve: s.serve(t), Lab: true, Seed: s.cfg.Seed})
@@ -123,11 +121,16 @@ func (s *simulation) run(t testing.TB) {
 		}
 	}
 	s.watcher.cluster = s.cluster
-	s.nemesis = newNemesis(s.cluster, ids, s.log, s.process, s.watcher.readOldLog)
-	defer s.nemesis.guard.Wait()
+	s.nodes = &simulatedNodes{cluster: s.cluster, ids: ids, log: s.log, process: s.process, started: s.watcher.readOldLog}
+	s.nemesis = nemesis.New(s.nodes, ids, s.log)
+	s.nodes.replacing = s.nemesis.Replacing
+	var background sync.WaitGroup
+	defer s.nemesis.Wait()
+	defer background.Wait()
 	defer cancel()
 	for _, id := range ids {
-		s.nemesis.start(ctx, id)
+		s.nodes.Start(ctx, id)
+		s.nemesis.Supervise(ctx, id)
 	}
 	// Without it a loop that goes over the network would take no time, and never end: a
 	// node whose log ends beyond the leader's snapshot is sent it until there is a newer.
@@ -135,8 +138,8 @@ func (s *simulation) run(t testing.TB) {
 	s.cluster.Leader()
 	s.log.Add(history.Run{Title: "simulation", Seed: s.cfg.Seed})
 
-	beside.Go(func() { s.watcher.watch(ctx, ids) })
-	beside.Go(func() { s.nemesis.play(ctx, s.cfg.Schedule) })
+	background.Go(func() { s.watcher.watch(ctx, ids) })
+	background.Go(func() { s.nemesis.Play(ctx, s.cfg.Schedule) })
 	w := work.DefaultConfig()
 	w.Seed, w.Log, w.Until = s.cfg.Seed, s.log, s.cfg.Duration
 	w.Servers, w.Dial = servers(ids), s.dial
@@ -157,7 +160,7 @@ func (s *simulation) end(t testing.TB, ids []string) {
 			t.Errorf("the log of %s: %v", id, err)
 		}
 	}
-	s.nemesis.report()
+	s.nemesis.RecordQuorumLoss()
 	s.log.Add(history.End{At: s.log.Now(), LogComplete: true})
 }
 
@@ -177,7 +180,7 @@ func (s *simulation) configure(c *cluster.Config) {
 	c.Disk = &crashableDisk{s.cluster.Disk(c.ID), p, o}
 	c.Network = &crashableNetwork{c.Network, p}
 	s.watcher.configure(c, o)
-	s.nemesis.restoreDiskFaults(c.ID, c.Lab)
+	s.nodes.restoreDiskFaults(c.ID, c.Lab)
 }
 
 // begins makes the process that a node is about to run in. One of those that form the
@@ -193,7 +196,7 @@ func (s *simulation) begins(c *cluster.Config) *process {
 		failed: func(w writeKind) {
 			s.log.Add(history.Fault{From: s.log.Now(), To: s.log.Now(), Kind: "bad write", Nodes: []string{id}, Detail: string(w)})
 		},
-		newTerm: func(p *process) { s.nemesis.deliverOverdue(id, p) },
+		newTerm: func(p *process) { s.nodes.deliverOverdue(id, p) },
 	})
 	if len(s.cfg.Schedule) > 0 && s.starts == 1+s.cfg.Seed%uint64(s.cfg.Nodes) {
 		p.crashPoint.Store(drawCrashPoint(p.rand, bootstrapWrites))

@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"leasehold/client"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/steps"
 )
 
 // Player plays a schedule. Set all exported fields before calling Run.
@@ -38,19 +40,15 @@ type injection struct{ address, faultID string }
 func (p *Player) Run(ctx context.Context, schedule faults.Schedule) error {
 	failed := 0
 	start := time.Now()
-	for _, step := range schedule {
-		timer := time.NewTimer(time.Until(start.Add(step.At())))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			p.healAll()
-			return context.Cause(ctx)
-		}
+	err := steps.Play(ctx, schedule, func() time.Duration { return time.Since(start) }, func(step faults.Step) {
 		if err := p.begin(ctx, step); err != nil {
 			failed++
 			p.Failed(fmt.Errorf("at %v, %s on %s: %w", step.At(), step.Kind, step.Node, err))
 		}
+	})
+	if err != nil {
+		p.healAll()
+		return err
 	}
 	if failed > 0 {
 		return fmt.Errorf("%d of %d steps failed", failed, len(schedule))
@@ -60,20 +58,18 @@ func (p *Player) Run(ctx context.Context, schedule faults.Schedule) error {
 
 // begin injects the fault of a step into each node that the step selects.
 func (p *Player) begin(ctx context.Context, step faults.Step) error {
-	ids, err := p.resolve(ctx, step.Node)
+	leader := ""
+	if _, named := p.Addresses[step.Node]; !named && step.Node != faults.All {
+		leader = p.Leader(ctx) // this takes a round of requests, so it is done only for a role
+	}
+	resolved, err := steps.Resolve(step, leader, slices.Collect(maps.Keys(p.Addresses)))
 	if err != nil {
 		return err
 	}
 	var failed []error
-	for _, id := range ids {
-		fault := step.Fault
-		others := slices.DeleteFunc(slices.Clone(fault.Peers), func(peer string) bool { return peer == id })
-		if len(others) > 0 {
-			fault.Peers = others
-		} else if len(fault.Peers) > 0 && len(ids) > 1 {
-			continue // this node is the fault's only peer, and has no link to itself
-		}
-		begun, err := p.API.BeginFault(ctx, p.Addresses[id], wire.FaultRequest{Fault: fault})
+	for _, one := range resolved {
+		id := one.Node
+		begun, err := p.API.BeginFault(ctx, p.Addresses[id], wire.FaultRequest{Fault: one.Fault})
 		if err != nil {
 			failed = append(failed, err)
 			continue
@@ -84,19 +80,6 @@ func (p *Player) begin(ctx context.Context, step faults.Step) error {
 		}
 	}
 	return errors.Join(failed...)
-}
-
-// resolve returns the IDs of the nodes that target selects. It looks up the leader only if target
-// is a role.
-func (p *Player) resolve(ctx context.Context, target string) ([]string, error) {
-	var ids []string
-	for id := range p.Addresses {
-		ids = append(ids, id)
-	}
-	if _, named := p.Addresses[target]; named || target == faults.All {
-		return faults.Resolve(target, "", ids)
-	}
-	return faults.Resolve(target, p.Leader(ctx), ids)
 }
 
 // healAll ends the injected faults that are still active.
