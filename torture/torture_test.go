@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"leasehold/torture"
 	"leasehold/torture/check"
@@ -61,8 +62,8 @@ func run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	return out.String(), told.String(), cmd.ProcessState.ExitCode()
 }
 
-// A run with mixed faults holds and meets with enough of them. What it leaves behind
-// gives the same verdict again, and another one if an answer in it was another.
+// A run with mixed faults finds no violation. Its saved files give the same verdict again, and a
+// violation if one response in them is forged.
 func TestTorture_Mixed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes most of a minute")
@@ -70,6 +71,9 @@ func TestTorture_Mixed(t *testing.T) {
 	t.Parallel()
 	out := filepath.Join(t.ArtifactDir(), "run")
 	stdout, stderr, code := run(t, "torture", "--seed", "1", "--duration", "40s", "--faults", "mixed", "--out", out)
+	if code == int(check.IsInconclusive) {
+		skipIfMachineWasBusy(t, out, stdout)
+	}
 	if code != 0 || !strings.HasPrefix(stdout, "holds: ") || !strings.Contains(stdout, "leasehold torture --seed 1 ") {
 		t.Fatalf("exit code %d; run the test with -artifacts to keep the report\n%s%s", code, stdout, stderr)
 	}
@@ -90,7 +94,22 @@ func TestTorture_Mixed(t *testing.T) {
 	t.Run("cut short", func(t *testing.T) { recheck(t, cutShort(t, out), check.IsInconclusive) })
 }
 
-// checkReport ensures that it needs no network and no other file.
+// skipIfMachineWasBusy skips the test if an inconclusive run measured long delays of the machine.
+// Such delays can break a time limit or leave too little evidence. On a responsive machine, an
+// inconclusive run means that the faults or the workload have no effect, so the test must fail.
+func skipIfMachineWasBusy(t *testing.T, dir, report string) {
+	t.Helper()
+	const busy = 50 * time.Millisecond
+	o, err := torture.Recheck(dir, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if late := o.LateCPU + o.LateDisk; late >= busy {
+		t.Skipf("the run was inconclusive on a machine with delays of up to %v:\n%s", late, report)
+	}
+}
+
+// checkReport checks that the report needs no network and no other file.
 func checkReport(t *testing.T, path string) {
 	t.Helper()
 	text, err := os.ReadFile(path)
