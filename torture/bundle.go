@@ -9,7 +9,7 @@ import (
 	"leasehold/torture/check"
 )
 
-// The files of a run in its folder, beside the output of each node in ID.log.
+// These are the files in the directory of a run. The output of each node is in ID.log.
 const (
 	historyFile  = "history.jsonl"
 	scheduleFile = "schedule.jsonl"
@@ -27,7 +27,7 @@ type Verdict struct {
 	LateDisk int64      `json:"disk_late_ms"`
 }
 
-// ConfigJSON is what of the configuration decides how a run goes.
+// ConfigJSON is the part of a [Config] that affects the course and the verdict of a run.
 type ConfigJSON struct {
 	Seed       uint64 `json:"seed"`
 	Nodes      int    `json:"nodes"`
@@ -36,7 +36,7 @@ type ConfigJSON struct {
 	BlackBox   bool   `json:"black_box,omitempty"`
 }
 
-// write writes the files.
+// write saves the schedule, the verdict and the reports in the directory of the run.
 func (o *Outcome) write() error {
 	in := func(name string) string { return filepath.Join(o.Config.Out, name) }
 	err := create(in(scheduleFile), o.Applied.Write)
@@ -64,13 +64,13 @@ func (o *Outcome) writeVerdict(w io.Writer) error {
 	return e.Encode(v)
 }
 
-// create writes a file, which is there only when it is whole.
+// create writes a file atomically, so that the file appears only when it is complete.
 func create(path string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // of no effect once it is renamed
+	defer os.Remove(f.Name()) // has no effect after the rename
 	err = write(f)
 	if closed := f.Close(); err == nil {
 		err = closed

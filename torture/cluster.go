@@ -13,20 +13,20 @@ import (
 	"leasehold/client"
 )
 
-// answerTimeout is how long the tool waits for a node. On a busy machine an answer may
-// well take a second, and to ask anew makes it no faster.
-const answerTimeout = 5 * time.Second
+// responseTimeout limits the wait for a node's response. On a busy machine a response can take a
+// second, and a retry would not be faster.
+const responseTimeout = 5 * time.Second
 
-// cluster is the nodes under test.
+// cluster is the set of nodes under test.
 type cluster struct {
 	nodes []*node
-	api   *client.API // for the questions of the tool itself
+	api   *client.API // for requests that are not part of the workload
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards closed
 	closed bool
 }
 
-// prepare makes the nodes, and starts none. ctx bounds the life of their processes.
+// prepare creates the nodes without starting them. No process can be started after ctx has ended.
 func prepare(ctx context.Context, cfg *Config) (*cluster, error) {
 	addresses, err := freeAddresses(cfg.Nodes, cfg.Port)
 	if err != nil {
@@ -45,12 +45,12 @@ func prepare(ctx context.Context, cfg *Config) (*cluster, error) {
 		}
 		c.nodes = append(c.nodes, n)
 	}
-	c.api, err = client.NewAPI(client.Config{Servers: addresses, Timeout: answerTimeout, TryTimeout: answerTimeout})
+	c.api, err = client.NewAPI(client.Config{Servers: addresses, Timeout: responseTimeout, TryTimeout: responseTimeout})
 	return c, err
 }
 
-// freeAddresses are ports in a row that nobody listens on, below the range from which
-// systems give ports to clients.
+// freeAddresses returns count loopback addresses with consecutive free ports, starting at port. If
+// port is 0, it chooses ports below the operating system's range for outgoing connections.
 func freeAddresses(count, port int) ([]string, error) {
 	for range 100 {
 		from := port
@@ -81,7 +81,7 @@ func checkFree(from, count int) (addresses []string, err error) {
 	return addresses, nil
 }
 
-// open starts all nodes and waits until one of them leads.
+// open starts all nodes and waits until there is a leader.
 func (c *cluster) open(ctx context.Context) error {
 	for _, n := range c.nodes {
 		if err := c.startNode(ctx, n); err != nil {
@@ -91,7 +91,7 @@ func (c *cluster) open(ctx context.Context) error {
 	return c.until(ctx, startTimeout, "a leader", func(views []view) bool { return leaderOf(views) != "" })
 }
 
-// startNode starts a node, and waits until it answers.
+// startNode starts a node and waits until it responds.
 func (c *cluster) startNode(ctx context.Context, n *node) error {
 	c.mu.Lock()
 	closed := c.closed
@@ -103,7 +103,7 @@ func (c *cluster) startNode(ctx context.Context, n *node) error {
 	if err != nil {
 		return err
 	}
-	return n.answers(ctx, c.api, ended)
+	return n.awaitResponse(ctx, c.api, ended)
 }
 
 // close kills all processes.
@@ -141,19 +141,19 @@ func (c *cluster) node(id string) *node {
 	return nil
 }
 
-// view is how a node sees itself, the zero value if it does not answer.
+// view is the status that a node reports. It is the zero value if the node does not respond.
 type view struct {
 	id, role      string
 	term, applied uint64
 	committed     uint64
 }
 
-// views asks all nodes at once.
+// views requests the status of all nodes concurrently.
 func (c *cluster) views(ctx context.Context) []view {
 	all := make([]view, len(c.nodes))
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, n := range c.nodes {
-		asked.Go(func() {
+		requests.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			if s, err := c.api.Status(ctx, n.address); err == nil {
@@ -161,13 +161,13 @@ func (c *cluster) views(ctx context.Context) []view {
 			}
 		})
 	}
-	asked.Wait()
+	requests.Wait()
 	return all
 }
 
-// until waits for something that the nodes say.
-func (c *cluster) until(ctx context.Context, atMost time.Duration, what string, reached func([]view) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, atMost)
+// until polls the nodes until reached returns true. The error for a timeout mentions what.
+func (c *cluster) until(ctx context.Context, timeout time.Duration, what string, reached func([]view) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		if reached(c.views(ctx)) {
@@ -176,12 +176,12 @@ func (c *cluster) until(ctx context.Context, atMost time.Duration, what string, 
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the cluster did not reach the expected state (%s) within %v", what, atMost)
+			return fmt.Errorf("the cluster did not reach the expected state (%s) within %v", what, timeout)
 		}
 	}
 }
 
-// leaderOf is the node that leads in the highest term, empty if none does.
+// leaderOf returns the node that leads in the highest term, or "" if there is no leader.
 func leaderOf(views []view) (id string) {
 	term := uint64(0)
 	for _, v := range views {
@@ -192,7 +192,7 @@ func leaderOf(views []view) (id string) {
 	return id
 }
 
-// converged: all nodes answer, one leads, and all have applied the same entries.
+// converged reports whether there is a leader, and all nodes have the same applied index.
 func converged(views []view) bool {
 	for _, v := range views {
 		if v.id == "" || v.applied != views[0].applied {

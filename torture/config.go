@@ -9,44 +9,45 @@ import (
 	"leasehold/torture/sets"
 )
 
-// Config of a run.
+// Config describes a run.
 type Config struct {
-	// Program is the path of the leasehold binary to put to the test.
+	// Program is the path of the leasehold binary to test.
 	Program string
-	// Version of it, for the report.
+	// Version is the version of that binary. It appears in the report.
 	Version string
-	// Command that runs it again, for the report.
+	// Command is the command line that repeats the run. It appears in the report.
 	Command string
 
 	Seed     uint64
 	Nodes    int           // 3 or 5
-	Duration time.Duration // of the work; the last part of it without faults
+	Duration time.Duration // how long the clients work; the last 15 s have no faults
 	Faults   string        // the name of a fault set
-	// Schedule is played instead of a fault set, if there is one.
+	// Schedule, if it is not nil, is played instead of the fault set.
 	Schedule faults.Schedule
-	// BlackBox also checks whether the answers alone are linearizable.
+	// BlackBox also checks that the responses are linearizable without consulting the log.
 	BlackBox bool
 
-	// Out is an empty or new folder for all that is known of the run.
+	// Out is the directory for the files of the run. It must be empty or not exist yet.
 	Out string
-	// Port of the first node, the others have those that follow. 0: free ones.
+	// Port is the port of the first node, and the other nodes use the following ports. If Port is 0,
+	// free ports are chosen.
 	Port int
-	// Progress gets a line every few seconds.
+	// Progress receives a status line every few seconds.
 	Progress io.Writer
 }
 
-// recoveryTime is how long the cluster is left alone at the end.
+// recoveryTime is the period without faults at the end of a run.
 const recoveryTime = 15 * time.Second
 
-// MinDuration leaves time for a few faults.
+// MinDuration is the shortest duration of a run. It leaves time for a few faults.
 const MinDuration = recoveryTime + 10*time.Second
 
-// DefaultConfig lacks the program and the folder.
+// DefaultConfig returns the default settings. The caller must still set Program and Out.
 func DefaultConfig() Config {
 	return Config{Seed: 1, Nodes: 3, Duration: 40 * time.Second, Faults: "mixed", Progress: io.Discard}
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
 	case c.Nodes != 3 && c.Nodes != 5:
@@ -67,7 +68,7 @@ func (c *Config) Validate() error {
 	return err
 }
 
-// schedule of the faults: the given one, or that of the set.
+// schedule returns c.Schedule, or generates a schedule from the fault set.
 func (c *Config) schedule(nodes []string) (faults.Schedule, error) {
 	if c.Schedule != nil {
 		return c.Schedule, nil
@@ -76,7 +77,7 @@ func (c *Config) schedule(nodes []string) (faults.Schedule, error) {
 	return set.Schedule(c.Seed, nodes, c.Duration-recoveryTime), err
 }
 
-// title of the run, for people.
+// title describes the run in one line.
 func (c *Config) title() string {
 	what := "faults " + c.Faults
 	if c.Schedule != nil {
@@ -85,6 +86,5 @@ func (c *Config) title() string {
 	return fmt.Sprintf("%d nodes, %v, %s", c.Nodes, c.Duration, what)
 }
 
-// Takes is about how long a run takes: the work, and before and after it the start of
-// the nodes and the check.
+// Takes estimates the total time of a run, including the start of the nodes and the final check.
 func (c *Config) Takes() time.Duration { return c.Duration + 5*time.Second }

@@ -10,7 +10,8 @@
 // Start reading at run.go. The main parts are:
 //
 //   - A node is a data directory and the process that currently runs on it.
-//   - The nemesis injects the scheduled faults, and restarts nodes that have exited.
+//   - Package nemesis plays the schedule and restarts nodes that have exited. It acts on the
+//     processes through realNodes in inject.go.
 //   - The monitor reads each node's log before compaction removes the entries.
 //   - An [Outcome] is the result of a run, including the human-readable report.
 //

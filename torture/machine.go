@@ -10,19 +10,19 @@ import (
 	"leasehold/torture/work"
 )
 
-// machine measures the latency of this machine: a busy one lets processes and disks wait, and
-// the nodes are not to blame for that.
+// machine measures the delays of this computer. A busy computer delays processes and disk writes,
+// and such delays must not count against the nodes.
 type machine struct {
 	path string
 
-	mu   sync.Mutex    // guards what follows
-	cpu  time.Duration // the longest that a timer was late
-	disk time.Duration // the longest that a write took to reach the disk
+	mu   sync.Mutex    // guards the fields below
+	cpu  time.Duration // longest delay of a timer
+	disk time.Duration // longest write, including its fsync
 }
 
-func newMachine(folder string) *machine { return &machine{path: filepath.Join(folder, "disk-latency")} }
+func newMachine(dir string) *machine { return &machine{path: filepath.Join(dir, "disk-latency")} }
 
-// watch runs until ctx ends.
+// watch measures until ctx ends.
 func (m *machine) watch(ctx context.Context) {
 	var both sync.WaitGroup
 	both.Go(func() { m.watchTimer(ctx) })
@@ -43,7 +43,7 @@ func (m *machine) watchTimer(ctx context.Context) {
 func (m *machine) watchDisk(ctx context.Context) {
 	f, err := os.Create(m.path)
 	if err != nil {
-		return // then so it is with the nodes
+		return // the nodes use the same directory, and will report the error
 	}
 	defer f.Close()
 	for work.Sleep(ctx, 250*time.Millisecond) {
@@ -61,7 +61,7 @@ func (m *machine) record(cpu, disk time.Duration) {
 	m.cpu, m.disk = max(m.cpu, cpu), max(m.disk, disk)
 }
 
-// late is the longest that a process, and the disk, were waited for.
+// late returns the longest scheduling delay and the longest disk write so far.
 func (m *machine) late() (cpu, disk time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

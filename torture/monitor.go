@@ -12,14 +12,14 @@ import (
 	"leasehold/torture/work"
 )
 
-// How often nodes are polled for what is new in their logs, which snapshots soon cut off, and
-// how often their status is recorded.
+// The logs are polled often, because compaction soon removes their entries. The status of a node is
+// recorded less often.
 const (
 	pollInterval   = 25 * time.Millisecond
 	sampleInterval = 100 * time.Millisecond
 )
 
-// monitor reads the logs of the nodes, and how they see themselves.
+// monitor records the logs and the status of the nodes.
 type monitor struct {
 	cluster *cluster
 	log     *work.Log
@@ -32,17 +32,16 @@ type nodeMonitor struct {
 	node      *node
 	collector history.Collector
 
-	mu      sync.Mutex // guards what follows; also one poll at a time
+	mu      sync.Mutex // guards the fields below, and is held during a poll
 	last    wire.Status
-	at      time.Duration // of last
-	sampled time.Duration
-	held    uint64 // messages that its link faults hold back
-	// installed is the index up to which the state came with a snapshot of a leader. The
-	// log does not count there: it may hold entries that were never committed and were
-	// passed over.
+	at      time.Duration // when last was received
+	sampled time.Duration // when the latest sample was recorded
+	held    uint64        // number of messages that the node's link faults have held back
+	// installed is the index of the latest snapshot from a leader. The log is unreliable up to that
+	// index, because it may still hold entries that were never committed.
 	installed uint64
-	known     uint64        // of the snapshots that arrived, so many are accounted for
-	unclear   time.Duration // since when it has not been known where a snapshot came from
+	known     uint64        // number of received snapshots that installed accounts for
+	unclear   time.Duration // since when the origin of a snapshot has been unknown, or 0
 }
 
 func newMonitor(c *cluster, log *work.Log) *monitor {
@@ -55,21 +54,21 @@ func newMonitor(c *cluster, log *work.Log) *monitor {
 	return w
 }
 
-// watch asks all nodes until ctx ends.
+// watch polls all nodes until ctx ends.
 func (m *monitor) watch(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, one := range m.all {
 		all.Go(func() {
 			for work.Sleep(ctx, pollInterval) {
-				_ = one.poll(ctx) // a node may well be down
+				_ = one.poll(ctx) // the node may be down
 			}
 		})
 	}
 	all.Wait()
 }
 
-// leader is the node that led when it was asked last, in the highest term; empty if
-// nobody has said so for a while.
+// leader returns the node that leads in the highest term, according to the latest poll. It returns
+// "" if no node has recently reported that it leads.
 func (m *monitor) leader() (id string) {
 	const fresh = 500 * time.Millisecond
 	term := uint64(0)
@@ -83,7 +82,7 @@ func (m *monitor) leader() (id string) {
 	return id
 }
 
-// term is the highest that a node has spoken of.
+// term returns the highest term in the latest status of any node.
 func (m *monitor) term() (highest uint64) {
 	for _, one := range m.all {
 		one.mu.Lock()
@@ -93,19 +92,20 @@ func (m *monitor) term() (highest uint64) {
 	return highest
 }
 
-// poll asks a node for what is new.
+// poll records the node's status and its new log entries.
 func (m *nodeMonitor) poll(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.collector.Collect(ctx)
 }
 
-// errUnclearSnapshot: it is not yet known where a snapshot came from.
+// errUnclearSnapshot postpones reading the log until the node's output shows where a snapshot came
+// from.
 var errUnclearSnapshot = errors.New("cannot determine whether a snapshot was taken locally or installed")
 
-// fetch implements history.Fetch. The lock is held.
+// fetch implements [history.Fetch]. The caller holds m.mu.
 func (m *nodeMonitor) fetch(ctx context.Context, from uint64, limit int) (history.Page, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	status, err := m.cluster.api.Status(ctx, m.node.address)
 	if err != nil {
@@ -137,8 +137,8 @@ func (m *nodeMonitor) fetch(ctx context.Context, from uint64, limit int) (histor
 	return page, nil
 }
 
-// checkSnapshot finds out whether unread entries may be older than a snapshot that the node
-// got from a leader.
+// checkSnapshot advances m.installed if a snapshot from a leader may cover unread entries. If the
+// origin of a snapshot stays unknown, checkSnapshot assumes that it came from a leader.
 func (m *nodeMonitor) checkSnapshot(status wire.Status, from uint64) error {
 	const timeout = 2 * time.Second
 	own, arrived, _ := m.node.output.snapshots(status.SnapshotIndex)
@@ -150,13 +150,13 @@ func (m *nodeMonitor) checkSnapshot(status wire.Status, from uint64) error {
 		m.unclear = m.at
 		return errUnclearSnapshot
 	case arrived == m.known && m.at-m.unclear < timeout:
-		return errUnclearSnapshot // a line of the node's output will tell
+		return errUnclearSnapshot // the node's output may still show the origin
 	}
 	m.known, m.installed, m.unclear = arrived, status.SnapshotIndex, 0
 	return nil
 }
 
-// sample records how a node sees itself, now and then.
+// sample stores the node's status, and adds it to the history at most once per sampleInterval.
 func (m *nodeMonitor) sample(ctx context.Context, s wire.Status) {
 	now := m.log.Now()
 	m.last, m.at = s, now
@@ -178,7 +178,7 @@ func (m *nodeMonitor) sample(ctx context.Context, s wire.Status) {
 	})
 }
 
-// finish reads what has not been read of the logs.
+// finish takes a last sample of each node and reads the rest of its log.
 func (m *monitor) finish(ctx context.Context) error {
 	var failed []error
 	for _, one := range m.all {

@@ -17,9 +17,8 @@ import (
 
 var errStopped = errors.New("the run has ended")
 
-// Timeouts and snapshots of the nodes under test. Snapshots are frequent, so that a
-// run takes many of them, and a node that was away needs one. The monitor has to read
-// what they cut off before they do.
+// These are the settings of the nodes under test. Snapshots are frequent, so that a run takes many
+// of them and a node that was down needs one to catch up.
 const (
 	heartbeatTimeout  = 500 * time.Millisecond
 	snapshotThreshold = 64
@@ -27,29 +26,29 @@ const (
 	trailingLogs      = 32
 )
 
-// How long a node may take to answer after its start, and to stop when it is asked to.
+// These timeouts limit how long a node may take to respond after its start, and to exit on SIGTERM.
 const (
 	startTimeout = 20 * time.Second
 	stopTimeout  = 5 * time.Second
 )
 
-// node is one process of the cluster under test: it, or the ones after it that go on
-// from its dir.
+// node is a member of the cluster under test: a data directory and the successive processes that
+// run on it.
 type node struct {
 	id, address string
-	dir         string
+	dir         string // directory of the run
 	args        []string
 	output      *output
 	start       func(*exec.Cmd) error
 	program     string
 
-	mu    sync.Mutex // guards what follows
-	cmd   *exec.Cmd  // nil while it is down
-	ended chan struct{}
-	exit  int // exit code of the last process that has ended
+	mu    sync.Mutex    // guards the fields below
+	cmd   *exec.Cmd     // nil while the node is down
+	ended chan struct{} // closed when cmd has exited
+	exit  int           // exit code of the last process that has ended
 }
 
-// newNode prepares a node in a dir of its own, with its output in a file.
+// newNode prepares a node that keeps its data and its output under dir.
 func newNode(cfg *Config, id, address, members, dir string, start func(*exec.Cmd) error) (*node, error) {
 	n := &node{id: id, address: address, dir: dir, start: start, program: cfg.Program}
 	n.args = []string{
@@ -63,7 +62,7 @@ func newNode(cfg *Config, id, address, members, dir string, start func(*exec.Cmd
 	return n, err
 }
 
-// begin starts the process. ended is closed when it has ended.
+// begin starts a process, and returns a channel that is closed when the process has exited.
 func (n *node) begin() (ended <-chan struct{}, err error) {
 	cmd := exec.Command(n.program, n.args...)
 	cmd.Stdout, cmd.Stderr = n.output, n.output
@@ -76,7 +75,7 @@ func (n *node) begin() (ended <-chan struct{}, err error) {
 	n.cmd, n.ended = cmd, done
 	n.mu.Unlock()
 	go func() {
-		_ = cmd.Wait() // how it ended stands in its output
+		_ = cmd.Wait() // the exit status is recorded below
 		n.output.note("ended: " + cmd.ProcessState.String())
 		n.mu.Lock()
 		n.cmd, n.exit = nil, cmd.ProcessState.ExitCode()
@@ -95,8 +94,8 @@ func (n *node) hasStoppedPermanently() bool {
 	return n.exit == exitPermanent
 }
 
-// process is the one that runs, with the channel that is closed at its end; nil if
-// none runs.
+// process returns the running process and a channel that is closed at its exit. Both are nil if the
+// node is down.
 func (n *node) process() (*os.Process, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -106,15 +105,15 @@ func (n *node) process() (*os.Process, <-chan struct{}) {
 	return n.cmd.Process, n.ended
 }
 
-// kill ends the process at once and waits for its end.
+// kill kills the process and waits for its exit.
 func (n *node) kill() {
 	if p, ended := n.process(); p != nil {
-		_ = p.Kill() // it may just have ended
+		_ = p.Kill() // the process may have exited already
 		<-ended
 	}
 }
 
-// stop asks the process to end, and kills it if it does not.
+// stop shuts the process down gracefully, and kills it after stopTimeout.
 func (n *node) stop() {
 	p, ended := n.process()
 	if p == nil {
@@ -130,13 +129,14 @@ func (n *node) stop() {
 	}
 }
 
-// answers waits until the node answers, or its process has ended.
-func (n *node) answers(ctx context.Context, api *client.API, ended <-chan struct{}) error {
+// awaitResponse waits until the node responds. It fails if the process exits or startTimeout
+// passes.
+func (n *node) awaitResponse(ctx context.Context, api *client.API, ended <-chan struct{}) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		try, done := context.WithTimeout(ctx, time.Second)
-		_, err := api.Status(try, n.address)
+		attempt, done := context.WithTimeout(ctx, time.Second)
+		_, err := api.Status(attempt, n.address)
 		done()
 		if err == nil {
 			return nil

@@ -9,18 +9,15 @@ import (
 	"time"
 )
 
-// output is what a node writes. It goes to a file, and some of its lines tell of
-// snapshots.
+// output copies a node's output to a file, and scans it for lines about snapshots.
 type output struct {
-	mu   sync.Mutex // guards what follows
-	file *os.File
-	rest string // of a line that is not yet ended
-	last string // line
-	// own are the indexes of the snapshots that the node took of itself, and installed
-	// counts those that it got from a leader.
-	own       map[uint64]bool
-	installed uint64
-	arrived   uint64 // of those that it got, how many are at least on its disk
+	mu        sync.Mutex // guards the fields below
+	file      *os.File
+	rest      string          // incomplete line at the end of the output
+	last      string          // last complete line
+	own       map[uint64]bool // indexes of the snapshots that the node took itself
+	arrived   uint64          // number of snapshots from a leader that have reached the disk
+	installed uint64          // number of snapshots from a leader that have been installed
 }
 
 func newOutput(path string) (*output, error) {
@@ -40,7 +37,7 @@ func (o *output) Write(b []byte) (int, error) {
 	return o.file.Write(b)
 }
 
-// readLocked: these lines are Raft's.
+// readLocked recognizes the lines that hashicorp/raft logs for snapshots.
 func (o *output) readLocked(line string) {
 	switch {
 	case strings.Contains(line, "starting snapshot up to"):
@@ -55,7 +52,7 @@ func (o *output) readLocked(line string) {
 	}
 }
 
-// note adds a line of ours.
+// note adds a timestamped marker to the file.
 func (o *output) note(text string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,8 +65,8 @@ func (o *output) lastLine() string {
 	return o.last
 }
 
-// snapshots reports whether the node took the one of that index itself, and how many
-// have arrived from a leader, and are installed.
+// snapshots reports whether the node itself took the snapshot at index, and how many snapshots it
+// has received from a leader and installed.
 func (o *output) snapshots(index uint64) (own bool, arrived, installed uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

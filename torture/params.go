@@ -7,8 +7,8 @@ import (
 	"leasehold/torture/check"
 )
 
-// params are the bounds that a run has to keep, and what it has to show. Late is how
-// late the machine itself was: the bounds do not count that.
+// params returns the time limits that a run must meet and the evidence that it must produce. The
+// limits are extended by late, the delay that the machine itself has caused.
 func params(s faults.Schedule, nodes int, length, late time.Duration, blackBox bool) check.Params {
 	p := check.DefaultParams()
 	p.Failover = 3*heartbeatTimeout + time.Second
@@ -26,11 +26,11 @@ func params(s faults.Schedule, nodes int, length, late time.Duration, blackBox b
 	return p
 }
 
-// clockError is by how much the lease clocks of a schedule run wrong.
+// clockError returns the largest relative error of a lease clock in the schedule.
 func clockError(s faults.Schedule) (most float64) {
 	for _, step := range s {
 		if step.Kind == faults.ClockRate {
-			// At 90 % a TTL takes 1/0.9 of its time.
+			// At a rate of 90%, a TTL lasts 1/0.9 times as long.
 			rate := float64(step.Percent) / 100
 			most = max(most, 1/rate-1, 1-1/rate)
 		}
@@ -38,8 +38,8 @@ func clockError(s faults.Schedule) (most float64) {
 	return most
 }
 
-// need is the least that a run must have met with. It depends on what was done: a
-// full disk drops no message.
+// need returns the minimum evidence for a run. The minimum depends on the injected faults; for
+// example, only link faults hold back messages.
 func need(s faults.Schedule, nodes int, length time.Duration) check.Need {
 	n := check.Need{
 		Operations: int(10 * length.Seconds()), ExpiriesPerMin: 60, Stale: 5, Unknown: 1, Repeated: 1, Redirects: 1,
@@ -66,10 +66,10 @@ func need(s faults.Schedule, nodes int, length time.Duration) check.Need {
 	return n
 }
 
-// missesEntries: the node is away while a majority of the others works on, for so long
-// that the others cut off their logs where it stood.
+// missesEntries reports whether a step makes its node need a snapshot. That is the case if the node
+// is unreachable for so long that the remaining majority compacts the entries that it has missed.
 func missesEntries(s faults.Schedule, away faults.Step, nodes int) bool {
-	const long, together = 4 * time.Second, 200
+	const long, togetherMillis = 4 * time.Second, 200
 	switch away.Kind {
 	case faults.Kill, faults.Pause:
 	case faults.Cut:
@@ -79,9 +79,9 @@ func missesEntries(s faults.Schedule, away faults.Step, nodes int) bool {
 	default:
 		return false
 	}
-	down := 0 // with it
+	down := 0 // number of nodes that fail at about the same time, including this node
 	for _, step := range s {
-		if step.Kind == away.Kind && max(step.AtMillis, away.AtMillis)-min(step.AtMillis, away.AtMillis) < together {
+		if step.Kind == away.Kind && max(step.AtMillis, away.AtMillis)-min(step.AtMillis, away.AtMillis) < togetherMillis {
 			down++
 		}
 	}

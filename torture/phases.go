@@ -7,17 +7,17 @@ import (
 	"leasehold/torture/history"
 )
 
-// phase is a part of the time of a run, with what the clients got done in it.
+// phase is a part of a run, with statistics about the operations that returned during it.
 type phase struct {
 	Name      string
 	Length    time.Duration
 	Answered  int // operations that the cluster decided
-	Unknown   int // and those of which the client does not know what came
-	Turned    int // away: certainly nothing happened
+	Unknown   int // operations whose outcome the client does not know
+	Rejected  int // operations that certainly had no effect
 	latencies []time.Duration
 }
 
-// Rate of answers in a second.
+// Rate returns the number of decided operations per second.
 func (p *phase) Rate() float64 {
 	if p.Length <= 0 {
 		return 0
@@ -25,7 +25,8 @@ func (p *phase) Rate() float64 {
 	return float64(p.Answered) / p.Length.Seconds()
 }
 
-// Latency that so many percent of the answers do not exceed.
+// Latency returns a percentile of the latency of the decided operations that did not wait for a
+// lease.
 func (p *phase) Latency(percent int) time.Duration {
 	if len(p.latencies) == 0 {
 		return 0
@@ -34,8 +35,8 @@ func (p *phase) Latency(percent int) time.Duration {
 	return p.latencies[(len(p.latencies)-1)*percent/100].Round(10 * time.Microsecond)
 }
 
-// phases are before the first fault of the cluster, while one is on, between them, and
-// after the last one.
+// phases divides a run into four phases: before the first fault of the cluster, during faults,
+// between faults, and after the last fault.
 func phases(h *history.History) []*phase {
 	end, first, last := time.Duration(0), time.Duration(0), time.Duration(0)
 	for i := range h.Operations {
@@ -77,14 +78,14 @@ func (p *phase) count(o *history.Operation) {
 	case o.Outcome == history.Unknown:
 		p.Unknown++
 	default:
-		p.Turned++
+		p.Rejected++
 	}
 }
 
-// span is a time in which something was wrong with the cluster.
+// span is a period in which at least one fault of the cluster was active.
 type span struct{ from, to time.Duration }
 
-// disturbances are those times, without overlaps, in their order.
+// disturbances merges the faults of the cluster into disjoint spans, in chronological order.
 func disturbances(h *history.History) (all []span) {
 	var each []span
 	for _, f := range h.Faults {

@@ -12,14 +12,13 @@ import (
 	"leasehold/torture/history"
 )
 
-// canvas is a picture of a run. The page of the report gives its classes their colours,
-// for light and for dark.
+// canvas is a picture of a run. The report's style sheet colors its classes, for the light and the
+// dark theme.
 type canvas struct{ *picture.Canvas }
 
 func newCanvas(from, to time.Duration) *canvas { return &canvas{picture.New(from, to)} }
 
-// overview shows the whole run: who led, what was broken in which node, and what the
-// clients got done.
+// overview draws the whole run: the leaders, the faults of each node, and the throughput.
 func (o *Outcome) overview() template.HTML {
 	h := o.History
 	end := h.LastFault(1 << 62)
@@ -39,7 +38,7 @@ func (o *Outcome) overview() template.HTML {
 	return c.SVG("the whole run: leaders, faults and throughput")
 }
 
-// nodes by their ids, as far as they are known.
+// nodes returns the sorted IDs of the nodes that appear in the samples.
 func (o *Outcome) nodes() (ids []string) {
 	for _, s := range o.History.Samples {
 		if !slices.Contains(ids, s.Node) {
@@ -50,7 +49,7 @@ func (o *Outcome) nodes() (ids []string) {
 	return ids
 }
 
-// leaderRibbon is a row that shows who led.
+// leaderRibbon draws a lane that shows the leader at each time.
 func (c *canvas) leaderRibbon(all []leadership) {
 	y := c.Lane("leader", 22)
 	for _, r := range currentLeaders(all) {
@@ -61,7 +60,7 @@ func (c *canvas) leaderRibbon(all []leadership) {
 	}
 }
 
-// nodeLane shows the faults of a node, and below them when it led by its own word.
+// nodeLane draws the faults of a node, and below them the periods in which it reported that it led.
 func (c *canvas) nodeLane(id string, h *history.History, all []leadership) {
 	y := c.Lane(id, 30)
 	for _, r := range all {
@@ -80,7 +79,7 @@ func (c *canvas) nodeLane(id string, h *history.History, all []leadership) {
 	}
 }
 
-// kindClass sorts faults into those of processes and all others.
+// kindClass returns the CSS class for a kind of fault.
 func kindClass(kind string) string {
 	switch kind {
 	case "kill", "stop", "failed", "no start":
@@ -91,8 +90,7 @@ func kindClass(kind string) string {
 	return "other"
 }
 
-// throughput shows the answers in each second, and of how many calls nobody knows what
-// came.
+// throughput draws the number of responses and of unknown outcomes in each second.
 func (c *canvas) throughput(h *history.History) {
 	const height = 70.0
 	seconds := int(c.To/time.Second) + 1
@@ -124,8 +122,8 @@ func (c *canvas) throughput(h *history.History) {
 	}
 }
 
-// bands puts the times in which something was wrong with the cluster behind all lanes of
-// a picture that is otherwise finished.
+// bands shades the periods with faults behind all lanes. Call it after the last lane has been
+// drawn.
 func (c *canvas) bands(h *history.History) {
 	b := newCanvas(c.From, c.To)
 	for _, s := range disturbances(h) {
@@ -134,11 +132,11 @@ func (c *canvas) bands(h *history.History) {
 	c.Behind(b.Canvas)
 }
 
-// maxBars bounds how much a picture of lanes shows.
+// maxBars is the number of operations above which story narrows its window.
 const maxBars = 500
 
-// story is a closer look at a few seconds: what each client did. It is the time of the
-// first violation, or of the first fault.
+// story draws what each client did in the few seconds around the first violation, or around the
+// first fault if there is no violation.
 func (o *Outcome) story() (drawn template.HTML, from, to time.Duration) {
 	from, to, show := o.window()
 	h := o.History
@@ -161,7 +159,7 @@ func (o *Outcome) story() (drawn template.HTML, from, to time.Duration) {
 	return c.SVG("what each client did from " + picture.Seconds(from) + " to " + picture.Seconds(to)), from, to
 }
 
-// window is the time to look at closely, with the operations to show there.
+// window returns the period that story draws, and the IDs of the operations to highlight.
 func (o *Outcome) window() (from, to time.Duration, show map[int]bool) {
 	show = make(map[int]bool)
 	var first []history.Operation
@@ -170,13 +168,13 @@ func (o *Outcome) window() (from, to time.Duration, show map[int]bool) {
 			if len(v.Operations) == 0 {
 				continue
 			}
-			if _, end := reach(v.Operations); first == nil || end < to {
+			if _, end := extent(v.Operations); first == nil || end < to {
 				first, to = v.Operations, end
 			}
 		}
 	}
 	if first != nil {
-		from, to = reach(first)
+		from, to = extent(first)
 		for _, op := range first {
 			show[op.ID] = true
 		}
@@ -189,8 +187,8 @@ func (o *Outcome) window() (from, to time.Duration, show map[int]bool) {
 	return max(from-time.Second, 0), from + 5*time.Second, show
 }
 
-// reach is the time from the first call to the last return.
-func reach(ops []history.Operation) (from, to time.Duration) {
+// extent returns the period from the first call to the last return.
+func extent(ops []history.Operation) (from, to time.Duration) {
 	from, to = ops[0].Call, ops[0].Return
 	for _, op := range ops {
 		from, to = min(from, op.Call), max(to, op.Return)
@@ -198,7 +196,7 @@ func reach(ops []history.Operation) (from, to time.Duration) {
 	return from, to
 }
 
-// within counts the operations in a time.
+// within counts the operations that overlap a period.
 func within(h *history.History, from, to time.Duration) (n int) {
 	for i := range h.Operations {
 		if op := &h.Operations[i]; op.Return >= from && op.Call <= to {
@@ -218,8 +216,8 @@ func clients(h *history.History) (names []string) {
 	return names
 }
 
-// clientLane shows the operations of a client as bars, what it believed to hold as a
-// line below, and its pauses behind.
+// clientLane draws the operations of a client as bars. A line below them shows when the client
+// believed that it held a lease, and the background shows its pauses.
 func (c *canvas) clientLane(client string, h *history.History, show map[int]bool) {
 	y := c.Lane(client, 20)
 	for _, f := range h.Faults {
@@ -243,13 +241,13 @@ func (c *canvas) clientLane(client string, h *history.History, show map[int]bool
 	}
 }
 
-// closeUp shows the operations of one violation alone, with what they were told, and
-// how the nodes were that told it.
+// closeUp draws the operations of one violation with their responses, and the faults of the nodes
+// that responded.
 func (o *Outcome) closeUp(v check.Violation) template.HTML {
 	if len(v.Operations) == 0 {
 		return ""
 	}
-	from, to := reach(v.Operations)
+	from, to := extent(v.Operations)
 	margin := max((to-from)/12, 5*time.Millisecond)
 	c := newCanvas(max(from-margin, 0), to+2*margin)
 	c.leaderRibbon(leaderships(o.History))
@@ -277,7 +275,7 @@ func (o *Outcome) closeUp(v check.Violation) template.HTML {
 	return c.SVG(v.What)
 }
 
-// brief says what was asked and what was told, without the times.
+// brief describes a request and its response, without the client and the times.
 func brief(op *history.Operation) string {
 	text, _, _ := strings.Cut(check.Describe(*op), "  [")
 	_, text, _ = strings.Cut(text, op.Client+" ")

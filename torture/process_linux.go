@@ -6,35 +6,35 @@ import (
 	"syscall"
 )
 
-// start starts processes that are killed when this one ends, however it ends. They
-// form groups of their own, so that an interrupt from the terminal is ours alone.
+// starter returns a function that starts child processes, which are killed when this process exits
+// for any reason. Each child has its own process group, so Ctrl-C reaches only this process.
 //
-// What Linux watches is the thread that starts a process. So all are started by one
-// thread, which stays until done is closed.
+// Linux kills a child when the thread that started it exits. All children are therefore started by
+// one thread, which stays locked until done is closed.
 func starter(done <-chan struct{}) (start func(*exec.Cmd) error) {
-	type order struct {
+	type request struct {
 		cmd    *exec.Cmd
 		result chan error
 	}
-	orders := make(chan order)
+	requests := make(chan request)
 	go func() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for {
 			select {
-			case o := <-orders:
-				o.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
-				o.result <- o.cmd.Start()
+			case r := <-requests:
+				r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+				r.result <- r.cmd.Start()
 			case <-done:
 				return
 			}
 		}
 	}()
 	return func(cmd *exec.Cmd) error {
-		o := order{cmd, make(chan error, 1)}
+		r := request{cmd, make(chan error, 1)}
 		select {
-		case orders <- o:
-			return <-o.result
+		case requests <- r:
+			return <-r.result
 		case <-done:
 			return errStopped
 		}

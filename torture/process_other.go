@@ -4,8 +4,8 @@ package torture
 
 import "os/exec"
 
-// starter starts processes. They end with us when we end them; a crash of ours leaves
-// them behind, for only Linux can tell them of it.
+// starter returns a function that starts child processes. Unlike on Linux, the children keep
+// running if this process crashes.
 func starter(<-chan struct{}) (start func(*exec.Cmd) error) {
 	return func(cmd *exec.Cmd) error { return cmd.Start() }
 }

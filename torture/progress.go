@@ -12,15 +12,15 @@ import (
 	"leasehold/torture/work"
 )
 
-// progressInterval is how often a line of progress is written.
+// progressInterval is the time between two status lines.
 const progressInterval = 4 * time.Second
 
-// progress reports how a run goes on.
+// progress prints status lines during a run.
 type progress struct {
 	run        *run
 	to         io.Writer
-	operations int // that have been counted
-	entries    int
+	operations int             // number of operations counted so far
+	entries    int             // number of log entries counted so far
 	grants     map[uint64]bool // by token
 	expiries   map[uint64]bool // by index
 }
@@ -36,7 +36,7 @@ func (p *progress) report(ctx context.Context) {
 	}
 }
 
-// line counts what is new.
+// line counts the new records of the history and returns a status line.
 func (p *progress) line() string {
 	h := p.run.recorder.History()
 	for ; p.operations < len(h.Operations); p.operations++ {

@@ -15,10 +15,11 @@ import (
 	"leasehold/torture/history"
 )
 
-// Recheck judges a run by its history again: that of a folder, or a file. A history
-// alone has no schedule, so it is known of no evidence that it should have.
+// Recheck checks a saved run again. The path names the directory of the run or its history file. If
+// there is no schedule next to the history, the required evidence is unknown, and the verdict is at
+// best inconclusive.
 func Recheck(path string, blackBox bool) (*Outcome, error) {
-	folder := path
+	dir := path
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -26,13 +27,13 @@ func Recheck(path string, blackBox bool) (*Outcome, error) {
 	if info.IsDir() {
 		path = filepath.Join(path, historyFile)
 	} else {
-		folder = filepath.Dir(path)
+		dir = filepath.Dir(path)
 	}
-	out := &Outcome{Config: Config{Out: folder, BlackBox: blackBox}}
+	out := &Outcome{Config: Config{Out: dir, BlackBox: blackBox}}
 	if out.History, err = readHistory(path); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	known, err := out.readSettings(folder)
+	known, err := out.readSettings(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +65,10 @@ func readHistory(path string) (*history.History, error) {
 	return history.Read(f)
 }
 
-// readSettings takes from the other files of a folder what the history does not tell.
-func (o *Outcome) readSettings(folder string) (known bool, err error) {
-	f, err := os.Open(filepath.Join(folder, scheduleFile))
+// readSettings reads the schedule and the configuration of a run, which the history does not
+// contain. It reports whether dir has a schedule.
+func (o *Outcome) readSettings(dir string) (known bool, err error) {
+	f, err := os.Open(filepath.Join(dir, scheduleFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -77,7 +79,7 @@ func (o *Outcome) readSettings(folder string) (known bool, err error) {
 	if o.Applied, err = faults.ReadSchedule(f); err != nil {
 		return false, fmt.Errorf("%s: %w", scheduleFile, err)
 	}
-	data, err := os.ReadFile(filepath.Join(folder, verdictFile))
+	data, err := os.ReadFile(filepath.Join(dir, verdictFile))
 	if err != nil {
 		return false, err
 	}
@@ -118,5 +120,5 @@ func (o *Outcome) WriteText(w io.Writer) error {
 	return err
 }
 
-// WriteReportFile writes the report for people to a file.
+// WriteReportFile writes the HTML report to a file.
 func (o *Outcome) WriteReportFile(path string) error { return create(path, o.WriteReport) }

@@ -26,36 +26,36 @@ var reportTemplate = template.Must(template.New("report").Funcs(template.FuncMap
 	}, "remark": remark,
 }).Parse(reportText))
 
-// page is what the template shows.
+// page is the data for the report's template.
 type page struct {
 	*Outcome
-	Sentence   string // the verdict in words
-	About      string // of the fault set
+	Sentence   string // the verdict as a sentence
+	About      string // description of the fault set
 	Command    string
-	Program    string      // as it was called
-	Violations []violation // the first of each property
+	Program    string      // name of the binary in Command
+	Violations []violation // first violation of each property
 	Overview   template.HTML
 	Story      template.HTML
 	StoryFrom  time.Duration
 	StoryTo    time.Duration
 	Phases     []*phase
 	Measures   []check.Measure
-	Faults     []history.Fault // of the cluster, with their true times
-	Pauses     int             // of clients
+	Faults     []history.Fault // faults of the cluster, with their actual times
+	Pauses     int             // number of client pauses
 	NodeLogs   []string
 }
 
-// violation of a property, with its picture.
+// violation is the first violation of a property, prepared for the report.
 type violation struct {
 	check.Violation
 	Property check.Property
-	Open     string // why it is not sure, if it is not
+	Open     string // why the result is inconclusive, if it is
 	At       time.Duration
-	Faults   []string // of the cluster, while it came about
+	Faults   []string // faults of the cluster that overlap the operations
 	Picture  template.HTML
 	Drawn    []string // files that Porcupine drew
-	More     int      // that were found besides
-	Others   []string // of them, in words
+	More     int      // number of further violations of the property
+	Others   []string // descriptions of the further violations
 }
 
 func (o *Outcome) showViolation(res check.Result) violation {
@@ -66,10 +66,10 @@ func (o *Outcome) showViolation(res check.Result) violation {
 	if res.ID == "P5" || res.ID == "P5b" {
 		v.Drawn = o.drawn
 	}
-	v.At = 1 << 62 // those without calls come last
+	v.At = 1 << 62 // violations without operations sort last
 	if len(v.Operations) > 0 {
 		var from time.Duration
-		from, v.At = reach(v.Operations)
+		from, v.At = extent(v.Operations)
 		for _, f := range o.History.Faults {
 			if f.Client == "" && f.From <= v.At && f.To >= from {
 				v.Faults = append(v.Faults, strings.Join(f.Nodes, ", ")+" "+f.Kind)
@@ -85,7 +85,7 @@ func (o *Outcome) showViolation(res check.Result) violation {
 	return v
 }
 
-// WriteReport writes the report for people: one file of HTML that needs no other.
+// WriteReport writes the report as a self-contained HTML page.
 func (o *Outcome) WriteReport(w io.Writer) error {
 	p := &page{
 		Outcome: o, Sentence: o.sentence(), Command: o.Report.Run.Command, Overview: o.overview(), Phases: phases(o.History),
@@ -116,7 +116,7 @@ func (o *Outcome) WriteReport(w io.Writer) error {
 	return reportTemplate.Execute(w, p)
 }
 
-// remark is what was checked, and what else there is to say.
+// remark describes what was checked for a property, and adds the result's note.
 func remark(r check.Result) string {
 	switch {
 	case r.Note == "":
@@ -127,7 +127,7 @@ func remark(r check.Result) string {
 	return r.Unit + "; " + r.Note
 }
 
-// sentence is the verdict in words.
+// sentence states the verdict in one sentence.
 func (o *Outcome) sentence() string {
 	switch o.Report.Verdict {
 	case check.Holds:
@@ -145,7 +145,7 @@ func (o *Outcome) sentence() string {
 	}
 }
 
-// draw has Porcupine draw the leases for which no order of the calls was found.
+// draw saves Porcupine's visualization for the first few leases whose calls are not linearizable.
 func (o *Outcome) draw() error {
 	var names []string
 	for _, id := range []string{"P5", "P5b"} {

@@ -17,16 +17,16 @@ import (
 	"leasehold/torture/work"
 )
 
-// Outcome is what came of a run.
+// Outcome is the result of a run.
 type Outcome struct {
 	Config   Config
 	History  *history.History
 	Report   check.Report
-	Applied  faults.Schedule // what was done, with the nodes that were found
-	Skipped  []string        // what could not be done, and why
-	LateCPU  time.Duration   // the longest that this machine let a process wait
-	LateDisk time.Duration   // the longest that it took a write to reach the disk
-	Notes    []string        // what else a reader has to know
+	Applied  faults.Schedule // injected steps, with node IDs and actual start times
+	Skipped  []string        // steps that could not be injected, with the reasons
+	LateCPU  time.Duration   // longest scheduling delay on this machine
+	LateDisk time.Duration   // longest disk write on this machine
+	Notes    []string        // further remarks for the report
 
 	params check.Params
 	drawn  []string // files that Porcupine drew
@@ -52,14 +52,14 @@ func Run(ctx context.Context, cfg Config) (*Outcome, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	out := r.judge()
+	out := r.outcome()
 	return out, out.write()
 }
 
-// run is one run of the tool.
+// run holds the state of one call of [Run].
 type run struct {
 	cfg      Config
-	file     *os.File // of the history
+	file     *os.File // history file
 	recorder *history.Recorder
 	log      *work.Log
 	cluster  *cluster
@@ -69,7 +69,7 @@ type run struct {
 	notes    []string
 }
 
-// open makes the folder.
+// open creates the output directory and the history file.
 func (r *run) open() error {
 	if err := os.MkdirAll(r.cfg.Out, 0o755); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (r *run) open() error {
 	return err
 }
 
-// do is the run itself. No process of it is left when it returns.
+// do starts the cluster and plays the schedule. All processes have exited when it returns.
 func (r *run) do(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -131,7 +131,7 @@ func (r *run) play(ctx context.Context, cancel context.CancelCauseFunc, schedule
 	return cause(ctx, err)
 }
 
-// cause is why ctx has ended, or err if it has not.
+// cause returns the cause of ctx if ctx has ended, and err otherwise.
 func cause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -146,11 +146,11 @@ func (r *run) work() work.Config {
 	return w
 }
 
-// finish waits until all nodes have the same entry, and reads what has not been read of their
-// logs. Without it nothing can be said of answers that the log does not have.
+// finish waits until all nodes have applied the same entries, and reads the rest of their logs.
+// Without the complete log, a response whose entry is missing cannot be checked.
 func (r *run) finish(ctx context.Context) {
-	const atMost = 20 * time.Second
-	err := r.cluster.until(ctx, atMost, "the same entry on all nodes", converged)
+	const timeout = 20 * time.Second
+	err := r.cluster.until(ctx, timeout, "the same entry on all nodes", converged)
 	if err == nil {
 		err = r.monitor.finish(ctx)
 	}
@@ -161,8 +161,8 @@ func (r *run) finish(ctx context.Context) {
 	r.log.Add(history.End{At: r.log.Now(), LogComplete: err == nil})
 }
 
-// judge checks the history.
-func (r *run) judge() *Outcome {
+// outcome checks the history and returns the result.
+func (r *run) outcome() *Outcome {
 	out := &Outcome{Config: r.cfg, History: r.recorder.History(), Applied: r.nemesis.Applied(), Skipped: r.nemesis.Skipped(), Notes: r.notes}
 	out.LateCPU, out.LateDisk = r.machine.late()
 	if err := r.recorder.Err(); err != nil {

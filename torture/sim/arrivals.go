@@ -11,22 +11,22 @@ import (
 	"leasehold/torture/history"
 )
 
-// backend is a node as the API has it. It notes of each renewal that reaches a leader
-// how long its grant had left.
+// backend wraps a node for the HTTP API. For each renewal that reaches a leader, it records the
+// remaining TTL of the grant.
 type backend struct {
 	*cluster.Node
 	to *watcher
 }
 
-// longestStall is how long a renewal that changes something may lie on a busy leader, after
-// the API has checked it and before the node has it. Nothing else takes time there.
+// longestStall limits a random delay between the API and the node, for renewals that change a value
+// or a TTL. The delay imitates a busy leader; without it, no virtual time would pass there.
 const longestStall = 100 * time.Millisecond
 
 func (b *backend) Renew(ctx context.Context, c lease.Renew) (cluster.Outcome, error) {
 	if (c.Value != nil || c.TTL != 0) && rand.IntN(4) == 0 {
 		time.Sleep(rand.N(longestStall))
 	}
-	arrival, seen := b.arrives(ctx, lease.Renewal{Name: c.Name, Token: c.Token})
+	arrival, seen := b.arrival(ctx, lease.Renewal{Name: c.Name, Token: c.Token})
 	o, err := b.Node.Renew(ctx, c)
 	if seen {
 		arrival.Index = entryOf(o, err)
@@ -38,7 +38,7 @@ func (b *backend) Renew(ctx context.Context, c lease.Renew) (cluster.Outcome, er
 func (b *backend) RenewMany(ctx context.Context, c lease.RenewMany) (lease.Entry, []cluster.Answer, error) {
 	var all []history.Arrival
 	for _, one := range c.Renewals {
-		if arrival, seen := b.arrives(ctx, one); seen {
+		if arrival, seen := b.arrival(ctx, one); seen {
 			all = append(all, arrival)
 		}
 	}
@@ -54,24 +54,24 @@ func (b *backend) Batch(ctx context.Context, commands []lease.Command) ([]cluste
 	arrivals := make(map[int]history.Arrival)
 	for i, c := range commands {
 		if c, renews := c.(lease.Renew); renews {
-			if arrival, seen := b.arrives(ctx, lease.Renewal{Name: c.Name, Token: c.Token}); seen {
+			if arrival, seen := b.arrival(ctx, lease.Renewal{Name: c.Name, Token: c.Token}); seen {
 				arrivals[i] = arrival
 			}
 		}
 	}
-	answers, err := b.Node.Batch(ctx, commands)
+	results, err := b.Node.Batch(ctx, commands)
 	for i, arrival := range arrivals {
 		if err == nil {
-			arrival.Index = entryOf(answers[i].Outcome, answers[i].Err)
+			arrival.Index = entryOf(results[i].Outcome, results[i].Err)
 		}
 		b.to.log.Add(arrival)
 	}
-	return answers, err
+	return results, err
 }
 
-// arrives looks at the grant that a renewal is for. It is not seen if this node does
-// not lead, or the grant is not live.
-func (b *backend) arrives(ctx context.Context, r lease.Renewal) (history.Arrival, bool) {
+// arrival looks up the grant that a renewal refers to. It returns false if this node is not the
+// leader or the grant is not live.
+func (b *backend) arrival(ctx context.Context, r lease.Renewal) (history.Arrival, bool) {
 	view, read, err := b.Lease(ctx, r.Name, cluster.Stale)
 	_, term := b.Leader()
 	if err != nil || view.Remaining <= 0 || view.Lease.Live(r.Token) == nil || read.Leader.ID != b.ID() {
@@ -80,7 +80,8 @@ func (b *backend) arrives(ctx context.Context, r lease.Renewal) (history.Arrival
 	return history.Arrival{At: b.to.log.Now(), Node: b.ID(), Term: term, Name: r.Name, Token: r.Token, Left: view.Remaining}, true
 }
 
-// entryOf is the entry that an outcome or a refusal comes from, 0 if there is none.
+// entryOf returns the index of the log entry that produced an outcome or a refusal, or 0 if there
+// is no such entry.
 func entryOf(o cluster.Outcome, err error) uint64 {
 	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok {
 		return refusal.Result.Entry.Index

@@ -8,7 +8,8 @@ import (
 	"leasehold/torture/internal/oracle"
 )
 
-// crashableDisk is the disk of a node as one process has it.
+// crashableDisk passes the disk writes of a node through its process, which may crash at any of
+// them.
 type crashableDisk struct {
 	*clustertest.Disk
 	process *process
@@ -19,21 +20,21 @@ func (d *crashableDisk) Open() (*cluster.Stores, error) {
 	if err := d.OpensAsFolder(); err != nil {
 		return nil, err
 	}
-	below, err := d.Disk.Open()
+	inner, err := d.Disk.Open()
 	if err == nil {
-		below, err = d.oracle.Watch(below)
+		inner, err = d.oracle.Watch(inner)
 	}
 	if err != nil {
 		return nil, err
 	}
-	with := *below
-	with.Log = &crashableLog{below.Log, d.process, d.Disk}
-	with.Stable = &crashableStable{below.Stable, d.process, make(chan struct{}, 1)}
-	with.Snapshots = &crashableSnapshots{below.Snapshots, d.process}
-	with.Save = func(id cluster.Identity) error {
-		return d.process.do(writeIdentity, func() error { return below.Save(id) }, nil)
+	wrapped := *inner
+	wrapped.Log = &crashableLog{inner.Log, d.process, d.Disk}
+	wrapped.Stable = &crashableStable{inner.Stable, d.process, make(chan struct{}, 1)}
+	wrapped.Snapshots = &crashableSnapshots{inner.Snapshots, d.process}
+	wrapped.Save = func(id cluster.Identity) error {
+		return d.process.do(writeIdentity, func() error { return inner.Save(id) }, nil)
 	}
-	return &with, nil
+	return &wrapped, nil
 }
 
 type crashableLog struct {
@@ -44,19 +45,18 @@ type crashableLog struct {
 
 func (l *crashableLog) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{e}) }
 
-func (l *crashableLog) StoreLogs(all []*raft.Log) error {
-	write := func() error { return l.LogStore.StoreLogs(all) }
+func (l *crashableLog) StoreLogs(entries []*raft.Log) error {
+	write := func() error { return l.LogStore.StoreLogs(entries) }
 	return l.process.do(writeKind(clustertest.WriteLog), write, l.disk.CutOff(write))
 }
 
-// DeleteRange and GetLog have the one order of events that matters when entries are
-// thrown away while others are reading them: who wants the last of them begins to read
-// before they are gone, and reads when they are.
+// DeleteRange and GetLog together force a race between compaction and replication. A read of the
+// last entry in the range blocks until the deletion has finished, and then finds the entry missing.
 func (l *crashableLog) DeleteRange(first, last uint64) error {
-	l.process.truncates(last)
-	defer l.process.truncates(0)
+	l.process.setDeleting(last)
+	defer l.process.setDeleting(0)
 	w := writeTruncate
-	start, _ := l.FirstIndex() // in memory it never fails
+	start, _ := l.FirstIndex() // cannot fail on a simulated disk
 	if end, _ := l.LastIndex(); first <= start && last >= end {
 		w = writeReplace
 	}
@@ -64,23 +64,23 @@ func (l *crashableLog) DeleteRange(first, last uint64) error {
 }
 
 func (l *crashableLog) GetLog(i uint64, e *raft.Log) error {
-	l.process.reads(i)
+	l.process.awaitDeletion(i)
 	return l.LogStore.GetLog(i, e)
 }
 
-// truncates notes up to which entry the log is being cut off, 0 when that is done.
-func (p *process) truncates(last uint64) {
+// setDeleting records the last index of the deletion in progress, or 0 when the deletion has ended.
+func (p *process) setDeleting(last uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cutting = last
+	p.deleting = last
 	p.changed.Broadcast()
 }
 
-// reads waits while the entry is the last of those that are being thrown away.
-func (p *process) reads(i uint64) {
+// awaitDeletion blocks while i is the last index of a deletion in progress.
+func (p *process) awaitDeletion(i uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.cutting == i && i > 0 {
+	for p.deleting == i && i > 0 {
 		p.changed.Wait()
 	}
 }
@@ -88,7 +88,7 @@ func (p *process) reads(i uint64) {
 type crashableStable struct {
 	raft.StableStore
 	process *process
-	turn    chan struct{} // of capacity 1: as in a file, one write follows the other
+	turn    chan struct{} // has capacity 1; serializes the writes, as a real file does
 }
 
 func (s *crashableStable) Set(key, value []byte) error {
@@ -109,10 +109,10 @@ func (s *crashableStable) SetUint64(key []byte, n uint64) error {
 	return err
 }
 
-func (s *crashableStable) write(w clustertest.Write, all func() error) error {
+func (s *crashableStable) write(w clustertest.Write, set func() error) error {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
-	return s.process.flush(writeKind(w), all)
+	return s.process.flush(writeKind(w), set)
 }
 
 type crashableSnapshots struct {
@@ -133,8 +133,8 @@ type crashableSink struct {
 	process *process
 }
 
-// Close makes a snapshot of what was written. A process that dies before leaves what the
-// next one throws away.
+// Close completes the snapshot. A crash before that leaves a partial snapshot, which the next
+// process discards.
 func (s *crashableSink) Close() error {
 	return s.process.flush(writeSnapshot, s.SnapshotSink.Close)
 }

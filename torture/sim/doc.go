@@ -33,9 +33,9 @@
 // Throughout the run, package oracle checks Raft's invariants on every message and every write.
 //
 // A [Config] describes a simulation, an [Outcome] is what it recorded, and a [Verdict] is the
-// result of checking that outcome. The nemesis injects the scheduled faults. A process is one run
-// of a node, from its start to its crash or shutdown. The watcher records the state of the nodes,
-// their logs and their connections.
+// result of checking that outcome. Package nemesis plays the schedule, and acts on the nodes
+// through simulatedNodes in inject.go. A process is one run of a node, from its start to its crash
+// or shutdown. The watcher records the state of the nodes, their logs and their connections.
 //
 // # Crash points
 //

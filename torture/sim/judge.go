@@ -12,15 +12,14 @@ import (
 	"leasehold/torture/history"
 )
 
-// Verdict on one simulation.
+// Verdict is the result of checking one simulation.
 type Verdict struct {
 	check.Report
-	// Failures are those of the [Outcome].
-	// One of them is as bad as a violation.
+	// Failures is a copy of [Outcome.Failures]. Any failure counts as a violation.
 	Failures []string
 }
 
-// Judge judges what came of a simulation.
+// Judge checks the outcome of a simulation.
 func Judge(o Outcome) Verdict {
 	v := Verdict{Report: check.Check(o.History, params(o.Config)), Failures: o.Failures}
 	if len(v.Failures) > 0 {
@@ -29,9 +28,9 @@ func Judge(o Outcome) Verdict {
 	return v
 }
 
-// params are the bounds for a simulation, and what it must have met with. All of it
-// grows with its length but what a schedule may not bring about, which is asked of all seeds
-// together.
+// params returns the time limits that a simulation must meet and the evidence that it must produce.
+// Evidence that a single schedule may not produce, such as an installed snapshot, is required only
+// of all seeds together, by TestSim.
 func params(c Config) check.Params {
 	p := check.DefaultParams()
 	if c.hasSlowNode() {
@@ -41,7 +40,7 @@ func params(c Config) check.Params {
 	for _, step := range c.Schedule {
 		switch step.Kind {
 		case faults.ClockRate:
-			p.ClockMargin = 0.12 // 10 % more than the 2 % that any clock may have
+			p.ClockMargin = 0.12 // the injected 10% plus the default margin of 2%
 		case faults.Cut, faults.Jam, faults.Delay, faults.Loss, faults.Pause:
 			links++
 		}
@@ -60,8 +59,7 @@ var required = []string{
 	"P1", "P2", "P3", "P4", "P5", "P5b", "P6", "P7", "P8", "P9", "P10", "P11", "P12", "P13", "P14", "P15", "P16", "P17", "P19", "P20", "P21", "P22",
 }
 
-// Violated names what was violated, in order: ids of properties, and "cluster" for
-// the checks of package clustertest.
+// Violated returns the IDs of the violated properties, followed by "cluster" if there are Failures.
 func (v Verdict) Violated() (ids []string) {
 	for _, r := range v.Results {
 		if r.Status == check.Violated {
@@ -74,12 +72,12 @@ func (v Verdict) Violated() (ids []string) {
 	return ids
 }
 
-// Shares reports whether two verdicts have something violated in common.
+// Shares reports whether any of ids is among the results of [Verdict.Violated].
 func (v Verdict) Shares(ids []string) bool {
 	return slices.ContainsFunc(v.Violated(), func(id string) bool { return slices.Contains(ids, id) })
 }
 
-// Write writes the verdict for people to read.
+// Write writes the verdict as text.
 func (v Verdict) Write(w io.Writer) error {
 	for _, why := range v.Failures {
 		if _, err := fmt.Fprintf(w, "cluster      %s\n", why); err != nil {
@@ -89,7 +87,7 @@ func (v Verdict) Write(w io.Writer) error {
 	return v.Report.Write(w)
 }
 
-// writeHistory writes a history as a recorder does while it is made.
+// writeHistory writes a complete history in the format of [history.Recorder].
 func writeHistory(w io.Writer, h *history.History) error {
 	r := history.NewRecorder(w)
 	r.Add(h.Run)

@@ -6,20 +6,20 @@ import (
 	"leasehold/faults"
 )
 
-// A message of an old leader does most harm if it arrives while another node saves the next term:
-// then some of that is on disk, and some only in memory. At random that would hardly ever happen,
-// so this file makes it happen:
+// A message from an old leader is most dangerous if it arrives while another node saves the next
+// term, because the node's state is then partly on disk and partly only in memory. Random delays
+// would almost never hit that moment, so this file arranges it:
 //
 //	leader     ──heartbeat──╮ delayed             ╭──▶
 //	                        ╰─────────────────────╯
-//	candidate            hears nothing ── writes its term ── votes ── dies
+//	candidate            times out ────── writes its term ── votes ── crashes
 
-// overdue is the least delay of messages that wait for the next election. They arrive when it
-// begins, or after the delay if there is none before.
+// overdue is the shortest delay that holds messages back for the next election. The messages arrive
+// when that election begins, or after the delay if there is no election.
 const overdue = 5 * time.Second
 
-// deliverOverdue is called when the process of a node begins to write a new term to its disk. It
-// has the overdue messages of the other nodes arrive now.
+// deliverOverdue is called when process p of node id begins to write a new term. It releases the
+// overdue messages of the other nodes, and then makes p crash after its next vote.
 func (sn *simulatedNodes) deliverOverdue(id string, p *process) {
 	for _, other := range sn.cluster.Running() {
 		injector := sn.cluster.Lab(other)

@@ -7,7 +7,8 @@ import (
 	"leasehold/transport"
 )
 
-// crashableNetwork is the network as one process has it.
+// crashableNetwork passes the network writes of a node through its process, which may crash at any
+// of them.
 type crashableNetwork struct {
 	transport.Network
 	process *process

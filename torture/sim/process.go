@@ -11,36 +11,34 @@ import (
 	"leasehold/faults"
 )
 
-// process is one run of a node, from its start to its death. What the node writes, to
-// its disk or to the network, it writes through this, and at each of these writes it can
-// die:
+// process is one run of a node, from its start to its crash or shutdown. Every write to the disk or
+// the network passes through the process, which can crash at one of three moments:
 //
-//	before    nothing of it is there
-//	within    half of a message has been sent, or some sectors of a segment are on the disk;
-//	          anything else is there whole or not at all
-//	after     it is there, and the node never gets to know
+//	before    the write has no effect
+//	within    half of a message is sent, or some sectors of a log segment reach the disk;
+//	          other writes are atomic and have no effect
+//	after     the write takes effect, but the node never learns that
 //
-// Or the write fails, and the node has to see how it goes on. After its death nothing of
-// this process is written or sent any more. What is left of it in memory gets errors,
-// until somebody closes it.
+// A write can also fail without a crash, and the node must then handle the error. After a crash,
+// the node's goroutines keep running until the node is closed, but every write returns errDead.
 type process struct {
 	hooks
-	died       chan struct{} // closed at its death
+	died       chan struct{} // closed when the process crashes or stops
 	once       sync.Once
 	crashPoint atomic.Pointer[crashPoint]
-	// diesAfterVote: it crashes once it has saved its next vote.
+	// diesAfterVote makes the process crash as soon as it has saved its next vote.
 	diesAfterVote atomic.Bool
 
-	mu      sync.Mutex // guards what follows
-	rand    *rand.Rand
-	cutting uint64 // the last entry of those that are being thrown away, 0 if none are
-	changed *sync.Cond
+	mu       sync.Mutex // guards the fields below
+	rand     *rand.Rand
+	deleting uint64     // last index of the log deletion in progress, or 0
+	changed  *sync.Cond // signals a change of deleting
 }
 
-// hooks is what a process needs of the simulation.
+// hooks connect a process to the simulation.
 type hooks struct {
-	cut           func()            // ends all connections of the process
-	faultsAllowed func() bool       // whether it may crash, or a write fail, without a step of the schedule
+	cut           func()            // closes all connections of the process
+	faultsAllowed func() bool       // reports whether unscheduled crashes and failures may occur
 	failed        func(w writeKind) // called after a write that failed
 	newTerm       func(*process)    // called when the process begins to write a new term
 }
@@ -48,19 +46,19 @@ type hooks struct {
 // writeKind is a kind of write.
 type writeKind string
 
-// The writes of a process beside those that package clustertest names.
+// These kinds of writes supplement the kinds that package clustertest defines.
 const (
 	writeMessage  writeKind = "message"
 	writeIdentity writeKind = "identity"
-	writeSnapshot writeKind = "snapshot" // the end of it: before it there is none
+	writeSnapshot writeKind = "snapshot" // completes a snapshot
 	writeTruncate writeKind = "truncate"
-	writeReplace  writeKind = "replace" // the log is emptied, a snapshot from the leader is in its place
+	writeReplace  writeKind = "replace" // empties the log after a snapshot from the leader
 )
 
-// crashPoint is where a process is to crash: at the write that comes after that many others.
+// crashPoint selects the write at which a process crashes, and the moment within that write.
 type crashPoint struct {
 	moment moment
-	skip   atomic.Int32
+	skip   atomic.Int32 // number of writes before the crash
 }
 
 type moment int
@@ -82,7 +80,7 @@ func newProcess(seed uint64, o hooks) *process {
 	return p
 }
 
-// die ends the process at once.
+// die crashes the process immediately.
 func (p *process) die() {
 	p.once.Do(func() {
 		close(p.died)
@@ -99,33 +97,34 @@ func (p *process) dead() bool {
 	}
 }
 
-// do runs a write, unless the process crashes at it.
-func (p *process) do(w writeKind, all func() error, half func()) error {
+// do performs a write, unless the write fails or the process crashes at it. If partial is not nil,
+// it performs the part of the write that precedes a crash within the write.
+func (p *process) do(w writeKind, write func() error, partial func()) error {
 	if p.dead() {
 		return errDead
 	}
 	if p.chance(failChance[w]) {
 		if p.chance(50) {
-			_ = all() // a write that fails may have reached the disk
+			_ = write() // a write that fails may have reached the disk
 		}
 		p.failed(w)
 		return errBadWrite
 	}
 	dies, at := p.crashesAt(w)
 	if !dies {
-		return all()
+		return write()
 	}
 	switch {
-	case at == within && half != nil:
-		half()
+	case at == within && partial != nil:
+		partial()
 	case at == after:
-		_ = all() // nobody will know
+		_ = write() // the node never sees the result
 	}
 	p.die()
 	return errDead
 }
 
-// crashesAt reports whether the process crashes at the next write of that kind, and when.
+// crashesAt reports whether the process crashes at the current write, and at which moment.
 func (p *process) crashesAt(w writeKind) (bool, moment) {
 	if t := p.crashPoint.Load(); t != nil && t.skip.Add(-1) < 0 {
 		return true, t.moment
@@ -139,30 +138,30 @@ func (p *process) crashesAt(w writeKind) (bool, moment) {
 	return true, after
 }
 
-// chance is true in that many of 100 calls, as long as faults may happen.
-func (p *process) chance(chance int) bool {
-	if chance == 0 || !p.faultsAllowed() {
+// chance returns true with the given probability in percent, but only while faults are allowed.
+func (p *process) chance(percent int) bool {
+	if percent == 0 || !p.faultsAllowed() {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.rand.IntN(100) < chance
+	return p.rand.IntN(100) < percent
 }
 
-// crashChance are the writes that are rare and after which there is most to be put right, with
-// the chance in percent that a process crashes at one of them without a step of the schedule.
+// crashChance is the probability in percent of an unscheduled crash at each kind of write. It lists
+// the rare writes after which recovery is hardest.
 var crashChance = map[writeKind]int{
 	writeKind(clustertest.WriteTerm): 3, writeKind(clustertest.WriteVote): 2,
 	writeSnapshot: 1, writeTruncate: 1, writeReplace: 50,
 }
 
-// failChance are writes that fail now and then, with the chance in percent. A node writes its
-// term also when it starts.
+// failChance is the probability in percent that each kind of write fails. A node also writes its
+// term when it starts, so a start can fail too.
 var failChance = map[writeKind]int{writeKind(clustertest.WriteTerm): 5, writeReplace: 10}
 
-// flush is a write to the disk that is not an entry of the log, and takes its time.
-// Entries take none unless a fault makes them: there are too many of them.
-func (p *process) flush(w writeKind, all func() error) error {
+// flush is like do for a disk write that takes 1 to 10 ms. Appends to the log do not use it,
+// because they are too frequent; they take time only during a fault.
+func (p *process) flush(w writeKind, write func() error) error {
 	return p.do(w, func() error {
 		p.mu.Lock()
 		takes := time.Duration(1+p.rand.Int64N(10)) * time.Millisecond
@@ -172,26 +171,26 @@ func (p *process) flush(w writeKind, all func() error) error {
 		case <-p.died:
 			return errDead
 		}
-		return all()
+		return write()
 	}, nil)
 }
 
 const (
-	// bootstrapWrites are about as many as a node makes until it has joined a new cluster.
+	// bootstrapWrites is roughly the number of writes that a node makes to join a new cluster.
 	bootstrapWrites = 40
-	// soon is after how many writes at most a process crashes that is killed.
-	soon = 8
+	// killWrites is the number of upcoming writes among which a killed process crashes.
+	killWrites = 8
 )
 
-// drawCrashPoint draws where a process crashes: at one of that many next writes.
-func drawCrashPoint(r *rand.Rand, within int32) *crashPoint {
+// drawCrashPoint draws a crash point among the next n writes.
+func drawCrashPoint(r *rand.Rand, n int32) *crashPoint {
 	t := &crashPoint{moment: moment(r.IntN(3))}
-	t.skip.Store(r.Int32N(within))
+	t.skip.Store(r.Int32N(n))
 	return t
 }
 
-// crashPointOf draws where the process of a node crashes in a step that kills it: always at the
-// same write, also when other steps are left out of the schedule.
+// crashPointOf returns the crash point for a kill step. It depends only on the step's time and
+// node, so it stays the same when a schedule is shrunk.
 func crashPointOf(s faults.Step) *crashPoint {
-	return drawCrashPoint(rand.New(rand.NewPCG(uint64(s.AtMillis), uint64(s.Node[len(s.Node)-1]))), soon)
+	return drawCrashPoint(rand.New(rand.NewPCG(uint64(s.AtMillis), uint64(s.Node[len(s.Node)-1]))), killWrites)
 }

@@ -21,17 +21,17 @@ import (
 	"leasehold/torture/work"
 )
 
-// Config of one simulation.
+// Config describes one simulation.
 type Config struct {
 	Seed     uint64
 	Nodes    int
-	Duration time.Duration // virtual
+	Duration time.Duration // in virtual time
 	Schedule faults.Schedule
 }
 
-// slowHeartbeat is the heartbeat timeout that the first node has in every second seed. Whoever
-// starts nodes may give them different ones. Such a node, cut off while it leads, goes on
-// believing that it leads when the others have long elected another.
+// slowHeartbeat is the heartbeat timeout of n1 for odd seeds, because operators may give nodes
+// different timeouts. If n1 is cut off while it leads, it considers itself the leader long after
+// the other nodes have elected a successor.
 const slowHeartbeat = 1500 * time.Millisecond
 
 func (c Config) hasSlowNode() bool { return c.Seed%2 == 1 }
@@ -43,7 +43,8 @@ func (c Config) hasFastFailover(id string) bool {
 	return [...]bool{false, true, false, true, id != "n2"}[c.Seed%5]
 }
 
-// faultsAllowed reports whether things may go wrong that no step of the schedule tells of.
+// faultsAllowed returns a function that reports whether unscheduled crashes and write failures may
+// occur at the current time.
 func (c Config) faultsAllowed(log *work.Log) func() bool {
 	from, to := time.Duration(0), c.Duration-recoveryTime-nemesis.RestartDelay
 	if c.Duration >= longRun {
@@ -52,29 +53,29 @@ func (c Config) faultsAllowed(log *work.Log) func() bool {
 	return func() bool { return len(c.Schedule) > 0 && log.Now() >= from && log.Now() < to }
 }
 
-// recoveryTime is how long the cluster is left alone at the end.
+// recoveryTime is the period without faults at the end of a simulation.
 const recoveryTime = 15 * time.Second
 
-// latency of a link between two nodes.
+// latency is the delay of every link between two nodes.
 const latency = 200 * time.Microsecond
 
-// Outcome is what came of a simulation.
+// Outcome is what a simulation has recorded.
 type Outcome struct {
 	Config  Config
 	History *history.History
 	// Failures are violations of Raft's invariants, failed checks of package clustertest, and
 	// failures of the simulation itself.
 	Failures []string
-	// Skipped are the steps that had nobody to be done to, and why.
+	// Skipped describes the steps that could not be injected, with the reason for each.
 	Skipped   []string
-	Snapshots int // that nodes took of themselves
+	Snapshots int // number of snapshots that the nodes took themselves
 }
 
-// Run runs one simulation. It fails t only by a panic in the bubble.
+// Run runs one simulation. It reports failures in the Outcome; only a panic in the bubble fails t.
 func Run(t *testing.T, cfg Config) (out Outcome) {
 	out.Config = cfg
 	defer func() {
-		// The bubble says so when goroutines are left that wait for each other.
+		// Package synctest panics if all remaining goroutines of the bubble are blocked.
 		if left := recover(); left != nil {
 			out.Failures = append(out.Failures, fmt.Sprint(left))
 		}
@@ -93,7 +94,7 @@ func Run(t *testing.T, cfg Config) (out Outcome) {
 	return out
 }
 
-// simulation is one run.
+// simulation holds the state of one call of [Run].
 type simulation struct {
 	cfg     Config
 	log     *work.Log
@@ -103,10 +104,10 @@ type simulation struct {
 	nodes   *simulatedNodes
 	nemesis *nemesis.Nemesis
 
-	mu        sync.Mutex               // guards what follows
-	injectors map[string]*lab.Injector // of the nodes that were started last
-	processes map[string]*process      // the same
-	starts    uint64                   // of all nodes
+	mu        sync.Mutex               // guards the fields below
+	injectors map[string]*lab.Injector // latest injector of each node
+	processes map[string]*process      // latest process of each node
+	starts    uint64                   // number of processes so far
 }
 
 func (s *simulation) run(t testing.TB) {
@@ -116,7 +117,7 @@ func (s *simulation) run(t testing.TB) {
 	s.watcher = newWatcher(s.log, ids)
 	s.cluster = clustertest.Prepare(t, s.cfg.Nodes, clustertest.Options{Configure: s.configure, Serve: s.serve(t), Lab: true, Seed: s.cfg.Seed})
 	for i, id := range ids {
-		if i%2 == 0 { // so that both kinds of log are in one cluster
+		if i%2 == 0 { // each cluster has both kinds of log store
 			s.cluster.SetDisk(id, clustertest.NewDiskInSegments(s.cfg.Seed+uint64(i)))
 		}
 	}
@@ -132,8 +133,9 @@ func (s *simulation) run(t testing.TB) {
 		s.nodes.Start(ctx, id)
 		s.nemesis.Supervise(ctx, id)
 	}
-	// Without it a loop that goes over the network would take no time, and never end: a
-	// node whose log ends beyond the leader's snapshot is sent it until there is a newer.
+	// Without latency, a loop over the network would take no virtual time and never end. For example,
+	// a leader resends its snapshot to a node whose log extends beyond that snapshot until there is a
+	// newer snapshot.
 	s.cluster.DelayAll(latency)
 	s.cluster.Leader()
 	s.log.Add(history.Run{Title: "simulation", Seed: s.cfg.Seed})
@@ -149,8 +151,7 @@ func (s *simulation) run(t testing.TB) {
 	s.end(t, ids)
 }
 
-// end brings all nodes to the same entry and reads what has not been read of their
-// logs.
+// end waits until all nodes have applied the same entries, and reads the rest of their logs.
 func (s *simulation) end(t testing.TB, ids []string) {
 	s.cluster.Leader()
 	s.cluster.Until("all nodes have applied the same entries", func() bool { return s.watcher.sameIndex(ids) })
@@ -164,7 +165,8 @@ func (s *simulation) end(t testing.TB, ids []string) {
 	s.log.Add(history.End{At: s.log.Now(), LogComplete: true})
 }
 
-// configure makes snapshots frequent.
+// configure is called before each start of a node. It makes snapshots frequent, and connects the
+// node to a new process, the oracle and the watcher.
 func (s *simulation) configure(c *cluster.Config) {
 	if s.cfg.hasSlowNode() && c.ID == "n1" {
 		c.HeartbeatTimeout, c.ElectionTimeout = slowHeartbeat, slowHeartbeat
@@ -174,18 +176,18 @@ func (s *simulation) configure(c *cluster.Config) {
 	w := work.DefaultConfig()
 	c.MaxTTL, c.MaxWaiters = w.LongestTTL, w.Waiters
 	if id := s.cluster.Disk(c.ID).Identity(); id.Formed || id.JoinedAt != 0 {
-		c.Founders = nil // only the first start needs them
+		c.Founders = nil // only the first start needs the initial members
 	}
-	p, o := s.begins(c), s.checker.Start(c.ID)
+	p, o := s.nextProcess(c), s.checker.Start(c.ID)
 	c.Disk = &crashableDisk{s.cluster.Disk(c.ID), p, o}
 	c.Network = &crashableNetwork{c.Network, p}
 	s.watcher.configure(c, o)
 	s.nodes.restoreDiskFaults(c.ID, c.Lab)
 }
 
-// begins makes the process that a node is about to run in. One of those that form the
-// cluster crashes at one of its first writes.
-func (s *simulation) begins(c *cluster.Config) *process {
+// nextProcess creates the process for a node that is about to start. If the schedule is not empty,
+// one of the initial processes crashes at one of its first writes.
+func (s *simulation) nextProcess(c *cluster.Config) *process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.starts++
@@ -205,14 +207,14 @@ func (s *simulation) begins(c *cluster.Config) *process {
 	return p
 }
 
-// process is the one in which a node runs, or ran last.
+// process returns the current or most recent process of a node.
 func (s *simulation) process(id string) *process {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.processes[id]
 }
 
-// serve makes the API of a node as the program has it.
+// serve returns a function that creates the real HTTP API for a node.
 func (s *simulation) serve(t testing.TB) func(*cluster.Node) http.Handler {
 	return func(n *cluster.Node) http.Handler {
 		cfg := httpapi.DefaultConfig()
@@ -228,13 +230,13 @@ func (s *simulation) serve(t testing.TB) func(*cluster.Node) http.Handler {
 	}
 }
 
-// dial is the network as a client has it.
-func (s *simulation) dial(player string) work.Dial {
-	host := s.cluster.Net.Host(player + ":1")
+// dial returns the function with which a client connects to the in-memory network.
+func (s *simulation) dial(client string) work.Dial {
+	host := s.cluster.Net.Host(client + ":1")
 	return func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) }
 }
 
-// NodeIDs are the ids of so many nodes.
+// NodeIDs returns the IDs of a cluster of n nodes. The maximum is five.
 func NodeIDs(n int) []string { return []string{"n1", "n2", "n3", "n4", "n5"}[:n] }
 
 func servers(ids []string) (all []string) {

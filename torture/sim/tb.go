@@ -7,13 +7,12 @@ import (
 	"testing"
 )
 
-// recordingTB is a testing.TB for the cluster of one simulation. What would fail a test is
-// kept: a simulation that fails is looked at, made smaller and tried again before it
-// fails a test, if it does.
+// recordingTB is a [testing.TB] that records failures instead of failing the test. The caller of
+// [Run] can then inspect a failed simulation and shrink its schedule.
 type recordingTB struct {
 	testing.TB
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	failures []string
 	cleanups []func()
 }
@@ -48,7 +47,7 @@ func (q *recordingTB) Cleanup(f func()) {
 	q.cleanups = append(q.cleanups, f)
 }
 
-// finish runs what was to be done at the end, the latest first.
+// finish runs the cleanup functions in reverse order of registration.
 func (q *recordingTB) finish() {
 	q.mu.Lock()
 	all := q.cleanups
@@ -59,7 +58,7 @@ func (q *recordingTB) finish() {
 	}
 }
 
-// guard runs f to its end, or to a Fatal.
+// guard runs f in its own goroutine and waits for it, so that Fatal ends only f.
 func (q *recordingTB) guard(f func()) {
 	done := make(chan struct{})
 	go func() {

@@ -16,27 +16,27 @@ import (
 	"leasehold/torture/work"
 )
 
-// sampleEvery is how often nodes are asked what they say of themselves.
-const sampleEvery = 250 * time.Millisecond
+// sampleInterval is the time between two samples of a node's status.
+const sampleInterval = 250 * time.Millisecond
 
-// watcher records what is known beside the answers to clients: from the nodes, their logs,
-// and the connections between them.
+// watcher records what clients cannot observe: the state of the nodes, their logs, and the messages
+// between them.
 //
-//	node ──▶ disk ── about to cut off its log ──▶ collector: reads it before
-//	  │       └───── stores a snapshot that is ahead of it ──▶ it was installed
-//	  ├────▶ network ── AppendEntries ──▶ leads in that term
-//	  └────▶ asked now and then ──▶ samples, with hashes
+//	node ──▶ disk ── is about to delete entries ──▶ the collector reads them first
+//	  │       └───── receives a snapshot from a leader ──▶ count an installation
+//	  ├────▶ network ── sends AppendEntries ──▶ record the node as the leader of that term
+//	  └────▶ periodic status ──▶ samples with state hashes
 type watcher struct {
 	cluster *clustertest.Cluster
 	log     *work.Log
 
 	collectors map[string]*collector
 
-	mu             sync.Mutex        // guards what follows, and is never held while waiting
-	installed      map[string]uint64 // snapshots since its start, by node
-	installedIndex map[string]uint64 // the index of the latest of them
-	snapshots      uint64            // that nodes took of themselves
-	marked         map[string]uint64 // up to which index there are hashes, by node
+	mu             sync.Mutex        // guards the fields below; never held while waiting
+	installed      map[string]uint64 // number of snapshots installed since each node's start
+	installedIndex map[string]uint64 // index of each node's latest installed snapshot
+	snapshots      uint64            // number of snapshots that the nodes took themselves
+	marked         map[string]uint64 // index of each node's latest recorded hash
 	led            map[history.Leadership]bool
 }
 
@@ -60,8 +60,8 @@ func (w *watcher) configure(c *cluster.Config, o *oracle.Process) {
 	w.installed[c.ID], w.marked[c.ID] = 0, 0
 }
 
-// fetch reads the log of a node. Where the state came with a snapshot the log does
-// not count: it may hold entries that were never committed, and were passed over.
+// fetch returns a function that reads the log of a node. It ignores the entries that an installed
+// snapshot covers, because the log may still hold entries there that were never committed.
 func (w *watcher) fetch(id string) history.Fetch {
 	return func(_ context.Context, from uint64, limit int) (history.Page, error) {
 		n := w.cluster.Node(id)
@@ -83,14 +83,14 @@ func (w *watcher) fetch(id string) history.Fetch {
 	}
 }
 
-// collector reads the log of a node, one call at a time. It may have to wait for the disk,
-// and in a bubble time does not go on while somebody waits for a mutex.
+// collector serializes the reads of a node's log. It uses a channel, because a read may wait for
+// the disk, and virtual time does not advance while a goroutine waits for a mutex.
 type collector struct {
 	history.Collector
-	turn chan struct{} // of capacity 1
+	turn chan struct{} // has capacity 1
 }
 
-// collect reads what is new in the log of a node.
+// collect records the new entries in the log of a node.
 func (w *watcher) collect(id string) error {
 	c := w.collectors[id]
 	c.turn <- struct{}{}
@@ -98,14 +98,14 @@ func (w *watcher) collect(id string) error {
 	return c.Collect(context.Background())
 }
 
-// readOldLog reads what a node that has just started has in its log from before its
-// snapshot. As the leader it may send that to others, who take it for committed. The next
-// snapshot that it takes or is sent may put an end to it, so it has to be read at once.
+// readOldLog records the entries that a newly started node has at or below its snapshot index. If
+// the node becomes the leader, it may send them to followers, which treat them as committed. The
+// next snapshot may delete these entries, so they must be read immediately.
 func (w *watcher) readOldLog(n *cluster.Node) {
 	snapshot := n.Status().SnapshotIndex
 	log, err := n.Log(1, int(snapshot))
 	if err != nil {
-		return // the disk has failed, and the node with it
+		return // the disk has failed, so the node is stopping
 	}
 	for _, e := range log.Entries {
 		if e.Index <= snapshot {
@@ -124,12 +124,12 @@ func (w *watcher) watch(ctx context.Context, nodes []string) {
 		for _, id := range nodes {
 			w.sample(id)
 		}
-		work.Sleep(ctx, sampleEvery)
+		work.Sleep(ctx, sampleInterval)
 	}
 }
 
-// sample asks a node what it says of itself, with a hash for each entry that it has
-// applied since it was asked last.
+// sample records the status of a node, with the state hash after each entry that the node has
+// applied since the previous sample.
 func (w *watcher) sample(id string) {
 	n := w.cluster.Node(id)
 	if n == nil {
@@ -163,26 +163,26 @@ func (w *watcher) leads(id string, term uint64) {
 	}
 }
 
-// snapshotBegins counts a snapshot that a node begins.
+// snapshotBegins counts a new snapshot as the node's own, until snapshotArrives corrects that.
 func (w *watcher) snapshotBegins() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.snapshots++
 }
 
-// snapshotArrives records that a snapshot which a node begins comes from a leader. What its log has
-// of those entries, and it has not applied, need not be the same.
+// snapshotArrives records that a new snapshot comes from a leader. It first collects the applied
+// entries, because fetch ignores the log up to index from now on.
 func (w *watcher) snapshotArrives(id string, index uint64) error {
 	err := w.collect(id)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.installedIndex[id] = index
 	w.installed[id]++
-	w.snapshots-- // of its own
+	w.snapshots-- // the snapshot is not one that the node took itself
 	return err
 }
 
-// watchedDisk tells the watcher of what is about to happen to it.
+// watchedDisk notifies the watcher before entries are deleted and when snapshots are created.
 type watchedDisk struct {
 	cluster.Disk
 	id string
@@ -190,14 +190,14 @@ type watchedDisk struct {
 }
 
 func (d *watchedDisk) Open() (*cluster.Stores, error) {
-	below, err := d.Disk.Open()
+	inner, err := d.Disk.Open()
 	if err != nil {
 		return nil, err
 	}
-	with := *below
-	with.Log = &watchedLog{below.Log, d}
-	with.Snapshots = &watchedSnapshots{below.Snapshots, d}
-	return &with, nil
+	wrapped := *inner
+	wrapped.Log = &watchedLog{inner.Log, d}
+	wrapped.Snapshots = &watchedSnapshots{inner.Snapshots, d}
+	return &wrapped, nil
 }
 
 type watchedLog struct {
@@ -205,8 +205,8 @@ type watchedLog struct {
 	disk *watchedDisk
 }
 
-// DeleteRange lets the log be read before a part of it goes. That the node knows of
-// it no better than its log is seen to by the collector.
+// DeleteRange collects the log before it deletes entries. The collector records only applied
+// entries, so uncommitted entries that a leader overwrites never enter the history.
 func (l *watchedLog) DeleteRange(first, last uint64) error {
 	if err := l.disk.to.collect(l.disk.id); err != nil {
 		return err
@@ -234,7 +234,7 @@ type watchedSink struct {
 	index uint64
 }
 
-// ReadFrom is how a snapshot from a leader comes.
+// ReadFrom is called only for a snapshot from a leader, which Raft copies with [io.Copy].
 func (s *watchedSink) ReadFrom(in io.Reader) (int64, error) {
 	if err := s.disk.to.snapshotArrives(s.disk.id, s.index); err != nil {
 		return 0, err
@@ -242,7 +242,7 @@ func (s *watchedSink) ReadFrom(in io.Reader) (int64, error) {
 	return io.Copy(struct{ io.Writer }{s.SnapshotSink}, in)
 }
 
-// sameIndex reports whether all nodes run and have applied the same entries.
+// sameIndex reports whether all nodes are running and have the same applied index.
 func (w *watcher) sameIndex(nodes []string) bool {
 	var applied []uint64
 	for _, id := range nodes {
