@@ -13,6 +13,7 @@ type Log struct {
 	*history.Recorder
 	begun   time.Time
 	batches atomic.Uint64 // number of renew-many requests so far; used for batch IDs
+	conns   atomic.Uint64 // number of connections opened so far
 }
 
 // NewLog returns a Log whose clock starts now.

@@ -14,14 +14,16 @@ type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 // pauser pauses all connections of a worker. During a pause, reads and writes block, as if the
 // process had been stopped.
 type pauser struct {
+	conns *atomic.Uint64 // numbers the connections, so that the history shows which reads shared one
+
 	mu           sync.Mutex
 	changed      *sync.Cond // signaled when a pause ends or readsBlocked changes
 	pauses       int        // number of pauses in progress
 	readsBlocked bool       // reads block, but writes continue
 }
 
-func newPauser() *pauser {
-	p := &pauser{}
+func newPauser(conns *atomic.Uint64) *pauser {
+	p := &pauser{conns: conns}
 	p.changed = sync.NewCond(&p.mu)
 	return p
 }
@@ -65,9 +67,6 @@ func (p *pauser) awaitReads() {
 	}
 }
 
-// conns numbers the connections, so that the history shows which reads used the same connection.
-var conns atomic.Uint64
-
 // wrap returns a Dial whose connections p can pause.
 func (p *pauser) wrap(dial Dial) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -76,7 +75,7 @@ func (p *pauser) wrap(dial Dial) Dial {
 		if err != nil {
 			return nil, err
 		}
-		return &pausableConn{c, p, address + "#" + strconv.FormatUint(conns.Add(1), 10)}, nil
+		return &pausableConn{c, p, address + "#" + strconv.FormatUint(p.conns.Add(1), 10)}, nil
 	}
 }
 

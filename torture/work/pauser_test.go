@@ -3,6 +3,7 @@ package work
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,7 +13,7 @@ import (
 // arrives after it. A pause within another ends with the longer one.
 func TestPauser(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPauser()
+		p := newPauser(new(atomic.Uint64))
 		near, far := net.Pipe()
 		dial := p.wrap(func(context.Context, string, string) (net.Conn, error) { return near, nil })
 		c, err := dial(t.Context(), "tcp", "n1:8000")

@@ -26,7 +26,7 @@ type Worker struct {
 // newWorker returns a worker whose random source depends on cfg.Seed and number. It does not open
 // any connection.
 func newWorker(cfg *Config, id string, number uint64) (*Worker, error) {
-	w := &Worker{id: id, cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, number)), pauser: newPauser()}
+	w := &Worker{id: id, cfg: cfg, rand: rand.New(rand.NewPCG(cfg.Seed, number)), pauser: newPauser(&cfg.Log.conns)}
 	w.transport = &http.Transport{
 		DialContext: w.pauser.wrap(cfg.Dial(id)), MaxIdleConnsPerHost: 128,
 		IdleConnTimeout: 90 * time.Second, DisableCompression: true,
