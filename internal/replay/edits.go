@@ -25,7 +25,9 @@ var edits = []edit{
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "func internal_sync_nanotime() int64 {\nif seeded.on { return 1 }\n"},
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !seeded.on && pp.schedtick%61 == 0 &&"},
 
-	// Garbage is collected only while all goroutines of the bubble are blocked.
+	// Garbage is collected only while all goroutines of the bubble are blocked. A collection leaves
+	// every sync.Pool alone, because the size of a reused buffer can decide how many reads a message takes.
+	{"runtime/mgc.go", "if poolcleanup != nil {", "if poolcleanup != nil && !seeded.on {"},
 	{"runtime/synctest.go", "waitReasonSynctestRun, traceBlockSynctest, 0)\n", "waitReasonSynctestRun, traceBlockSynctest, 0)\ncollectWhileIdle()\n"},
 
 	// A select starts the timers of its channels in the order of the channels' addresses, which differ
@@ -41,11 +43,11 @@ var edits = []edit{
 	{"runtime/rand.go", "func rand() uint64 {\n", "func rand() uint64 { return golden }\n\n//go:nosplit\n//go:linkname unseededRand\nfunc unseededRand() uint64 {\n"},
 	{"os/tempfile.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.unseededRand\n"},
 	{"runtime/alg.go", "func alginit() {\n", "func alginit() { initConstantHashKey() }\n\nfunc unusedAlginit() {\n"},
-	{"internal/runtime/maps/table.go", "Offset = rand()", "Offset = IterationOffset"},
+	{"internal/runtime/maps/table.go", "Offset = rand()", "Offset = IterationOffset()"},
 
 	// All heap pointers get the same hash, so that the order of a map does not depend on addresses.
 	// Equal hashes must fit into one table, which limits a map to about 7,000 pointer keys.
 	{"runtime/hash64.go", "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n",
 		"func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\nif spanOfHeap(r8(p)) != nil { return seed }\n"},
-	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024\n", "const maxTableCapacity = 8192\n\nvar IterationOffset uint64\n"},
+	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024\n", "const maxTableCapacity = 8192\n\nvar IterationOffset = rand\n"},
 }
