@@ -14,13 +14,22 @@ half=$(((seeds + 1) / 2))
 
 # run FIRST: simulates half of the seeds, starting at FIRST. A synctest bubble gains nothing from a
 # second processor, so there are two processes with one processor each. Collecting garbage less
-# often makes them a quarter faster, and costs about 1 GB per process.
+# often makes them faster, and costs about 1 GB per process.
+#
+# A seeded run cannot interrupt its own endless loop. If the process prints nothing for ten minutes,
+# it therefore gets a SIGQUIT, which makes it print its stacks and exit. Its first line is its ID.
 run() {
-  GOMAXPROCS=1 GOGC=800 ../../bin/sim.test -test.run 'TestSim$' -test.v -test.timeout 0 -seed "$1" -seeds "$half"
+  GOMAXPROCS=1 GOGC=800 sh -c 'echo $$; exec "$@" 2>&1' sh \
+    ../../bin/sim.test -test.run 'TestSim$' -test.v -test.timeout 0 -seed "$1" -seeds "$half" | {
+    read -r pid
+    while IFS= read -r -t 600 line; do printf '%s\n' "$line"; done
+    kill -QUIT "$pid" 2>/dev/null || true
+    cat
+  }
 }
 
 echo "Simulating $seeds seeds, two at a time. This takes about $(((seeds + 11) / 12)) minutes on two cores; a better estimate follows."
-go test -c -o bin/sim.test ./torture/sim
+go run ./internal/replay/gotest -c -o bin/sim.test ./torture/sim
 cd torture/sim
 
 failed=0

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"leasehold/internal/replay/seeded"
 	"leasehold/lease"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
@@ -33,13 +34,20 @@ func TestRecord(t *testing.T) {
 	if c.Schedule == nil {
 		c.Schedule = Generate(c.Seed, NodeIDs(c.Nodes), c.Duration)
 	}
-	o := Run(t, c)
+	// The replay of the log is seeded too, because a planted bug may make its result random.
+	var o Outcome
+	var effects map[uint64][]effect
+	var hashes map[uint64]history.Hash
+	seeded.Run(t, c.Seed, func() {
+		if o = Run(t, c); o.History != nil {
+			effects, hashes = replayLog(o.History.Merge())
+		}
+	})
 	if o.History == nil {
 		t.Fatal(o.Failures)
 	}
 	write(t, filepath.Join(*record, "history.jsonl"), func(w io.Writer) error { return writeHistory(w, o.History) })
 	write(t, filepath.Join(*record, "outcome.json"), func(w io.Writer) error {
-		effects, hashes := replayLog(o.History.Merge())
 		return json.NewEncoder(w).Encode(struct {
 			Params   check.Params
 			Failures []string

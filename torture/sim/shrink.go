@@ -6,12 +6,11 @@ import (
 	"leasehold/faults"
 )
 
-// Shrink looks for a smaller schedule that still fails. fails is asked about one
-// after another, as long as more says so; since simulations are not perfectly the
-// same when they are repeated, it had better try a few times itself.
+// Shrink looks for a smaller schedule that still fails. It calls fails with one candidate after
+// another, for as long as more returns true.
 //
-// First it leaves out halves of what there is, then quarters, and so on to single
-// steps: what does not matter goes soon, and what does is found one by one.
+// It first leaves out halves of the schedule, then quarters, and so on down to single steps. Long
+// runs of irrelevant steps therefore disappear early.
 func Shrink(s faults.Schedule, more func() bool, fails func(faults.Schedule) bool) faults.Schedule {
 	for part := (len(s) + 1) / 2; part > 0; part /= 2 {
 		for again := true; again; {
@@ -22,12 +21,12 @@ func Shrink(s faults.Schedule, more func() bool, fails func(faults.Schedule) boo
 				}
 				to := min(from+part, len(s))
 				if without := slices.Delete(slices.Clone(s), from, to); fails(without) {
-					s, again = without, true // and the next ones are at from now
+					s, again = without, true // the next steps have moved to from
 				} else {
 					from = to
 				}
 			}
-			again = again && part == 1 // what had to stay before may go now
+			again = again && part == 1 // a step that was needed before may be unnecessary now
 		}
 	}
 	return s

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/internal/replay/seeded"
 	"leasehold/torture/check"
 )
 
@@ -26,8 +27,8 @@ var (
 	out      = flag.String("out", "", "save the files of failed runs in this `DIRECTORY`; if empty, a new one is created")
 )
 
-// Clusters keep all that they promise under many faults at once, with clients that
-// pause, repeat themselves and come too late: one simulation for each seed.
+// TestSim runs one simulation for each seed. It checks that a cluster keeps its guarantees under many
+// concurrent faults, with clients that pause, retry and send late requests.
 func TestSim(t *testing.T) {
 	first, least, bounded := max(*seed, 1), max(*seeds, 1), *seeds == 0 && *seed == 0 && *schedule == ""
 	if bounded {
@@ -45,16 +46,16 @@ func TestSim(t *testing.T) {
 	a := &all{t: t, begun: time.Now(), planned: *seeds}
 	for a.done < least || bounded && time.Since(a.begun) < *lasting {
 		s := first + uint64(a.done)
-		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) { a.simulate(t, configOf(t, s)) })
+		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) { a.simulate(t, configOf(t, s, time.Duration(*minutes)*time.Minute)) })
 		a.done++
 	}
 	a.judge()
 }
 
-// configOf a seed: odd ones have three nodes, even ones five.
-func configOf(t *testing.T, seed uint64) Config {
+// configOf returns the configuration of a seed. An odd seed has three nodes, and an even seed five.
+func configOf(t *testing.T, seed uint64, duration time.Duration) Config {
 	t.Helper()
-	c := Config{Seed: seed, Nodes: 5 - 2*int(seed%2), Duration: time.Duration(*minutes) * time.Minute}
+	c := Config{Seed: seed, Nodes: 5 - 2*int(seed%2), Duration: duration}
 	switch {
 	case *schedule != "":
 		file, err := os.Open(*schedule)
@@ -71,7 +72,14 @@ func configOf(t *testing.T, seed uint64) Config {
 	return c
 }
 
-// all is what the simulations of all seeds have shown.
+// runSeeded runs a simulation whose seed also decides the choices of the runtime, if the binary was
+// built for that. It returns the result of seeded.Run too.
+func runSeeded(t *testing.T, c Config) (o Outcome, choices uint64) {
+	choices = seeded.Run(t, c.Seed, func() { o = Run(t, c) })
+	return o, choices
+}
+
+// all adds up the results of all seeds.
 type all struct {
 	t       *testing.T
 	begun   time.Time
@@ -83,17 +91,17 @@ type all struct {
 // simulate simulates one seed.
 func (a *all) simulate(t *testing.T, c Config) {
 	begun := time.Now()
-	o := Run(t, c)
+	o, _ := runSeeded(t, c)
 	ran := time.Since(begun)
 	v := Judge(o)
 	a.add(v.Evidence)
-	t.Logf("%v in %v, judged in %v: %s; %d steps had nobody to be done to", c.Duration, ran.Round(time.Millisecond), (time.Since(begun) - ran).Round(time.Millisecond), v.Evidence, len(o.Skipped))
+	t.Logf("%v in %v, checked in %v: %s; %d steps had no target", c.Duration, ran.Round(time.Millisecond), (time.Since(begun) - ran).Round(time.Millisecond), v.Evidence, len(o.Skipped))
 	if v.Report.Verdict == check.Holds {
 		return
 	}
 	var text strings.Builder
-	_ = v.Write(&text) // a strings.Builder takes all
-	t.Error(text.String())
+	_ = v.Write(&text) // writing to a strings.Builder cannot fail
+	t.Errorf("%s\n%s", &text, howToReplay(c, *schedule))
 	if v.Report.Verdict == check.IsViolated {
 		a.keep(t, o, v)
 	}
@@ -111,7 +119,7 @@ func (a *all) add(e check.Evidence) {
 	}
 }
 
-// judge asks of all seeds together what one alone may not have.
+// judge checks for evidence that a single seed may lack, but not all seeds together.
 func (a *all) judge() {
 	if a.done > 1 && *withThem && a.sum.Installed == 0 {
 		a.t.Errorf("inconclusive: in %d simulations no snapshot was installed from a leader", a.done)
@@ -119,53 +127,51 @@ func (a *all) judge() {
 	a.t.Logf("%d seeds: %d operations, %d terms, %d expiries, %d snapshots, %d of them installed from a leader", a.done, a.sum.Operations, a.sum.Terms, a.sum.Expiries, a.sum.Snapshots+a.sum.Installed, a.sum.Installed)
 }
 
-// keep writes down what failed, makes its schedule smaller, and says how to run it
-// again.
+// keep saves the files of a failed run, and looks for a smaller schedule that fails too.
 func (a *all) keep(t *testing.T, o Outcome, v Verdict) {
-	folder := *out
-	if folder == "" {
+	dir := *out
+	if dir == "" {
 		var err error
-		if folder, err = os.MkdirTemp("", "leasehold-sim-"); err != nil {
+		if dir, err = os.MkdirTemp("", "leasehold-sim-"); err != nil {
 			t.Error(err)
 			return
 		}
 	}
-	name := func(what string) string { return filepath.Join(folder, fmt.Sprintf("seed-%d-%s", o.Config.Seed, what)) }
+	name := func(what string) string { return filepath.Join(dir, fmt.Sprintf("seed-%d-%s", o.Config.Seed, what)) }
 	write(t, name("report.txt"), v.Write)
 	write(t, name("history.jsonl"), func(w io.Writer) error { return writeHistory(w, o.History) })
 	write(t, name("schedule.jsonl"), o.Config.Schedule.Write)
-	t.Logf("looking for a smaller schedule; to run this one again: %s", again(o.Config, name("schedule.jsonl")))
+	t.Logf("saved %s; looking for a smaller schedule", name("*"))
 	small := shrunk(t, o.Config, v.Violated())
 	if len(small) < len(o.Config.Schedule) {
 		write(t, name("smaller.jsonl"), small.Write)
-		t.Logf("%d of %d steps are enough: %s", len(small), len(o.Config.Schedule), again(o.Config, name("smaller.jsonl")))
+		t.Logf("%d of %d steps are enough. %s", len(small), len(o.Config.Schedule), howToReplay(o.Config, name("smaller.jsonl")))
 	}
 }
 
-// shrinkAgain is how often a schedule is tried that does not fail at once.
-const shrinkAgain = 2
-
-// shrunk is the smallest schedule found that violates one of the same properties.
+// shrunk returns the smallest schedule found that violates one of the given properties.
 func shrunk(t *testing.T, c Config, ids []string) faults.Schedule {
 	until := time.Now().Add(*shrink)
 	return Shrink(c.Schedule, func() bool { return time.Now().Before(until) }, func(s faults.Schedule) bool {
 		c.Schedule = s
-		for range shrinkAgain {
-			if Judge(Run(t, c)).Shares(ids) {
-				return true
-			}
-		}
-		return false
+		o, _ := runSeeded(t, c)
+		return Judge(o).Shares(ids)
 	})
 }
 
-// again is the command that runs a simulation again.
-func again(c Config, file string) string {
-	path, err := filepath.Abs(file)
-	if err != nil {
-		path = file
+// howToReplay returns the advice on how to repeat a simulation. Its schedule is in file, unless file
+// is empty.
+func howToReplay(c Config, file string) string {
+	args := fmt.Sprintf("./torture/sim -run TestSim -v -seed %d -minutes %d -shrink 0", c.Seed, int(c.Duration/time.Minute))
+	if file != "" {
+		if path, err := filepath.Abs(file); err == nil {
+			file = path
+		}
+		args += " -schedule " + file
+	} else if !*withThem {
+		args += " -faults=false"
 	}
-	return fmt.Sprintf("go test ./torture/sim -run TestSim -v -seed %d -minutes %d -schedule %s", c.Seed, int(c.Duration/time.Minute), path)
+	return seeded.Advice(args)
 }
 
 func write(t *testing.T, path string, to func(io.Writer) error) {
