@@ -53,7 +53,7 @@ var arrows = map[string][]string{
 
 	"cli/internal/exercise/leaseserver": {"cli/internal/exercise", "torture/check"},
 
-	"cli/internal/exercise/plantedbug": {"cli/internal/exercise", "torture/check"},
+	"cli/internal/exercise/plantedbug": {"cli/internal/exercise", "torture/check", "internal/replay"},
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
@@ -124,7 +124,7 @@ var arrows = map[string][]string{
 	"torture/work":          {"client", "torture/history"},
 	"torture/sim":           {"cluster/clustertest", "httpapi", "torture/work", "torture/check", "torture/internal/oracle", "torture/internal/nemesis", "torture/internal/recipe"},
 	"torture/sets":          {"torture/internal/recipe"},
-	"torture/mutants":       {},
+	"torture/mutants":       {"internal/replay"},
 	"torture/mutants/build": {"torture/mutants"},
 	"torture":               {"torture/check", "torture/work", "torture/sets", "torture/internal/nemesis", "picture"},
 

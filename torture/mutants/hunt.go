@@ -12,26 +12,32 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
+
+	"leasehold/internal/replay"
 )
 
-// Hunt looks for a mutant with the simulation, or with the search.
+// Hunt looks for the bug of a mutant with the simulation or with the search. Its runs are seeded (see
+// package replay), so the same sources always give the same verdict.
 type Hunt struct {
-	Root  string // of the module
-	Dir   string // for what is built
-	Seeds int    // of the simulation, at most
+	Root  string // the root directory of the module
+	Dir   string // the directory for the files that the hunt builds
+	Seeds int    // the maximum number of simulations
 }
 
-// Kill is what a hunt has come to.
+// Kill is the result of a hunt.
 type Kill struct {
 	Mutant Mutant
-	// Seed in which the expected property was violated, 0 if there was none.
+	// Seed is the seed that violated the expected property, or 0 if no seed did.
 	Seed int
-	// Violated are the properties that were, in the seeds up to that one.
+	// Violated lists the properties that were violated in the seeds up to Seed.
 	Violated []string
-	Took     time.Duration // of all simulations up to that seed, without the building
-	// Output of the last simulation, or of the search.
+	Took     time.Duration // the time that the runs took, without compilation
+	// Output is the output of the last simulation, or of the search.
 	Output string
+
+	notSeeded error // why the runs cannot be repeated exactly, or nil
 }
 
 // Killed reports whether the mutant was caught by the property that it should break.
@@ -39,8 +45,9 @@ func (k Kill) Killed() bool { return k.Seed != 0 }
 
 var violated = regexp.MustCompile(`(?m)^\s*(P[0-9]+b?|cluster)\s+violated`)
 
-// Look builds the simulation or the search with the mutant, and runs one seed after the other
-// until what the mutant should break is violated. The error is that of building or starting it.
+// Look builds the simulation or the search with the mutant, and runs one seed after another until the
+// expected property is violated. It returns an error only if it cannot build or start the binary, or
+// if ctx ends.
 func (h Hunt) Look(ctx context.Context, m Mutant) (Kill, error) {
 	hunter, run := "./torture/sim", h.simulate
 	if m.SearchSeeds > 0 {
@@ -50,20 +57,25 @@ func (h Hunt) Look(ctx context.Context, m Mutant) (Kill, error) {
 	if err != nil {
 		return Kill{Mutant: m}, err
 	}
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", h.binary(), hunter)
+	notSeeded := replay.AddToOverlay(ctx, h.Root, overlay)
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-trimpath", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", h.binary(), hunter)
 	build.Dir = h.Root
 	if out, err := build.CombinedOutput(); err != nil {
 		return Kill{Mutant: m}, fmt.Errorf("%s does not compile: %w\n%s", m.ID, err, out)
 	}
-	return run(ctx, m)
+	k, err := run(ctx, m)
+	k.notSeeded = notSeeded
+	return k, err
 }
 
 func (h Hunt) binary() string { return filepath.Join(h.Dir, "hunter.test") }
 
 // run runs the test binary and returns its output. A test that fails is not an error.
 func (h Hunt) run(ctx context.Context, args ...string) (string, error) {
-	run := exec.CommandContext(ctx, h.binary(), append([]string{"-test.v"}, args...)...)
-	run.Dir, run.Env = h.Dir, append(os.Environ(), "GOGC=800") // faster
+	run := exec.CommandContext(ctx, h.binary(), append([]string{"-test.v", "-test.timeout=0"}, args...)...)
+	run.Dir, run.Env = h.Dir, append(os.Environ(), "GOGC=800") // fewer collections save time
+	// SIGQUIT makes a run that hangs print its stacks.
+	run.Cancel, run.WaitDelay = func() error { return run.Process.Signal(syscall.SIGQUIT) }, 10*time.Second
 	out, err := run.CombinedOutput()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		err = nil
@@ -71,12 +83,18 @@ func (h Hunt) run(ctx context.Context, args ...string) (string, error) {
 	return string(out), err
 }
 
+// hangsAfter is the real time after which a simulation counts as hanging. The search has its own limit.
+const hangsAfter = 5 * time.Minute
+
+// simulate runs one simulation after another until the property of the mutant is violated.
 func (h Hunt) simulate(ctx context.Context, m Mutant) (k Kill, err error) {
 	k.Mutant = m
 	begun := time.Now()
 	for seed := 1; seed <= h.Seeds && ctx.Err() == nil; seed++ {
-		k.Output, err = h.run(ctx, "-test.run=^TestSim$", "-test.timeout=5m", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
+		limited, cancel := context.WithTimeout(ctx, hangsAfter)
+		k.Output, err = h.run(limited, "-test.run=^TestSim$", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
 			"-minutes", strconv.Itoa(m.Minutes), "-out", h.Dir)
+		cancel()
 		if k.Took = time.Since(begun); err != nil {
 			return k, err
 		}
@@ -95,20 +113,27 @@ func (h Hunt) simulate(ctx context.Context, m Mutant) (k Kill, err error) {
 
 var reported = regexp.MustCompile(`seed ([0-9]+) violates ([a-z-]+) `)
 
+// anyOracle in place of an oracle's name means that every violation in the search counts.
+const anyOracle = "any"
+
 // search runs the search until the oracle of the mutant reports a violation.
 func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
 	k.Mutant = m
+	args := []string{"-test.run=^TestSearch$", "-workers=2", "-seeds", strconv.Itoa(m.SearchSeeds)}
+	if m.Breaks != anyOracle {
+		args = append(args, "-oracle", m.Breaks)
+	}
 	begun := time.Now()
-	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-test.timeout=0", "-workers=2", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
+	k.Output, err = h.run(ctx, args...)
 	k.Took = time.Since(begun)
-	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && found[2] == m.Breaks {
-		k.Violated = []string{m.Breaks}
+	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && (m.Breaks == anyOracle || found[2] == m.Breaks) {
+		k.Violated = []string{found[2]}
 		k.Seed, err = strconv.Atoi(found[1])
 	}
 	return k, cmp.Or(err, ctx.Err())
 }
 
-// Row of a table of kills.
+// Row formats the result as a row of a Markdown table.
 func (k Kill) Row() string {
 	found, others := "not caught", slices.DeleteFunc(slices.Clone(k.Violated), func(id string) bool { return id == k.Mutant.Breaks })
 	if k.Killed() {

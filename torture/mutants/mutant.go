@@ -13,14 +13,14 @@ import (
 //go:embed testdata/*.txt
 var texts embed.FS
 
-// Mutant is leasehold with a fault.
+// Mutant is a version of leasehold with one deliberate bug.
 type Mutant struct {
 	ID   string // "M4"
 	Name string
 	// Breaks is the property that should be violated ("P10"), or the oracle of the search that
-	// should report the mutant ("wrong-member").
+	// should report the mutant ("wrong-member"). The name "any" stands for every oracle.
 	Breaks string
-	// Minutes, virtual, that a simulation has to last to give it a chance.
+	// Minutes is the virtual duration that a simulation needs to reach the bug.
 	Minutes int
 	// SearchSeeds is the number of seeds within which the search has to find the mutant. It is 0
 	// for a mutant that the simulation hunts.
@@ -31,11 +31,11 @@ type Mutant struct {
 
 // Edit replaces a text that occurs once in a file.
 type Edit struct {
-	File          string // from the top of the module, with slashes
+	File          string // relative to the root of the module, with slashes
 	Before, After string
 }
 
-// All are the mutants, in the order of their numbers.
+// All returns the mutants, in the order of their numbers.
 func All() ([]Mutant, error) {
 	files, err := texts.ReadDir("testdata")
 	if err != nil {
@@ -58,22 +58,24 @@ func All() ([]Mutant, error) {
 	return all, nil
 }
 
-// The form of a mutant's text:
+// The file of a mutant has this format:
 //
-//	its name
+//	the name of the mutant
 //	breaks P10 within 1 minutes
 //
-//	why it is worth having
+//	an explanation of the bug
 //
 //	---- lease/apply.go
-//	what stands there
+//	the original text
 //	==== becomes
-//	what takes its place
-//	---- the next file, or nothing after the last one
+//	its replacement
+//	---- the next file, or nothing after the last edit
 //
 // A mutant that the search hunts has a second line such as
 //
 //	breaks wrong-member within 2000 seeds of the search
+//
+// If that line names the oracle "any", every violation counts.
 const (
 	beginEdit = "\n---- "
 	endEdits  = "\n----\n"
@@ -142,8 +144,8 @@ func (m Mutant) Apply(root string) (map[string]string, error) {
 	return changed, nil
 }
 
-// Overlay writes the mutated files of the module at root into dir, and gives the
-// file for `go build -overlay`, which takes them in place of the sources.
+// Overlay writes the mutated files of the module at root into dir. It returns the path of a file for
+// `go build -overlay`, which then compiles the mutated files instead of the originals.
 func (m Mutant) Overlay(root, dir string) (string, error) {
 	changed, err := m.Apply(root)
 	if err != nil {

@@ -5,11 +5,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -19,7 +18,7 @@ var (
 	update = flag.Bool("update", false, "write docs/MUTANTS.md")
 )
 
-// root of the module.
+// root returns the root directory of the module.
 func root(t *testing.T) string {
 	t.Helper()
 	dir, err := filepath.Abs("../..")
@@ -29,9 +28,8 @@ func root(t *testing.T) string {
 	return dir
 }
 
-// Each mutant fits the sources as they are now, and compiles; that is left out of a short
-// test.
-func TestMutants_Build(t *testing.T) {
+// `make mutants` also compiles every mutant.
+func TestMutants_EditsStillApply(t *testing.T) {
 	all, err := All()
 	if err != nil {
 		t.Fatal(err)
@@ -41,20 +39,8 @@ func TestMutants_Build(t *testing.T) {
 	}
 	for _, m := range all {
 		t.Run(m.ID, func(t *testing.T) {
-			overlay, err := m.Overlay(root(t), t.TempDir())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if testing.Short() {
-				return
-			}
-			build := exec.Command("go", "build", "-overlay", overlay)
-			for _, e := range m.Edits {
-				build.Args = append(build.Args, "./"+path.Dir(e.File))
-			}
-			build.Dir = root(t)
-			if out, err := build.CombinedOutput(); err != nil {
-				t.Errorf("%s\n%s", m.Name, out)
+			if _, err := m.Overlay(root(t), t.TempDir()); err != nil {
+				t.Error(err)
 			}
 		})
 	}
@@ -63,27 +49,32 @@ func TestMutants_Build(t *testing.T) {
 // Each mutant is caught by the property that it breaks.
 func TestMutants_AreCaught(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds and runs a simulation for each")
+		t.Skip("builds and runs a simulation for each mutant")
 	}
 	all, err := All()
 	if err != nil {
 		t.Fatal(err)
 	}
 	known := false
+	var noteNotSeeded sync.Once
 	for _, m := range all {
 		if *hunted != "all" && !slices.Contains(strings.Split(*hunted, ","), m.ID) {
 			continue
 		}
+		known = true
 		t.Run(m.ID, func(t *testing.T) {
 			h := Hunt{Root: root(t), Dir: t.TempDir(), Seeds: *seeds}
 			k, err := h.Look(t.Context(), m)
 			if err != nil {
 				t.Fatal(err)
 			}
-			known = true
+			if k.notSeeded != nil {
+				noteNotSeeded.Do(func() { fmt.Println(k.notSeeded) })
+			}
 			fmt.Println(k.Row())
 			if !k.Killed() {
-				t.Errorf("%s: %s is not violated in %d seeds, but %v; the last output:\n%s", m.Name, m.Breaks, cmp.Or(m.SearchSeeds, *seeds), k.Violated, k.Output)
+				t.Errorf("%s: %d seeds violated %v, but not %s; the last output:\n%s\nTo repeat this hunt: go test ./torture/mutants -count 1 -timeout 0 -v -run AreCaught -hunt %s -seeds %d",
+					m.Name, cmp.Or(m.SearchSeeds, *seeds), k.Violated, m.Breaks, k.Output, m.ID, *seeds)
 			}
 		})
 	}
@@ -104,7 +95,7 @@ func TestParse_SecondLine_ChoosesTheHunter(t *testing.T) {
 	}
 }
 
-// The page lists all of them.
+// docs/MUTANTS.md lists every mutant.
 func TestMutants_Page(t *testing.T) {
 	all, err := All()
 	if err != nil {

@@ -53,13 +53,12 @@ func run(which, program string) error {
 	return os.WriteFile(program+".answer", []byte(answer(m)), 0o600)
 }
 
-// drawn are the mutants that a number can draw: those that a minute of torture shows
-// without a choice of faults. The others take luck, time, or an idle machine.
-// M6 is not among them: its nodes may refuse the snapshots that they have taken of a state
-// that has gone wrong, and then there is no verdict.
+// drawn lists the mutants that a number can select. One minute of the torture test with its default
+// faults detects each of them, whereas the other mutants need luck, time or an idle machine. M6 is
+// left out because its nodes may reject their own snapshots, and the test then gives no verdict.
 var drawn = []string{"M1", "M2", "M3", "M4", "M5", "M12", "M14", "M16"}
 
-// choose takes the mutant of that name, or the one that a number draws.
+// choose returns the mutant with the given ID, or the secret mutant that a number selects.
 func choose(all []mutants.Mutant, which string) (m mutants.Mutant, secret bool, err error) {
 	if i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.ID == which }); i >= 0 {
 		return all[i], false, nil
@@ -72,14 +71,14 @@ func choose(all []mutants.Mutant, which string) (m mutants.Mutant, secret bool, 
 	return m, true, err
 }
 
-// answer says which mutant it is, not to be read at a glance. Its first words are the
-// mutant and the property that it breaks.
+// answer describes a mutant in base64, so that nobody reads it by accident. The text begins with the
+// ID of the mutant and the property that it violates.
 func answer(m mutants.Mutant) string {
 	text := fmt.Sprintf("%s %s %s\n\n%s\n", m.ID, m.Breaks, m.Name, m.Why)
 	return base64.StdEncoding.EncodeToString([]byte(text)) + "\n"
 }
 
-// build compiles leasehold from the sources as the mutant has them.
+// build compiles leasehold with the mutant's edits.
 func build(m mutants.Mutant, version, program string) error {
 	program, err := filepath.Abs(program)
 	if err != nil {

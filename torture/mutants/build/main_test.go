@@ -9,8 +9,8 @@ import (
 	"leasehold/torture/mutants"
 )
 
-// A mutant is chosen by its name, or drawn by a number: the same one each time, and
-// each that can be drawn by some number. The answer tells it, but not at a glance.
+// An ID selects that mutant. A number always selects the same secret mutant, and every mutant in drawn
+// has some number. The answer names the mutant, but not in plain text.
 func TestChoose(t *testing.T) {
 	all, err := mutants.All()
 	if err != nil {
