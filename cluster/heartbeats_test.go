@@ -74,18 +74,18 @@ func (l recordedLog) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
-// A heartbeat of the old leader that comes while a candidate saves its new term must not
-// set that back: the node has voted in it, and would refuse to start with an older one.
+// A heartbeat from the old leader arrives while a candidate is saving its new term. It must not
+// restore the old term: the candidate votes in the new term, and would refuse to start with an older
+// term on its disk.
 func TestCluster_HeartbeatDuringAnElection_KeepsTheTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c *clustertest.Cluster
 		var armed atomic.Bool
 		begun, terms := make(chan string, 1), make(map[string]*slowTerms)
-		c = clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			cfg.FastFailover = false // In a fast failover, the candidate does not yield to heartbeats.
 			terms[cfg.ID] = &slowTerms{Disk: cfg.Disk, writing: make(chan struct{}, 1), begins: func() {
 				if armed.CompareAndSwap(true, false) {
 					begun <- cfg.ID
-					c.Heal() // heartbeats come again
 					time.Sleep(50 * time.Millisecond)
 				}
 			}}
@@ -93,9 +93,17 @@ func TestCluster_HeartbeatDuringAnElection_KeepsTheTerm(t *testing.T) {
 		}})
 		leader := c.Leader()
 		time.Sleep(3 * time.Second)
+		oldTerm := leader.Status().Term
 		armed.Store(true)
 		c.Isolate(leader.ID())
+		c.Until("a candidate begins to save its term", func() bool { return len(begun) > 0 })
 		candidate := <-begun
+		c.Heal()
+		synctest.Wait() // Delayed messages may change the role of the leader, which would abort its dial.
+		// The leader may have stepped down by now, so the test sends the heartbeat on its behalf.
+		if err := leader.Heartbeat(c.Node(candidate), oldTerm); err != nil {
+			t.Fatal(err)
+		}
 		time.Sleep(time.Second)
 		disk := terms[candidate]
 		disk.writing <- struct{}{} // it writes no more
