@@ -2,7 +2,9 @@ package cluster_test
 
 import (
 	"context"
+	"maps"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,10 +19,12 @@ type heldDials struct {
 	transport.Network
 	address string
 	release <-chan struct{}
+	dials   *atomic.Int32 // number of dials to address that have begun
 }
 
 func (h heldDials) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if address == h.address {
+		h.dials.Add(1)
 		select {
 		case <-h.release:
 		case <-ctx.Done():
@@ -38,7 +42,7 @@ func TestBootstrap_DiskLostBetweenTwoResponses_FormsOneCluster(t *testing.T) {
 		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
 			cfg.HeartbeatTimeout, cfg.ElectionTimeout = 20*time.Millisecond, 20*time.Millisecond
 			if cfg.ID == "n2" {
-				cfg.Network = heldDials{cfg.Network, clustertest.AddressOf("n3"), release}
+				cfg.Network = heldDials{cfg.Network, clustertest.AddressOf("n3"), release, new(atomic.Int32)}
 			}
 		}})
 		c.Start("n1")
@@ -59,6 +63,41 @@ func TestBootstrap_DiskLostBetweenTwoResponses_FormsOneCluster(t *testing.T) {
 		}
 		c.Crash("n3")
 		c.Start("n1")
+	})
+}
+
+// During one round of probes by n2, n1 forms the cluster and n3 loses its disk. n3 runs an older
+// release, which never reports that it is undecided, so only another round reveals the cluster.
+func TestBootstrap_ClusterFormsDuringARound_SavesTheSameInitialMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		address, release := clustertest.AddressOf("n3"), make(chan struct{})
+		var dials atomic.Int32
+		c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n2" {
+				cfg.Network = heldDials{cfg.Network, address, release, &dials}
+			}
+		}})
+		startN3 := func(incarnation string) *transport.Transport {
+			listed := map[string]string{"n1": clustertest.AddressOf("n1"), "n2": clustertest.AddressOf("n2"), "n3": address}
+			return impostor(t, c, address, transport.Hello{ID: "n3", Address: address, Incarnation: incarnation, Listed: listed})
+		}
+		founders := func(id string) map[string]string { return c.Disk(id).Identity().Founders }
+		c.Start("n1")
+		c.Start("n2")
+		c.Until("n2 retries, so it is no longer undecided", func() bool { return dials.Load() == 2 })
+		synctest.Wait() // n1 has responded to n2 that it has no cluster.
+		n3 := startN3("lost")
+		c.Until("n1 forms the cluster", func() bool { return founders("n1") != nil })
+		n3.Close()
+		startN3("empty")
+		if dials.Load() != 2 {
+			t.Fatal("n2 began another round before n3 lost its disk")
+		}
+		close(release)
+		c.Until("n2 saves the initial members", func() bool { return founders("n2") != nil })
+		if !maps.Equal(founders("n1"), founders("n2")) {
+			t.Errorf("two clusters have formed: n1 saved %v, and n2 saved %v", founders("n1"), founders("n2"))
+		}
 	})
 }
 

@@ -42,6 +42,24 @@ func TestRemove_RemainingVoterIsBehind_IsRefused(t *testing.T) {
 	})
 }
 
+// A removal waits for an uncommitted change that no request is waiting for anymore. Otherwise it
+// would report that n4 is not a member, although the leader already lists n4.
+func TestRemove_MemberOfUncommittedChange_IsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.DelayAll(20 * time.Millisecond)
+		n1.Raft().AddNonvoter("n4~1", "n4:8000", 0, 0)
+		synctest.Wait()
+		if got := suffrages(n1); !strings.Contains(got, "n4") || n1.Raft().CommitIndex() == n1.Raft().LastIndex() {
+			t.Fatalf("the addition of n4 is not in progress; the members are %s", got)
+		}
+		mustRemove(t, n1, "n4")
+		untilMembers(c, "n1 voter, n2 voter, n3 voter")
+	})
+}
+
 // One of three voters is down, and a spare crashes just before it would become the fourth.
 func TestPromote_SpareHasJustCrashed_StaysNonvoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

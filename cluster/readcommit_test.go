@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
 	"leasehold/lease"
@@ -53,6 +55,37 @@ func TestNode_Read_AfterAChangeOfMembers(t *testing.T) {
 		}
 		if _, _, err := leader.Lease(ctx, "job", cluster.Linearizable); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// The old leader acknowledges a grant and crashes before the followers learn that it is committed.
+// Slow disks then delay the first commit of the next leader, but not the probes of a read.
+func TestNode_Read_OnNewLeader_SeesWritesOfEarlierTerms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.DelayAll(time.Millisecond)
+		g := mustAcquire(t, n1, acquire("job", "alice", "1", time.Hour))
+		c.Crash("n1")
+		slowDisks(c, 50*time.Millisecond, "n2", "n3")
+		defer slowDisks(c, 0, "n2", "n3")
+		var next *cluster.Node
+		c.Until("a follower wins the election", func() bool {
+			next = c.Node("n2")
+			if next.Raft().State() != raft.Leader {
+				next = c.Node("n3")
+			}
+			return next.Raft().State() == raft.Leader
+		})
+		synctest.Wait() // The node has now noticed that it is the leader.
+		if token(next, "job") != 0 {
+			t.Fatal("the new leader has applied the grant before the read")
+		}
+		view, _, err := next.Lease(ctx, "job", cluster.Linearizable)
+		if err != nil || view.Lease == nil || view.Lease.Grant.Token != g.Token {
+			t.Errorf("the read returned %+v, %v; want the grant with token %d", view, err, g.Token)
 		}
 	})
 }

@@ -211,3 +211,50 @@ func TestTransfer_FromSlowLeader_Succeeds(t *testing.T) {
 		c.Leader("n2")
 	})
 }
+
+// n3 is so far away that it would never have the last entry if the leader kept accepting writes.
+func TestTransfer_UnderSustainedLoad_ReachesDistantSuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.Delay("n1", "n3", 50*time.Millisecond)
+		var clients sync.WaitGroup
+		defer clients.Wait()
+		for i := range 200 {
+			clients.Go(func() {
+				time.Sleep(time.Duration(i) * 10 * time.Millisecond)
+				if _, err := n1.Acquire(ctx, acquire(fmt.Sprint("job/", i), "h", "1", time.Hour)); isUnknown(err) {
+					t.Errorf("request %d: %v", i, err)
+				}
+			})
+		}
+		time.Sleep(100 * time.Millisecond)
+		if next, err := n1.Transfer(ctx, "n3"); err != nil || next.ID != "n3" {
+			t.Errorf("the transfer returned %v, %v; want n3", next, err)
+		}
+	})
+}
+
+// The second transfer must not overtake the first, although its successor responds sooner.
+func TestTransfer_DuringAnotherTransfer_IsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		time.Sleep(time.Second)
+		c.Delay("n3", "n1", 100*time.Millisecond)
+		n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1}) // n3 confirms this entry late.
+		synctest.Wait()
+		var first sync.WaitGroup
+		defer first.Wait()
+		first.Go(func() {
+			if next, err := n1.Transfer(ctx, "n3"); err != nil || next.ID != "n3" {
+				t.Errorf("the first transfer returned %v, %v; want n3", next, err)
+			}
+		})
+		synctest.Wait()
+		if next, err := n1.Transfer(ctx, "n2"); !isUnavailable(err, cluster.Transferring) {
+			t.Errorf("the second transfer returned %v, %v; want a refusal", next, err)
+		}
+	})
+}
