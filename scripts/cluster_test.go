@@ -32,6 +32,9 @@ func TestCluster_ForeignFiles_BeforeTheStart(t *testing.T) {
 // Files that come into the folder of a running cluster stay there, also when it is deleted,
 // and nothing else does.
 func TestCluster_ForeignFiles_InARunningOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.env = append(c.env, "LEASEHOLD_SERVE_FLAGS=--snapshot-threshold 1 --snapshot-interval 5ms")
 	c.do(t, "start").expect(t, 0, " leads at ")
@@ -164,6 +167,9 @@ func pathWithout(t *testing.T, name string) string {
 // A node that runs is found without its pid file, and its data is safe from wipe even if it
 // was started by hand.
 func TestCluster_NodesWithoutPidFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0, " leads at ")
 	for _, node := range []string{"n1", "n2", "n3"} {
@@ -220,6 +226,9 @@ func TestCluster_Members(t *testing.T) {
 
 // What the cluster refuses changes nothing here either.
 func TestCluster_Members_Refused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.do(t, "remove", "n1").expect(t, 1, "there is no cluster")
 	c.do(t, "start").expect(t, 0, " leads at ")
@@ -244,6 +253,9 @@ func TestCluster_Members_Refused(t *testing.T) {
 // An empty folder under the name of a member waits for a decision, and start says so. After a
 // removal that was not brought to its end, or was made by hand, the rest is still done.
 func TestCluster_Members_LostDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0, " leads at ")
 	c.do(t, "kill", "n3").expect(t, 0)

@@ -42,6 +42,9 @@ func TestCluster_FastFailoverIsOffByDefault(t *testing.T) {
 }
 
 func TestCluster_LaterNodesInheritFastFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.run(t, "env", "LEASEHOLD_SERVE_FLAGS=--fast-failover", "./cluster.sh", "start").expect(t, 0, "fast failover is on: ")
 	c.do(t, "kill", "n2").expect(t, 0)

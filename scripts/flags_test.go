@@ -36,6 +36,9 @@ func (c *cluster) withFlags(t *testing.T, flags string, args ...string) result {
 }
 
 func TestCluster_KeepsTheFlagsOfEachNodeUntilItIsStopped(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.withFlags(t, "--max-waiters 7", "start").expect(t, 0)
 	c.do(t, "kill", "n3").expect(t, 0)
@@ -85,6 +88,9 @@ func TestCluster_KeepsTheFlagsWhenAllNodesHaveCrashed(t *testing.T) {
 }
 
 func TestCluster_ForgetsTheFlagsOfAFailedStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.withFlags(t, "--misspelled", "start").expect(t, 1, "not defined: --misspelled")
 	c.do(t, "start").expect(t, 0)
@@ -104,6 +110,9 @@ func TestCluster_ForgetsTheFlagsOfAFailedStart(t *testing.T) {
 }
 
 func TestCluster_DoesNotGiveTheAddressOfOneNodeToAnother(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)
 	c.do(t, "kill", "n1").expect(t, 0)
@@ -126,6 +135,9 @@ func TestCluster_LabModeCanBeTurnedOff(t *testing.T) {
 }
 
 func TestCluster_RestartsANodeWithItsOlderBinary(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)
 	c.do(t, "kill", "n2").expect(t, 0)

@@ -62,6 +62,9 @@ func TestLab_ResultCannotBeWritten(t *testing.T) {
 // folder of the repository may have any name, and the reader's own cluster may have the ports
 // that LEASEHOLD_BASE_PORT names.
 func TestLab_Next(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0, " leads at ")
 	here, err := filepath.Abs("..")
@@ -100,6 +103,9 @@ func TestLab_NobodyReadsOn(t *testing.T) {
 
 // A proxy of the user does not come between a lab and its nodes.
 func TestLab_BehindAProxy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes seconds of real time; make check runs it")
+	}
 	c := newCluster(t)
 	c.env = append(c.env, "http_proxy=http://127.0.0.1:"+c.port, "no_proxy=", "LEASEHOLD_LAB_RESULTS="+t.TempDir())
 	c.run(t, "labs/01-failover.sh", "--yes", "--no-protection").expect(t, 0, "No work was done until")

@@ -11,6 +11,10 @@ import (
 
 // A failover by Raft's timers takes longer than such a lease has left.
 func TestClient_ShortLease_SurvivesLeaderCrashes(t *testing.T) {
+	crashes := 20
+	if testing.Short() {
+		crashes = 4
+	}
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := newCluster(t)
 		c.DelayAll(time.Millisecond)
@@ -20,7 +24,7 @@ func TestClient_ShortLease_SurvivesLeaderCrashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		random := rand.New(rand.NewPCG(1, 2))
-		for crash := 1; crash <= 20; crash++ {
+		for crash := 1; crash <= crashes; crash++ {
 			time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
 			leader := c.Leader().ID()
 			c.Crash(leader)
