@@ -9,19 +9,30 @@ export GOFUMPT := go run mvdan.cc/gofumpt@v0.12.0
 export STATICCHECK := go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 export TYPED_PYTHON := scripts/memory.py
 
-# The race detector needs cgo and a C compiler. If they are missing, the tests run without it.
-RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
+# RACE is the flag for the race detector, which makes the tests several times slower. It is empty for
+# `make test`. `make check` sets it if cgo and a C compiler are available.
+check: RACE = $(shell [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null && echo -race)
 
 # The tests of these packages, like the tests of the examples, mostly wait for processes that they
 # have started. Two groups of tests therefore run at a time, so that the processors stay busy.
-WAITING = ./cli ./scripts ./torture
+WAITING = ./cli ./scripts ./torture ./cli/internal/conformance
 
 # This command lists the tests that -short shortens or skips.
 SHORTENED = scripts/tests.sh shortened
 
+# `make check` hunts these mutants, which are caught quickly.
+QUICK_MUTANTS = M4 M5 M8 M11 M13 M16
+
+BROWSER_TESTS = $$(grep -oh '^func Test[A-Za-z0-9_]*' web/browser/*_test.go | cut -c 6- | grep -vx TestMain)
+
+# $(call sample,N,WORDS,SEPARATOR) joins the words, or every Nth word if LEASEHOLD_SAMPLE is set.
+sample = "$$(printf '%s\n' $(2) | scripts/tests.sh sample $(1) | paste -s -d '$(3)' -)"
+comma := ,
+
 .PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-packages test-processes test-examples \
-	check check-shortened check-others clients solutions apidiff kube-elector sim swarm mutants torture fuzz
+	check check-shortened check-mutants check-others check-upgrade check-clients check-conformance \
+	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 
 help: ## list these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
@@ -80,43 +91,63 @@ test: ## run the tests (slow ones in short mode)
 	echo 'PostgreSQL is not installed, so fence/sqlfence was tested only with SQLite.'
 
 # By default, the race detector makes every process sleep for a second before it exits.
-test-packages test-examples check-others: export GORACE += atexit_sleep_ms=0
+test-packages test-processes test-examples: export GORACE += atexit_sleep_ms=0
 
 # Collecting garbage less often saves a quarter of the work and costs a few hundred MB.
 test-packages check-shortened: export GOGC ?= 800
 
+# Nearly all of these tests use virtual time, so they can yield the processors to the other groups.
 test-packages:
-	scripts/tests.sh except '$(WAITING) ./torture/sim' -short $(RACE) -timeout 20m
-
-# The race detector slows these tests down several times, so only `make check` uses it for them.
-test-processes:
-	go test -short -timeout 20m $(WAITING) ./torture/sim
-
-test-examples:
-	go -C examples test -short $(RACE) -timeout 20m ./...
-
-check: ## run the slow tests in full, and the compatibility checks
-	@$(MAKE) --no-print-directory -k -j 2 check-shortened check-others apidiff kube-elector
-	go test -count=1 -run TestUpgrade ./torture -upgrade
-	@$(MAKE) --no-print-directory -k clients solutions
-
-check-shortened:
-	$(SHORTENED) | scripts/tests.sh only -timeout 20m
-	go test -short $(RACE) -timeout 20m ./torture/sim
+	nice -n 5 scripts/tests.sh except '$(WAITING)' -short $(RACE) -timeout 20m
 
 # The race detector makes starting a process expensive, so more than four tests in parallel would
-# starve their nodes. For the browser tests, -v shows which of them were skipped.
+# starve their nodes.
+test-processes:
+	go test -short $(if $(RACE),$(RACE) -parallel 4) -timeout 20m $(WAITING)
+
+test-examples:
+	go -C examples test -short $(RACE) -p 3 -timeout 20m ./...
+
+# Every step runs even if an earlier one failed. The tests of the last two steps measure real time,
+# so they do not run beside the steps that keep the processors busy.
+check: build ## run the slow tests in full, and the compatibility checks
+	@code=0; \
+	$(if $(RACE),$(MAKE) --no-print-directory -k timed-test RACE=$(RACE) || code=1;) \
+	$(MAKE) --no-print-directory -k -j 2 timed-check-shortened timed-check-others timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
+	$(MAKE) --no-print-directory -k -j 2 timed-solutions timed-check-upgrade timed-check-clients || code=1; \
+	$(MAKE) --no-print-directory -k timed-check-conformance || code=1; \
+	exit $$code
+
+# timed-TARGET makes TARGET and prints how long that took.
+timed-%:
+	@begun=$$(date +%s); $(MAKE) --no-print-directory $*; code=$$?; \
+	echo "---- make $* took $$(($$(date +%s) - begun)) s"; exit $$code
+
+check-shortened:
+	$(SHORTENED) | grep -v '^TestMutants_AreCaught ' | scripts/tests.sh only -timeout 20m
+
+check-mutants:
+	go test -timeout 20m ./torture/mutants -run AreCaught -hunt $(call sample,$(words $(QUICK_MUTANTS)),$(QUICK_MUTANTS),$(comma))
+
+# For the browser tests, -v shows which of them were skipped.
 check-others:
-	go test -short $(RACE) -parallel 4 -timeout 20m ./cli ./torture
 	go -C examples test -timeout 20m ./batch-sync
 	go test -timeout 20m ./httpapi -tls
 	go -C bench/peers test .
 	scripts/web.sh test
-	go -C web/browser test -count=1 -timeout 30m -v .
+	go -C web/browser test -count=1 -timeout 30m -v . -run '^('$(call sample,4,$(BROWSER_TESTS),|)')$$'
 
-clients: build ## test the Python and TypeScript clients, and run conformance
+check-upgrade:
+	go test -count=1 -run TestUpgrade ./torture -upgrade
+
+check-clients: build
 	scripts/client-python.sh test
 	scripts/client-typescript.sh test
+
+check-conformance:
+	scripts/clients.sh
+
+clients: check-clients ## test the Python and TypeScript clients, and run conformance
 	scripts/clients.sh
 
 # An instructor may have deleted the solutions.

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"leasehold/internal/sample"
 )
 
 // The commands in "Install and import" of CLIENT.md work. A local directory stands in for the git
@@ -16,6 +18,7 @@ func TestClientPage_InstallAndImport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program twice")
 	}
+	sample.OneIn(t, 4, 0)
 	page, err := os.ReadFile("CLIENT.md")
 	if err != nil {
 		t.Fatal(err)

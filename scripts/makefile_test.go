@@ -31,3 +31,14 @@ func TestTestSelection_RunsOnlyTheSelectedTests(t *testing.T) {
 	r.run(t, "scripts/tests.sh", "except", "./a", "-v").expect(t, 0, "PASS: TestQuick")
 	r.run(t, "scripts/tests.sh", "except", "./b").expect(t, 1, "FAIL: TestSlowNot")
 }
+
+func TestSample_CopiesEveryNthLine(t *testing.T) {
+	t.Parallel()
+	for number, want := range map[string]string{"": "0\n1\n2\n3\n4\n", "9": "0\n3\n", "10": "2\n", "11": "1\n4\n"} {
+		s := shell{env: []string{"LEASEHOLD_SAMPLE=" + number}}
+		if got := s.run(t, "bash", "-c", "seq 0 4 | ./tests.sh sample 3"); got != (result{text: want}) {
+			t.Errorf("sample %q is %+v, want %q", number, got, want)
+		}
+	}
+	shell{env: []string{"LEASEHOLD_SAMPLE=all"}}.run(t, "./tests.sh", "sample", "3").expect(t, 2, "must be a number")
+}

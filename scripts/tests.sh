@@ -4,8 +4,10 @@
 #   scripts/tests.sh except 'PACKAGE...' [FLAG...]    test all other packages
 #   scripts/tests.sh shortened                        list the tests that -short shortens or skips
 #   scripts/tests.sh only [FLAG...]                   run the tests listed on standard input
+#   scripts/tests.sh sample N                         copy every Nth line of standard input
 #
-# A list has one line for each test, with its name and its file.
+# A list has one line for each test, with its name and its file. The number in LEASEHOLD_SAMPLE
+# chooses the lines of a sample, as in internal/sample. Without that variable, all lines are copied.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -40,8 +42,13 @@ only)
   packages=$(cut -d ' ' -f 2 <<<"$list" | xargs -n 1 dirname | sort -u)
   go_test "$packages" "${@:2}" -run "^($names)\$"
   ;;
+sample)
+  number=${LEASEHOLD_SAMPLE:-}
+  [[ $number =~ ^[0-9]{0,9}$ ]] || { echo "tests.sh: LEASEHOLD_SAMPLE must be a number of at most nine digits" >&2 && exit 2; }
+  awk -v n="${2:?N is missing}" -v number="$number" 'number == "" || (number + NR - 1) % n == 0'
+  ;;
 *)
-  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...]" >&2
+  echo "usage: scripts/tests.sh except 'PACKAGE...' [FLAG...] | shortened | only [FLAG...] | sample N" >&2
   exit 2
   ;;
 esac

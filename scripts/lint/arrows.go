@@ -142,6 +142,9 @@ var arrows = map[string][]string{
 	"internal/replay/gotest": {"internal/replay"},
 	"internal/replay/seeded": {"internal/replay"},
 
+	// The long test suites use this package to run only a sample in CI.
+	"internal/sample": {},
+
 	"scripts":       {}, // contains only tests
 	"scripts/lint":  {},
 	"scripts/dist":  {},

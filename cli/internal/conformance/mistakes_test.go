@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"leasehold/internal/sample"
 	"leasehold/torture/mutants"
 )
 
@@ -86,7 +87,7 @@ func TestWrongClients_FailWithAnExplanationOfTheirMistake(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range mistakes {
+	for i, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			edit := mutants.Edit{File: "client/" + m.file, Before: m.before, After: m.after}
@@ -97,6 +98,7 @@ func TestWrongClients_FailWithAnExplanationOfTheirMistake(t *testing.T) {
 			if !*full {
 				return // the edit still applies
 			}
+			sample.OneIn(t, 8, i)
 			driver := built(t, func() (string, error) { return build(m.scenario, "./client/internal/driver", "-overlay", overlay) })
 			if r := runScenario(t, scenario(t, m.scenario), driver); !strings.Contains(r.Failure, m.explanation) {
 				t.Errorf("want a failure with %q, got:\n%s", m.explanation, explain(r))

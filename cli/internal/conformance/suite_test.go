@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"leasehold/internal/sample"
 )
 
 // scripts/clients.sh sets these flags. The full tests run dozens of processes against real TTLs, so
@@ -108,9 +110,11 @@ func TestClients_PassEveryScenario(t *testing.T) {
 	if !*full {
 		scenarios = []Scenario{scenario(t, "refusals"), scenario(t, "lost-acquire-response"), scenario(t, "cancel-race"), scenario(t, "observe")}
 	}
-	for _, driver := range allDrivers(t) {
-		for _, s := range scenarios {
+	drivers := allDrivers(t)
+	for i, driver := range drivers {
+		for j, s := range scenarios {
 			t.Run(filepath.Base(driver)+"/"+s.Name, func(t *testing.T) {
+				sample.OneIn(t, len(drivers), i+j) // a sample runs each scenario with one driver
 				t.Parallel()
 				if r := runScenario(t, s, driver); r.Failure != "" {
 					t.Error(explain(r))

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"leasehold/internal/sample"
 )
 
 // workingCopy is where exercise 4 creates its working copy in a repository.
@@ -64,9 +66,10 @@ func TestPlantedBugs(t *testing.T) {
 	if len(rows) < 6 || len(wrongFixes) < 3 {
 		t.Fatalf("found %d bugs and %d wrong fixes", len(rows), len(wrongFixes))
 	}
-	for _, bug := range rows {
+	for i, bug := range rows {
 		seed, file, rule := bug[1], bug[2], bug[3]
 		t.Run("seed="+seed, func(t *testing.T) {
+			sample.OneIn(t, len(rows), i)
 			t.Parallel()
 			repository := newRepository(t)
 			for range *runs {

@@ -5,13 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"leasehold/internal/sample"
 	"leasehold/torture/mutants"
 )
 
 // A check must accept correct designs that differ from the reference solution. They
 // are stored in the directory right, as edits of the reference.
 func TestOtherDesigns(t *testing.T) {
-	each(t, *runs, func(t *testing.T, number, file string) {
+	each(t, *runs, func(t *testing.T, index int, number, file string) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -22,6 +23,7 @@ func TestOtherDesigns(t *testing.T) {
 		}
 		work := solution(t, filepath.Join(filepath.Dir(filepath.Dir(file)), "go"))
 		applyEdits(t, filepath.Dir(work), edits)
+		sample.OneIn(t, 3, index)
 		if r := check(t, number, work); r.Failure != nil {
 			t.Errorf("a correct solution failed")
 		}

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"leasehold/internal/sample"
 	"leasehold/torture/mutants"
 )
 
@@ -105,8 +106,9 @@ func solution(t *testing.T, dir string) string {
 
 // each runs a test for the paths that match the patterns, in parallel. The name of a path begins with
 // the number of its exercise. Exercise 4 has no skeleton, and has tests of its own.
-func each(t *testing.T, times int, test func(t *testing.T, number, path string), patterns ...string) {
+func each(t *testing.T, times int, test func(t *testing.T, index int, number, path string), patterns ...string) {
 	t.Helper()
+	t.Parallel()
 	var paths []string
 	for _, pattern := range patterns {
 		found, err := filepath.Glob("[1-3]-*/" + pattern)
@@ -115,18 +117,18 @@ func each(t *testing.T, times int, test func(t *testing.T, number, path string),
 		}
 		paths = append(paths, found...)
 	}
-	for _, path := range paths {
+	for i, path := range paths {
 		for range times {
 			t.Run(strings.ReplaceAll(path, "/", ","), func(t *testing.T) {
 				t.Parallel()
-				test(t, path[:1], path)
+				test(t, i, path[:1], path)
 			})
 		}
 	}
 }
 
 func TestSkeletons(t *testing.T) {
-	each(t, 1, func(t *testing.T, number, dir string) {
+	each(t, 1, func(t *testing.T, _ int, number, dir string) {
 		if r := check(t, number, filepath.Join("..", dir)); r.Passed != 0 || r.FailedStage == "" {
 			t.Errorf("the skeleton must start, and fail the first stage")
 		}
@@ -134,7 +136,7 @@ func TestSkeletons(t *testing.T) {
 }
 
 func TestReferences(t *testing.T) {
-	each(t, *runs, func(t *testing.T, number, dir string) {
+	each(t, *runs, func(t *testing.T, _ int, number, dir string) {
 		if r := check(t, number, solution(t, dir)); r.Failure != nil || r.Passed != r.Stages {
 			t.Errorf("the reference solution failed")
 		}
@@ -204,12 +206,13 @@ func (w wrongSolution) expect(t *testing.T, check func() result) {
 }
 
 func TestWrongSolutions(t *testing.T) {
-	each(t, *runs, func(t *testing.T, number, file string) {
+	each(t, *runs, func(t *testing.T, index int, number, file string) {
 		w := readWrongSolution(t, file)
 		name, _, _ := strings.Cut(file, "/")
 		language, _, _ := strings.Cut(w.edits[0].File, "/")
 		work := solution(t, filepath.Join(name, language))
 		applyEdits(t, filepath.Dir(work), w.edits)
+		sample.OneIn(t, 16, index) // only now, so that every run checks that the edits still apply
 		w.expect(t, func() result { return check(t, number, work) })
 	}, "wrong/*.txt")
 }
