@@ -100,7 +100,9 @@ func checkWrongFix(t *testing.T, fresh, file string) {
 	copyOver(t, fresh, work)
 	applyEdits(t, filepath.Dir(work), w.edits)
 	for range *runs {
-		w.expect(t, func() result { return check(t, "4", work) })
+		if !w.explainedBy(check(t, "4", work)) {
+			w.reportMiss(t)
+		}
 	}
 }
 

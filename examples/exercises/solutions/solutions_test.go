@@ -190,18 +190,24 @@ func applyEdits(t *testing.T, dir string, edits []mutants.Edit) {
 // to measure how reliable the checks are.
 func (w wrongSolution) expect(t *testing.T, check func() result) {
 	t.Helper()
-	explains := func(r result) bool {
-		return r.Failure != nil && r.FailedStage == w.stage && strings.Contains(r.Failure.Explanation, w.phrase)
-	}
-	if explains(check()) {
+	if w.explainedBy(check()) {
 		return
 	}
 	if *runs == 1 {
 		fmt.Printf("%s: the check missed the mistake, and is repeated\n", t.Name())
-		if explains(check()) {
+		if w.explainedBy(check()) {
 			return
 		}
 	}
+	w.reportMiss(t)
+}
+
+func (w wrongSolution) explainedBy(r result) bool {
+	return r.Failure != nil && r.FailedStage == w.stage && strings.Contains(r.Failure.Explanation, w.phrase)
+}
+
+func (w wrongSolution) reportMiss(t *testing.T) {
+	t.Helper()
 	t.Errorf("%s: stage %q must fail with an explanation that contains %q", w.title, w.stage, w.phrase)
 }
 

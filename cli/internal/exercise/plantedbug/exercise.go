@@ -8,6 +8,8 @@
 //	                                              ▼
 //	                                 diagnose (diagnose.go, table.go, timers.go)
 //
+// The simulation is seeded (see package replay), so the same code always gives the same story.
+//
 // The simulation only records. This process checks the history, and replays the log with its own
 // package lease, which the student's edits do not reach. That replay is the reference with which
 // the student's table is compared. The check does not depend on which bug was planted.
@@ -20,6 +22,7 @@ import (
 
 	"leasehold/cli/internal/exercise"
 	"leasehold/faults"
+	"leasehold/internal/replay"
 )
 
 // The numbers of the rules.
@@ -81,6 +84,10 @@ func prepare(ctx context.Context, job *exercise.Job) error {
 	}
 	if err := writeOverlay(job); err != nil {
 		return err
+	}
+	job.Notef("Compiling the simulation. The first time, this takes a few minutes.")
+	if err := replay.AddToOverlay(ctx, job.Root, overlayFile(job)); err != nil && ctx.Err() == nil {
+		job.Notef("The check works, but %v.", err)
 	}
 	job.Command = []string{filepath.Join(job.Scratch, "sim.test")}
 	return compileTests(ctx, job, "torture/sim", job.Command[0])

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"leasehold/cli/internal/exercise"
@@ -149,19 +150,26 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 	return finish(job, "unit-tests", map[string][]byte{"output.txt": all}, failure)
 }
 
-// runTests runs a test binary in a directory. Its timeout is shorter than exercise.TimeLimit, so
-// that code that hangs prints its stack.
+// hangsAfter is the time after which a test binary counts as hanging. It is shorter than
+// exercise.TimeLimit, so that there is time to explain the hang.
+var hangsAfter = 90 * time.Second
+
+// runTests runs a test binary in a directory. A seeded run cannot interrupt its own endless loop, so
+// a binary that hangs gets a SIGQUIT, which makes it print its stacks and exit.
 func runTests(ctx context.Context, dir, binary string, args ...string) (output []byte, passed bool, err error) {
 	// The shell merges the two outputs, because a student may print to either.
-	cmd := exec.Command("sh", append([]string{"-c", `exec "$@" 2>&1`, "sh", binary, "-test.timeout=90s"}, args...)...)
+	cmd := exec.Command("sh", append([]string{"-c", `ulimit -c 0; exec "$@" 2>&1`, "sh", binary}, args...)...)
 	var out lastBytes
 	cmd.Dir, cmd.Stdout = dir, &out
-	// With one thread, the simulation needs half the CPU time and its runs differ less.
-	cmd.Env = append(process.Environment(), "GOMAXPROCS=1", "GOGC=400", "RAPID_NOFAILFILE=true")
+	// With one thread, the tests need half the CPU time. GOTRACEBACK=crash prints the stack of a running
+	// goroutine even if another thread receives the signal; ulimit prevents the core dump that follows.
+	cmd.Env = append(process.Environment(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=crash", "RAPID_NOFAILFILE=true")
 	p, err := process.Start(cmd)
 	if err != nil {
 		return nil, false, err
 	}
+	watchdog := time.AfterFunc(hangsAfter, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it may just have exited
+	defer watchdog.Stop()
 	p.Wait(ctx)
 	return out, p.State().Success(), ctx.Err()
 }
@@ -178,7 +186,7 @@ func (b *lastBytes) Write(text []byte) (int, error) {
 }
 
 var (
-	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*|SIGQUIT: quit`)
 	// busyStack matches the stack of a goroutine that is running or waiting for a mutex.
 	busyStack  = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|sync\.Mutex).*\n(.+\n)+`)
 	ownFrame   = regexp.MustCompile(`(?m)^\tleasehold/((lease|cluster/expiry)/\w+\.go:\d+)`)
@@ -196,7 +204,8 @@ func explainCrash(output []byte) *exercise.Failure {
 		}
 	}
 	f := &exercise.Failure{Story: []string{crash}, Explanation: "Your code crashed. On a real node, a panic ends the process."}
-	if strings.Contains(crash, "test timed out") {
+	if strings.HasPrefix(crash, "SIGQUIT") || strings.Contains(crash, "all goroutines are asleep") {
+		f.Story[0] = "the run hangs"
 		f.Explanation = "The run did not finish, although it normally takes a few seconds. " +
 			"Look for an endless loop, or for a mutex that is locked twice or never unlocked."
 	}
