@@ -152,7 +152,7 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 
 // hangsAfter is the time after which a test binary counts as hanging. It is shorter than
 // exercise.TimeLimit, so that there is time to explain the hang.
-var hangsAfter = 90 * time.Second
+const hangsAfter = 90 * time.Second
 
 // runTests runs a test binary in a directory. A seeded run cannot interrupt its own endless loop, so
 // a binary that hangs gets a SIGQUIT, which makes it print its stacks and exit.
@@ -187,8 +187,9 @@ func (b *lastBytes) Write(text []byte) (int, error) {
 
 var (
 	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*|SIGQUIT: quit`)
-	// busyStack matches the stack of a goroutine that is running or waiting for a mutex.
-	busyStack  = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|sync\.Mutex).*\n(.+\n)+`)
+	// busyStack matches the stack of a goroutine that is running, helping the garbage collector, or
+	// waiting for a mutex.
+	busyStack  = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|preempted|GC |sync\.Mutex).*\n(.+\n)+`)
 	ownFrame   = regexp.MustCompile(`(?m)^\tleasehold/((lease|cluster/expiry)/\w+\.go:\d+)`)
 	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+).*\n(\s.*\n)*`)
 )
