@@ -37,17 +37,14 @@ var edits = []edit{
 	{"runtime/chan.go", "c.dataqsiz = uint(size)\n", "c.dataqsiz, c.serial = uint(size), channelSerial.Add(1)\n"},
 	{"runtime/select.go", "sortkey() uintptr {\n\treturn uintptr(unsafe.Pointer(c))", "sortkey() uintptr {\nreturn c.serial"},
 
-	// Hashes are constant, and the seed decides only where the iteration of a map starts. Maps must not
-	// draw from the seeded stream: a cache that is filled once per process would shift all later
-	// choices, and a run would depend on the runs before it. Temporary files still need random names.
-	{"runtime/rand.go", "func rand() uint64 {\n", "func rand() uint64 { return golden }\n\n//go:nosplit\n//go:linkname unseededRand\nfunc unseededRand() uint64 {\n"},
+	// The seed decides the order of maps (see mapRand). Temporary files still need random names.
+	{"runtime/rand.go", "func rand() uint64 {\n", "func rand() uint64 { return mapRand() }\n\n//go:nosplit\n//go:linkname unseededRand\nfunc unseededRand() uint64 {\n"},
 	{"os/tempfile.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.unseededRand\n"},
 	{"runtime/alg.go", "func alginit() {\n", "func alginit() { initConstantHashKey() }\n\nfunc unusedAlginit() {\n"},
-	{"internal/runtime/maps/table.go", "Offset = rand()", "Offset = IterationOffset()"},
 
 	// All heap pointers get the same hash, so that the order of a map does not depend on addresses.
 	// Equal hashes must fit into one table, which limits a map to about 7,000 pointer keys.
 	{"runtime/hash64.go", "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n",
 		"func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\nif spanOfHeap(r8(p)) != nil { return seed }\n"},
-	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024\n", "const maxTableCapacity = 8192\n\nvar IterationOffset = rand\n"},
+	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024\n", "const maxTableCapacity = 8192\n"},
 }
