@@ -51,10 +51,9 @@
 // # What the seed determines
 //
 // The seed determines the schedule, the order of each client's actions, and all random durations in
-// package work. It does not determine goroutine scheduling, map iteration order, or the random
-// delays in Raft, in package client and in a busy leader. The same seed therefore produces the same
-// faults and requests, but not the same run, and a failure may take several attempts to reproduce.
-// The history of a failed run is saved, and shrinking tries each candidate schedule more than once.
+// package work. With the seeded runtime of package replay, it also determines goroutine scheduling,
+// map iteration order and all other random delays, so the whole run repeats exactly. A plain "go test"
+// repeats only the faults and the requests.
 //
 // # Limits of the simulation
 //
@@ -68,7 +67,7 @@
 //
 // # Running it
 //
-//	go test ./torture/sim -run TestSim -v -seeds 100 -minutes 5
-//	go test ./torture/sim -run TestSim -v -seed 17
-//	go test ./torture/sim -run TestSim -v -seed 17 -schedule FILE
+//	go run ./internal/replay/gotest ./torture/sim -run TestSim -v -seeds 100 -minutes 5
+//	go run ./internal/replay/gotest ./torture/sim -run TestSim -v -seed 17
+//	go run ./internal/replay/gotest ./torture/sim -run TestSim -v -seed 17 -schedule FILE
 package sim
