@@ -38,9 +38,9 @@ const (
 )
 
 // arguments returns the arguments of "go test" that run a test with a seed, and with the plan in a
-// file if file is not empty.
+// file if file is not empty. Without -args, "go test" would take an added -trace for its own flag.
 func arguments(test string, seed uint64, file string, name oracle.Name) string {
-	args := fmt.Sprintf("./torture/internal/swarm -v -run Test%s -%s -seed %d -oracle %s", test, strings.ToLower(test), seed, name)
+	args := fmt.Sprintf("./torture/internal/swarm -v -timeout 0 -run Test%s -args -%s -seed %d -oracle %s", test, strings.ToLower(test), seed, name)
 	if file != "" {
 		return args + " -plan " + file
 	}
@@ -118,7 +118,7 @@ func (s *summary) add(t *testing.T, r result) {
 		}
 		s.failed[v.Oracle] = append(s.failed[v.Oracle], r.Seed)
 		if n := len(s.failed[v.Oracle]); n == 1 {
-			t.Errorf("seed %d violates %v\n%s\n%s\n%s\nTo find a simpler plan: %s %s -timeout 0", r.Seed, v, planOf(r.Seed).Setting(),
+			t.Errorf("seed %d violates %v\n%s\n%s\n%s\nTo find a simpler plan: %s %s", r.Seed, v, planOf(r.Seed).Setting(),
 				strings.Join(r.Trace, "\n"), howToReplay(r.Seed, "", v.Oracle), seeded.GoTest, arguments("Shrink", r.Seed, "", v.Oracle))
 		} else if n <= listedSeeds {
 			t.Errorf("seed %d violates %v", r.Seed, v)
