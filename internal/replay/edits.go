@@ -32,8 +32,10 @@ var edits = []edit{
 
 	// A select starts the timers of its channels in the order of the channels' addresses, which differ
 	// between processes. The order of creation replaces that order.
-	{"runtime/chan.go", "\ntype hchan struct {\n\tqcount   uint           // total data in the queue\n\tdataqsiz uint           // size of the circular queue\n",
-		"\ntype hchan struct {\nqcount, dataqsiz uint\nserial uintptr\n"},
+	{
+		"runtime/chan.go", "\ntype hchan struct {\n\tqcount   uint           // total data in the queue\n\tdataqsiz uint           // size of the circular queue\n",
+		"\ntype hchan struct {\nqcount, dataqsiz uint\nserial uintptr\n",
+	},
 	{"runtime/chan.go", "c.dataqsiz = uint(size)\n", "c.dataqsiz, c.serial = uint(size), channelSerial.Add(1)\n"},
 	{"runtime/select.go", "sortkey() uintptr {\n\treturn uintptr(unsafe.Pointer(c))", "sortkey() uintptr {\nreturn c.serial"},
 
@@ -42,9 +44,13 @@ var edits = []edit{
 	{"os/tempfile.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.unseededRand\n"},
 	{"runtime/alg.go", "func alginit() {\n", "func alginit() { initConstantHashKey() }\n\nfunc unusedAlginit() {\n"},
 
-	// All heap pointers get the same hash, so that the order of a map does not depend on addresses.
-	// Equal hashes must fit into one table, which limits a map to about 7,000 pointer keys.
-	{"runtime/hash64.go", "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n",
-		"func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\nif spanOfHeap(r8(p)) != nil { return seed }\n"},
+	// In a map of a seeded run, all heap pointers get the same hash, so that its order does not depend
+	// on addresses. Equal hashes must fit into one table, which limits such a map to about 7,000 pointer
+	// keys. A larger map would split its table until memory runs out, so it ends the process instead.
+	{
+		"runtime/hash64.go", "func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\n",
+		"func memhash64Fallback(p unsafe.Pointer, seed uintptr) uintptr {\nif isSeededMap(seed) && spanOfHeap(r8(p)) != nil { return seed }\n",
+	},
 	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024\n", "const maxTableCapacity = 8192\n"},
+	{"internal/runtime/maps/table.go", "\tlocalDepth++\n", "localDepth++\nif localDepth > 16 { fatal(\"a map in a seeded run has too many pointer keys\") }\n"},
 }

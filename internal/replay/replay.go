@@ -15,9 +15,9 @@
 //
 // A run repeats only with the same sources and the same version of Go, and without the race detector.
 // It must not depend on state that outlives a run, such as a global counter or the order of a global
-// cache. It must not iterate over a map whose keys are structs that contain pointers. Nothing inside
-// the process can interrupt an endless loop in a seeded run, so the parent process must enforce the
-// time limit.
+// cache. It must not iterate over a map whose keys are structs that contain pointers, or put more than
+// 7,000 pointer keys into one map. Nothing inside the process can interrupt an endless loop in a seeded
+// run, so the parent process must enforce the time limit.
 package replay
 
 import (
