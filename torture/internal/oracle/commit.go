@@ -37,6 +37,22 @@ func (p *Process) commit(at Position) {
 	}
 }
 
+// Committed returns the entries that are known to be committed in the first cluster, from entry 1 on.
+// The caller must not change them.
+func (c *Checker) Committed() (log []*raft.Log) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for index := uint64(1); len(c.histories) > 0; index++ {
+		h := c.histories[0]
+		e := h.entries[Position{index, h.commits[index].term}]
+		if e == nil {
+			break
+		}
+		log = append(log, e.first.Entry)
+	}
+	return log
+}
+
 // checkMajority checks that a majority has stored an entry. The leader may have counted by any
 // configuration that it had between appending the entry and now.
 func (p *Process) checkMajority(at Position) {

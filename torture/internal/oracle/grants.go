@@ -2,8 +2,8 @@ package oracle
 
 import "leasehold/lease"
 
-// The oracles in this file assume that no grant ever ends: the workload releases nothing, and its
-// TTLs outlast the run. Package torture/check covers the whole life of a lease.
+// The oracles in this file assume that no grant ever ends: the caller passes only grants that are
+// never released, and whose TTLs outlast the run.
 
 // Grant is a grant that a client has been told of.
 type Grant struct {

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -9,8 +10,12 @@ import (
 	"leasehold/cluster"
 )
 
-// TermKey is the key under which hashicorp/raft saves the current term.
-const TermKey = "CurrentTerm"
+// The keys under which hashicorp/raft saves the current term, and the term and candidate of its vote.
+const (
+	TermKey     = "CurrentTerm"
+	voteTermKey = "LastVoteTerm"
+	voteKey     = "LastVoteCand"
+)
 
 // Watch reads what is on a disk that has just been opened, and returns stores that check every
 // write. They belong directly above the disk, below any layer that delays or fails writes.
@@ -122,6 +127,18 @@ func (s stableStore) SetUint64(key []byte, value uint64) error {
 	return s.p.checked(s.StableStore.SetUint64(key, value), func() {
 		if string(key) == TermKey {
 			s.p.saveTerm(value)
+		}
+	})
+}
+
+// Set checks that the disk never shows two different votes for the current term. A crash between the
+// two would leave a vote that the node has not cast.
+func (s stableStore) Set(key, value []byte) error {
+	voteTerm, _ := s.GetUint64([]byte(voteTermKey)) // a store reports a missing key as an error
+	before, _ := s.Get(key)
+	return s.p.checked(s.StableStore.Set(key, value), func() {
+		if string(key) == voteKey && voteTerm == s.p.term && len(before) > 0 && !bytes.Equal(before, value) {
+			s.p.checker.report(TwoVotes, "%s saves a vote for %s in term %d, in which its disk showed a vote for %s", s.p.name, value, voteTerm, before)
 		}
 	})
 }

@@ -18,8 +18,8 @@ const (
 	kindJoin    = 3
 	// piece is the size of the writes into which package transport splits a long request.
 	piece = 16 << 10
-	// progressByte reports that a long request is still arriving. It precedes the response.
-	progressByte = 0xc1
+	// ProgressByte reports that a long request is still arriving. It precedes the response.
+	ProgressByte = 0xc1
 )
 
 // Requests up to shortRequest bytes are cached, because periodic ones repeat byte for byte and
@@ -112,7 +112,7 @@ func (c *Conn) Received(b []byte) {
 			c.state, c.received = connRaft, nil
 		}
 	case connRaft:
-		for len(b) > 0 && b[0] == progressByte && (len(c.sent) > 0 || len(c.received) == 0) {
+		for len(b) > 0 && b[0] == ProgressByte && (len(c.sent) > 0 || len(c.received) == 0) {
 			b = b[1:]
 		}
 		if len(b) == 0 {

@@ -22,8 +22,15 @@ const (
 	ClosePort      Action = "close-port"      // nobody can dial the machine, but it can dial
 	Reset          Action = "reset"           // resets the connections that it has dialed
 	HoldConnection Action = "hold-connection" // delays the requests on a single connection
-	SlowLink       Action = "slow-link"
+	SlowLink       Action = "slow-link"       // adds latency to one direction
+	NarrowLink     Action = "narrow-link"     // limits the bytes per second
+	FragileLink    Action = "fragile-link"    // resets a connection when a large request is half sent
+	BlackHole      Action = "black-hole"      // drops the entries that the machine sends, but not its heartbeats
 	SlowDisk       Action = "slow-disk"
+	SlowApply      Action = "slow-apply" // slows the state machine down while the machine leads
+	Stall          Action = "stall"      // a partition that a leader cannot notice, because its disk stalls too
+	Corrupt        Action = "corrupt"    // changes the state in the machine's memory
+	LoseLog        Action = "lose-log"   // hides the log and the snapshots, but not the identity
 )
 
 // The actions of operators and clients.
@@ -44,7 +51,9 @@ func init() { // a plain initializer would be a cycle, since actions can trigger
 	actions = map[Action]func(*act) bool{
 		Kill: (*act).kill, Stop: (*act).stop, PowerCut: (*act).powerCut,
 		Isolate: (*act).isolate, Partition: (*act).partition, CutLink: (*act).cutLink, CutOneWay: (*act).cutOneWay, ClosePort: (*act).closePort,
-		Reset: (*act).reset, HoldConnection: (*act).holdConnection, SlowLink: (*act).slowLink, SlowDisk: (*act).slowDisk,
+		Reset: (*act).reset, HoldConnection: (*act).holdConnection, SlowLink: (*act).slowLink, NarrowLink: (*act).narrowLink,
+		FragileLink: (*act).fragileLink, SlowDisk: (*act).slowDisk, SlowApply: (*act).slowApply, Stall: (*act).stall,
+		BlackHole: (*act).blackHole, Corrupt: (*act).corrupt, LoseLog: (*act).loseLog,
 		Transfer: (*act).transfer, Join: (*act).join, Remove: (*act).remove, Move: (*act).move, Revive: (*act).revive, Replace: (*act).replace,
 		Burst: (*act).burst,
 	}
@@ -177,7 +186,10 @@ func (a *act) isolate() bool {
 	return a.during(a.cut([]string{here}, others, true))
 }
 
-func (a *act) partition() bool {
+func (a *act) partition() bool { return a.during(a.split()) }
+
+// split returns the function that cuts and heals the links between the target's side and the rest.
+func (a *act) split() func(delta int) {
 	here, others := a.sides()
 	near, far := []string{here}, []string(nil)
 	for _, other := range others {
@@ -187,7 +199,7 @@ func (a *act) partition() bool {
 			far = append(far, other)
 		}
 	}
-	return a.during(a.cut(near, far, true))
+	return a.cut(near, far, true)
 }
 
 func (a *act) cutLink() bool {
@@ -233,7 +245,7 @@ func (w *world) conns(where func(*conn) bool) (all []*conn) {
 
 func (w *world) resetConns(where func(*conn) bool) {
 	for _, c := range w.conns(where) {
-		c.Conn.Close()
+		c.reset()
 	}
 }
 
@@ -241,8 +253,10 @@ func (w *world) resetConns(where func(*conn) bool) {
 func (a *act) holdConnection() bool {
 	c := a.cause.conn
 	a.change(func() {
-		if c == nil || c.closed || c.held {
-			all := a.conns(func(c *conn) bool { return c.isRaft && !c.held && (c.p.machine == a.target || c.peer == a.target) })
+		if c == nil || c.closed || c.isDelayed() {
+			all := a.conns(func(c *conn) bool {
+				return c.isRaft && !c.isDelayed() && (c.p.machine == a.target || c.peer == a.target)
+			})
 			if c = nil; len(all) == 0 {
 				return
 			}
@@ -256,44 +270,10 @@ func (a *act) holdConnection() bool {
 		return false
 	}
 	a.wait()
-	c.release()
+	a.locked(func() { c.held, c.forwarding = false, true })
+	c.forward()
 	a.change(func() { a.live.suspended-- })
 	return true
-}
-
-func (a *act) slowLink() bool {
-	here, others := a.sides()
-	delay, inbound := logUniform(a.rand, 5*time.Millisecond, 3*time.Second), a.rand.IntN(2) == 0
-	a.logf("  by %v, inbound: %v", delay.Round(time.Millisecond), inbound)
-	return a.during(func(delta int) {
-		d := a.plan.Latency
-		if delta > 0 {
-			d = delay
-		}
-		for _, other := range others {
-			if inbound {
-				a.net.Delay(other, here, d)
-			} else {
-				a.net.Delay(here, other, d)
-			}
-		}
-		a.slowDown(delta, 2*delay)
-	})
-}
-
-func (a *act) slowDisk() bool {
-	delay := logUniform(a.rand, 5*time.Millisecond, time.Second)
-	a.logf("  by %v", delay.Round(time.Millisecond))
-	return a.during(func(delta int) {
-		a.slowDown(delta, max(delay, a.target.slowDisk))
-		a.target.slowDisk += time.Duration(delta) * delay
-	})
-}
-
-// slowDown suspends or resumes the claim of liveness. What is in flight stays slow for a while.
-func (w *world) slowDown(delta int, lingers time.Duration) {
-	w.live.suspended += delta
-	w.live.calmSince = max(w.live.calmSince, w.now()+lingers)
 }
 
 func (a *act) burst() bool {

@@ -119,7 +119,7 @@ func (p *process) flush(e Event, write func() error) error {
 		p.world.event(e, cause{actor: p.machine})
 	}
 	takes := p.world.plan.Flush
-	p.world.locked(func() { takes += p.machine.slowDisk })
+	p.world.locked(func() { takes += min(p.machine.diskDelay, slowestFlush) })
 	time.Sleep(takes)
 	return p.ifAlive(write)
 }
@@ -159,6 +159,9 @@ func (s stableStore) Set(key, value []byte) error {
 }
 
 func (s stableStore) SetUint64(key []byte, value uint64) error {
+	if p := s.disk.p; string(key) == oracle.TermKey {
+		p.world.locked(func() { p.world.checkDisruption(p, value) })
+	}
 	return s.write(key, func(to raft.StableStore) error { return to.SetUint64(key, value) })
 }
 

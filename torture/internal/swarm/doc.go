@@ -3,13 +3,14 @@
 //
 //	seed ──▶ [Generate] ──▶ [Plan] ──▶ [Run]: real nodes in virtual time ──▶ [Outcome]
 //	         plan.go                   world.go, machine.go
-//	                                     │ actions.go: what a step does
-//	                                     │ workload.go: what clients do
+//	                                     │ actions.go, slow.go, operator.go: what a step does
+//	                                     │ workload.go, contenders.go: what clients do
 //	                                     ▼
 //	                           network.go, disk.go ──▶ events, which trigger steps
 //	                                     │
 //	                                     ▼
-//	                     package oracle (safety), liveness.go, members.go, elections.go
+//	          package oracle (Raft's safety), ledger.go (leases), liveness.go,
+//	          members.go, elections.go, stops.go
 //
 // The search has no scripted scenarios. It consists of independent actions, events that can trigger
 // those actions, and oracles that check invariants. If it misses a bug, add the missing action, event
@@ -17,8 +18,7 @@
 //
 // It uses only a node's exported API, its network traffic and its disk writes.
 //
-// A seed fixes the plan, but not the order of goroutines or the random timeouts of Raft. A
-// violation may therefore need several attempts to appear again.
+// A seed fixes the plan. In a build with package leasehold/internal/replay, it fixes the whole run.
 //
 // Start reading at plan.go. docs/VERIFICATION.md describes how to run the search.
 package swarm

@@ -18,7 +18,7 @@ const (
 	SendsEntries    Event = "sends-entries"
 	SendsMembers    Event = "sends-members"
 	SendsSnapshot   Event = "sends-snapshot"
-	WithinSnapshot  Event = "within-snapshot" // half of the first write of its data is sent
+	WithinSnapshot  Event = "within-snapshot" // half of the first write of its data has arrived
 	SendsTimeoutNow Event = "sends-timeout-now"
 	SendsJoin       Event = "sends-join"
 
@@ -42,6 +42,9 @@ var events = []Event{
 	SendsPreVote, SendsVote, BeginsToLead, SendsEntries, SendsMembers, SendsSnapshot, WithinSnapshot, SendsTimeoutNow, SendsJoin,
 	SavesTerm, SavesVote, SavesMembers, SavesSnapshot, SavesIdentity, Truncates, NodeStarted, StepEnded,
 }
+
+// delicate are the events in the middle of an exchange that happens only a few times in a run.
+var delicate = []Event{SendsVote, SendsMembers, SendsSnapshot, WithinSnapshot, SendsTimeoutNow}
 
 // rareUpTo is the number of occurrences after which an event is no longer rare.
 const rareUpTo = 3
@@ -73,6 +76,10 @@ func (t *trigger) matches(e Event, count int) bool {
 // event fires the triggers that wait for an event. If any fires, the caller is held up until the
 // steps have acted, so that a fault hits the very request or write that is about to happen.
 func (w *world) event(e Event, c cause) {
+	if e != SendsEntries {
+		w.wakeReader.raise()
+		w.wakeContenders.raise()
+	}
 	fired := false
 	w.locked(func() {
 		w.events[e]++

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"leasehold/cluster"
 	"leasehold/torture/internal/oracle"
 )
 
@@ -17,8 +16,10 @@ type liveness struct {
 	calmSince time.Duration
 	// suspended counts the faults during which nothing is claimed, because they slow things down.
 	suspended int
-	claimed   time.Duration
-	repeats   map[repeat]int
+	// excused lists the periods in which new bytes were in transit. They do not count toward the bound.
+	excused []period
+	claimed time.Duration
+	streams map[stream]*progress
 }
 
 // lag is an index that the leader had applied at some time, and that a member has yet to apply.
@@ -31,23 +32,73 @@ type lag struct {
 // report that, and the ten seconds that it then waits.
 const unreachableFor = 11 * time.Second
 
-// bound returns how long the cluster may take to recover: the documented failover time with its 20
-// flushes, the round trips, and one second for the retries of nodes and clients.
+// stalledFor is how long a leader whose entries are lost may go on: the 12 s that it waits, and the
+// election that it may have won first.
+const stalledFor = 15 * time.Second
+
+// A leader with a slow disk gives way after three late commits, or after 20 if it has given way before.
+// A few more flushes pass before its first late commit.
+const flushesToGiveWay, flushesToGiveWayAgain = 7, 32
+
+// bound returns how long the cluster may take to recover under the current faults.
 func (w *world) bound() time.Duration {
-	bound := cluster.DefaultConfig().FailoverBound() + 20*w.plan.Flush + 40*w.plan.Latency + time.Second
-	for _, closed := range w.links.closed {
-		if closed > 0 {
-			return bound + unreachableFor
+	bound := w.plan.recoveryTime()
+	for _, m := range w.machines {
+		if m.blackHoles > 0 {
+			bound += stalledFor
 		}
+		if m.process != nil && m.process.ledTerms > 1 {
+			bound += flushesToGiveWayAgain * m.diskDelay
+		} else {
+			bound += flushesToGiveWay * m.diskDelay
+		}
+	}
+	if anyPositive(w.links.closed) {
+		bound += unreachableFor
 	}
 	return bound
 }
 
-func (w *world) isSlow() bool { return w.live.suspended > 0 || w.live.calmSince > w.now() }
+func anyPositive[K comparable](counts map[K]int) bool {
+	for _, count := range counts {
+		if count > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// isSuspended reports whether a fault is on under which nothing has to happen in time.
+func (w *world) isSuspended() bool { return w.live.suspended > 0 || w.live.calmSince > w.now() }
+
+// isSlow reports whether any fault is on that slows a node or a link down.
+func (w *world) isSlow() bool {
+	return w.isSuspended() || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.slowness != slowness{} })
+}
+
+type period struct{ from, to time.Duration }
+
+// excuse stops the clock of the liveness oracles for d from now.
+func (w *world) excuse(d time.Duration) {
+	now, all := w.now(), w.live.excused
+	if n := len(all); n > 0 && all[n-1].to >= now {
+		all[n-1].to = max(all[n-1].to, now+d)
+	} else {
+		w.live.excused = append(all, period{now, now + d})
+	}
+}
 
 // overdue reports whether the cluster has had its full time since a moment.
 func (w *world) overdue(since time.Duration) bool {
-	return w.now()-max(since, w.live.calmSince) > w.bound()
+	since = max(since, w.live.calmSince)
+	passed := w.now() - since
+	for _, p := range slices.Backward(w.live.excused) {
+		if p.to <= since {
+			break
+		}
+		passed -= p.to - max(p.from, since)
+	}
+	return passed > w.bound()
 }
 
 // members returns the running processes that the first cluster has to accept.
@@ -73,8 +124,14 @@ func (w *world) isElectable(c *process, members []*process) bool {
 }
 
 func (w *world) checkLiveness() {
+	// A leader that cannot serve gives way only if the other voters can all reach each other. If several
+	// nodes have such a fault, its successor may be no better.
 	members := w.members()
-	if w.isSlow() || !slices.ContainsFunc(members, func(c *process) bool { return w.isElectable(c, members) }) {
+	all := len(members)
+	members = slices.DeleteFunc(members, func(p *process) bool { return p.machine.cannotLead() })
+	unfit := all - len(members)
+	mayStaySlow := unfit > 1 || unfit == 1 && !w.links.areIntact()
+	if w.isSuspended() || mayStaySlow || !slices.ContainsFunc(members, func(c *process) bool { return w.isElectable(c, members) }) {
 		w.live.calmSince = max(w.live.calmSince, w.now())
 		return
 	}
@@ -88,7 +145,11 @@ func (w *world) checkLiveness() {
 			leader = p
 		}
 	}
+	if leader != nil {
+		w.checkTimer(leader)
+	}
 	for _, p := range members {
+		w.checkStops(p, leader, members)
 		switch {
 		case leader == nil || !w.mustFollow(p, leader):
 			p.lag = lag{}
@@ -110,30 +171,52 @@ func (w *world) mustFollow(p, leader *process) bool {
 	return isMember && !taken && w.links.connected(leader.address, p.address)
 }
 
-// repeat identifies a request with entries or a snapshot, within one calm period.
-type repeat struct {
-	from, to    *process
-	term, index uint64
-	calmSince   time.Duration
+// stream identifies the requests with entries or a snapshot from a leader to a member, within one calm
+// period.
+type stream struct {
+	from, to  *process
+	term      uint64
+	calmSince time.Duration
 }
 
-// A request that is sent repeatLimit times is in a loop. A loop can be fast enough to take all the
-// processor time, so the run ends at abortLimit.
+// progress is what a stream has sent.
+type progress struct {
+	sent      map[uint64]int // the number of requests that continue the log from each index
+	latest    uint64         // that index in the latest request
+	stepsBack int            // consecutive requests with a lower index than the previous request
+}
+
+// A leader is in a loop if it sends one request repeatLimit times, or needs twice as many steps to find an
+// entry that matches. A loop can be fast enough to take all the processor time, so the run ends at
+// abortLimit.
 const (
 	repeatLimit = 8
 	abortLimit  = 40
 )
 
-// checkProgress counts a request that would move the log of its receiver on from an index.
+// checkProgress checks a request that would move the log of its receiver on from an index.
 func (w *world) checkProgress(c *conn, term, index uint64) {
-	if c.peer == nil || c.peer.process == nil {
+	if c.peer == nil || c.peer.process == nil || c.peer.diskDelay > 0 || c.p.machine.blackHoles > 0 {
 		return
 	}
-	r := repeat{c.p, c.peer.process, term, index, w.live.calmSince}
-	w.live.repeats[r]++
-	switch w.live.repeats[r] {
+	s := stream{c.p, c.peer.process, term, w.live.calmSince}
+	p := w.live.streams[s]
+	if p == nil {
+		p = &progress{sent: map[uint64]int{}}
+		w.live.streams[s] = p
+	}
+	if p.stepsBack++; index >= p.latest {
+		p.stepsBack = 0
+	}
+	p.sent[index]++
+	p.latest, c.request.isRepeat = index, p.sent[index] > 1
+	if !c.request.isRepeat && c.limit() > 0 { // Small requests need many round trips, and some of them fail.
+		w.excuse(8*w.plan.Latency + 2*w.plan.Flush + 50*time.Millisecond)
+	}
+	switch max(p.sent[index], p.stepsBack/2) {
 	case repeatLimit:
-		w.checker.Report(RequestRepeats, "%s has sent %s the same request at index %d %d times in term %d", c.p.machine.id, c.peer.id, index, repeatLimit, term)
+		w.checker.Report(RequestRepeats, "%s has gone back %d times for %s in term %d, and has sent the request at index %d %d times",
+			c.p.machine.id, p.stepsBack, c.peer.id, term, index, p.sent[index])
 	case abortLimit:
 		w.logf("the run ends, because %s is in a loop", c.p.machine.id)
 		w.abort()

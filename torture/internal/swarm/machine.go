@@ -21,7 +21,11 @@ type machine struct {
 	process     *process // nil while the machine is down
 	heldDown    int      // by so many steps
 	retired     bool     // it never starts again, and its address is free
-	slowDisk    time.Duration
+	slowness
+	// mayLeave is set once the operator has moved the machine, or has asked for its removal.
+	mayLeave bool
+	// corrupt is set once a step has corrupted one of its processes.
+	corrupt bool
 
 	// moving is set from a change of its address until the cluster has committed that address.
 	moving bool
@@ -45,10 +49,17 @@ type process struct {
 	dead      bool
 	conns     []*conn // the open connections that it has dialed
 	ledTerm   uint64  // the latest term in which it has sent as the leader
+	ledTerms  int     // the number of terms in which it has done so
 	view      view
 	lag       lag
 	witnesses witnesses
 	campaigns campaigns
+	support   support
+	timer     sighting
+	// corruptAt is the applied index at which a step has changed the node's state, or 0.
+	corruptAt uint64
+	// mustStopSince is since when the node has been able to know that it must stop, or 0.
+	mustStopSince time.Duration
 	// staleVotersSince is when the node began to report other voters than its disk has, or 0.
 	staleVotersSince time.Duration
 }
@@ -114,6 +125,7 @@ func (w *world) start(m *machine) {
 		m.process = p
 		cfg.ID, cfg.Address, cfg.Join, cfg.FastFailover = m.id, m.address, m.join, m.fast
 		cfg.Disk, cfg.Network, cfg.Logger = disk{p, m.directory}, network{w.net.Host(m.address), p}, w.logger(p)
+		cfg.Meter, cfg.MaxWaiters = meter{p}, maxWaiters
 		// The operator drops --cluster once it no longer describes the node.
 		if slices.Contains(m.founders, cluster.Peer{ID: m.id, Address: m.address}) {
 			cfg.Founders = m.founders
@@ -194,7 +206,10 @@ func (w *world) whileDown(m *machine, orderly bool, f func()) {
 		cancel()
 		w.locked(func() { w.live.suspended-- })
 	}
-	w.change(func() { w.kill(m) })
+	w.change(func() {
+		w.expectFailover(m.process)
+		w.kill(m)
+	})
 	f()
 	w.locked(func() { m.heldDown-- })
 	go w.start(m)

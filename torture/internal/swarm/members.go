@@ -38,21 +38,9 @@ func (w *world) checkChange(leader *process, next oracle.Configuration) {
 		return
 	}
 	w.logf("%s changes the members to %v", leader.machine.id, next)
-	for _, s := range disk.Servers {
-		if _, stays := next.Find(s.Member); !stays {
-			w.dropped[s.Member] = true
-		}
-	}
-	for _, s := range next {
-		was, _ := disk.Servers.Find(s.Member)
-		m := w.machineAt(s.Address)
-		if m == nil || m.member() != s.Member || was.Address == s.Address {
-			continue
-		}
-		if m.stale {
-			w.checker.Report(StaleDirectory, "%s moves %s from %s back to its old copy at %s", leader.machine.id, s.ID, was.Address, s.Address)
-		}
-	}
+	leader.support = nil
+	w.checkVotersLeaving(leader, disk.Servers, next)
+	w.checkVotersArriving(leader, disk.Servers, next)
 	if w.isSlow() {
 		return
 	}
@@ -68,6 +56,42 @@ func (w *world) checkChange(leader *process, next oracle.Configuration) {
 		w.checker.Report(UnsafeChange, "%s changes %v to %v, of which it reaches no majority", leader.machine.id, disk.Servers, next)
 	case after < before && next.Voters() > disk.Servers.Voters():
 		w.checker.Report(UnsafeChange, "%s changes %v to %v, although it cannot reach the new voter", leader.machine.id, disk.Servers, next)
+	}
+}
+
+// checkVotersLeaving checks that no voter loses its place unless the operator has caused that.
+func (w *world) checkVotersLeaving(leader *process, before, next oracle.Configuration) {
+	for _, s := range before {
+		if _, stays := next.Find(s.Member); stays {
+			continue
+		}
+		w.dropped[s.Member] = true
+		if s.Voter && !slices.ContainsFunc(w.machines, func(m *machine) bool { return m.id == s.ID && m.mayLeave }) {
+			w.checker.Report(UnsafeChange, "%s removes the voter %s, which the operator has neither removed nor moved", leader.machine.id, s.ID)
+		}
+	}
+}
+
+// probation is how long a new member must keep up before it gets a vote.
+const probation = 3 * time.Second
+
+// checkVotersArriving checks that a directory earns its vote. A directory at a new address may be an
+// outdated copy, so it keeps its vote only if there is no other voter.
+func (w *world) checkVotersArriving(leader *process, before, next oracle.Configuration) {
+	for _, s := range next {
+		was, existed := before.Find(s.Member)
+		if _, known := w.added[s.Member]; !existed && !known {
+			w.added[s.Member] = w.now()
+		}
+		m := w.machineAt(s.Address)
+		switch moves := existed && was.Address != s.Address; {
+		case moves && m != nil && m.stale && m.member() == s.Member:
+			w.checker.Report(StaleDirectory, "%s moves %s from %s back to its old copy at %s", leader.machine.id, s.ID, was.Address, s.Address)
+		case moves && s.Voter && next.Voters() > 1:
+			w.checker.Report(StaleDirectory, "%s lets %s keep its vote at the new address %s", leader.machine.id, s.ID, s.Address)
+		case s.Voter && !was.Voter && w.now()-w.added[s.Member] < probation:
+			w.checker.Report(UnsafeChange, "%s promotes %s only %v after it was added", leader.machine.id, s.ID, w.now()-w.added[s.Member])
+		}
 	}
 }
 

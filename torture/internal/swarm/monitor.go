@@ -1,10 +1,9 @@
 package swarm
 
 import (
-	"errors"
 	"time"
 
-	"leasehold/cluster"
+	"leasehold/lease"
 	"leasehold/torture/internal/oracle"
 )
 
@@ -26,6 +25,31 @@ const (
 	SecondCluster oracle.Name = "second-cluster"
 	// EarlyElection reports a node that starts an early election although fast failover is off.
 	EarlyElection oracle.Name = "early-election"
+	// LeaderDisrupted reports an election against a leader that has long been connected to a majority.
+	LeaderDisrupted oracle.Name = "leader-disrupted"
+	// SlowFailover reports a crash of a healthy cluster's leader that fast failover does not handle.
+	SlowFailover oracle.Name = "slow-failover"
+	// TransferFails reports a transfer that fails in a healthy cluster.
+	TransferFails oracle.Name = "transfer-fails"
+	// NodeRuns reports a node that keeps running, or starts, although it must stay down.
+	NodeRuns oracle.Name = "node-runs"
+	// SlowResponse reports a request that gets no response within 2 s.
+	SlowResponse oracle.Name = "slow-response"
+	// WaiterDropped reports a waiter that loses its position before its time.
+	WaiterDropped oracle.Name = "waiter-dropped"
+	// StaleRead reports a linearizable read that misses an entry that some node had applied before, or
+	// that the leader serves without asking another voter.
+	StaleRead oracle.Name = "stale-read"
+	// EarlyExpiry reports a TTL or a lock delay that ends before its time.
+	EarlyExpiry oracle.Name = "early-expiry"
+	// LateExpiry reports a TTL or a lock delay that a healthy leader does not end in time.
+	LateExpiry oracle.Name = "late-expiry"
+	// RenewalIgnored reports a grant that expires although its renewal has arrived in time.
+	RenewalIgnored oracle.Name = "renewal-ignored"
+	// ConditionBroken reports a reclaim or a renewal that takes effect although its condition is false.
+	ConditionBroken oracle.Name = "condition-broken"
+	// FailureApplied reports a request that takes effect although its client was told that it never will.
+	FailureApplied oracle.Name = "failure-applied"
 	// GoroutinesLeft reports goroutines that outlive their node.
 	GoroutinesLeft oracle.Name = "goroutines-left"
 	// Crash reports a run that panics or hangs.
@@ -41,7 +65,8 @@ type view struct {
 	started bool // Raft runs
 	leads   bool
 	applied uint64
-	voters  int // by the node's own account; sampled once a second
+	timer   timer // of the contended lease, on a leader
+	voters  int   // by the node's own account; sampled once a second
 }
 
 // monitor samples the nodes and runs the oracles that depend on time, until the run ends.
@@ -68,7 +93,9 @@ func (w *world) checkViews() {
 	defer w.mu.Unlock()
 	w.noteMoves()
 	w.noteWitnesses()
+	w.noteSupport()
 	w.checkLiveness()
+	w.checkFailover()
 	w.checkVoters()
 	w.checkSecondClusters()
 }
@@ -84,34 +111,16 @@ func (w *world) sample(p *process, withVoters bool) {
 	}
 	leader, term := p.node.Leader()
 	applied := p.node.Applied()
-	p.oracle.Applied(applied, p.node.Machine().HashAt)
+	isCorrupt := false
+	if w.locked(func() { isCorrupt = p.corruptAt > 0 }); !isCorrupt {
+		p.oracle.Applied(applied, p.node.Machine().HashAt)
+	}
 	v := view{disk: p.oracle.State(), started: term > 0, leads: leader.ID == p.node.ID(), applied: applied.Index, voters: p.view.voters}
+	if v.leads {
+		p.node.Machine().View(func(t *lease.Table) { v.timer = timerOf(t.Get(contended)) })
+	}
 	if withVoters {
 		v.voters = p.node.Members().Voters
 	}
 	w.locked(func() { p.view = v })
-}
-
-// stopped handles a process that has stopped by itself or has refused to start. No disk fails in the
-// search, so a node needs a reason that lies in its membership.
-func (w *world) stopped(p *process, err error) {
-	m := p.machine
-	w.logf("%s at %s stops: %v", m.id, p.address, err)
-	_, removed := errors.AsType[*cluster.RemovedError](err)
-	switch disk := p.oracle.State(); {
-	case removed && w.dropped[disk.Member], m.stale:
-		w.retire(m)
-		return
-	case disk.Cluster > 1, disk.Cluster == 0 && len(m.founders) == 1 && w.load.grants > 0:
-		// An initial member has found out that it replaces itself. The operator does as it advises.
-		w.kill(m)
-		m.directory, m.founders, m.join = newDirectory(), nil, addresses
-	default:
-		w.checker.Report(NodeStops, "%s at %s: %v", m.id, p.address, err)
-		w.kill(m)
-	}
-	go func() {
-		w.sleep(time.Second)
-		w.start(m)
-	}()
 }

@@ -29,6 +29,9 @@ func (l links) canCall(from, to string) bool {
 	return from == to || l.cuts[[2]string{from, to}]+l.cuts[[2]string{to, from}]+l.closed[to] == 0
 }
 
+// areIntact reports whether every address can call every other.
+func (l links) areIntact() bool { return !anyPositive(l.cuts) && !anyPositive(l.closed) }
+
 // connected reports whether each of two addresses can call the other.
 func (l links) connected(a, b string) bool { return l.canCall(a, b) && l.canCall(b, a) }
 
@@ -76,8 +79,11 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // conn is a connection that a process has dialed. Its requests are checked, and raise events.
 //
-// While a step holds the connection, what the process writes stays in the network. It arrives when
-// the step ends, even if the process has given up and closed the connection by then.
+//	direct ── a step holds it ──▶ held ── the step ends ──▶ forwarding ── the backlog is empty ──▶ direct
+//	   └────────────── a proxy accepts a large write ──────────▲
+//
+// Unless the connection is direct, what the process writes goes to the backlog. It arrives later, even
+// if the process has given up and closed the connection by then.
 type conn struct {
 	net.Conn
 	p    *process
@@ -88,17 +94,23 @@ type conn struct {
 	snapshot bool // the next write is the first of a snapshot's data; only the writer uses it
 
 	// The fields below are guarded by world.mu.
-	isRaft  bool
-	held    bool
-	backlog []byte
-	closed  bool
+	isRaft           bool
+	held, forwarding bool
+	backlog          []byte
+	closed           bool
+	broken           bool // bytes were lost, so nothing more arrives
+	request          request
 }
 
-// A write of more than a packet takes time, as on a link of 100 MB/s.
-const (
-	packet  = 1500
-	perByte = 10 * time.Nanosecond
-)
+// request describes the request that a connection is carrying.
+type request struct {
+	bytes      int // written so far
+	hasEntries bool
+	isSnapshot bool
+	isRepeat   bool // its sender has sent it before, although nothing has changed
+}
+
+func (c *conn) isDelayed() bool { return c.held || c.forwarding }
 
 func (c *conn) Write(b []byte) (int, error) {
 	if c.snapshot {
@@ -107,8 +119,8 @@ func (c *conn) Write(b []byte) (int, error) {
 		if err != nil {
 			return n, err
 		}
+		time.Sleep(c.p.world.plan.Latency + time.Microsecond)
 		c.raise(WithinSnapshot)
-		time.Sleep(c.p.world.plan.Latency)
 		rest, err := c.write(b[n:])
 		return n + rest, err
 	}
@@ -126,19 +138,84 @@ func (c *conn) Write(b []byte) (int, error) {
 func (c *conn) raise(e Event) { c.p.world.event(e, cause{c.p.machine, c.peer, c}) }
 
 func (c *conn) write(b []byte) (int, error) {
-	if len(b) > packet {
-		time.Sleep(time.Duration(len(b)) * perByte)
-	}
-	held := false
-	c.p.world.locked(func() {
-		if held = c.held && !c.closed; held {
+	w, accepted := c.p.world, false
+	w.locked(func() {
+		if c.request.bytes += len(b); c.isTooLarge() {
+			c.reset()
+			return
+		}
+		if c.p.machine.blackHoles > 0 && (c.request.hasEntries || c.request.isSnapshot || len(b) > packet) {
+			c.broken = true
+		}
+		if accepted = c.broken; accepted {
+			return
+		}
+		if w.plan.Proxied && len(b) > packet && !c.isDelayed() && !c.closed {
+			c.forwarding = true
+			go c.forward()
+		}
+		if accepted = c.isDelayed() && !c.closed; accepted {
 			c.backlog = append(c.backlog, b...)
 		}
 	})
-	if held {
+	if accepted {
 		return len(b), nil
 	}
-	return c.Conn.Write(b)
+	return c.transmit(b, func() {})
+}
+
+// packet is the size of a write that takes no time, apart from the latency.
+const packet = 1500
+
+// transmit writes b no faster than the link allows. It calls prepare before it writes each part.
+func (c *conn) transmit(b []byte, prepare func()) (written int, err error) {
+	w := c.p.world
+	for written < len(b) && err == nil {
+		part, takes := b[written:], time.Duration(0)
+		if len(b) > packet {
+			w.locked(func() {
+				rate := c.rate()
+				part = part[:min(len(part), max(packet, rate/10), 16<<10)]
+				if takes = time.Duration(len(part)) * time.Second / time.Duration(rate); !c.request.isRepeat {
+					w.excuse(takes)
+				}
+			})
+			time.Sleep(takes)
+		}
+		prepare()
+		var n int
+		n, err = c.Conn.Write(part)
+		written += n
+	}
+	return written, err
+}
+
+// forward delivers the backlog, and makes the connection direct again.
+func (c *conn) forward() {
+	for {
+		var backlog []byte
+		c.p.world.locked(func() {
+			backlog, c.backlog = c.backlog, nil
+			if c.forwarding = len(backlog) > 0; !c.forwarding && c.closed {
+				c.Conn.Close()
+			}
+		})
+		if len(backlog) == 0 {
+			return
+		}
+		ignoreSendersDeadline := func() { _ = c.Conn.SetWriteDeadline(time.Now().Add(5 * time.Second)) } // fails only after a reset
+		if _, err := c.transmit(backlog, ignoreSendersDeadline); err != nil {
+			c.Conn.Close() // bytes are missing, so nothing may follow them
+		}
+	}
+}
+
+// reset breaks the connection. The caller holds world.mu.
+func (c *conn) reset() {
+	c.Conn.Close()
+	if c.peer != nil && !c.p.world.plan.isQuick() { // A new connection may then take too long.
+		delete(c.p.support, c.peer.process)
+	}
 }
 
 // sends returns the event that a request is, if any.
@@ -151,18 +228,21 @@ func (c *conn) sends(request any) (e Event) {
 		return SendsJoin
 	case *raft.AppendEntriesRequest:
 		if len(r.Entries) > 0 {
-			e = SendsEntries
+			e, c.request.hasEntries = SendsEntries, true
 			w.checkProgress(c, r.Term, r.PrevLogEntry)
 			w.verbosef("%s sends %s entries %d to %d in term %d, commit index %d", c.p.machine.id, c.to, r.PrevLogEntry+1, r.PrevLogEntry+uint64(len(r.Entries)), r.Term, r.LeaderCommitIndex)
 		}
 		if r.Term > c.p.ledTerm {
-			e, c.p.ledTerm = BeginsToLead, r.Term
+			e, c.p.ledTerm, c.p.ledTerms, c.p.support = BeginsToLead, r.Term, c.p.ledTerms+1, nil
+			if w.failover = (expectation{}); c.p.machine.diskDelay > 0 && c.p.ledTerms == 1 {
+				w.live.calmSince = max(w.live.calmSince, w.now()) // Nothing keeps a slow node from winning once.
+			}
 			w.logf("%s leads in term %d", c.p.machine.id, r.Term)
 		} else if slices.ContainsFunc(r.Entries, isConfiguration) {
 			e = SendsMembers
 		}
 	case *raft.InstallSnapshotRequest:
-		e = SendsSnapshot
+		e, c.request.isSnapshot = SendsSnapshot, true
 		w.checkProgress(c, r.Term, r.LastLogIndex)
 		w.verbosef("%s sends %s the snapshot at %d in term %d", c.p.machine.id, c.to, r.LastLogIndex, r.Term)
 	case *raft.RequestVoteRequest:
@@ -171,7 +251,7 @@ func (c *conn) sends(request any) (e Event) {
 	case *raft.RequestPreVoteRequest:
 		e = SendsPreVote
 	case *raft.TimeoutNowRequest:
-		e = SendsTimeoutNow
+		e, c.p.support = SendsTimeoutNow, nil
 		if c.peer != nil && c.peer.process != nil {
 			c.peer.process.campaigns.invitations++
 		}
@@ -185,6 +265,9 @@ func (c *conn) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.wire.Received(b[:n])
 	}
+	if n > 0 && b[n-1] != oracle.ProgressByte {
+		c.p.world.locked(func() { c.request = request{} })
+	}
 	return n, err
 }
 
@@ -193,29 +276,8 @@ func (c *conn) Close() error {
 	defer c.p.world.mu.Unlock()
 	c.closed = true
 	c.p.conns = slices.DeleteFunc(c.p.conns, func(other *conn) bool { return other == c })
-	if c.held {
-		return c.Conn.SetDeadline(time.Now()) // ends reads and writes; release closes it
+	if c.isDelayed() {
+		return c.Conn.SetDeadline(time.Now()) // ends reads and writes; forward closes it
 	}
 	return c.Conn.Close()
-}
-
-// release delivers the backlog of a held connection. The caller does not hold world.mu.
-func (c *conn) release() {
-	for {
-		var backlog []byte
-		c.p.world.locked(func() {
-			backlog, c.backlog = c.backlog, nil
-			if c.held = len(backlog) > 0; c.held {
-				_ = c.Conn.SetWriteDeadline(time.Now().Add(time.Second)) // fails only if it was reset
-			} else if c.closed {
-				c.Conn.Close()
-			}
-		})
-		if len(backlog) == 0 {
-			return
-		}
-		if _, err := c.Conn.Write(backlog); err != nil {
-			c.Conn.Close() // bytes are missing, so nothing may follow them
-		}
-	}
 }

@@ -30,7 +30,7 @@ func TestConn_Held_DeliversAfterItsSenderHasClosedIt(t *testing.T) {
 		}
 		c.Close()
 		begun := time.Now()
-		time.AfterFunc(time.Minute, c.release)
+		time.AfterFunc(time.Minute, c.forward)
 		if got, err := io.ReadAll(accepted); string(got) != "late" || err != nil || time.Since(begun) != time.Minute {
 			t.Errorf("got %q, %v after %v; want the write after a minute", got, err, time.Since(begun))
 		}

@@ -25,7 +25,8 @@ func (a *act) command(do func(*cluster.Node) error) bool {
 			a.change(func() {})
 			err := do(leaders[0].node)
 			a.logf("  %s %s at %s: error %v", a.step.Do, a.target.id, leaders[0].machine.id, err)
-			if _, refused := errors.AsType[*cluster.Unsafe](err); err == nil || refused {
+			// A retry would restart the clock of the liveness oracles, and so hide a transfer that is stuck.
+			if _, refused := errors.AsType[*cluster.Unsafe](err); err == nil || refused || isUnknown(err) && a.step.Do == Transfer {
 				return err == nil
 			}
 		}
@@ -40,12 +41,15 @@ func (a *act) transfer() bool {
 	to := pick(a.rand, a.target.id, "")
 	a.logf("  to %q", to)
 	return a.command(func(n *cluster.Node) error {
+		check := a.expectTransfer(n, to)
 		_, err := n.Transfer(a.ctx, to)
+		check(err)
 		return err
 	})
 }
 
 func (a *act) remove() bool {
+	a.locked(func() { a.target.mayLeave = true })
 	return a.command(func(n *cluster.Node) error {
 		_, err := n.Remove(a.ctx, a.target.id)
 		return err
@@ -112,7 +116,7 @@ func (a *act) moveTo(choose func() string) (from string) {
 			a.logf("  %s moves from %s to %s", m.id, m.address, to)
 			m.leftBehind = &machine{id: m.id, address: m.address, founders: m.founders, join: m.join, fast: m.fast, directory: a.copyOf(m.directory), stale: true}
 			from, a.vacated = m.address, m.address
-			m.address, m.uncertain, m.moving = to, m.uncertain || m.moving, true
+			m.address, m.uncertain, m.moving, m.mayLeave = to, m.uncertain || m.moving, true, true
 		})
 	})
 	return from

@@ -73,19 +73,19 @@ func check(t *testing.T, scenarios []scenario) {
 				}
 				n1.view.leads = true
 				s.play(t, w, n1, n2, n3)
-				elapse(w, still)
-				var got, want []oracle.Name
-				for _, v := range w.checker.Violations() {
-					got = append(got, v.Oracle)
-				}
-				if s.want != "" {
-					want = append(want, s.want)
-				}
-				if !slices.Equal(got, want) {
-					t.Errorf("got the violations %v, want %v", w.checker.Violations(), want)
-				}
+				elapse(w, w.plan.still())
+				wantViolation(t, w, s.want)
 			})
 		})
+	}
+}
+
+// wantViolation checks that exactly one oracle has reported a violation, or none if name is empty.
+func wantViolation(t *testing.T, w *world, name oracle.Name) {
+	t.Helper()
+	got := w.checker.Violations()
+	if len(got) > 1 || (len(got) == 0) != (name == "") || len(got) == 1 && got[0].Oracle != name {
+		t.Errorf("got the violations %v, want %q", got, name)
 	}
 }
 
@@ -122,7 +122,14 @@ func TestLiveness_Writes(t *testing.T) {
 			crash(w, n1)
 			cut(w, n3, n2)
 		}),
-		waiting("a disk is slow", "", func(w *world, _, _, _ fake) { w.slowDown(+1, 0) }),
+		waiting("a link is slow", "", func(w *world, _, _, _ fake) { w.slowDown(+1, 0) }),
+		waiting("the leader's disk has just become slow", "", func(_ *world, n1, _, _ fake) { n1.machine.diskDelay = time.Second }),
+		waiting("the leader's disk has long been slow", NoWrite, func(w *world, n1, _, _ fake) {
+			n1.machine.diskDelay = time.Second
+			elapse(w, flushesToGiveWay*time.Second)
+		}),
+		waiting("new bytes are in transit", "", func(w *world, _, _, _ fake) { w.excuse(w.plan.still()) }),
+		waiting("the bytes have long arrived", NoWrite, func(w *world, _, _, _ fake) { w.excuse(time.Second) }),
 		waiting("the longer log has its peer at another address", "", func(w *world, n1, n2, n3 fake) {
 			crash(w, n1)
 			n2.view.disk.Last.Index++
@@ -158,6 +165,11 @@ func TestLiveness_Members(t *testing.T) {
 			cut(w, n1, n3)
 		}},
 		{"a request repeats", RequestRepeats, func(_ *testing.T, w *world, n1, n2, _ fake) { repeatTimes(w, n1, n2, repeatLimit) }},
+		{"a leader goes back entry by entry", RequestRepeats, func(_ *testing.T, w *world, n1, n2, _ fake) {
+			for back := range uint64(3 * repeatLimit) {
+				w.checkProgress(&conn{p: n1.process, peer: n2.machine}, 1, 100-back)
+			}
+		}},
 		{"a request repeats after each fault", "", func(_ *testing.T, w *world, n1, n2, n3 fake) {
 			repeatTimes(w, n1, n2, repeatLimit-1)
 			w.sleep(tick)
@@ -169,8 +181,14 @@ func TestLiveness_Members(t *testing.T) {
 }
 
 func TestMembers_Changes(t *testing.T) {
-	withoutN2 := func(n1 fake) oracle.Configuration { return slices.Delete(slices.Clone(n1.view.disk.Servers), 1, 2) }
+	withoutN2 := func(n1 fake) oracle.Configuration {
+		n1.world.machines[1].mayLeave = true
+		return slices.Delete(slices.Clone(n1.view.disk.Servers), 1, 2)
+	}
 	check(t, []scenario{
+		{"a voter is removed without the operator", UnsafeChange, func(_ *testing.T, w *world, n1, _, _ fake) {
+			w.checkChange(n1.process, n1.view.disk.Servers[:2])
+		}},
 		{"a removal relies on a dead voter", UnsafeChange, func(_ *testing.T, w *world, n1, _, n3 fake) {
 			crash(w, n3)
 			w.sleep(tick)

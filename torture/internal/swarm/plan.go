@@ -7,12 +7,16 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"leasehold/cluster"
+	"leasehold/lease"
 )
 
 // Plan is everything that a seed decides.
 type Plan struct {
 	Founders, Joiners int           // the initial members, and the nodes that join from the start
 	Latency, Flush    time.Duration // of a link, and of a write to a disk
+	Proxied           bool          // a proxy accepts each request immediately, however slow its link is
 
 	// SnapshotThreshold, TrailingLogs and SnapshotInterval replace the defaults of cluster.Config,
 	// unless the threshold is 0.
@@ -24,6 +28,12 @@ type Plan struct {
 	WriteEvery time.Duration // the pause between two writes
 	Eager      bool          // a write also follows every change of the world
 	ValueSize  int           // in bytes
+	BatchSize  int           // the most commands in one write; 0 means 1
+
+	// ContendEvery is the typical pause between the requests for a lease with a short TTL. If it is 0,
+	// there are no such requests.
+	ContendEvery time.Duration
+	ClientSeed   uint64 // for the choices of the clients
 
 	Steps []Step
 }
@@ -76,8 +86,13 @@ func (p Plan) Setting() string {
 	if p.SnapshotThreshold > 0 {
 		snapshots = fmt.Sprintf("a snapshot after %d entries (checked every %v, %d trailing)", p.SnapshotThreshold, p.SnapshotInterval.Round(time.Millisecond), p.TrailingLogs)
 	}
-	return fmt.Sprintf("%d initial members, %d joiners, latency %v, flush %v, %s, fast failover %v, a write of %d bytes every %v (eager: %v)",
-		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Flush.Round(time.Microsecond), snapshots, p.FastFailover, p.ValueSize, p.WriteEvery.Round(time.Millisecond), p.Eager)
+	contenders := "no contenders"
+	if p.ContendEvery > 0 {
+		contenders = fmt.Sprint("contenders every ", p.ContendEvery.Round(time.Millisecond))
+	}
+	return fmt.Sprintf("%d initial members, %d joiners, latency %v (proxied: %v), flush %v, %s, fast failover %v, up to %d writes of %d bytes every %v (eager: %v), %s",
+		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Proxied, p.Flush.Round(time.Microsecond), snapshots, p.FastFailover,
+		max(p.BatchSize, 1), p.ValueSize, p.WriteEvery.Round(time.Millisecond), p.Eager, contenders)
 }
 
 func (p Plan) String() string {
@@ -88,39 +103,38 @@ func (p Plan) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// still is how long nothing happens between two rounds. It is somewhat longer than a cluster may
-// take to recover, so that the liveness oracles can decide.
-const still = 6 * time.Second
+// recoveryTime returns how long the cluster may take to recover from a fault: the documented failover
+// time with its 20 flushes, the round trips, and one second for the retries of nodes and clients.
+func (p Plan) recoveryTime() time.Duration {
+	return cluster.DefaultConfig().FailoverBound() + 20*p.Flush + 40*p.Latency + time.Second
+}
+
+// isQuick reports whether messages and flushes are so fast that no timeout of a node comes into play.
+func (p Plan) isQuick() bool { return p.Latency+p.Flush < 10*time.Millisecond }
+
+// still returns how long nothing happens between two rounds. It is somewhat longer than the cluster
+// may take to recover, so that the liveness oracles can decide.
+func (p Plan) still() time.Duration { return p.recoveryTime() + 2500*time.Millisecond }
 
 // Generate draws the plan of a seed: a cluster, a load, a subset of the actions, and a few rounds of
 // steps. Most quantities are log-uniform, so that an idle hour is as likely as a busy second.
 func Generate(seed uint64) Plan {
 	r := rand.New(rand.NewPCG(seed, 0x5a4))
-	p := Plan{
-		Founders: pick(r, 3, 3, 3, 3, 5, 1), Joiners: pick(r, 0, 0, 0, 1, 2),
-		Latency: logUniform(r, 100*time.Microsecond, 5*time.Millisecond), Flush: logUniform(r, 10*time.Microsecond, 5*time.Millisecond),
-		WriteEvery: logUniform(r, 50*time.Millisecond, time.Hour), Eager: r.IntN(4) > 0, ValueSize: logUniform(r, 1, 1000),
-	}
-	if p.Founders == 1 {
-		p.Joiners = pick(r, 0, 1, 2, 2, 2, 3)
-	}
-	// A generator of its own keeps this draw from changing the rest of a seed's plan.
-	p.FastFailover = drawSwitches(rand.New(rand.NewPCG(seed, 0xfa57)), p.Founders+p.Joiners)
-	if r.IntN(3) > 0 {
-		p.SnapshotThreshold, p.TrailingLogs = logUniform[uint64](r, 1, 64), logUniform[uint64](r, 1, 32)
-		p.SnapshotInterval = logUniform(r, 100*time.Millisecond, 5*time.Second)
-	}
-	kinds, triggered, long := subset(r, allActions()), r.Float64(), r.IntN(8) == 0
-	if slices.Contains(kinds, Revive) && !slices.Contains(kinds, Move) {
-		kinds = append(kinds, Move) // only a move leaves something to revive
-	}
+	p := drawSetting(r)
+	kinds, triggered, long := p.drawKinds(r), r.Float64(), r.IntN(8) == 0
+	still := p.still()
 	at := logUniform(r, time.Second, still)
+	if r.IntN(8) == 0 { // The first round disturbs the formation of the cluster.
+		at = 0
+	}
 	for range 2 + r.IntN(3) {
 		round := p.drawRound(r, at, kinds, triggered)
 		at = round[len(round)-1].At + still
-		if slices.ContainsFunc(round, func(s Step) bool { return s.Do == ClosePort }) && r.IntN(2) == 0 {
-			at += unreachableFor
+		var longer time.Duration
+		for _, s := range round {
+			longer = max(longer, slowToShow[s.Do])
 		}
+		at += pick(r, 0, 0, longer)
 		if long && r.IntN(2) == 0 {
 			at += logUniform(r, 20*time.Second, 2*time.Minute)
 			long = r.IntN(3) == 0
@@ -128,28 +142,87 @@ func Generate(seed uint64) Plan {
 		// A fault is short, or it ends at about the time at which the next round begins.
 		for i := range round {
 			around := pick(r, -1, time.Duration(1)) * logUniform(r, 10*time.Millisecond, time.Second)
-			round[i].For = pick(r, logUniform(r, 10*time.Millisecond, still), at-round[i].At+around)
+			round[i].For = pick(r, logUniform(r, pick(r, 10*time.Millisecond, time.Second), still), at-round[i].At+around)
 		}
 		p.Steps = append(p.Steps, round...)
+	}
+	if r.IntN(3) == 0 {
+		return p.WithLeaderCrashes(r.Uint64())
 	}
 	return p
 }
 
-// drawRound draws a few steps that are close together. Each but the first waits for an event with
-// the probability triggered.
+// drawKinds draws the actions of a plan. Some actions are added where only they can have an effect.
+func (p Plan) drawKinds(r *rand.Rand) []Action {
+	kinds := subset(r, slices.Concat(allActions(), productive, productive))
+	if slices.Contains(kinds, Revive) && !slices.Contains(kinds, Move) {
+		kinds = append(kinds, Move) // Only a move leaves something to revive.
+	}
+	if p.BatchSize*p.ValueSize > 64<<10 {
+		kinds = append(kinds, NarrowLink, FragileLink) // These faults affect only large requests.
+	}
+	if p.Founders == 1 && p.Joiners > 1 {
+		kinds = append(kinds, Replace) // Only a sole initial member can form a second cluster alone.
+	}
+	return kinds
+}
+
+// productive are the actions that are drawn three times as often as the others, because they set off
+// elections, snapshots and changes of members, which other steps can then disturb.
+var productive = []Action{Kill, PowerCut, Isolate, Stall, HoldConnection, SlowDisk, Transfer, Join}
+
+// slowToShow is how much longer some faults must last before the liveness oracles can decide.
+var slowToShow = map[Action]time.Duration{ClosePort: unreachableFor, NarrowLink: 15 * time.Second, SlowDisk: 30 * time.Second, BlackHole: stalledFor}
+
+// drawSetting draws the cluster and its load.
+func drawSetting(r *rand.Rand) Plan {
+	p := Plan{
+		Founders: pick(r, 3, 3, 3, 3, 5, 1), Joiners: pick(r, 0, 0, 0, 1, 1, 2),
+		Latency: logUniform(r, 100*time.Microsecond, 5*time.Millisecond), Flush: logUniform(r, 10*time.Microsecond, 5*time.Millisecond),
+		Proxied: r.IntN(2) == 0, ClientSeed: r.Uint64() >> 32,
+		WriteEvery: logUniform(r, 50*time.Millisecond, time.Hour), Eager: r.IntN(4) > 0, ValueSize: logUniform(r, 1, lease.MaxValueLen),
+	}
+	if p.Founders == 1 {
+		p.Joiners = pick(r, 0, 1, 2, 2, 2, 3)
+	}
+	p.FastFailover = drawSwitches(r, p.Founders+p.Joiners)
+	if r.IntN(4) == 0 {
+		p.BatchSize, p.ValueSize = logUniform(r, 32, 512), pick(r, p.ValueSize, p.ValueSize, lease.MaxValueLen)
+	}
+	if r.IntN(3) > 0 && (p.BatchSize == 0 || r.IntN(2) == 0) { // A snapshot soon replaces a batch.
+		p.SnapshotThreshold, p.TrailingLogs = logUniform[uint64](r, 1, 64), logUniform[uint64](r, 1, 32)
+		p.SnapshotInterval = logUniform(r, 100*time.Millisecond, 5*time.Second)
+	}
+	if r.IntN(4) == 0 { // The nodes are in different regions.
+		p.Latency = logUniform(r, 10*time.Millisecond, 50*time.Millisecond)
+	}
+	if r.IntN(8) == 0 { // All disks are slow.
+		p.Flush = logUniform(r, 50*time.Millisecond, 280*time.Millisecond)
+	}
+	if r.IntN(3) == 0 {
+		p.ContendEvery = logUniform(r, 100*time.Millisecond, 3*time.Second)
+	}
+	return p
+}
+
+// drawRound draws a few steps that are close together. Each waits for an event with the probability
+// triggered, unless it is the first step in a quiet cluster.
 func (p Plan) drawRound(r *rand.Rand, at time.Duration, kinds []Action, triggered float64) []Step {
-	round := make([]Step, 1+r.IntN(4))
+	round := make([]Step, 1+r.IntN(pick(r, 4, 8)))
 	for i := range round {
-		s := Step{Do: pick(r, kinds...), To: pick(r, Leader, Leader, Follower, Follower, Nonvoter, Anyone, Same, Same), Seed: r.Uint64() >> 32}
-		if i > 0 && r.Float64() < triggered {
-			s.On, s.Skip = pick(r, pick(r, events...), AnyEvent, RareEvent), pick(r, 0, 0, 1, 2)
+		s := Step{Do: pick(r, kinds...), To: pick(r, Leader, Leader, Leader, Follower, Follower, Nonvoter, Anyone, Same, Same), Seed: r.Uint64() >> 32}
+		if (i > 0 || at == 0) && r.Float64() < triggered {
+			s.On, s.Skip = pick(r, pick(r, events...), pick(r, delicate...), AnyEvent, RareEvent), pick(r, 0, 0, 0, 1, 2)
 			if s.On == AnyEvent { // somewhere within whatever the previous step sets off
 				s.Skip = r.IntN(12)
 			}
-			s.To = pick(r, Actor, Peer, Leader, s.To)
-			s.After = pick(r, 0, time.Duration(1+r.IntN(3))*p.Latency+time.Microsecond, logUniform(r, time.Millisecond, 3*time.Second))
+			if slices.Contains(delicate, s.On) && r.IntN(2) == 0 {
+				s.Do, s.Skip = pick(r, Kill, PowerCut, Isolate, HoldConnection), 0
+			}
+			s.To = pick(r, Actor, Actor, Peer, Peer, Leader, s.To)
+			s.After = pick(r, 0, 0, time.Duration(1+r.IntN(3))*p.Latency+time.Microsecond, logUniform(r, time.Millisecond, 3*time.Second))
 		} else if i > 0 {
-			at += logUniform(r, time.Millisecond, still)
+			at += logUniform(r, time.Millisecond, p.still())
 		}
 		if r.Float64() < triggered/3 {
 			s.Until = pick(r, pick(r, events...), RareEvent)
@@ -167,7 +240,7 @@ func (p Plan) WithLeaderCrashes(seed uint64) Plan {
 	var steps []Step
 	for _, s := range p.Steps {
 		if r.IntN(2) == 0 { // before the step, so that the kill already waits for the step's first event
-			kill := Step{At: s.At, Do: Kill, To: Leader, For: logUniform(r, 10*time.Millisecond, still/2), Seed: r.Uint64() >> 32}
+			kill := Step{At: s.At, Do: Kill, To: Leader, For: logUniform(r, 10*time.Millisecond, p.still()/2), Seed: r.Uint64() >> 32}
 			if kill.On = pick(r, "", AnyEvent, RareEvent); kill.On != "" {
 				kill.Skip, kill.To = pick(r, 0, 0, r.IntN(12)), pick(r, Leader, Leader, Actor)
 				kill.After = pick(r, 0, logUniform(r, p.Latency, 100*time.Millisecond))

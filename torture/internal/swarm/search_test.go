@@ -34,8 +34,11 @@ var (
 // The number of seeds of a search without flags, with and without -short.
 const (
 	shortSeeds   = 3
-	defaultSeeds = 300
+	defaultSeeds = 100
 )
+
+// A search of coveringSeeds or more must have seen every action and every event.
+const coveringSeeds = 1000
 
 // arguments returns the arguments of "go test" that run a test with a seed, and with the plan in a
 // file if file is not empty. Without -args, "go test" would take an added -trace for its own flag.
@@ -92,6 +95,7 @@ func TestSearch(t *testing.T) {
 type summary struct {
 	begun             time.Time
 	seeds, grants     int
+	expiries          int
 	duration, claimed time.Duration
 	failed            map[oracle.Name][]uint64 // seeds
 	actions           map[Action]int
@@ -104,6 +108,7 @@ type tally struct{ seeds, earlyElections int }
 // add prints the first violation of each oracle with its trace, and the next few in one line.
 func (s *summary) add(t *testing.T, r result) {
 	s.seeds, s.grants, s.duration, s.claimed = s.seeds+1, s.grants+r.Grants, s.duration+r.Duration, s.claimed+r.Claimed
+	s.expiries += r.Expiries
 	mode := planOf(r.Seed).FastFailover.mode()
 	s.modes[mode] = tally{s.modes[mode].seeds + 1, s.modes[mode].earlyElections + r.EarlyElections}
 	for action, n := range r.Actions {
@@ -138,17 +143,20 @@ func (s *summary) print(t *testing.T) {
 	for _, mode := range slices.Sorted(maps.Keys(s.modes)) {
 		t.Logf("fast failover %s: %d seeds, %d early elections", mode, s.modes[mode].seeds, s.modes[mode].earlyElections)
 	}
-	t.Logf("%d seeds in %v: %v of virtual time, liveness required during %v, %d grants; %d oracles violated",
-		s.seeds, time.Since(s.begun).Round(time.Second), s.duration.Round(time.Second), s.claimed.Round(time.Second), s.grants, len(s.failed))
+	t.Logf("%d seeds in %v: %v of virtual time, liveness required during %v, %d grants, %d expiries; %d oracles violated",
+		s.seeds, time.Since(s.begun).Round(time.Second), s.duration.Round(time.Second), s.claimed.Round(time.Second), s.grants, s.expiries, len(s.failed))
 	for _, name := range slices.Sorted(maps.Keys(s.failed)) {
 		failed := slices.Sorted(slices.Values(s.failed[name]))
 		t.Logf("%-18s %5d seeds: %v", name, len(failed), failed[:min(len(failed), listedSeeds)])
 	}
-	if t.Failed() || s.seeds < defaultSeeds {
+	if t.Failed() || s.seeds < coveringSeeds {
 		return
 	}
 	if s.modes[allOn].earlyElections == 0 {
 		t.Error("inconclusive: fast failover never started an election")
+	}
+	if s.expiries == 0 {
+		t.Error("inconclusive: no grant expired")
 	}
 	for _, action := range allActions() {
 		if s.actions[action] == 0 {

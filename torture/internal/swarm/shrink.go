@@ -23,6 +23,9 @@ func Shrink(p Plan, fails func(Plan) bool) Plan {
 		try(func(q *Plan) { q.Steps[i].On, q.Steps[i].Skip, q.Steps[i].After = "", 0, 0 })
 	}
 	try(func(q *Plan) { q.FastFailover = nil })
+	try(func(q *Plan) { q.ContendEvery = 0 })
+	try(func(q *Plan) { q.BatchSize = 0 })
+	try(func(q *Plan) { q.Proxied = false })
 	try(func(q *Plan) { q.Joiners = 0 })
 	try(func(q *Plan) { q.Founders = min(q.Founders, 3) })
 	try(func(q *Plan) { q.SnapshotThreshold, q.TrailingLogs, q.SnapshotInterval = 0, 0, 0 })

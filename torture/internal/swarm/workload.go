@@ -3,6 +3,7 @@ package swarm
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 type workload struct {
 	requests, grants int
 	changedAt        time.Duration // when the world changed last
+	stepAt           time.Duration // when the latest step began
 	waiting          bool          // the writer has had no write committed since waitingSince
 	waitingSince     time.Duration
 	lastError        error
@@ -25,20 +27,36 @@ const (
 	writeRetry = 100 * time.Millisecond
 	// holdersPerLease is how many consecutive requests compete for the same lease.
 	holdersPerLease = 3
+	// A batch repeats its requests for leases after leasesPerBatch commands, so that the log grows
+	// faster than the state.
+	leasesPerBatch = 48
 	// eagerPause is the longest pause of an eager writer shortly after a change of the world.
 	eagerPause = 500 * time.Millisecond
+	// The writer sends no more batches after maxLoad bytes, which keeps a run cheap. An entry counts
+	// as entrySize bytes besides its value.
+	maxLoad, entrySize = 4 << 20, 1500
 )
 
-// writer sends a write now and then, and further writes until one is committed.
+// writer sends a batch of writes now and then, and further single writes until one is committed.
 func (w *world) writer() {
+	r := rand.New(rand.NewPCG(w.plan.ClientSeed, 1))
 	for w.ctx.Err() == nil {
-		w.locked(func() { w.load.waiting, w.load.waitingSince, w.load.lastError = true, w.now(), nil })
+		count := 1
+		w.locked(func() {
+			w.load.waiting, w.load.waitingSince, w.load.lastError = true, w.now(), nil
+			if w.plan.BatchSize > 0 && w.load.requests*(entrySize+w.plan.ValueSize) < maxLoad && w.load.isDisturbed(w.now()) {
+				count = pick(r, 1, w.plan.BatchSize, w.plan.BatchSize)
+			}
+		})
 		for waiting := true; waiting; w.locked(func() { waiting = w.load.waiting }) {
-			if w.write(1); !w.sleep(min(writeRetry, w.plan.WriteEvery)) {
+			if w.write(count) {
+				count = 1
+			}
+			if !w.sleep(min(writeRetry, w.plan.WriteEvery)) {
 				return
 			}
 		}
-		changed, pause := w.changed, w.plan.WriteEvery
+		changed, pause := w.wakeWriter, w.plan.WriteEvery
 		w.locked(func() {
 			if !w.plan.Eager {
 				changed = nil
@@ -52,6 +70,11 @@ func (w *world) writer() {
 		case <-w.ctx.Done():
 		}
 	}
+}
+
+// isDisturbed reports whether a step has begun recently. Large batches are saved for such times.
+func (l *workload) isDisturbed(now time.Duration) bool {
+	return l.stepAt > 0 && now-l.stepAt < 3*time.Second
 }
 
 // reachableLeaders returns those leaders that clients can dial. No other fault affects clients, so a
@@ -71,11 +94,12 @@ func (w *world) write(count int) bool {
 	defer w.mu.Unlock()
 	for _, p := range leaders {
 		commands := make([]lease.Command, count)
+		first := w.load.requests
 		for i := range commands {
 			w.load.requests++
 			id := fmt.Sprint(w.load.requests)
 			commands[i] = lease.Acquire{
-				Name: fmt.Sprint("l", w.load.requests/holdersPerLease), Holder: id, RequestID: id,
+				Name: fmt.Sprint("l", (first+i%leasesPerBatch)/holdersPerLease), Holder: id, RequestID: id,
 				TTL: 24 * time.Hour, Value: strings.Repeat("v", w.plan.ValueSize),
 			}
 		}
@@ -110,13 +134,36 @@ func (w *world) acquire(p *process, commands []lease.Command) {
 	}
 }
 
-// read reads the lease that was granted last.
+// reader reads at every leader soon after each event, such as the beginning of a term.
+func (w *world) reader() {
+	r := rand.New(rand.NewPCG(w.plan.ClientSeed, 2))
+	for {
+		select {
+		case <-w.wakeReader:
+		case <-w.ctx.Done():
+			return
+		}
+		w.sleep(w.moment(r))
+		for _, p := range w.reachableLeaders() {
+			go w.read(p)
+		}
+	}
+}
+
+// moment draws a delay of at most a few messages and flushes.
+func (w *world) moment(r *rand.Rand) time.Duration {
+	return logUniform(r, time.Microsecond, 4*(w.plan.Latency+w.plan.Flush))
+}
+
+// read reads the lease that was granted last. The result must reflect every entry that some node had
+// applied before, because a client may have seen that entry in an event or a stale read.
 func (w *world) read(p *process) {
-	before := p.oracle.LatestGrant()
+	before, applied := p.oracle.LatestGrant(), w.highestApplied()
 	if before.Token == 0 {
 		return
 	}
-	view, _, err := p.node.Lease(w.ctx, before.Lease, cluster.Linearizable)
+	sent, voters := w.now(), p.oracle.State().Servers.Voters()
+	view, read, err := p.node.Lease(w.ctx, before.Lease, cluster.Linearizable)
 	if err != nil {
 		return
 	}
@@ -126,6 +173,31 @@ func (w *world) read(p *process) {
 	}
 	_ = p.ifAlive(func() error { // the response of a killed process reaches nobody
 		p.oracle.Read(before, token)
+		w.checkRoundTrip(p, sent, voters)
+		if read.Index < applied {
+			w.checker.Report(StaleRead, "%s serves a read at index %d after a node has applied entry %d", p.machine.id, read.Index, applied)
+		}
 		return nil
 	})
+}
+
+// checkRoundTrip checks a response that is based on the leader's state, but has no log entry. The leader
+// cannot know that its state is current in less than a round trip, unless it is the only voter.
+func (w *world) checkRoundTrip(p *process, sent time.Duration, votersBefore int) {
+	if took := w.now() - sent; took < 2*w.plan.Latency && min(votersBefore, p.oracle.State().Servers.Voters()) > 1 {
+		w.checker.Report(StaleRead, "%s responds from its own state after %v, which is less than a round trip", p.machine.id, took)
+	}
+}
+
+// highestApplied returns the highest index that a node of the first cluster has applied. The caller
+// does not hold w.mu.
+func (w *world) highestApplied() (index uint64) {
+	var running []*process
+	w.locked(func() { running = w.running() })
+	for _, p := range running {
+		if p.oracle.State().Cluster == 1 {
+			index = max(index, p.node.Applied().Index)
+		}
+	}
+	return index
 }

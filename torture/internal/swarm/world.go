@@ -24,6 +24,7 @@ type Outcome struct {
 	// required to serve.
 	Duration, Claimed time.Duration
 	Grants            int            // acknowledged
+	Expiries          int            // of the contenders' grants
 	EarlyElections    int            // that fast failover has started
 	Actions           map[Action]int // that took effect
 	Events            map[Event]int
@@ -44,7 +45,9 @@ type world struct {
 	begun   time.Time
 	ctx     context.Context // ends with the run
 	abort   context.CancelFunc
-	changed chan struct{} // of capacity 1; tells the writer that the world has changed
+	// These signals wake the clients: a change of the world wakes the writer, and an event wakes the
+	// reader and the contenders.
+	wakeWriter, wakeReader, wakeContenders signal
 
 	// mu guards the fields below, and those of every machine, process and conn. It is never held
 	// while waiting or while calling a node, which may hold its own locks when it calls the world.
@@ -57,13 +60,20 @@ type world struct {
 	previous *machine // the target of the latest step
 	closing  int      // processes that have been killed, and whose Close has not returned
 	load     workload
+	ledger   ledger
 	live     liveness
 	reached  map[contact]time.Duration // when each machine could last reach each member
 	dropped  map[oracle.Member]bool    // the members whose removal some leader has proposed
 	actions  map[Action]int
 	events   map[Event]int
 
+	added   map[oracle.Member]time.Duration // when a leader first proposed each member
+	changes int                             // counts the calls of change
+
 	earlyElections int
+	highestTerm    uint64      // that a process of the first cluster has begun
+	failover       expectation // of a fast failover
+	corrupted      bool        // a step has corrupted a node
 }
 
 // addresses is a small pool, so that addresses are reused.
@@ -80,7 +90,7 @@ func Run(t *testing.T, plan Plan, verbose bool) (out Outcome) {
 		}
 		out.Violations, out.Trace = w.checker.Violations(), w.trace.lines
 		out.Claimed, out.Grants, out.Actions, out.Events = w.live.claimed, w.load.grants, w.actions, w.events
-		out.EarlyElections = w.earlyElections
+		out.EarlyElections, out.Expiries = w.earlyElections, w.ledger.expiries
 	}()
 	synctest.Test(t, func(*testing.T) {
 		w = newWorld(plan, verbose)
@@ -93,9 +103,10 @@ func Run(t *testing.T, plan Plan, verbose bool) (out Outcome) {
 
 func newWorld(plan Plan, verbose bool) *world {
 	w := &world{
-		plan: plan, net: memory.New(), checker: oracle.New(), trace: trace{verbose: verbose}, begun: time.Now(), changed: make(chan struct{}, 1),
-		links: newLinks(), live: liveness{repeats: map[repeat]int{}}, reached: map[contact]time.Duration{},
-		dropped: map[oracle.Member]bool{}, actions: map[Action]int{}, events: map[Event]int{},
+		plan: plan, net: memory.New(), checker: oracle.New(), trace: trace{verbose: verbose}, begun: time.Now(),
+		wakeWriter: make(signal, 1), wakeReader: make(signal, 1), wakeContenders: make(signal, 1),
+		links: newLinks(), ledger: ledger{promised: map[timerInTerm][]time.Duration{}}, live: liveness{streams: map[stream]*progress{}}, reached: map[contact]time.Duration{},
+		dropped: map[oracle.Member]bool{}, added: map[oracle.Member]time.Duration{}, actions: map[Action]int{}, events: map[Event]int{},
 	}
 	w.ctx, w.abort = context.WithCancel(context.Background())
 	for _, from := range addresses {
@@ -122,6 +133,8 @@ func (w *world) play() {
 	})
 	go w.monitor()
 	go w.writer()
+	go w.reader()
+	go w.contenders()
 	for _, s := range w.plan.Steps {
 		if !w.sleep(s.At - w.now()) {
 			return
@@ -134,6 +147,7 @@ func (w *world) play() {
 			}
 		})
 	}
+	still := w.plan.still()
 	for quiet := time.Duration(0); quiet < still && w.sleep(time.Second); {
 		w.locked(func() {
 			if quiet += time.Second; w.acting > 0 {
@@ -156,6 +170,7 @@ func (w *world) end() {
 	w.net.HealAll()
 	time.Sleep(time.Minute)
 	w.locked(func() {
+		w.checkLedger(w.checker.Committed())
 		if w.closing > 0 {
 			w.checker.Report(GoroutinesLeft, "Close has not returned after a minute on %d nodes", w.closing)
 		}
@@ -165,6 +180,7 @@ func (w *world) end() {
 // begin runs a step on a goroutine of its own. The caller holds w.mu.
 func (w *world) begin(s Step, c cause) {
 	w.acting++
+	w.load.stepAt = w.now() + s.After
 	go func() {
 		defer w.locked(func() { w.acting-- })
 		if !w.sleep(s.After) {
@@ -208,12 +224,21 @@ func (w *world) locked(f func()) {
 func (w *world) change(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.changes++
 	w.noteReached()
 	f()
 	w.noteWitnesses()
+	w.noteSupport()
 	w.live.calmSince, w.load.changedAt = max(w.live.calmSince, w.now()), w.now()
+	w.wakeWriter.raise()
+}
+
+// signal wakes one goroutine. It has a capacity of 1.
+type signal chan struct{}
+
+func (s signal) raise() {
 	select {
-	case w.changed <- struct{}{}:
+	case s <- struct{}{}:
 	default:
 	}
 }

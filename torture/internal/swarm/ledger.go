@@ -1,0 +1,201 @@
+package swarm
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"leasehold/cluster"
+	"leasehold/cluster/expiry"
+	"leasehold/fsm"
+	"leasehold/lease"
+)
+
+// ledger is what the contenders have sent, and what they have been told. At the end of a run it is
+// compared with the committed log. All nodes of a run share one clock, so the time at which a leader
+// has appended an entry can be compared with the times of the clients.
+type ledger struct {
+	calls []*call
+	known lease.Grant // the latest grant that a response has shown
+	// promised has the ends of each timer that the responses have announced, oldest first.
+	promised map[timerInTerm][]time.Duration
+	expiries int
+}
+
+// timer is the TTL or the lock delay of the contended lease. Its zero value stands for a free lease.
+type timer struct {
+	index    uint64 // of the entry that started it
+	duration time.Duration
+}
+
+type timerInTerm struct{ index, term uint64 }
+
+func timerOf(l *lease.Lease) timer {
+	switch l.State() {
+	case lease.Held:
+		return timer{l.Grant.Renewal, l.Grant.TTL}
+	case lease.Cooling:
+		return timer{l.Cooldown.Since, l.Cooldown.Delay}
+	}
+	return timer{}
+}
+
+// responseLimit is the time within which a request that does not wait gets its response (G9).
+const responseLimit = 2 * time.Second
+
+// record notes the response to the latest attempt of a call, and checks how long it took.
+func (w *world) record(c *call, out cluster.Outcome, err error) {
+	l, now := &w.ledger, w.now()
+	c.returned, c.err = now, err
+	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok && refusal.Note == "" { // A note says that the request is still queued.
+		c.isFinal, c.finalAt = true, out.Result.Entry.Index
+	} else if !ok && err != nil && !isUnknown(err) && c.attempts == 1 {
+		c.isFinal = true
+	}
+	switch acquire, _ := c.command.(lease.Acquire); {
+	case acquire.Wait == 0 && c.attempts == 1 && now-c.sent > responseLimit:
+		w.checker.Report(SlowResponse, "%s gets its response after %v (%v)", c.id, now-c.sent, err)
+	case errors.Is(err, cluster.ErrWaitTimeout) && now-c.sent < acquire.Wait:
+		w.checker.Report(WaiterDropped, "the wait of %s times out after %v instead of %v", c.id, now-c.sent, acquire.Wait)
+	}
+	state := out.Result.Lease
+	if state == nil {
+		return
+	}
+	if state.Grant != nil && state.Grant.Renewal > l.known.Renewal {
+		l.known = *state.Grant
+	}
+	if out.Remaining > 0 {
+		t := timerInTerm{timerOf(state).index, out.Result.Entry.Term}
+		l.promised[t] = append(l.promised[t], now+out.Remaining)
+	}
+}
+
+// deadline returns the time before which a timer must not end, according to the responses of a term.
+func (l *ledger) deadline(index, term uint64) time.Duration {
+	return slices.Max(append(l.promised[timerInTerm{index, term}], 0))
+}
+
+// checkLedger applies the committed log to a table of its own, and checks each effect on the
+// contended lease.
+func (w *world) checkLedger(log []*raft.Log) {
+	if len(w.ledger.calls) == 0 {
+		return
+	}
+	calls := map[string]*call{}
+	for _, c := range w.ledger.calls {
+		calls[c.id] = c
+	}
+	var table lease.Table
+	var started, ledSince time.Duration // of the current timer, and of the current term
+	for _, e := range log {
+		if e.Type != raft.LogCommand {
+			continue
+		}
+		command, err := fsm.DecodeCommand(e.Data)
+		if err != nil {
+			w.checker.Report(Crash, "decode entry %d: %v", e.Index, err)
+			return
+		}
+		before, term, at := snapshotOf(table.Get(contended)), table.Applied().Term, e.AppendedAt.Sub(w.begun)
+		result := table.Apply(lease.Entry{Index: e.Index, Term: e.Term}, command)
+		for _, event := range result.Events {
+			switch {
+			case event.Name != contended:
+			case event.Kind == lease.KindExpired:
+				w.checkRenewals(before, e, at)
+				w.ledger.expiries++
+				fallthrough
+			case event.Kind == lease.KindReopened:
+				w.checkEnd(timerOf(before), max(started, ledSince), e, at)
+			case event.Kind == lease.KindReleased && event.Reason != "": // An Abandon has ended a grant.
+				w.checkEnd(timerOf(before), max(started, ledSince), e, at)
+			case event.Kind == lease.KindAbandoned && calls[event.RequestID].term < e.Term && at < ledSince+expiry.WaitGrace:
+				w.checker.Report(WaiterDropped, "entry %d drops %s only %v after the change of leader", e.Index, event.RequestID, at-ledSince)
+			case event.Kind == lease.KindGranted:
+				w.checkEffect(calls[event.RequestID], before, result)
+			case event.Kind == lease.KindRenewed:
+				w.checkEffect(calls[result.Lease.Grant.Value], before, result)
+			}
+		}
+		if e.Term > term {
+			ledSince = at
+		}
+		if timerOf(table.Get(contended)) != timerOf(before) {
+			started = at
+		}
+	}
+}
+
+// snapshotOf returns a copy of a lease that later entries do not change.
+func snapshotOf(l *lease.Lease) *lease.Lease {
+	if l == nil {
+		return nil
+	}
+	return new(*l)
+}
+
+// checkEnd checks that entry e, which was appended at the given time, may end a timer (G4), and that
+// nothing has prolonged that timer (G5).
+func (w *world) checkEnd(t timer, started time.Duration, e *raft.Log, at time.Duration) {
+	if due := max(started+t.duration, w.ledger.deadline(t.index, e.Term)); at < due {
+		w.checker.Report(EarlyExpiry, "entry %d ends the timer of entry %d at %.4fs, %v early", e.Index, t.index, at.Seconds(), due-at)
+	}
+	if ends := w.ledger.promised[timerInTerm{t.index, e.Term}]; len(ends) > 0 && slices.Max(ends)-ends[0] > expiry.ProposalRetry {
+		w.checker.Report(LateExpiry, "the end of the timer of entry %d has moved by %v without a renewal", t.index, slices.Max(ends)-ends[0])
+	}
+}
+
+// checkRenewals checks that no renewal should have prevented the expiry in entry e (G10). A renewal that
+// is refused because of a transfer only delays the expiry.
+func (w *world) checkRenewals(expired *lease.Lease, e *raft.Log, at time.Duration) {
+	deadline := w.ledger.deadline(expired.Grant.Renewal, e.Term)
+	for _, c := range w.ledger.calls {
+		if renew, ok := c.command.(lease.Renew); !ok || renew.Token != expired.Grant.Token || c.term != e.Term || c.sent >= deadline {
+			continue
+		}
+		_, refused := errors.AsType[*cluster.Refusal](c.err)
+		unavailable, _ := errors.AsType[*cluster.Unavailable](c.err)
+		if refused || unavailable != nil && unavailable.Reason == cluster.Transferring && at < c.returned+expiry.RenewalGrace {
+			w.checker.Report(RenewalIgnored, "entry %d ends token %d at %.4fs, although its renewal %s arrived at %.4fs, %v before the deadline (%v)",
+				e.Index, expired.Grant.Token, at.Seconds(), c.id, c.sent.Seconds(), deadline-c.sent, c.err)
+		}
+	}
+}
+
+// checkEffect checks that a call was allowed to grant or renew the lease.
+func (w *world) checkEffect(c *call, before *lease.Lease, result lease.Result) {
+	index := result.Entry.Index
+	if c.isFinal && index > c.finalAt {
+		w.checker.Report(FailureApplied, "%s takes effect in entry %d, although it has failed (%v)", c.id, index, c.err)
+	}
+	switch command := c.command.(type) {
+	case lease.Acquire:
+		if ended := result.Ended; ended != nil && ended.How == lease.Reclaimed && ended.Token != command.ReclaimToken {
+			w.checker.Report(ConditionBroken, "%s reclaims token %d, but entry %d ends token %d", c.id, command.ReclaimToken, index, ended.Token)
+		}
+	case lease.Renew:
+		if since := command.UnrenewedSince; since != nil && before.Grant.Renewal > *since {
+			w.checker.Report(ConditionBroken, "%s renews in entry %d, although entry %d has renewed the grant after entry %d", c.id, index, before.Grant.Renewal, *since)
+		}
+	}
+}
+
+// sighting says since when a leader has had a timer.
+type sighting struct {
+	timerInTerm
+	since time.Duration
+}
+
+// checkTimer checks that a healthy leader ends the current timer in time (G5). A failed transfer
+// may delay that.
+func (w *world) checkTimer(leader *process) {
+	t := leader.view.timer
+	if now := (timerInTerm{t.index, leader.view.disk.Term}); now != leader.timer.timerInTerm {
+		leader.timer = sighting{now, w.now()}
+	} else if t.index > 0 && w.overdue(max(leader.timer.since, w.live.calmSince)+t.duration+expiry.RenewalGrace) {
+		w.checker.Report(LateExpiry, "%s has not ended the timer of %v that entry %d started", leader.machine.id, t.duration, t.index)
+	}
+}
