@@ -113,20 +113,13 @@ func (h Hunt) simulate(ctx context.Context, m Mutant) (k Kill, err error) {
 
 var reported = regexp.MustCompile(`seed ([0-9]+) violates ([a-z-]+) `)
 
-// anyOracle in place of an oracle's name means that every violation in the search counts.
-const anyOracle = "any"
-
 // search runs the search until the oracle of the mutant reports a violation.
 func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
 	k.Mutant = m
-	args := []string{"-test.run=^TestSearch$", "-workers=2", "-seeds", strconv.Itoa(m.SearchSeeds)}
-	if m.Breaks != anyOracle {
-		args = append(args, "-oracle", m.Breaks)
-	}
 	begun := time.Now()
-	k.Output, err = h.run(ctx, args...)
+	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-workers=2", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
 	k.Took = time.Since(begun)
-	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && (m.Breaks == anyOracle || found[2] == m.Breaks) {
+	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && found[2] == m.Breaks {
 		k.Violated = []string{found[2]}
 		k.Seed, err = strconv.Atoi(found[1])
 	}

@@ -18,7 +18,7 @@ type Mutant struct {
 	ID   string // "M4"
 	Name string
 	// Breaks is the property that should be violated ("P10"), or the oracle of the search that
-	// should report the mutant ("wrong-member"). The name "any" stands for every oracle.
+	// should report the mutant ("wrong-member").
 	Breaks string
 	// Minutes is the virtual duration that a simulation needs to reach the bug.
 	Minutes int
@@ -74,8 +74,6 @@ func All() ([]Mutant, error) {
 // A mutant that the search hunts has a second line such as
 //
 //	breaks wrong-member within 2000 seeds of the search
-//
-// If that line names the oracle "any", every violation counts.
 const (
 	beginEdit = "\n---- "
 	endEdits  = "\n----\n"
