@@ -31,7 +31,7 @@ comma := ,
 
 .PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-packages test-processes test-examples \
-	check check-shortened check-mutants check-others check-upgrade check-clients check-conformance \
+	check check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance \
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 
 help: ## list these targets
@@ -113,7 +113,7 @@ test-examples:
 check: build ## run the slow tests in full, and the compatibility checks
 	@code=0; \
 	$(if $(RACE),$(MAKE) --no-print-directory -k timed-test RACE=$(RACE) || code=1;) \
-	$(MAKE) --no-print-directory -k -j 2 timed-check-shortened timed-check-others timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
+	$(MAKE) --no-print-directory -k -j 2 timed-check-shortened timed-check-others timed-check-seeded timed-check-mutants timed-apidiff timed-kube-elector || code=1; \
 	$(MAKE) --no-print-directory -k -j 2 timed-solutions timed-check-upgrade timed-check-clients || code=1; \
 	$(MAKE) --no-print-directory -k timed-check-conformance || code=1; \
 	exit $$code
@@ -124,7 +124,11 @@ timed-%:
 	echo "---- make $* took $$(($$(date +%s) - begun)) s"; exit $$code
 
 check-shortened:
-	$(SHORTENED) | grep -v '^TestMutants_AreCaught ' | scripts/tests.sh only -timeout 20m
+	$(SHORTENED) | grep -Ev '^Test(Mutants_AreCaught|Search|Sim) ' | scripts/tests.sh only -timeout 20m
+
+# The search and the simulation are seeded here, so that a failure can be repeated exactly.
+check-seeded:
+	go run ./internal/replay/gotest ./torture/internal/swarm ./torture/sim -run '^Test(Search|Sim)$$' -timeout 20m
 
 check-mutants:
 	go test -timeout 20m ./torture/mutants -run AreCaught -hunt $(call sample,$(words $(QUICK_MUTANTS)),$(QUICK_MUTANTS),$(comma))
