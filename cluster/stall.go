@@ -180,6 +180,11 @@ func (b *lateBatches) note(n *Node, queued, commitBegan time.Time) {
 	b.count++
 	took := time.Since(commitBegan)
 	if took < slowCommit || time.Since(queued) < responseTimeout {
+		// The watchdog counts a late batch only once a successor exists, which may be long after the
+		// disk has recovered.
+		if late := b.latest.Load(); late != nil && b.count-late.number >= lateDistance {
+			b.latest.Store(nil)
+		}
 		return
 	}
 	// A commit is a write of the leader, followed by a write of a follower. So a voter that needs less

@@ -374,6 +374,23 @@ func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
 	}
 }
 
+// The third late commit happens while nobody can take over, and is long past when somebody can.
+func TestLeader_WhoseDiskHasRecovered_Stays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		const flush = 3 * time.Second
+		slowDisks(c, flush, "n1")
+		defer keepWriting(n1)()
+		time.Sleep(2*flush + time.Second)
+		c.Crash("n3")
+		slowDisks(c, 0, "n1")
+		time.Sleep(20 * time.Second)
+		c.Start("n3")
+		mustKeepLeadingFor(t, n1, 10*time.Second)
+	})
+}
+
 // Every leader seems slower than its followers, but a node that has given way becomes patient.
 func TestLeader_OnSharedDiskThatPauses_SoonStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
