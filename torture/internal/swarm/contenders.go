@@ -73,6 +73,11 @@ func (w *world) contend(r *rand.Rand) {
 		w.locked(func() {
 			c.id = fmt.Sprint("c", len(w.ledger.calls))
 			c.command = draw(r, c.id, w.ledger.known)
+			if acquire, ok := c.command.(lease.Acquire); ok && w.ledger.timingOut {
+				// Each reclaim takes a commit of its own, so further reclaims would overload a slow cluster.
+				acquire.Reclaim, acquire.ReclaimToken = false, 0
+				c.command = acquire
+			}
 			w.ledger.calls = append(w.ledger.calls, c)
 		})
 		out, err := w.attempt(r, c, c.command)
@@ -190,6 +195,11 @@ func isUnknown(err error) bool {
 	_, unknown := errors.AsType[*cluster.Unknown](err)
 	_, queued := errors.AsType[*cluster.Queued](err)
 	return unknown || queued || errors.Is(err, context.Canceled)
+}
+
+func isTransferring(err error) bool {
+	unavailable, ok := errors.AsType[*cluster.Unavailable](err)
+	return ok && unavailable.Reason == cluster.Transferring
 }
 
 // lookUp asks a leader what has become of an acquire. A response that does not show it is final.

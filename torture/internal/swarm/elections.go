@@ -136,8 +136,8 @@ func (w *world) expectTransfer(from *cluster.Node, to string) (check func(error)
 		})
 	}
 	return func(err error) {
-		w.locked(func() {
-			if err != nil && mustSucceed && changes == w.changes && w.ctx.Err() == nil {
+		w.locked(func() { // Another step may have begun a transfer just before.
+			if err != nil && !isTransferring(err) && mustSucceed && changes == w.changes && w.ctx.Err() == nil {
 				w.checker.Report(TransferFails, "the transfer from %s to %q fails: %v", from.ID(), to, err)
 			}
 		})

@@ -20,8 +20,9 @@ type ledger struct {
 	calls []*call
 	known lease.Grant // the latest grant that a response has shown
 	// promised has the ends of each timer that the responses have announced, oldest first.
-	promised map[timerInTerm][]time.Duration
-	expiries int
+	promised  map[timerInTerm][]time.Duration
+	timingOut bool // the latest response has reported an unknown outcome
+	expiries  int
 }
 
 // timer is the TTL or the lock delay of the contended lease. Its zero value stands for a free lease.
@@ -45,13 +46,14 @@ func timerOf(l *lease.Lease) timer {
 // responseLimit is the time within which a request that does not wait gets its response (G9).
 const responseLimit = 2 * time.Second
 
-// record notes the response to the latest attempt of a call, and checks how long it took.
+// record notes the response to the latest attempt of a call, and checks what needs no log.
 func (w *world) record(c *call, out cluster.Outcome, err error) {
 	l, now := &w.ledger, w.now()
 	c.returned, c.err = now, err
-	if refusal, ok := errors.AsType[*cluster.Refusal](err); ok && refusal.Note == "" { // A note says that the request is still queued.
+	_, l.timingOut = errors.AsType[*cluster.Unknown](err)
+	if _, refused := errors.AsType[*cluster.Refusal](err); refused {
 		c.isFinal, c.finalAt = true, out.Result.Entry.Index
-	} else if !ok && err != nil && !isUnknown(err) && c.attempts == 1 {
+	} else if err != nil && !isUnknown(err) && c.attempts == 1 {
 		c.isFinal = true
 	}
 	switch acquire, _ := c.command.(lease.Acquire); {
@@ -157,8 +159,7 @@ func (w *world) checkRenewals(expired *lease.Lease, e *raft.Log, at time.Duratio
 			continue
 		}
 		_, refused := errors.AsType[*cluster.Refusal](c.err)
-		unavailable, _ := errors.AsType[*cluster.Unavailable](c.err)
-		if refused || unavailable != nil && unavailable.Reason == cluster.Transferring && at < c.returned+expiry.RenewalGrace {
+		if refused || isTransferring(c.err) && at < c.returned+expiry.RenewalGrace {
 			w.checker.Report(RenewalIgnored, "entry %d ends token %d at %.4fs, although its renewal %s arrived at %.4fs, %v before the deadline (%v)",
 				e.Index, expired.Grant.Token, at.Seconds(), c.id, c.sent.Seconds(), deadline-c.sent, c.err)
 		}
