@@ -124,7 +124,13 @@ func (w *Worker) keepTwice(ctx context.Context, c *client.Client, l *client.Leas
 	if a == nil || b == nil {
 		a = cmp.Or(a, b, l)
 	} else if a != b && (a.Err() == nil) != (b.Err() == nil) {
-		w.recordContradiction(a, "two calls of Keep returned different leases, and only one of them is held")
+		if a.Err() != nil {
+			a, b = b, a
+		}
+		// During an outage, the deadline of the first lease may pass before the second call returns.
+		if time.Now().Before(b.Deadline()) {
+			w.recordContradiction(a, "two calls of Keep returned different leases, and only one of them is held")
+		}
 	}
 	if a != l {
 		w.watch(a)
