@@ -127,6 +127,9 @@ func (w *world) attempt(r *rand.Rand, c *call, command lease.Command) (cluster.O
 	_, term := p.node.Leader()
 	voters := p.oracle.State().Servers.Voters()
 	w.locked(func() { c.attempts, c.command, c.term, c.sent = c.attempts+1, command, term, w.now() })
+	if acquire.Wait == 0 && c.attempts == 1 {
+		defer time.AfterFunc(responseLimit, func() { p.missesResponse(c) }).Stop()
+	}
 	out, err := send(ctx, p.node, command)
 	if dead := p.ifAlive(func() error {
 		w.record(c, out, err)
@@ -157,7 +160,7 @@ func drawCommand(r *rand.Rand, id string, known lease.Grant) lease.Command {
 		acquire.Holder, acquire.Reclaim, acquire.ReclaimToken = known.Holder, true, known.Token
 		return acquire
 	case n < 6:
-		return pick[lease.Command](r, lease.Release{Name: contended, Holder: known.Holder, Token: known.Token}, lease.Revoke{Name: contended, Token: known.Token})
+		return pick[lease.Command](r, lease.Release{Name: contended, Holder: known.Holder, Token: known.Token}, lease.Revoke{Name: contended, Token: known.Token, Reason: "contention"})
 	}
 	return drawRenewal(r, id, known)
 }

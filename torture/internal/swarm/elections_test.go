@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"leasehold/torture/internal/oracle"
 )
 
 func TestEarlyElections_FollowOnlyLeaderFailuresWithFastFailover(t *testing.T) {
@@ -77,5 +79,42 @@ func TestEarlyElections_Oracle(t *testing.T) {
 			send(n2, n3, vote(2))
 			send(n2, n3, vote(3))
 		}},
+	})
+}
+
+func TestElections_InSteadyCluster(t *testing.T) {
+	steady := func(name string, want oracle.Name, play func(w *world, n1, n2, n3 fake)) scenario {
+		return scenario{name, want, func(_ *testing.T, w *world, n1, n2, n3 fake) {
+			n1.ledTerm, n1.machine.fast, n2.machine.fast, n3.machine.fast = 1, true, true, true
+			elapse(w, w.plan.still())
+			play(w, n1, n2, n3)
+		}}
+	}
+	crashLeader := func(w *world, n1 fake) {
+		w.change(func() {
+			w.expectFailover(n1.process)
+			n1.machine.process, n1.dead = nil, true
+		})
+	}
+	check(t, []scenario{
+		steady("a follower that is cut off begins a term", LeaderDisrupted, func(w *world, n1, n2, _ fake) {
+			cut(w, n1, n2)
+			w.checkDisruption(n2.process, 2)
+		}),
+		steady("a majority that is cut off begins a term", "", func(w *world, n1, n2, n3 fake) {
+			cut(w, n1, n2)
+			cut(w, n1, n3)
+			w.checkDisruption(n2.process, 2)
+		}),
+		steady("nobody replaces a crashed leader", SlowFailover, func(w *world, n1, _, _ fake) { crashLeader(w, n1) }),
+		steady("a second fault follows the crash", "", func(w *world, n1, n2, n3 fake) {
+			crashLeader(w, n1)
+			cut(w, n2, n3)
+		}),
+		steady("a transfer fails", TransferFails, func(w *world, n1, _, _ fake) { w.expectTransfer(n1.node, "n2")(errNoLeader) }),
+		steady("a transfer to a crashed node fails", "", func(w *world, n1, n2, _ fake) {
+			crash(w, n2)
+			w.expectTransfer(n1.node, "n2")(errNoLeader)
+		}),
 	})
 }

@@ -46,6 +46,14 @@ func timerOf(l *lease.Lease) timer {
 // responseLimit is the time within which a request that does not wait gets its response (G9).
 const responseLimit = 2 * time.Second
 
+// missesResponse is called when a call has had no response for responseLimit.
+func (p *process) missesResponse(c *call) {
+	_ = p.ifAlive(func() error { // a killed process owes no response
+		p.world.checker.Report(SlowResponse, "%s has had no response from %s for %v", c.id, p.machine.id, responseLimit)
+		return nil
+	})
+}
+
 // record notes the response to the latest attempt of a call, and checks what needs no log.
 func (w *world) record(c *call, out cluster.Outcome, err error) {
 	l, now := &w.ledger, w.now()
@@ -56,10 +64,7 @@ func (w *world) record(c *call, out cluster.Outcome, err error) {
 	} else if err != nil && !isUnknown(err) && c.attempts == 1 {
 		c.isFinal = true
 	}
-	switch acquire, _ := c.command.(lease.Acquire); {
-	case acquire.Wait == 0 && c.attempts == 1 && now-c.sent > responseLimit:
-		w.checker.Report(SlowResponse, "%s gets its response after %v (%v)", c.id, now-c.sent, err)
-	case errors.Is(err, cluster.ErrWaitTimeout) && now-c.sent < acquire.Wait:
+	if acquire, _ := c.command.(lease.Acquire); errors.Is(err, cluster.ErrWaitTimeout) && now-c.sent < acquire.Wait {
 		w.checker.Report(WaiterDropped, "the wait of %s times out after %v instead of %v", c.id, now-c.sent, acquire.Wait)
 	}
 	state := out.Result.Lease

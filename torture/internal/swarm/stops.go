@@ -3,6 +3,7 @@ package swarm
 import (
 	"errors"
 	"slices"
+	"testing/synctest"
 	"time"
 
 	"leasehold/cluster"
@@ -82,6 +83,7 @@ func (a *act) corrupt() (possible bool) {
 	})
 	if possible {
 		var at lease.Entry
+		synctest.Wait() // View takes only a read lock, so no other goroutine may run during the write.
 		p.node.Machine().View(func(t *lease.Table) {
 			at = t.Applied()
 			t.Apply(at, lease.Acquire{Name: "corrupt", Holder: "nobody", TTL: time.Hour})
