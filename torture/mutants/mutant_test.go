@@ -5,11 +5,15 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"leasehold/internal/sample"
 )
 
 var (
@@ -28,8 +32,7 @@ func root(t *testing.T) string {
 	return dir
 }
 
-// `make mutants` also compiles every mutant.
-func TestMutants_EditsStillApply(t *testing.T) {
+func TestMutants_ApplyAndCompile(t *testing.T) {
 	all, err := All()
 	if err != nil {
 		t.Fatal(err)
@@ -37,10 +40,23 @@ func TestMutants_EditsStillApply(t *testing.T) {
 	if len(all) < 16 {
 		t.Fatalf("there are %d mutants, want 16 or more", len(all))
 	}
-	for _, m := range all {
+	for i, m := range all {
 		t.Run(m.ID, func(t *testing.T) {
-			if _, err := m.Overlay(root(t), t.TempDir()); err != nil {
-				t.Error(err)
+			overlay, err := m.Overlay(root(t), t.TempDir())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if testing.Short() {
+				return
+			}
+			sample.OneIn(t, 16, i)
+			build := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay)
+			for _, e := range m.Edits {
+				build.Args = append(build.Args, "./"+path.Dir(e.File))
+			}
+			build.Dir = root(t)
+			if out, err := build.CombinedOutput(); err != nil {
+				t.Errorf("%s does not compile: %v\n%s", m.Name, err, out)
 			}
 		})
 	}

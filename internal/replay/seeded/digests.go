@@ -3,6 +3,7 @@ package seeded
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -43,7 +44,9 @@ func Build(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	overlay, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "seeded.test")
-	if err := replay.AddToOverlay(t.Context(), ".", overlay); err != nil {
+	if err := replay.AddToOverlay(t.Context(), ".", overlay); err != nil && os.Getenv("CI") != "" {
+		t.Fatal(err)
+	} else if err != nil {
 		t.Skip(err)
 	}
 	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-trimpath", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", binary)

@@ -45,5 +45,5 @@ func Advice(args string) string {
 		return "To repeat this run: " + GoTest + " " + args
 	}
 	return "This run was not seeded, so it cannot be repeated exactly. " +
-		"For a repeatable run with the same faults, which may pass: " + GoTest + " " + args
+		"If your Go fits the seeded runtime, this command gives a repeatable run with the same faults, which may pass: " + GoTest + " " + args
 }
