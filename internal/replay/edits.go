@@ -25,6 +25,11 @@ var edits = []edit{
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "func internal_sync_nanotime() int64 {\nif seeded.on { return 1 }\n"},
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 &&", "if !seeded.on && pp.schedtick%61 == 0 &&"},
 
+	// A full run queue moves half of its goroutines to the global queue, which changes their order. A
+	// background goroutine of the runtime would shift that moment, so the queue must never be full.
+	{"runtime/runtime2.go", "[256]guintptr", "[2048]guintptr"},
+	{"runtime/proc.go", "[256]guintptr", "[2048]guintptr"},
+
 	// Garbage is collected only while all goroutines of the bubble are blocked. A collection leaves
 	// every sync.Pool alone, because the size of a reused buffer can decide how many reads a message takes.
 	{"runtime/mgc.go", "if poolcleanup != nil {", "if poolcleanup != nil && !seeded.on {"},
