@@ -38,15 +38,15 @@ var arrows = map[string][]string{
 	"client/internal/integration": {},
 
 	// The conformance suite for clients, and the driver that connects the Go client to it.
-	"cli/internal/conformance": {"client", "cli/internal/process", "cli/internal/story"},
+	"cli/internal/conformance": {"client", "internal/process", "cli/internal/story"},
 	"client/internal/driver":   {"client"},
 
 	// The conformance suite and the exercises run other people's programs, and explain failures.
-	"cli/internal/process": {},
-	"cli/internal/story":   {},
+	"internal/process":   {},
+	"cli/internal/story": {},
 
 	// The exercises of the course: what their checkers share, and the checker of each.
-	"cli/internal/exercise":             {"cli/internal/process", "cli/internal/story"},
+	"cli/internal/exercise":             {"internal/process", "cli/internal/story"},
 	"cli/internal/exercise/fencedstore": {"cli/internal/exercise"},
 
 	"cli/internal/exercise/leaseclient": {"cli/internal/exercise", "cli/internal/conformance"},

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"leasehold/cli/internal/process"
 	"leasehold/client"
+	"leasehold/internal/process"
 )
 
 // cluster is a cluster of real processes. Only the goroutine of its trial uses it.

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"leasehold/cli/internal/process"
 	"leasehold/client"
+	"leasehold/internal/process"
 )
 
 // This file has the scenarios about which servers a client trusts.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"leasehold/cli/internal/process"
 	"leasehold/cli/internal/story"
+	"leasehold/internal/process"
 )
 
 // driver is a running driver process. The trial's goroutine sends commands and takes replies, while

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"leasehold/cli/internal/process"
 	"leasehold/cli/internal/story"
+	"leasehold/internal/process"
 )
 
 // network connects one driver to the nodes, through one proxy for each node.

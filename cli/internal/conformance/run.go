@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"time"
 
-	"leasehold/cli/internal/process"
+	"leasehold/internal/process"
 )
 
 // Config configures [Run].

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
-	"leasehold/cli/internal/process"
 	"leasehold/cli/internal/story"
+	"leasehold/internal/process"
 )
 
 // Build finds the student's program in job.Dir, compiles it if necessary, and sets job.Command. The

@@ -12,7 +12,7 @@ import (
 	"os"
 	"time"
 
-	"leasehold/cli/internal/process"
+	"leasehold/internal/process"
 )
 
 // Exercise describes an exercise and how it is checked.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"leasehold/cli/internal/exercise"
-	"leasehold/cli/internal/process"
+	"leasehold/internal/process"
 )
 
 // patience is how long the store may take to start, or to respond to a request.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"leasehold/cli/internal/exercise"
-	"leasehold/cli/internal/process"
+	"leasehold/internal/process"
 )
 
 // dataRace is the first line of a report of Go's race detector.

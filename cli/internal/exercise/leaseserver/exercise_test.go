@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"leasehold/cli/internal/exercise"
-	"leasehold/cli/internal/process"
+	"leasehold/internal/process"
 	"leasehold/torture/history"
 )
 

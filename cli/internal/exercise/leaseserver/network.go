@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"leasehold/cli/internal/process"
+	"leasehold/internal/process"
 )
 
 // network carries the Raft messages between the nodes. Each node is known to the others by the

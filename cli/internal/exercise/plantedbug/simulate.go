@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"leasehold/cli/internal/exercise"
-	"leasehold/cli/internal/process"
 	"leasehold/faults"
+	"leasehold/internal/process"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
 )

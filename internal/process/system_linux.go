@@ -1,0 +1,42 @@
+package process
+
+import (
+	"bytes"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// Find describes a process. It returns false if the process has exited, even if it is still a zombie,
+// or if this user may not read its command line.
+func Find(pid int) (Info, bool) {
+	dir := "/proc/" + strconv.Itoa(pid)
+	args, _ := os.ReadFile(dir + "/cmdline")
+	if len(args) == 0 {
+		return Info{}, false
+	}
+	stat, _ := os.ReadFile(dir + "/stat")
+	owner, err := os.Stat(dir)
+	if err != nil {
+		return Info{}, false
+	}
+	// The state follows the name of the program, which is in parentheses and may contain some.
+	state := stat[bytes.LastIndexByte(stat, ')')+1:]
+	return Info{
+		PID:       pid,
+		Args:      strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00"),
+		Paused:    bytes.HasPrefix(state, []byte(" T")),
+		OtherUser: otherUser(owner.Sys().(*syscall.Stat_t).Uid),
+	}, true
+}
+
+func allPIDs() (pids []int, err error) {
+	entries, err := os.ReadDir("/proc")
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids, err
+}
