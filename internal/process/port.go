@@ -2,57 +2,100 @@ package process
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"sync"
 )
 
 // The ports lie below the range from which the system assigns ports to outgoing connections, so
-// that a port stays free while its process is down.
-const firstPort, portCount = 30000, 2768
+// that a port stays free while its process is down. The labs use 20000 to 29999 (scripts/lib.sh).
+const firstPort, portCount = 12000, 8000
 
 // A TCP port looks free until its process has started, and again after that process is killed. Two
-// checks that run at the same time could therefore choose the same port and reach each other's
-// processes. To prevent this, a check reserves each port by binding the UDP port of the same number.
-// It keeps its latest reservations, which are more than it uses at a time.
+// programs that run at the same time could therefore choose the same port and reach each other's
+// processes. To prevent this, a program reserves each port by binding the UDP port of the same
+// number. It keeps its latest reservations, which are more than it uses at a time.
 var ports = struct {
 	sync.Mutex
-	next     int
+	next     int // where the next search begins, counted from firstPort
 	reserved []net.PacketConn
 }{next: rand.IntN(portCount)}
 
-const maxReserved = 200
+const maxReserved = 600
 
-// Listen listens on a free loopback port, which no other check will choose.
+// Address returns the loopback address with this port.
+func Address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+// Listen reserves a loopback port and listens on it.
 func Listen() (net.Listener, error) {
+	_, listeners, err := reserve(1, 1)
+	if err != nil {
+		return nil, err
+	}
+	return listeners[0], nil
+}
+
+// FreeAddress reserves a loopback address on which another process can listen.
+func FreeAddress() (string, error) {
+	port, listeners, err := reserve(1, 1)
+	closeAll(listeners)
+	return Address(port), err
+}
+
+// FreeBasePort reserves the ports from base to base+n for other processes. The base is a multiple of 10.
+func FreeBasePort(n int) (base int, err error) {
+	base, listeners, err := reserve(n+1, 10)
+	closeAll(listeners)
+	return base, err
+}
+
+// reserve reserves count consecutive ports and listens on them. The first is a multiple of step.
+func reserve(count, step int) (first int, listeners []net.Listener, err error) {
 	ports.Lock()
 	defer ports.Unlock()
 	for range portCount {
+		first = firstPort + ports.next
 		ports.next = (ports.next + 1) % portCount
-		address := fmt.Sprintf("127.0.0.1:%d", firstPort+ports.next)
-		reservation, err := net.ListenPacket("udp", address)
-		if err != nil {
+		if first%step != 0 || first+count > firstPort+portCount {
 			continue
 		}
-		l, err := net.Listen("tcp", address)
-		if err != nil {
-			reservation.Close()
-			continue
+		if listeners = reserveAt(first, count); listeners != nil {
+			return first, listeners, nil
 		}
-		if ports.reserved = append(ports.reserved, reservation); len(ports.reserved) > maxReserved {
-			ports.reserved[0].Close()
-			ports.reserved = ports.reserved[1:]
-		}
-		return l, nil
 	}
-	return nil, fmt.Errorf("no port from %d to %d is free", firstPort, firstPort+portCount-1)
+	return 0, nil, fmt.Errorf("not enough free ports from %d to %d", firstPort, firstPort+portCount-1)
 }
 
-// FreeAddress returns a loopback address on which another process can listen.
-func FreeAddress() (string, error) {
-	l, err := Listen()
-	if err != nil {
-		return "", err
+// reserveAt reserves the count ports that begin at first. It returns nil if any of them is in use.
+func reserveAt(first, count int) (listeners []net.Listener) {
+	var reservations []net.PacketConn
+	for port := first; port < first+count; port++ {
+		reservation, err := net.ListenPacket("udp", Address(port))
+		if err != nil {
+			break
+		}
+		reservations = append(reservations, reservation)
+		l, err := net.Listen("tcp", Address(port))
+		if err != nil {
+			break
+		}
+		listeners = append(listeners, l)
 	}
-	return l.Addr().String(), l.Close()
+	if len(listeners) < count {
+		closeAll(listeners)
+		closeAll(reservations)
+		return nil
+	}
+	ports.reserved = append(ports.reserved, reservations...)
+	excess := max(len(ports.reserved)-maxReserved, 0)
+	closeAll(ports.reserved[:excess])
+	ports.reserved = ports.reserved[excess:]
+	return listeners
+}
+
+func closeAll[T io.Closer](all []T) {
+	for _, c := range all {
+		c.Close()
+	}
 }

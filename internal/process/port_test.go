@@ -13,3 +13,15 @@ func TestFreeAddress_SkipsPortsThatAnotherCheckHasChosen(t *testing.T) {
 		t.Errorf("got %s twice (%v)", second, err)
 	}
 }
+
+func TestFreeBasePort_SkipsARangeWithAReservedPort(t *testing.T) {
+	first, err := FreeBasePort(9)
+	if err != nil || first%10 != 0 {
+		t.Fatalf("got base %d (%v), want a multiple of 10", first, err)
+	}
+	closeAll(ports.reserved[:len(ports.reserved)-1]) // only first+9 stays reserved
+	ports.next = first - firstPort
+	if second, err := FreeBasePort(9); err != nil || second == first {
+		t.Errorf("got base %d twice (%v)", second, err)
+	}
+}
