@@ -233,6 +233,10 @@ func TestServer_Welcome(t *testing.T) {
 			t.Errorf("%s is not mentioned", rt.pattern)
 		}
 	}
+	// zsh would take the brackets of an unquoted IPv6 address for a file pattern.
+	if want := "curl -L 'http://" + s.backend.Status().Address + "/v1/acquire' "; !strings.Contains(w.Body.String(), want) {
+		t.Errorf("want %q in:\n%s", want, w.Body)
+	}
 }
 
 // The content type of a request is not looked at; curl says that it is a form.
