@@ -24,9 +24,15 @@ func Detach(cmd *exec.Cmd) {
 // hideDescriptors keeps child processes from inheriting the descriptors that this process has
 // inherited. Go does this only for the descriptors that it opens itself.
 func hideDescriptors() {
-	entries, _ := os.ReadDir("/dev/fd") // without this directory, the descriptors cannot be listed
-	for _, e := range entries {
-		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > syscall.Stderr {
+	dir, err := os.Open("/dev/fd")
+	if err != nil {
+		return // the descriptors cannot be listed
+	}
+	defer dir.Close()
+	// On macOS, os.ReadDir stops at the first descriptor that has no status, such as a kqueue.
+	names, _ := dir.Readdirnames(0)
+	for _, name := range names {
+		if fd, err := strconv.Atoi(name); err == nil && fd > syscall.Stderr {
 			syscall.CloseOnExec(fd)
 		}
 	}
@@ -37,6 +43,10 @@ func Kill(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) }
 
 // Terminate asks a process to shut down. It does not wait.
 func Terminate(pid int) error { return syscall.Kill(pid, syscall.SIGTERM) }
+
+// OnTerminate arranges for f to be called if [Terminate] reaches this process by other means than
+// SIGTERM. That happens only on Windows.
+func OnTerminate(f func()) {}
 
 // Pause freezes a process. Pausing a paused process has no effect.
 func Pause(pid int) error { return syscall.Kill(pid, syscall.SIGSTOP) }
