@@ -9,11 +9,9 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/certs"
+	"leasehold/cli/internal/clusterctl"
 	"leasehold/client"
 )
-
-// defaultServers are the nodes of the cluster that scripts/cluster.sh starts.
-const defaultServers = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003"
 
 // These environment variables are used when the corresponding flag is not given.
 const (
@@ -83,7 +81,7 @@ func newAccess() *access {
 func (a *access) flags() []urfave.Flag {
 	return append([]urfave.Flag{
 		&urfave.StringSliceFlag{
-			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or " + defaultServers,
+			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or the nodes of the local cluster, or 127.0.0.1:8001 to 8003",
 			Usage: "contact the node at `HOST:PORT`; for several nodes, use commas or repeat the flag",
 		},
 		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID` (the cluster_id that the status command prints with --json)"},
@@ -103,13 +101,24 @@ func (p *program) addresses(a *access) []string {
 	}
 	list, _ := readVariable(p.env, serversVariable) // program.config reports this error
 	if list == "" {
-		list, p.usesDefaults = defaultServers, true
+		return p.defaultServers().Addresses
 	}
 	addresses := strings.Split(list, ",")
 	for i := range addresses {
 		addresses[i] = strings.TrimSpace(addresses[i])
 	}
 	return addresses
+}
+
+// defaultServers returns the servers for a command that names none. The first call prints any warning.
+func (p *program) defaultServers() *clusterctl.Servers {
+	if p.defaults == nil {
+		p.defaults = new(clusterctl.DefaultServers(p.env))
+		if p.defaults.Warning != "" {
+			fmt.Fprintf(p.stderr, "leasehold: warning: %s\n", p.defaults.Warning)
+		}
+	}
+	return p.defaults
 }
 
 // config returns the client configuration that the flags and the environment describe.
@@ -121,6 +130,9 @@ func (p *program) config(c *urfave.Context, a *access) (client.Config, error) {
 		return client.Config{}, usagef(c, "--cluster-id is empty")
 	}
 	cfg := client.Config{Servers: p.addresses(a), Timeout: a.timeout.duration(), ClusterID: a.clusterID, DisableDiscovery: a.noDiscovery}
+	if p.defaults != nil && p.defaults.Err != nil {
+		return client.Config{}, p.defaults.Err
+	}
 	if err := checkServers(cfg.Servers); err != nil {
 		return client.Config{}, asUsageError(c, err)
 	}

@@ -51,7 +51,7 @@ func interspersed(app *urfave.App, args []string) ([]string, error) {
 		command, commands, at = commands[next], commands[next].Subcommands, at+1
 		path = append(path, command.Name)
 	}
-	if command == nil {
+	if command == nil || command.SkipFlagParsing {
 		return args, nil
 	}
 	flags, rest, err := split(command, strings.Join(path, " "), args[at+1:])

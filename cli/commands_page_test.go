@@ -2,7 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"os/exec"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,6 +47,8 @@ func commandSection(heading string, c *urfave.Command) string {
 	case c.Name == "serve":
 		summary += " [OPERATIONS](OPERATIONS.md#flags-of-serve) lists the flags."
 		flags = nil
+	case c.Name == "cluster":
+		summary += " See [the cluster script](#the-cluster-script)."
 	case len(c.VisibleFlags())-len(flags) == len(common):
 		summary += " The [common flags](#common-flags) apply."
 	default: // A command that has only some of the common flags lists them as its own.
@@ -70,7 +72,7 @@ func TestCommandsPage_ListsExitCodes(t *testing.T) {
 
 // The page has a row for each command and each environment variable in the help of the script.
 func TestCommandsPage_CoversClusterScript(t *testing.T) {
-	help, err := exec.CommandContext(t.Context(), "../scripts/cluster.sh", "help").Output()
+	help, err := os.ReadFile("internal/clusterctl/help.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

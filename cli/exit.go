@@ -170,8 +170,8 @@ func (p *program) report(err error) {
 
 // hintServers explains what to do if the default servers are unavailable.
 func (p *program) hintServers(err error) {
-	if p.usesDefaults && errors.Is(err, client.ErrUnavailable) {
-		fmt.Fprintf(p.stderr, "the default servers were tried; if no cluster is running, start one with \"make cluster\", or name other servers with --server or %s\n", serversVariable)
+	if p.defaults != nil && errors.Is(err, client.ErrUnavailable) {
+		fmt.Fprintf(p.stderr, "the default servers were tried; if no cluster is running, start one with \"leasehold cluster start\", or name other servers with --server or %s\n", serversVariable)
 	}
 }
 

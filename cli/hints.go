@@ -16,7 +16,7 @@ func unknownCommand(name string, commands []*urfave.Command) string {
 	message := fmt.Sprintf("unknown command %q", name)
 	switch name {
 	case "start", "stop", "restart", "kill", "pause", "resume", "partition", "isolate", "heal", "wipe":
-		return fmt.Sprintf("%s; to control a local cluster, run: scripts/cluster.sh %s", message, name)
+		return fmt.Sprintf("%s; to control a local cluster, run: leasehold cluster %s", message, name)
 	}
 	best, limit := "", min(2, len(name)/2)
 	for _, c := range commands {
@@ -57,7 +57,7 @@ var (
 // checkServers returns an error if a server is a node ID, a role or a port instead of an address.
 // Package client checks all other forms.
 func checkServers(servers []string) error {
-	const list = `"scripts/cluster.sh status" lists the addresses of a local cluster`
+	const list = `"leasehold cluster status" lists the addresses of a local cluster`
 	for _, server := range servers {
 		switch {
 		case localNodeID.MatchString(server):

@@ -89,11 +89,14 @@ func commandsOn(page string) (commands [][]string) {
 func checkCommand(words []string) error {
 	switch program, args := words[0], words[1:]; program {
 	case "leasehold", "bin/leasehold":
+		if len(args) > 0 && args[0] == "cluster" {
+			return checkCommand(append([]string{"scripts/cluster.sh"}, args[1:]...))
+		}
 		return checkArguments(args)
 	case "make":
 		return checkListed("../Makefile", "\n%s:", args)
 	case "scripts/cluster.sh":
-		return checkListed("../scripts/cluster.sh", "\n  %s ", args[:min(1, len(args))])
+		return checkListed("internal/clusterctl/help.txt", "\n  %s ", args[:min(1, len(args))])
 	default:
 		_, err := os.Stat(filepath.Join("..", program))
 		return err

@@ -58,6 +58,10 @@ func (p *program) members(c *urfave.Context, a *access) error {
 	if a.json {
 		return p.printJSON(cluster)
 	}
+	return p.printMembers(c.Context, cl, cluster)
+}
+
+func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire.Cluster) error {
 	t := newTable(p.stdout)
 	t.row("ID", "ADDRESS", "SUFFRAGE", "ANSWERS", "BEHIND")
 	for _, m := range cluster.Members {
@@ -71,7 +75,7 @@ func (p *program) members(c *urfave.Context, a *access) error {
 		t.row(m.ID, m.Address, m.Suffrage, responds, behind, memberNote(m, cluster.Leader))
 	}
 	t.row(faultToleranceNote(cluster))
-	for _, remark := range securityWarnings(p.reachableMembers(c.Context, cl, cluster)) {
+	for _, remark := range securityWarnings(p.reachableMembers(ctx, cl, cluster)) {
 		t.row(remark)
 	}
 	return t.flush()

@@ -11,6 +11,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/cli/internal/clusterctl"
 	"leasehold/supervise"
 )
 
@@ -20,7 +21,7 @@ type program struct {
 	stdout, stderr io.Writer
 	env            func(string) string
 	signals        *supervise.Signals
-	usesDefaults   bool // no servers were named, so defaultServers are used
+	defaults       *clusterctl.Servers // nil unless the default servers are used
 }
 
 // Main runs the command line of this process and returns its exit code. If a signal interrupts the
@@ -83,6 +84,7 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 		Version: version(),
 		Commands: []*urfave.Command{
 			p.serveCommand(p.serve),
+			p.clusterCommand(),
 			p.acquireCommand(),
 			p.renewCommand(),
 			p.releaseCommand(),
@@ -113,6 +115,7 @@ The commands exec, elect, serve and torture list their own exit codes in their h
 			p.timelineCommand(),
 			p.stopwatchCommand(),
 			p.versionCommand(),
+			p.controlCommand(),
 		},
 		EnableBashCompletion: true,
 		ErrWriter:            p.stderr,

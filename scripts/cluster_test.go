@@ -94,36 +94,28 @@ func TestCluster_Wipe_FolderOfNobody(t *testing.T) {
 	c.holdsOnly(t, "n1/raft.db", "n1/snapshots/2-9-1/state.bin")
 }
 
-// Several starts at once are one start: each node runs once, stop finds them all, and
-// nothing is left by wipe. So it is with each of the tools that can lock the folder.
+// Concurrent starts have the effect of one start: each node runs once, stop finds all of them, and wipe
+// leaves nothing.
 func TestCluster_Start_SeveralAtOnce(t *testing.T) {
-	for tool, other := range map[string]string{"perl": "flock", "flock": "perl"} {
-		t.Run(tool, func(t *testing.T) {
-			if _, err := exec.LookPath(tool); err != nil {
-				t.Skipf("SKIPPED: there is no %s here", tool)
+	c := newCluster(t)
+	var all sync.WaitGroup
+	for range 4 {
+		all.Go(func() {
+			if r := c.do(t, "start"); r.code != 0 {
+				t.Errorf("exit code %d:\n%s", r.code, r.text)
 			}
-			c := newCluster(t)
-			c.env = append(c.env, "PATH="+pathWithout(t, other))
-			var all sync.WaitGroup
-			for range 4 {
-				all.Go(func() {
-					if r := c.do(t, "start"); r.code != 0 {
-						t.Errorf("exit code %d:\n%s", r.code, r.text)
-					}
-				})
-			}
-			all.Wait()
-			if got := c.running(t); got != 3 {
-				t.Errorf("%d nodes run, want 3", got)
-			}
-			c.do(t, "stop").expect(t, 0, "stopped n1 n2 n3")
-			if got := c.running(t); got != 0 {
-				t.Errorf("%d nodes run after stop", got)
-			}
-			c.do(t, "wipe").expect(t, 0)
-			c.holdsOnly(t)
 		})
 	}
+	all.Wait()
+	if got := c.running(t); got != 3 {
+		t.Errorf("%d nodes run, want 3", got)
+	}
+	c.do(t, "stop").expect(t, 0, "stopped n1 n2 n3")
+	if got := c.running(t); got != 0 {
+		t.Errorf("%d nodes run after stop", got)
+	}
+	c.do(t, "wipe").expect(t, 0)
+	c.holdsOnly(t)
 }
 
 // serveByHand starts a node as cluster.sh does not, and waits until it has its data.
@@ -147,21 +139,6 @@ func (c *cluster) serveByHand(t *testing.T, node string) (stop func()) {
 		t.Fatal(err)
 	}
 	return stop
-}
-
-// pathWithout gives a PATH on which one program is missing.
-func pathWithout(t *testing.T, name string) string {
-	t.Helper()
-	dir := t.TempDir()
-	for _, from := range filepath.SplitList(os.Getenv("PATH")) {
-		programs, _ := os.ReadDir(from) // a PATH may name folders that are not there
-		for _, p := range programs {
-			if p.Name() != name {
-				_ = os.Symlink(filepath.Join(from, p.Name()), filepath.Join(dir, p.Name())) // the first one counts
-			}
-		}
-	}
-	return dir
 }
 
 // A node that runs is found without its pid file, and its data is safe from wipe even if it

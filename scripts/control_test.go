@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"leasehold/internal/process"
 )
 
 // response is the status and the body of an HTTP response. If there was no response, the status is
@@ -69,9 +71,12 @@ func (c *cluster) awaitState(t *testing.T, via, node, state string) {
 // commandLine returns the arguments of a node's process.
 func (c *cluster) commandLine(t *testing.T, node string) string {
 	t.Helper()
-	r := c.run(t, "bash", "-c", `source lib.sh; arguments_of "$(<"$0")"`, filepath.Join(c.folder, node+".pid"))
-	r.expect(t, 0, " serve --id "+node)
-	return strings.TrimSpace(r.text)
+	pid, _ := strconv.Atoi(strings.TrimSpace(c.pid(t, node)))
+	info, found := process.Find(pid)
+	if !found {
+		t.Fatalf("the process %d of %s does not exist", pid, node)
+	}
+	return strings.Join(info.Args, " ")
 }
 
 func TestControl_KillsPausesAndStartsNodes(t *testing.T) {

@@ -146,38 +146,3 @@ func TestCluster_RestartsANodeWithItsOlderBinary(t *testing.T) {
 	c.control(t, "n1", "start", "n2").expect(t, 200)
 	c.send(t, "n2", "GET", "/v1/status", "").expect(t, 200, `"lab":true`, `"control":false`)
 }
-
-// The test starts no node, so nothing listens on these addresses.
-func TestCluster_AddsOnlyTheLabFlagsThatAreSafe(t *testing.T) {
-	c := newCluster(t)
-	choose := func(flags string) string {
-		r := c.run(t, "env", "LEASEHOLD_SERVE_FLAGS="+flags, "LEASEHOLD_CLUSTER_DIR="+t.TempDir(), "bash", "-euc", `
-for file in lib nodes failover flags; do source "./$file.sh"; done
-choose_flags n1 ''
-line=${node_flags[*]}
-echo "${line/"$repo"/REPO}"`)
-		r.expect(t, 0)
-		return strings.TrimSpace(r.text)
-	}
-	const none, both = "--fast-failover=false", "--fast-failover=false --lab --lab-control REPO/scripts/cluster.sh"
-	for flags, added := range map[string]string{
-		"":                                    both,
-		"--lab":                               both,
-		"--lab-seed 3":                        both,
-		"--lab=false --lab":                   both,
-		"--bind 127.0.0.2:1":                  both,
-		"--bind=[::1]:1":                      both,
-		"--bind 0.0.0.0:1 --bind localhost:1": both,
-		"--lab=false":                         none,
-		"--lab -lab=0":                        none,
-		"--bind 0.0.0.0:1":                    none,
-		"--lab -bind=:1":                      none,
-		"--bind [::]:1":                       none,
-		"--bind 127.example:1":                none,
-		"--address 192.0.2.1:1":               none,
-	} {
-		if got, want := choose(flags), strings.TrimSpace(added+" "+flags); got != want {
-			t.Errorf("with %q the flags are %q, want %q", flags, got, want)
-		}
-	}
-}

@@ -155,12 +155,3 @@ arguments_of $$ >"$1"
 read -r written <"$1"
 [[ $written && $written == "$(arguments_of $$)" ]]`, "lab.sh", file, "--yes", "").expect(t, 0)
 }
-
-// Another start may make the folder just after this one has found none. That is no error.
-func TestCanonical_FolderAppears(t *testing.T) {
-	shell{}.run(t, "bash", "-c", `
-source lib.sh
-source nodes.sh
-cd() { builtin cd "$1" || { mkdir "$1" && false; }; }
-canonical "$1/cluster"`, "test.sh", t.TempDir()).expect(t, 0, "/cluster")
-}

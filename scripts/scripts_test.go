@@ -11,11 +11,13 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"leasehold/internal/process"
 )
 
 // program is leasehold, built for these tests.
@@ -127,20 +129,14 @@ func anotherCluster(t *testing.T) *cluster {
 	return c
 }
 
-// given are the ports that a test has had. Its nodes may be down just when another one asks.
-var given sync.Map
-
-// freePort finds the base for the ports of one more cluster.
+// freePort returns the base port for one more cluster.
 func freePort(t *testing.T) string {
 	t.Helper()
-	for {
-		free := shell{}.run(t, "bash", "-c", "source lib.sh; free_base_port 5")
-		free.expect(t, 0)
-		port := strings.TrimSpace(free.text)
-		if _, taken := given.LoadOrStore(port, true); !taken {
-			return port
-		}
+	port, err := process.FreeBasePort(5)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return strconv.Itoa(port)
 }
 
 // do runs cluster.sh.
@@ -152,9 +148,13 @@ func (c *cluster) do(t *testing.T, args ...string) result {
 // running counts the nodes that answer, by what they say and not by what the script knows.
 func (c *cluster) running(t *testing.T) int {
 	t.Helper()
-	return strings.Count(c.run(t, "bash", "-c", `
-source lib.sh
-for i in {1..5}; do ask "http://127.0.0.1:$((LEASEHOLD_BASE_PORT + i))/v1/status" || true; done`).text, `"role":"`)
+	count := 0
+	for _, node := range []string{"n1", "n2", "n3", "n4", "n5"} {
+		if c.send(t, node, "GET", "/livez", "").status == 200 {
+			count++
+		}
+	}
+	return count
 }
 
 // write makes files with a text that is nobody's but the user's.

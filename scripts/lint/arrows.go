@@ -19,7 +19,7 @@ import (
 // The graph has no cycles, so you can read the packages in order, starting at lease.
 var arrows = map[string][]string{
 	"main":         {"cli"},
-	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
+	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
 	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
@@ -57,6 +57,9 @@ var arrows = map[string][]string{
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
+
+	// The command that runs and breaks a local cluster.
+	"cli/internal/clusterctl": {"client", "internal/process"},
 
 	// Runs the script of --lab-control.
 	"httpapi/internal/control": {},

@@ -5,7 +5,7 @@
 //
 // where SECONDS limits a pause. On success, the script exits with 0, and the last line of its output
 // is the state of the node's process. The variable LEASEHOLD_CALLER_PID identifies the process that
-// runs the script, because node IDs repeat between clusters. scripts/control.sh implements this
+// runs the script, because node IDs repeat between clusters. "leasehold cluster" implements this
 // interface.
 package control
 

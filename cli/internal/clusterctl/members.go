@@ -1,0 +1,158 @@
+package clusterctl
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"leasehold/client"
+	"leasehold/httpapi/wire"
+)
+
+// This file has the commands that change the membership of the cluster.
+
+func (c *cluster) add([]string) error {
+	if _, err := c.openMember("leader"); err != nil {
+		return err
+	}
+	free := possibleNodes.where(func(node string) bool {
+		return !c.nodes.has(node) && !slices.ContainsFunc(append(ownFiles(node), node), func(name string) bool { return exists(c.path(name)) })
+	})
+	if len(free) == 0 {
+		return failf("the node IDs n1 to n9 are all in use in %s", c.dir)
+	}
+	c.nodes = slices.Sorted(slices.Values(append(c.nodes, free[0])))
+	if err := c.startNodes(free[:1]); err != nil {
+		return err
+	}
+	return c.showMembers()
+}
+
+func (c *cluster) remove(args []string) error {
+	node, err := c.openMember(args[0])
+	if err != nil {
+		return err
+	}
+	if err := c.takeOut(node); err != nil {
+		return err
+	}
+	c.nodes = c.nodes.without(node)
+	if err := c.writeSize(); err != nil {
+		return err
+	}
+	c.unlock()
+	c.printf("removed %s and deleted its data", node)
+	return c.showMembers()
+}
+
+// nodeData matches the files that a node writes into its data directory.
+var nodeData = regexp.MustCompile(`^n./(node\.json|raft\.db|log|log/.*-.*\.wal|snapshots|snapshots/.*-.*-.*|lost\+found)$`)
+
+func (c *cluster) replace(args []string) error {
+	node, err := c.openMember(args[0])
+	if err != nil {
+		return err
+	}
+	if others := c.foreignFiles(nodeData, node+"/*", node+"/log/*", node+"/snapshots/*"); others != "" {
+		return failf("%s was not replaced, because a new node needs an empty data directory and these files are not leasehold's:\n%sMove the files, then try again.", node, others)
+	}
+	if err := c.checkTimeouts(); err != nil { // before anything is deleted
+		return err
+	}
+	if err := c.takeOut(node); err != nil {
+		return err
+	}
+	if err := c.startNodes(nodeList{node}); err != nil {
+		return err
+	}
+	return c.showMembers()
+}
+
+// openMember opens and locks the cluster, and returns the node that a word names.
+func (c *cluster) openMember(word string) (string, error) {
+	if err := c.checkBinary(); err != nil {
+		return "", err
+	}
+	if err := c.openLocked(); err != nil {
+		return "", err
+	}
+	nodes, err := c.resolve([]string{word})
+	if err != nil {
+		return "", err
+	}
+	return nodes[0], nil
+}
+
+// takeOut removes a node from the cluster, stops it and deletes its files. If the cluster refuses the
+// removal, nothing changes.
+func (c *cluster) takeOut(node string) error {
+	if len(c.processesOf(nodeList{node})) == 0 && c.inUse(node) {
+		return failf("the data of %s is in use by a process that %s did not start; stop that process first", node, c.self())
+	}
+	if err := c.leave(node); err != nil {
+		return err
+	}
+	if err := c.shutDown(c.processesOf(nodeList{node})); err != nil {
+		return err
+	}
+	// A node with an empty data directory may have rejoined automatically.
+	if err := c.leave(node); err != nil {
+		return err
+	}
+	c.deleteNode(node)
+	if exists(c.path(node)) {
+		c.printf("the directory %s was kept because it contains other files", c.path(node))
+	}
+	return nil
+}
+
+// notAMember matches the refusal to remove an unknown node, in this and in earlier versions. The error
+// code alone is not enough, because a version that cannot remove nodes responds with the same code.
+var notAMember = regexp.MustCompile(` is (not a|no) member; `)
+
+// leave removes a node from the membership, unless it is not a member.
+func (c *cluster) leave(node string) error {
+	api, err := c.leaderAPI()
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+	_, err = api.RemoveNode(c.ctx, node)
+	if refusal, ok := errors.AsType[*client.Error](err); err == nil || ok && notAMember.MatchString(refusal.Detail) {
+		return nil
+	}
+	return failf("nothing was deleted. %v", err)
+}
+
+// leaderAPI returns a client that finds the leader. It starts only from the running nodes, because other
+// programs may be using the ports of the others.
+func (c *cluster) leaderAPI() (*client.API, error) {
+	if err := c.checkRunning(); err != nil {
+		return nil, err
+	}
+	return client.NewAPI(client.Config{Servers: c.addresses(c.processes().running()), Key: c.Key})
+}
+
+// showMembers waits until pending promotions to voter are complete, and then prints the members. Before
+// that, one more failure could make the cluster unavailable.
+func (c *cluster) showMembers() error {
+	api, err := c.leaderAPI()
+	if err != nil {
+		return err
+	}
+	defer api.Close()
+	var view wire.Cluster
+	c.await(15*time.Second, func() bool {
+		view, err = api.Members(c.ctx)
+		return err != nil || view.Leader != nil && c.nodes.has(view.Leader.ID) && !slices.ContainsFunc(view.Members, func(m wire.Member) bool {
+			isCandidate := m.Suffrage == "nonvoter" && m.Reachable != nil && *m.Reachable
+			return isCandidate && view.Voters%2 == 0 || strings.Contains(m.Waiting, " in a moment ")
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return c.PrintMembers(c.ctx, api, view)
+}

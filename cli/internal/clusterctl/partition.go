@@ -1,0 +1,251 @@
+package clusterctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leasehold/client"
+	"leasehold/faults"
+	"leasehold/httpapi/wire"
+)
+
+// A partition consists of one cut on every node, against the nodes of the other side. A fault on either
+// end blocks a link in both directions. The file .partition lists the nodes of the first side, because a
+// node that is not running cannot receive its fault:
+//
+//   - A dead or stopped node gets the fault as a flag when it starts, before it sends anything.
+//   - A paused node is marked with the file .NODE.pending, and is updated when it is resumed.
+//
+// The faults can also end without this command, for example in the web UI. The file therefore counts only
+// as long as the running nodes confirm it.
+type partition struct{ first, second nodeList }
+
+const (
+	partitionDuration = 24 * time.Hour // the longest duration that a node accepts
+	faultTimeout      = 5 * time.Second
+)
+
+func (p partition) exists() bool   { return len(p.first) > 0 && len(p.second) > 0 }
+func (p partition) String() string { return p.first.String() + " | " + p.second.String() }
+
+// opposite returns the nodes that the partition separates from a node.
+func (p partition) opposite(node string) nodeList {
+	switch {
+	case !p.exists():
+		return nil
+	case p.first.has(node):
+		return p.second
+	}
+	return p.first
+}
+
+func isPartitionCut(f wire.Fault) bool {
+	return f.Kind == faults.Cut && f.Duration() == partitionDuration
+}
+
+func pendingFile(node string) string { return "." + node + ".pending" }
+
+// currentPartition returns the saved partition, unless it has been healed in another way. That is the
+// case if some nodes respond and none of them still has its fault.
+func (c *cluster) currentPartition(procs processSet) partition {
+	first := c.nodes.where(nodeList(strings.Fields(c.text(".partition"))).has)
+	split := partition{first, c.nodes.without(first...)}
+	if !split.exists() {
+		return partition{}
+	}
+	healed := false
+	for _, node := range procs.running() {
+		if exists(c.path(pendingFile(node))) {
+			continue
+		}
+		if active, err := c.faults(node); err == nil {
+			if slices.ContainsFunc(active, isPartitionCut) {
+				return split
+			}
+			healed = true
+		}
+	}
+	if healed {
+		return partition{}
+	}
+	return split
+}
+
+func (c *cluster) faults(node string) ([]wire.Fault, error) {
+	list, err := c.api.Faults(c.ctx, c.address(node))
+	return list.Faults, err
+}
+
+// reason returns what a node has said about a failed request.
+func reason(err error) string {
+	if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status != 0 {
+		return refusal.Detail
+	}
+	return "it does not respond"
+}
+
+// hasMajority reports whether a majority of the cluster is running on the side of a node.
+func (c *cluster) hasMajority(procs processSet, split partition, node string) bool {
+	return 2*len(procs.running().without(split.opposite(node)...)) > len(c.nodes)
+}
+
+// partitionFlags returns the flags with which a starting node gets its cut. The caller holds the lock.
+func (c *cluster) partitionFlags(node string, flags flagList, split partition) flagList {
+	c.delete(pendingFile(node))
+	if !split.exists() {
+		c.delete(".partition") // it may have been healed in another way
+	} else if lab, _ := flags.boolean("lab"); lab && c.supports("lab-cut") {
+		return flagList{"--lab-cut", strings.Join(split.opposite(node), ",")}
+	}
+	return nil
+}
+
+// updateFaults makes the faults of a running node match the partition. It ignores an interruption of the
+// command, which would otherwise leave only a part of the network changed.
+func (c *cluster) updateFaults(node string, split partition) error {
+	ctx, address := context.WithoutCancel(c.ctx), c.address(node)
+	if !split.exists() {
+		_, err := c.api.HealFault(ctx, address, "")
+		if err != nil && strings.Contains(reason(err), "fault injection is off") {
+			return nil
+		}
+		return err
+	}
+	before, err := c.api.Faults(ctx, address)
+	if err != nil {
+		return err
+	}
+	// Add the new cut before removing the old cuts, so that no message slips through in between.
+	cut := faults.Fault{Kind: faults.Cut, Peers: split.opposite(node), DurationMillis: partitionDuration.Milliseconds()}
+	if _, err := c.api.BeginFault(ctx, address, wire.FaultRequest{Fault: cut}); err != nil {
+		return err
+	}
+	for _, old := range before.Faults {
+		if old.Kind == faults.Cut {
+			_, _ = c.api.HealFault(ctx, address, old.ID) // it may have ended
+		}
+	}
+	return nil
+}
+
+// updateNodes updates the faults of the running nodes, and marks the paused nodes. The caller holds the
+// lock.
+func (c *cluster) updateNodes(split partition) error {
+	procs, failed := c.processes(), ""
+	for _, node := range c.nodes {
+		c.delete(pendingFile(node))
+		switch c.state(procs, node) {
+		case paused:
+			if err := c.write(pendingFile(node), ""); err != nil {
+				failed += fmt.Sprintf("\n  %s: %v", node, err)
+			}
+		case running:
+			if err := c.updateFaults(node, split); err != nil {
+				failed += fmt.Sprintf("\n  %s: %s", node, reason(err))
+			}
+		}
+	}
+	if failed != "" {
+		return failf("the faults of these nodes could not be changed:%s\nCheck the cluster with: %s", failed, c.command("status"))
+	}
+	return nil
+}
+
+// updateResumed applies a partition or a heal that happened while the nodes were paused. It takes the
+// lock, so a command that still saw a node paused has marked the node by then.
+func (c *cluster) updateResumed(nodes nodeList) error {
+	if err := c.openLocked(); err != nil {
+		return err
+	}
+	split := c.currentPartition(c.processes())
+	for _, node := range nodes {
+		if !exists(c.path(pendingFile(node))) {
+			continue
+		}
+		if err := c.updateFaults(node, split); err != nil {
+			return failf("%s was resumed, but its faults could not be changed: %s", node, reason(err))
+		}
+		c.delete(pendingFile(node))
+	}
+	return nil
+}
+
+func (c *cluster) reportPartition(split partition) {
+	if split.exists() {
+		c.printf("the network is partitioned: %s; end the partition with: %s", split, c.command("heal"))
+	}
+}
+
+// reportFaults prints the partition, and the nodes that have other faults.
+func (c *cluster) reportFaults(procs processSet) {
+	split := c.currentPartition(procs)
+	c.reportPartition(split)
+	faulty := procs.running().where(func(node string) bool {
+		active, _ := c.faults(node)
+		return slices.ContainsFunc(active, func(f wire.Fault) bool { return !split.exists() || !isPartitionCut(f) })
+	})
+	if len(faulty) > 0 {
+		c.printf("injected faults are active on %s; list them with: %s fault list, or end them with: %s", faulty, c.program(), c.command("heal"))
+	}
+}
+
+func (c *cluster) partition(args []string) error {
+	words := splitList(args)
+	if len(words) == 0 {
+		return usagef(`"partition" needs the nodes of one side, for example: partition n1,n2`)
+	}
+	if len(args) == 2 && len(splitList(args[:1])) > 1 && len(splitList(args[1:])) > 1 {
+		return usagef(`"partition" takes only one side, and the other nodes form the second side: partition %s`, args[0])
+	}
+	if err := c.openLocked(); err != nil {
+		return err
+	}
+	if err := c.checkRunning(); err != nil {
+		return err
+	}
+	first, err := c.resolve(words)
+	if err != nil {
+		return err
+	}
+	split := partition{first, c.nodes.without(first...)}
+	if !split.exists() {
+		return failf("the list contains every node, so the other side would be empty. Name only one side, for example: %s", c.command("partition "+c.nodes[0]))
+	}
+	for _, node := range c.processes().running() {
+		if _, err := c.faults(node); err != nil {
+			return failf("the network was not partitioned, because %s cannot inject faults: %s", node, reason(err))
+		}
+	}
+	if err := c.write(".partition", first.String()+"\n"); err != nil {
+		return err
+	}
+	if err := c.updateNodes(split); err != nil {
+		return err
+	}
+	c.printf("partitioned the network: %s", split)
+	c.printf("clients can still reach every node; the partition lasts for 24 hours, or until you run: %s", c.command("heal"))
+	return nil
+}
+
+func (c *cluster) isolate(args []string) error {
+	if len(splitList(args)) > 1 {
+		return usagef(`"isolate" takes one node; to separate several nodes from the rest, use: partition %s`, args[0])
+	}
+	return c.partition(args)
+}
+
+func (c *cluster) heal([]string) error {
+	if err := c.openLocked(); err != nil {
+		return err
+	}
+	c.delete(".partition")
+	if err := c.updateNodes(partition{}); err != nil {
+		return err
+	}
+	c.printf("healed the network: no partition or other injected fault remains")
+	return nil
+}

@@ -1,0 +1,43 @@
+package clusterctl
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"leasehold/internal/process"
+)
+
+func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
+	const defaults = "[127.0.0.1:8001 127.0.0.1:8002 127.0.0.1:8003]"
+	node := func(user string, flags ...string) []nodeProcess {
+		return []nodeProcess{{Info: process.Info{OtherUser: user}, id: "n1", address: "127.0.0.1:8001", data: "/elsewhere/n1", flags: flags}}
+	}
+	for name, test := range map[string]struct {
+		size                    string
+		machine                 []nodeProcess
+		addresses, warning, err string
+	}{
+		"no cluster":                      {addresses: defaults},
+		"an unrelated file":               {size: "XL", addresses: defaults},
+		"own cluster on other ports":      {size: "2 8100\nn1 n4\n", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8104]"},
+		"own cluster in another checkout": {machine: node("", "--lab"), addresses: defaults},
+		"a service":                       {size: "3 8000", machine: node("leasehold"), addresses: defaults},
+		"only a classmate's cluster":      {machine: node("alice", "--lab"), addresses: defaults, warning: "cluster of user alice"},
+		"ports taken by another checkout": {size: "3 8000", machine: node("", "--lab"), addresses: defaults, warning: "elsewhere"},
+		"ports taken by a classmate":      {size: "3 8000", machine: node("alice", "--lab"), addresses: defaults, err: "cluster of user alice"},
+	} {
+		d := directory{dir: t.TempDir()}
+		if test.size != "" {
+			if err := d.write("size", test.size); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := serversIn(d.dir, test.machine)
+		if fmt.Sprint(got.Addresses) != test.addresses ||
+			(got.Warning == "") != (test.warning == "") || !strings.Contains(got.Warning, test.warning) ||
+			(got.Err == nil) != (test.err == "") || !strings.Contains(fmt.Sprint(got.Err), test.err) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

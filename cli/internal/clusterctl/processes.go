@@ -1,0 +1,164 @@
+package clusterctl
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leasehold/internal/process"
+)
+
+// The states of a node. The package comment defines them.
+const (
+	running = "running"
+	paused  = "paused"
+	dead    = "dead"
+	stopped = "stopped"
+)
+
+// nodeProcess is a process whose command line has the form that launch produces.
+type nodeProcess struct {
+	process.Info
+	id, address, data string
+	flags             flagList // the arguments after the value of --cluster
+}
+
+// parseNode interprets the arguments of a process from position at, where "serve" must be.
+func parseNode(info process.Info, at int) (nodeProcess, bool) {
+	if at < 1 || len(info.Args) < at+9 {
+		return nodeProcess{}, false
+	}
+	a := info.Args[at:]
+	ok := a[0] == "serve" && a[1] == "--id" && a[3] == "--address" && a[5] == "--data" && a[7] == "--cluster"
+	return nodeProcess{Info: info, id: a[2], address: a[4], data: a[6], flags: a[9:]}, ok
+}
+
+// findNode describes the process with this ID if it is a node, or a script or tool that runs a node.
+func findNode(pid int) (nodeProcess, bool) {
+	info, _ := process.Find(pid)
+	return parseNode(info, slices.Index(info.Args, "serve"))
+}
+
+// allNodes returns the nodes on this machine, in any cluster.
+func allNodes() (nodes []nodeProcess) {
+	all, _ := process.All() // launch refuses a system on which this fails
+	for _, info := range all {
+		if p, ok := parseNode(info, 1); ok {
+			nodes = append(nodes, p)
+		}
+	}
+	return nodes
+}
+
+// owns reports whether a process is a node of this directory, even if the directory was deleted.
+func (d *directory) owns(p nodeProcess) bool {
+	if !possibleNodes.has(p.id) || !filepath.IsAbs(p.data) || filepath.Base(p.data) != p.id {
+		return false
+	}
+	if filepath.Dir(p.data) == d.dir {
+		return true
+	}
+	// On macOS and Windows, paths that differ in case name the same directory.
+	theirs, _ := os.Stat(filepath.Dir(p.data))
+	ours, _ := os.Stat(d.dir)
+	return os.SameFile(theirs, ours)
+}
+
+// processSet holds the processes of a cluster at one moment, by node ID.
+type processSet map[string]nodeProcess
+
+// live returns the nodes that are running or paused.
+func (s processSet) live() nodeList { return slices.Sorted(maps.Keys(s)) }
+
+// running returns the nodes that are live and not paused.
+func (s processSet) running() nodeList {
+	return s.live().where(func(node string) bool { return !s[node].Paused })
+}
+
+// processes finds the processes of the cluster's nodes.
+func (d *directory) processes() processSet { return d.processesOf(d.nodes) }
+
+// processesOf finds the processes of these nodes. A pid file is only a hint, because it may be missing
+// and process IDs are reused.
+func (d *directory) processesOf(nodes nodeList) processSet {
+	found := processSet{}
+	for _, node := range nodes {
+		hint, _, _ := strings.Cut(d.text(node+".pid"), " ")
+		if pid, err := strconv.Atoi(hint); err == nil {
+			if p, ok := findNode(pid); ok && p.id == node && d.owns(p) {
+				found[node] = p
+			}
+		}
+	}
+	if missing := nodes.without(found.live()...); len(missing) > 0 {
+		for _, p := range allNodes() {
+			if missing.has(p.id) && d.owns(p) {
+				found[p.id] = p
+			}
+		}
+	}
+	return found
+}
+
+func (d *directory) state(procs processSet, node string) string {
+	p, live := procs[node]
+	switch {
+	case live && p.Paused:
+		return paused
+	case live:
+		return running
+	case exists(d.path(node+".pid")) && !strings.HasSuffix(d.text(node+".pid"), "stopping"):
+		return dead
+	}
+	return stopped
+}
+
+// checkNoOrphans fails if nodes are still running after their cluster directory was deleted.
+func (c *cluster) checkNoOrphans() error {
+	procs := c.processesOf(possibleNodes)
+	var orphans []string
+	for _, node := range procs.live() {
+		orphans = append(orphans, fmt.Sprintf("%s (process %d)", node, procs[node].PID))
+	}
+	if len(orphans) == 0 {
+		return nil
+	}
+	return failf(`the directory %s was deleted, but these nodes are still running: %s
+A running node notices this within seconds and stops. To stop all nodes now, including paused ones: %s`,
+		c.dir, strings.Join(orphans, ", "), c.command("stop"))
+}
+
+// awaitExit waits for nodes to exit, and returns those that are still live after the limit.
+func (c *cluster) awaitExit(limit time.Duration, procs processSet, nodes nodeList) nodeList {
+	left := nodes
+	c.await(limit, func() bool {
+		left = left.where(func(node string) bool {
+			p, ok := findNode(procs[node].PID)
+			return ok && p.data == procs[node].data
+		})
+		return len(left) == 0
+	})
+	// A process loses its command line before its last thread has closed its files.
+	c.await(2*time.Second, func() bool {
+		return !slices.ContainsFunc(nodes.without(left...), func(node string) bool {
+			return c.inUse(node) || listening(procs[node].address)
+		})
+	})
+	return left
+}
+
+// listening reports whether a process accepts connections at a loopback address. Windows takes long to
+// refuse a connection, whereas even a paused process accepts it immediately.
+func listening(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, 100*time.Millisecond)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}

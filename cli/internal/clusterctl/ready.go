@@ -1,0 +1,122 @@
+package clusterctl
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// awaitReady waits until the nodes are ready and there is a leader, and reports the result. A node that
+// a partition separates from the majority cannot become ready, so it only has to respond.
+func (c *cluster) awaitReady(nodes nodeList, split partition) error {
+	limit := 15 * time.Second
+	if c.isSlow() {
+		limit = time.Minute
+		c.notef("waiting for the nodes, which takes several seconds in slow mode")
+	}
+	procs := c.processes()
+	needLeader := nodes.where(func(node string) bool { return !split.exists() || c.hasMajority(procs, split, node) })
+	var (
+		leader, lostData string
+		giveUp           time.Time // set once a node has exited or has lost its data
+	)
+	decided := c.await(limit, func() bool {
+		exited := c.exited()
+		waiting := nodes.without(exited...).where(func(node string) bool {
+			if needLeader.has(node) {
+				return !c.probe(node, "/readyz")
+			}
+			return !c.probe(node, "/livez")
+		})
+		lostData = ""
+		for _, status := range c.statuses(waiting) {
+			lostData = cmp.Or(lostData, whyDataIsLost(status))
+		}
+		if len(exited) == 0 && lostData == "" {
+			if len(waiting) == 0 && len(needLeader) > 0 {
+				leader = c.leader()
+				return leader != ""
+			}
+			return len(waiting) == 0
+		}
+		// Give the other nodes a moment to elect a leader without that node, or to fail as well.
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(2500 * time.Millisecond)
+		}
+		return time.Now().After(giveUp) || (len(waiting) == 0 || lostData != "") && c.leader() != ""
+	})
+	switch {
+	case c.ctx.Err() != nil:
+		return c.ctx.Err()
+	case len(c.exited()) > 0:
+		return c.failedStart()
+	case lostData != "":
+		return failf("%sThe node reports: %s", c.lostDataAdvice(c.statuses(c.processes().running())), lostData)
+	case !decided:
+		c.printNodes(c.Stderr, c.processes())
+		return failf("the cluster is not ready after %.0f seconds. The nodes are still running; see their logs in %s", limit.Seconds(), c.path("n?.log"))
+	case leader == "":
+		c.reportPartition(split)
+		return nil
+	}
+	c.reportFastFailover()
+	c.printf("%s leads at http://%s", leader, c.address(leader))
+	c.reportPartition(split)
+	c.reportSpeed()
+	c.reportWebUI("the web UI is at")
+	c.reportPorts()
+	return nil
+}
+
+// probeClient ignores the user's proxy, which must not affect requests to a local node.
+var probeClient = http.Client{Timeout: statusTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+
+// probe reports whether a node responds to a health check with success.
+func (c *cluster) probe(node, path string) bool {
+	resp, err := probeClient.Get("http://" + c.address(node) + path)
+	if err != nil {
+		return false
+	}
+	resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}
+
+// failedStart explains why nodes have exited, and what state the cluster is in. It restores their
+// earlier settings, so that the next start does not repeat a mistake in LEASEHOLD_SERVE_FLAGS.
+func (c *cluster) failedStart() error {
+	if err := c.lockIfExists(); err != nil {
+		return err
+	}
+	exited, procs := c.exited(), c.processes()
+	message := ""
+	for _, node := range exited {
+		message += c.whyExited(node) + "\n"
+		// In the meantime, another command may have stopped the cluster or started the node.
+		if !exists(c.path(node+".flags")) || procs.live().has(node) {
+			continue
+		}
+		if earlier := c.started[node].earlier; earlier == nil || c.saveSettings(node, *earlier) != nil {
+			c.delete(node + ".flags")
+		}
+	}
+	c.unlock()
+	message += fmt.Sprintf("%d of %d nodes are running and ", len(procs.running()), len(c.nodes))
+	if leader := c.leader(); leader != "" {
+		return failf("%s%s is the leader, so the cluster is available without %s.", message, leader, exited)
+	}
+	return failf("%sthere is no leader, so no lease can be granted. Check the nodes with: %s", message, c.command("status"))
+}
+
+func (c *cluster) whyExited(node string) string {
+	lines := strings.TrimRight(c.lastLines(node, 3), "\n")
+	return fmt.Sprintf("%s exited during startup. The last lines of %s:\n  %s", node, c.path(node+".log"), strings.ReplaceAll(lines, "\n", "\n  "))
+}
+
+// reportWebUI prints the text and the address of the web UI on the first running node.
+func (c *cluster) reportWebUI(text string) {
+	if nodes := c.processes().running(); len(nodes) > 0 {
+		c.notef("%s http://%s/ (every running node serves it)", text, c.address(nodes[0]))
+	}
+}

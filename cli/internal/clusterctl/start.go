@@ -1,0 +1,300 @@
+package clusterctl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leasehold/internal/process"
+)
+
+// parseStart sets c.wantSlow from the arguments of start or restart, and returns the other words.
+func (c *cluster) parseStart(command string, args []string) (words []string, err error) {
+	for _, word := range splitList(args) {
+		switch {
+		case word == "--slow", word == "--no-slow":
+			c.wantSlow = new(word == "--slow")
+		case strings.HasPrefix(word, "-"):
+			return nil, usagef("unknown option %q: %q accepts --slow and --no-slow; put flags for the nodes in LEASEHOLD_SERVE_FLAGS", word, command)
+		default:
+			words = append(words, word)
+		}
+	}
+	if len(words) > 1 && (command == "restart" || slices.ContainsFunc(words, isNumber)) {
+		return nil, usagef("too many arguments after %q", command)
+	}
+	if c.wantSlow != nil && len(words) > 0 && !isNumber(words[0]) {
+		return nil, usagef("slow mode applies to the whole cluster, so it cannot be changed for %s alone", nodeList(words))
+	}
+	return words, nil
+}
+
+func isNumber(word string) bool { return strings.Trim(word, "0123456789") == "" }
+
+func (c *cluster) start(args []string) error {
+	words, err := c.parseStart("start", args)
+	if err != nil {
+		return err
+	}
+	for _, word := range words {
+		if !slices.Contains([]string{"3", "4", "5"}, word) && !isNodeWord(word) {
+			return usagef("invalid argument %q: expected a cluster size (3, 4 or 5) or a node ID (n1, n2, …)", word)
+		}
+	}
+	if err := c.checkBinary(); err != nil {
+		return err
+	}
+	if len(words) == 0 {
+		return c.startAll(0)
+	}
+	if size, err := strconv.Atoi(words[0]); err == nil {
+		return c.startAll(size)
+	}
+	if err := c.openLocked(); err != nil {
+		return err
+	}
+	nodes, err := c.resolveIDs("start", words, dead, stopped)
+	if err != nil {
+		return err
+	}
+	return c.startNodes(nodes)
+}
+
+// startAll starts the nodes of the existing cluster that are not live, or else a new cluster. size is
+// the number of nodes that the user has named, or 0.
+func (c *cluster) startAll(size int) (err error) {
+	given := cmp.Or(c.Getenv(basePortVariable), strconv.Itoa(defaultBasePort))
+	if c.basePort, _ = strconv.Atoi(given); c.basePort < 1000 || c.basePort > 65000 || given != strconv.Itoa(c.basePort) {
+		return failf("invalid LEASEHOLD_BASE_PORT %q: must be a number from 1000 to 65000", given)
+	}
+	if err := c.lock(); err != nil {
+		return err
+	}
+	found, err := c.load()
+	if err != nil {
+		return err
+	}
+	if !found {
+		c.nodes, c.wantSlow = firstNodes(cmp.Or(size, 3)), cmp.Or(c.wantSlow, new(false))
+		if err := cmp.Or(c.checkNoOrphans(), c.checkNames()); err != nil {
+			return err
+		}
+		return c.startNodes(c.nodes)
+	}
+
+	if size != 0 && size != len(c.nodes) {
+		return failf(`the cluster in %s has %d nodes and cannot be started with %d.
+To start it as it is:         %s
+To add a node:                %s
+To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start"), c.command("add"), c.startOver(size))
+	}
+	procs := c.processes()
+	if err := cmp.Or(c.checkSameSpeed(procs), c.checkSameFlags(procs)); err != nil {
+		return err
+	}
+	if len(procs) == len(c.nodes) {
+		c.unlock()
+		c.printf("the cluster is already running")
+		c.reportFastFailover()
+		return c.status(nil)
+	}
+	if len(procs) == 0 && len(c.nodes.where(c.hasData)) == 0 {
+		c.notef("no node has any data, so the cluster starts empty and its tokens begin again from the start")
+	}
+	return c.startNodes(c.nodes)
+}
+
+// startOver returns the commands that replace the cluster with an empty one. variables apply to the start.
+func (c *cluster) startOver(size int, variables ...string) string {
+	return c.command("stop") + ", then " + c.command("wipe") + ", then " + c.command("start "+strconv.Itoa(size), variables...)
+}
+
+func (c *cluster) restart(args []string) error {
+	words, err := c.parseStart("restart", args)
+	if err != nil {
+		return err
+	}
+	if len(words) > 0 && isNumber(words[0]) {
+		return usagef(`"restart" keeps the size of the cluster, so it takes a node ID or no argument`)
+	}
+	if err := c.openLocked(); err != nil {
+		return err
+	}
+	if err := cmp.Or(c.checkTimeouts(), c.checkBinary()); err != nil { // before anything is stopped
+		return err
+	}
+	if len(words) == 0 {
+		if err := c.stop(nil); err != nil {
+			return err
+		}
+		return c.startAll(0)
+	}
+	nodes, err := c.resolve(words)
+	if err != nil {
+		return err
+	}
+	if procs := c.processesOf(nodes); len(procs) > 0 {
+		if err := c.shutDown(procs); err != nil {
+			return err
+		}
+		c.printf("stopped %s", nodes)
+	}
+	return c.startNodes(nodes)
+}
+
+func (c *cluster) checkBinary() error {
+	if !isExecutable(c.binary) {
+		return failf("LEASEHOLD is set to %s, which is not an executable file", c.binary)
+	}
+	return nil
+}
+
+// checkedByNode matches the files in a data directory that a starting node checks itself.
+var checkedByNode = regexp.MustCompile(`^n./(raft\.db|log|snapshots|lost\+found)$`)
+
+// checkNames fails if an existing file has a name that a new cluster needs, because wipe later deletes
+// files by those names. Data that was left by a node with the same ID is allowed.
+func (c *cluster) checkNames() error {
+	patterns := []string{"size"}
+	for _, node := range c.nodes.without(c.nodes.where(c.hasData)...) {
+		patterns = append(append(patterns, ownFiles(node)...), node+"/*")
+	}
+	if taken := c.foreignFiles(checkedByNode, patterns...); taken != "" {
+		return failf("nothing was started, because the cluster needs these paths, which contain unrelated files:\n%sMove the files, or use another directory: %s",
+			taken, c.command("start", directoryVariable, c.dir+"-2"))
+	}
+	return nil
+}
+
+// startNodes starts those of the nodes that are not live, and waits until they are ready. The caller
+// holds the lock, which is released as soon as the processes exist.
+func (c *cluster) startNodes(nodes nodeList) error {
+	procs := c.processes()
+	for _, node := range nodes.where(procs.live().has) {
+		c.printf("%s is already running", node)
+	}
+	if nodes = nodes.without(procs.live()...); len(nodes) == 0 {
+		return nil
+	}
+	// Check before writing anything, so that a rejected start leaves no files behind.
+	if err := cmp.Or(c.checkPorts(nodes), c.checkTimeouts()); err != nil {
+		return err
+	}
+	if err := c.writeSize(); err != nil {
+		return err
+	}
+	if err := c.saveSpeed(); err != nil {
+		return err
+	}
+	split := c.currentPartition(procs)
+	for _, node := range nodes {
+		if err := c.launch(node, procs, split); err != nil {
+			return err
+		}
+		c.printf("%s starts at http://%s", node, c.address(node))
+	}
+	c.unlock()
+
+	if count := len(procs.running()) + len(nodes); 2*count <= len(c.nodes) {
+		if c.await(500*time.Millisecond, func() bool { return len(c.exited()) > 0 }) {
+			return c.failedStart()
+		}
+		c.reportFastFailover()
+		c.printf("only %d of %d nodes are running; a leader can be elected once a majority is running", count, len(c.nodes))
+		c.reportPartition(split)
+		return nil
+	}
+	return c.awaitReady(nodes, split)
+}
+
+// child is a node that this command has started.
+type child struct {
+	exited  chan struct{}
+	earlier *settings // the node's settings before this start, if it had any
+}
+
+// launch starts the process of a node, without waiting for it to become ready. procs holds the nodes
+// that were live before this command. The caller holds the lock.
+func (c *cluster) launch(node string, procs processSet, split partition) error {
+	if _, ok := process.Find(os.Getpid()); !ok {
+		return errors.New("cannot inspect the processes of this system, so a node could not be stopped again")
+	}
+	started := &child{exited: make(chan struct{})}
+	if earlier, ok := c.loadSettings(node); ok {
+		started.earlier = &earlier
+	}
+	s := c.chooseSettings(node, procs)
+	flags := c.serveFlags(s)
+	if c.isSlow() {
+		flags = append(flags, "--heartbeat-timeout", slowTimeout, "--election-timeout", slowTimeout)
+	}
+	flags = append(flags, c.partitionFlags(node, flags, split)...)
+	var members []string
+	for _, member := range c.nodes {
+		members = append(members, member+"="+c.address(member))
+	}
+	cmd := c.detached(c.binary, append([]string{
+		"serve", "--id", node, "--address", c.address(node), "--data", c.path(node), "--cluster", strings.Join(members, ","),
+	}, flags...)...)
+	cmd.Dir = s.workDir
+
+	host, _ := os.Hostname()
+	if err := c.write(".host", host+"\n"); err != nil {
+		return err
+	}
+	log, err := os.OpenFile(c.path(node+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start %s: %w", node, err)
+	}
+	c.started[node] = started
+	go func() {
+		_ = cmd.Wait() // the log says why the node has exited
+		close(started.exited)
+	}()
+	if err := cmp.Or(c.write(node+".pid", strconv.Itoa(cmd.Process.Pid)+"\n"), c.saveSettings(node, s)); err != nil {
+		return err
+	}
+	// Other commands identify a node by its arguments, and may look for it as soon as the lock is released.
+	c.await(5*time.Second, func() bool {
+		_, visible := findNode(cmd.Process.Pid)
+		return visible || c.exited().has(node)
+	})
+	return nil
+}
+
+// detached returns a command that outlives this one. Its environment names this cluster, which a node
+// needs when it runs the command control.
+func (c *cluster) detached(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
+	process.Detach(cmd)
+	cmd.Env = append(os.Environ(), directoryVariable+"="+c.dir, basePortVariable+"="+strconv.Itoa(c.basePort),
+		binaryVariable+"="+c.binary, callerVariable+"=")
+	return cmd
+}
+
+// exited returns the nodes that this command has started and that have exited.
+func (c *cluster) exited() nodeList {
+	return c.nodes.where(func(node string) bool {
+		if c.started[node] == nil {
+			return false
+		}
+		select {
+		case <-c.started[node].exited:
+			return true
+		default:
+			return false
+		}
+	})
+}

@@ -1,0 +1,120 @@
+package clusterctl
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"strings"
+
+	"leasehold/httpapi/wire"
+)
+
+func (c *cluster) status([]string) error {
+	if err := c.open(); err != nil {
+		return err
+	}
+	procs := c.processes()
+	statuses := c.printNodes(c.Stdout, procs)
+	c.reportFaults(procs)
+	c.reportSpeed()
+	_, err := io.WriteString(c.Stdout, c.lostDataAdvice(statuses))
+	return err
+}
+
+// printNodes prints a table of the nodes, and returns the statuses that it shows.
+func (c *cluster) printNodes(w io.Writer, procs processSet) map[string]wire.Status {
+	const format = "%-5s %-16s %-8s %-8v %-10v %6v %8v\n"
+	statuses := c.statuses(procs.running())
+	fmt.Fprintf(w, format, "NODE", "ADDRESS", "STATE", "PID", "ROLE", "TERM", "APPLIED")
+	for _, node := range c.nodes {
+		var pid, role, term, applied any = "-", "-", "-", "-"
+		if p, ok := procs[node]; ok {
+			pid = p.PID
+		}
+		if s, ok := statuses[node]; ok {
+			role, term, applied = s.Role, s.Term, s.AppliedIndex
+		}
+		fmt.Fprintf(w, format, node, c.address(node), c.state(procs, node), pid, role, term, applied)
+	}
+	return statuses
+}
+
+// whyDataIsLost returns a node's explanation if it waits for an operator because it has lost its data
+// directory, and otherwise "".
+func whyDataIsLost(s wire.Status) string {
+	if strings.Contains(s.Waiting, " members remove ") {
+		return s.Waiting
+	}
+	return ""
+}
+
+// lostDataAdvice returns lines that say what to do about the members whose data directory was lost.
+func (c *cluster) lostDataAdvice(statuses map[string]wire.Status) (lines string) {
+	lost := c.nodes.where(func(node string) bool { return whyDataIsLost(statuses[node]) != "" })
+	if 2*len(lost) >= len(c.nodes) {
+		return fmt.Sprintf(`The data of %s is lost. The other nodes are not a majority, so they can neither elect a leader nor replace a member.
+To start again with an empty cluster: %s
+To keep the remaining data: see "Back up and restore" in docs/OPERATIONS.md
+`, lost, c.startOver(len(c.nodes)))
+	}
+	for _, node := range lost {
+		lines += fmt.Sprintf("The data of %s is lost. To make it a new member: %s\n", node, c.command("replace "+node))
+	}
+	return lines
+}
+
+func (c *cluster) logs(args []string) error {
+	follow := len(args) == 2 && args[1] != ""
+	if follow && args[1] != "-f" {
+		return usagef("invalid option %q: logs accepts only -f after the node ID", args[1])
+	}
+	if err := c.open(); err != nil {
+		return err
+	}
+	nodes, err := c.resolve(args[:1])
+	if err != nil {
+		return err
+	}
+	log, err := os.Open(c.path(nodes[0] + ".log"))
+	if os.IsNotExist(err) {
+		return failf("%s has no log yet", nodes[0])
+	} else if err != nil {
+		return err
+	}
+	defer log.Close()
+	if _, err = io.WriteString(c.Stdout, tail(log, 100)); err != nil || !follow {
+		return err
+	}
+	c.await(math.MaxInt64, func() bool {
+		_, err = io.Copy(c.Stdout, log)
+		return err != nil
+	})
+	if err == nil {
+		err = c.ctx.Err()
+	}
+	return err
+}
+
+// lastLines returns the last lines of a node's log.
+func (d *directory) lastLines(node string, count int) string {
+	log, err := os.Open(d.path(node + ".log"))
+	if err != nil {
+		return err.Error()
+	}
+	defer log.Close()
+	return tail(log, count)
+}
+
+// tail reads a file to its end, and returns its last lines. It reads only the last megabyte.
+func tail(f *os.File, count int) string {
+	if info, err := f.Stat(); err == nil {
+		_, _ = f.Seek(max(info.Size()-1<<20, 0), io.SeekStart) // otherwise the whole file is read
+	}
+	text, _ := io.ReadAll(f)
+	lines := strings.SplitAfter(string(text), "\n")
+	if lines[len(lines)-1] == "" {
+		count++
+	}
+	return strings.Join(lines[max(len(lines)-count, 0):], "")
+}

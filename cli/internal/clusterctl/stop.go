@@ -1,0 +1,110 @@
+package clusterctl
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"leasehold/internal/process"
+)
+
+func (c *cluster) stop(args []string) error {
+	if len(args) > 0 {
+		return usagef(`"stop" stops the whole cluster and takes no argument; to crash one node: %s`, c.command("kill NODE"))
+	}
+	if err := c.lockIfExists(); err != nil {
+		return err
+	}
+	found, err := c.load()
+	if err != nil {
+		return err
+	}
+	if !found {
+		if c.nodes = c.processesOf(possibleNodes).live(); len(c.nodes) == 0 {
+			c.printf("there is no cluster in %s", c.dir)
+			return nil
+		}
+		c.printf("the directory %s was deleted, but these nodes are still running: %s", c.dir, c.nodes)
+	}
+	procs := c.processes()
+	split := c.currentPartition(procs)
+	if err := c.shutDown(procs); err != nil {
+		return err
+	}
+	if len(procs) > 0 {
+		c.printf("stopped %s", procs.live())
+	} else {
+		c.printf("no node was running")
+	}
+	if split.exists() {
+		c.printf("the partition %s has ended", split)
+	}
+	if found {
+		c.reportForgottenFlags()
+		for _, node := range c.nodes {
+			c.delete(node+".pid", node+".flags")
+		}
+		c.delete(filesOfLiveCluster...)
+	}
+	return nil
+}
+
+// filesOfLiveCluster matches the files that lose their meaning when the cluster is stopped, apart from
+// those of single nodes.
+var filesOfLiveCluster = []string{".host", ".partition", ".n[1-9].pending"}
+
+// shutDown stops nodes gracefully, and kills those that take too long.
+func (c *cluster) shutDown(procs processSet) error {
+	for node, p := range procs {
+		// If this command is interrupted, the marker distinguishes a stopped node from a crashed node.
+		if exists(c.path(node + ".pid")) {
+			_ = c.write(node+".pid", fmt.Sprintf("%d stopping\n", p.PID)) // a full disk must not prevent a stop
+		}
+		// Errors are ignored, because the process may have just exited. If it has not, it is reported below.
+		_ = process.Resume(p.PID)
+		_ = process.Terminate(p.PID)
+	}
+	left := c.awaitExit(10*time.Second, procs, procs.live())
+	if len(left) == 0 || c.ctx.Err() != nil {
+		return c.ctx.Err()
+	}
+	c.printf("still running after 10 seconds, sending kill -9 to: %s", left)
+	return c.killProcesses(procs, left)
+}
+
+func (c *cluster) wipe([]string) error {
+	if err := c.lockIfExists(); err != nil {
+		return err
+	}
+	if found, err := c.load(); err != nil {
+		return err
+	} else if !found {
+		if err := c.checkNoOrphans(); err != nil {
+			return err
+		}
+		c.printf("there is no cluster in %s", c.dir)
+		return nil
+	}
+	live := c.processes().live()
+	if busy := c.nodes.where(func(node string) bool { return live.has(node) || c.inUse(node) }); len(busy) > 0 {
+		return failf("still running: %s. Stop the cluster first: %s", busy, c.command("stop"))
+	}
+	for _, node := range c.nodes {
+		c.deleteNode(node)
+	}
+	c.delete(filesOfLiveCluster...)
+	c.delete(".slow", "size")
+	if exists(c.path("size")) {
+		return failf("cannot delete %s; check who owns the directory", c.path("size"))
+	}
+	c.unlock()
+	message := "deleted the cluster in " + c.dir
+	if exists(c.dir) {
+		message += "; the directory was kept because it contains other files"
+	}
+	if kept := c.nodes.where(func(node string) bool { return exists(c.path(node)) }); len(kept) > 0 {
+		message += " (see " + strings.Join(kept, ", ") + ")"
+	}
+	c.printf("%s", message)
+	return nil
+}

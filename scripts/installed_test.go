@@ -1,0 +1,89 @@
+package scripts_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The directory has a name that ps would escape, and the environment has no usable locale and no PATH.
+func TestInstalledProgram_RunsAndBreaksAClusterAlone(t *testing.T) {
+	c := newCluster(t)
+	home := shell{dir: filepath.Join(t.TempDir(), "Übung [3]")}
+	if err := os.Mkdir(home.dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	c.folder = filepath.Join(home.dir, "data", "cluster")
+	c.env = append(c.env, "LEASEHOLD_CLUSTER_DIR="+c.folder)
+	leasehold := func(line string, env ...string) result {
+		t.Helper()
+		return home.run(t, "env", append(append([]string{"-i", "LC_CTYPE=UTF-8"}, append(env, program)...), strings.Fields(line)...)...)
+	}
+	leasehold("cluster start 5", "LEASEHOLD_BASE_PORT="+c.port).expect(t, 0, " leads at ", "with curl and in the browser, use ")
+
+	// The other commands find the cluster's ports without any variable.
+	leasehold("acquire --holder bob --ttl 1h jobs/weekly").expect(t, 0)
+	c.send(t, "n1", "GET", "/v1/status", "").expect(t, 200, `"control":true`)
+	leasehold("cluster kill leader").expect(t, 0, "start it again with: leasehold cluster start n")
+	leasehold("get jobs/weekly").expect(t, 0, "bob")
+	leasehold("cluster start").expect(t, 0, " leads at ")
+
+	c.control(t, "n1", "kill", "n2").expect(t, 200, `"state":"dead"`)
+	c.control(t, "n1", "start", "n2").expect(t, 200, `"state":"running"`)
+	leasehold("cluster logs n2").expect(t, 0, "serving")
+	leasehold("cluster nosuch").expect(t, 2, "to list the commands: leasehold cluster help")
+	leasehold("cluster stop").expect(t, 0, "stopped n1 n2 n3 n4 n5")
+	leasehold("cluster wipe").expect(t, 0)
+	c.holdsOnly(t)
+}
+
+func TestCluster_ActsOnSeveralNodes(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start", "5").expect(t, 0)
+	c.do(t, "kill", "n1", "n9").expect(t, 1, "has no node n9")
+	c.do(t, "kill", "n1", "#", "comment").expect(t, 2, "one or more node IDs")
+	c.do(t, "pause", "n1", "soon").expect(t, 2, "SECONDS must be a number")
+	c.do(t, "kill", "n2,n3").expect(t, 0, "killed n2", "killed n3")
+	c.do(t, "kill", "n1", "n2").expect(t, 1, "n2 is not running")
+	if got := c.running(t); got != 3 {
+		t.Fatalf("%d nodes are running, want 3", got)
+	}
+	c.do(t, "start", "n2", "n3").expect(t, 0, "n2 starts at ", "n3 starts at ", " leads at ")
+
+	c.do(t, "pause", "n4", "n5", "0.5").expect(t, 0, "paused n4; it resumes", "paused n5; it resumes")
+	c.awaitState(t, "n1", "n4", "running")
+	c.awaitState(t, "n1", "n5", "running")
+	if r := c.do(t, "kill", "follower", "leader"); r.code != 0 || c.running(t) != 3 {
+		t.Errorf("want two dead nodes:\n%s", r.text)
+	}
+}
+
+func TestCluster_TimedPauseDoesNotEndALaterPause(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "pause", "n2", "1").expect(t, 0)
+	c.do(t, "resume", "n2").expect(t, 0)
+	c.do(t, "pause", "n2").expect(t, 0)
+	c.do(t, "pause", "n3", "1.5").expect(t, 0)
+	c.awaitState(t, "n1", "n3", "running")
+	c.control(t, "n1", "status", "n2").expect(t, 200, `"state":"paused"`)
+}
+
+// A node that was started by hand stands in for a node on another machine: it locks its data, but the
+// command cannot find its process.
+func TestCluster_RefusesAClusterThatRunsOnAnotherMachine(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "kill", "n1,n2,n3").expect(t, 0)
+	if err := os.WriteFile(filepath.Join(c.folder, ".host"), []byte("login2\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	stop := c.serveByHand(t, "n2")
+	await(t, "n2 to respond", func() bool { return c.running(t) == 1 })
+	for _, command := range []string{"status", "start", "stop", "wipe"} {
+		c.do(t, command).expect(t, 1, `is running on the machine "login2"`)
+	}
+	stop()
+	c.do(t, "status").expect(t, 0, " dead ")
+}
