@@ -38,8 +38,8 @@ compare() {
   done <<<"$commands"
   [[ $(find "$old" -name '*.go' -not -name '*_test.go') ]] || return 0
 
-  (cd "$old" && apidiff -m -w "$work/old.api" "$module")
-  (cd "$new" && apidiff -m -w "$work/new.api" "$module")
+  (cd "$old" && apidiff -m -w "$work/old.api" "$module") || exit
+  (cd "$new" && apidiff -m -w "$work/new.api" "$module") || exit
   apidiff -m -incompatible "$work/old.api" "$work/new.api" |
     sed -n -e "s|^- \./|$module/|p" -e 's|^- package ||p' -e "s|^- |$module.|p"
 }

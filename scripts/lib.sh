@@ -1,11 +1,6 @@
 # shellcheck shell=bash
 # Functions shared by several scripts. This file is sourced, not executed.
 
-if ((BASH_VERSINFO[0] < 4)); then
-  echo "this script needs bash 4 or newer, and this is bash $BASH_VERSION" >&2
-  exit 1
-fi
-
 # The root of the repository, independent of the working directory.
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 # Make the path absolute, because some scripts change the working directory.
@@ -42,14 +37,14 @@ ask() {
 # Nested objects are ignored, because an error response and the lease inside it both have an
 # "index". This is sufficient for leasehold's responses, but it is not a JSON parser.
 field() {
-  local text=${1#*\{} pattern
+  local text=${1#*\{} object='\{[^{}]*\}' pattern
   text=${text%\}*}
-  while [[ $text =~ \{[^{}]*\} ]]; do text=${text/"${BASH_REMATCH[0]}"/}; done
+  while [[ $text =~ $object ]]; do text=${text/"${BASH_REMATCH[0]}"/}; done
   pattern="\"$2\"[[:space:]]*:[[:space:]]*(\"(([^\"\\]|\\\\.)*)\"|[^][{}\",[:space:]]+)"
   [[ $text =~ $pattern ]] || return 1
   if [[ ${BASH_REMATCH[1]} == \"* ]]; then
-    text=${BASH_REMATCH[2]}
-    printf '%s\n' "${text//\\\"/\"}"
+    text=${BASH_REMATCH[2]//\\\"/\"}
+    printf '%s\n' "$text"
   else
     printf '%s\n' "${BASH_REMATCH[1]}"
   fi
@@ -57,12 +52,12 @@ field() {
 
 # now_ms: prints the current time in milliseconds, for measuring durations.
 now_ms() {
-  local now=${EPOCHREALTIME:-}
+  local now=${EPOCHREALTIME:-} # not on macOS
   if [[ $now ]]; then
     now=${now/[.,]/} # some locales use a decimal comma
     echo $((now / 1000))
-  else # bash 4 has no EPOCHREALTIME, so use whole seconds
-    echo $(($(date +%s) * 1000))
+  else # only bash 5 has a clock, and the date command of macOS prints only whole seconds
+    LC_ALL=C perl -MTime::HiRes=time -e 'printf "%.0f\n", 1000 * time' 2>/dev/null || echo $(($(date +%s) * 1000))
   fi
 }
 
@@ -72,15 +67,16 @@ listening() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 # arguments_of PID: prints the command line of a process, with spaces between the arguments. The
 # result is empty if the process has exited or is a zombie.
 arguments_of() {
-  local word line=''
+  local word state line=''
   if [[ -d /proc/self ]]; then
     { while IFS= read -r -d '' word; do line+="$word "; done <"/proc/$1/cmdline"; } 2>/dev/null || true
     line=${line//$'\n'/ }
     while [[ $line == *' ' ]]; do line=${line% }; done # trim trailing spaces, as `read` does
-    printf '%s\n' "$line"
-  else
-    ps -ww -o args= -p "$1" 2>/dev/null || true
+  else # ps escapes characters according to the locale, which may differ between two terminals
+    read -r state line <<<"$(LC_ALL=C ps -ww -o stat= -o args= -p "$1" 2>/dev/null)"
+    [[ $state != Z* ]] || line=''
   fi
+  printf '%s\n' "$line"
 }
 
 # free_base_port COUNT: prints a port number such that the next COUNT ports are free. The ports are
@@ -100,7 +96,7 @@ free_base_port() {
 
 # tell_if_in_memory DIRECTORY: warns that a benchmark in DIRECTORY would not use a disk.
 tell_if_in_memory() {
-  case $(stat -f -c %T "$1" 2>/dev/null || true) in
+  case $(stat -f -c %T "$1" 2>/dev/null || true) in # not on macOS
     tmpfs | ramfs) echo "NOTE: $1 is an in-memory file system, so the results do not include the cost of disk writes." ;;
   esac
 }

@@ -29,7 +29,7 @@ nodes=${NODES:-3}
 [[ ${BASELINE:-/} == /* ]] || BASELINE=$PWD/$BASELINE
 
 # measures PEER: reports whether PEERS names it.
-measures() { [[ ${peers,,} =~ (^|[[:space:],])$1($|[[:space:],]) ]]; }
+measures() { grep -qiE "(^|[[:space:],])$1(\$|[[:space:],])" <<<"$peers"; }
 
 zookeeper=${ZOOKEEPER:-/usr/share/java/zookeeper.jar}
 if measures zookeeper && ! { command -v java && compgen -G "$zookeeper"; }; then

@@ -16,12 +16,13 @@ shopt -s nullglob
 labs=("${LEASEHOLD_LAB_RESULTS:-$repo/data/labs}"/*.json) checks=("$repo"/data/exercises/*.json)
 ((${#labs[@]} == 0)) || cp -- "${labs[@]}" "$work/$name/labs"
 cp -R -- ${checks[@]+"${checks[@]}"} "$repo"/examples/exercises/[0-9]-* "$work/$name/exercises"
-tar -C "$work" -czf - "./$name" >"$repo/data/$name.tar.gz"
+# Without the variable, the tar of macOS adds a file ._NAME for each file that has extended attributes.
+COPYFILE_DISABLE=1 tar -C "$work" -czf - "./$name" >"$repo/data/$name.tar.gz"
 
 echo "Hand in data/$name.tar.gz. It contains your code, ${#labs[@]} results of labs and ${#checks[@]} results of exercises."
 for check in ${checks[@]+"${checks[@]}"}; do
   solution=$(basename "$check" .json) # for example 1-fenced-store.go
-  solution=examples/exercises/${solution/./\/}
+  solution=examples/exercises/${solution%%.*}/${solution#*.}
   if [[ $(find "$repo/$solution" -type f -newer "$check" ! -name '*.md' 2>/dev/null) ]]; then
     echo "Warning: $solution has changed since its last check, so its points below may be out of date."
   fi

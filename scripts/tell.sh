@@ -31,8 +31,11 @@ expect_above() {
 typed() {
   local word line=''
   for word; do
-    word=${word/#"$repo/"/}
-    if [[ ! $word =~ ^[A-Za-z0-9_./:=@%+,-]+$ ]]; then word="'${word//\'/\'\\\'\'}'"; fi
+    word=${word#"$repo/"}
+    if [[ ! $word =~ ^[A-Za-z0-9_./:=@%+,-]+$ ]]; then
+      word=${word//\'/\'\\\'\'}
+      word="'$word'"
+    fi
     line+="${line:+ }$word"
   done
   printf '%s' "$line"
@@ -108,9 +111,7 @@ must() {
   expect "the exit code of ${1##*/}" 0 "$code"
 }
 
-# These functions read the output of the last command. http_status prints the status that curl -i
-# showed, and got NAME prints a JSON field.
-http_status() { [[ $output =~ ^HTTP/[0-9.]+\ ([0-9]+) ]] && echo "${BASH_REMATCH[1]}"; }
+# got NAME: prints a JSON field of the last command's output.
 got() { nested_field "$output" "$1" || true; }
 
 # json_body NAME HOLDER FIELDS: prints the JSON body of a lease request.

@@ -12,8 +12,8 @@ source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/lib.sh"
 
 duration=60s nodes='3 5' seed=$((RANDOM + 1)) out='' sets=()
 while (($#)); do
+  [[ $# -gt 1 || ! $1 =~ ^--(duration|nodes|seed|out)$ ]] || die "$1 needs a value; see --help"
   case $1 in
-  --duration | --nodes | --seed | --out) (($# > 1)) || die "$1 needs a value; see --help" ;;&
   --duration) duration=$2 && shift 2 ;;
   --nodes) nodes=$2 && shift 2 ;;
   --seed) seed=$2 && shift 2 ;;

@@ -93,7 +93,7 @@ for index in 1 2 3; do
   say "  $(pick "index term kind node.id" "$entry")"
 done
 # If the first leader was replaced immediately, entry 3 is the noop of its successor.
-expect "the first two entries" "configuration noop" "${kinds[*]:0:2}"
+expect "the first two entries" "configuration noop" "${kinds[0]} ${kinds[1]}"
 say "" "configuration  This entry lists the members. Each node writes it at its first start, in term 1," \
   "               before there is any leader. An election increases the term, so the first leader" \
   "               has term 2, or a higher term if the first election fails." \

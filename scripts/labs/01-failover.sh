@@ -7,13 +7,13 @@ begin_lab "$@"
 
 # start_stopwatch [OPTION...]: starts a new stopwatch, so that it counts nothing that happened during a prompt.
 start_stopwatch() {
-  [[ ! ${workers[stopwatch]:-} ]] || end_worker stopwatch
+  if has_worker stopwatch; then end_worker stopwatch; fi
   start_worker stopwatch "$binary" stopwatch "$@"
   wait_until 30 grep -q leads "$private_dir/stopwatch.jsonl" || not_as_expected "the stopwatch" "a leader" "none"
 }
 
 # A gap is a line of the stopwatch about a change of leader: an outage or a handover.
-gap_pattern='^\(outage\|handover\) '
+gap_pattern='^(outage|handover) '
 gaps() { count_of stopwatch "$gap_pattern"; }
 gaps_above() { (($(gaps) > $1)); }
 
@@ -115,7 +115,8 @@ fi
 election=$(election_lines)
 end_worker stopwatch
 filter=only_leader must scripts/cluster.sh start "$leader"
-[[ $gap =~ ([0-9]+)\ ms ]] || not_as_expected "the stopwatch" "a duration" "$gap"
+duration='([0-9]+) ms'
+[[ $gap =~ $duration ]] || not_as_expected "the stopwatch" "a duration" "$gap"
 reveal_number "${BASH_REMATCH[1]}" ms
 
 predict "What took most of that time?" \

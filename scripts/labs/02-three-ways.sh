@@ -44,7 +44,7 @@ await_bob() {
 
 # forget_alice: ends alice's process, whatever its state.
 forget_alice() {
-  kill -KILL "${workers[alice]}" 2>/dev/null || true
+  kill -KILL "$(worker_pid alice)" 2>/dev/null || true
   end_worker alice 2>/dev/null
 }
 
@@ -123,11 +123,11 @@ predict "Alice's process is paused with kill -STOP. It still exists, but does no
   "He gets it immediately."
 start_both "${ttl}s"
 start_clock
-must kill -STOP "${workers[alice]}"
+must kill -STOP "$(worker_pid alice)"
 await_bob
 gap_hung=$gap
 expect "the end of her grant" expired "$how"
-must kill -CONT "${workers[alice]}"
+must kill -CONT "$(worker_pid alice)"
 wait_until 30 worker_ended alice || not_as_expected "alice" "her program to exit" "a running program"
 end_worker alice
 expect "the exit code of alice, who has lost her lease" 123 "$code"
@@ -146,7 +146,7 @@ predict "A TTL of 400 ms would shorten the wait after a crash. What would be its
 reveal "A holder must stop when it has not been able to renew for a whole TTL, and a failover takes about" \
   "a second. A short TTL also needs more renewals, and each renewal is a log entry. A long TTL leaves" \
   "the lease unused for longer after a crash."
-evidence "grants that were given back" "$(count_of watch ' \(released\|revoked\) .* alice ')"
+evidence "grants that were given back" "$(count_of watch ' (released|revoked) .* alice ')"
 evidence "grants that ran out" "$(count_of watch ' expired .* alice ')" 2
 
 end_lab "A release hands the lease over immediately. After a crash or a pause, the next client waits for up to one TTL."

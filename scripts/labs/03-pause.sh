@@ -39,6 +39,7 @@ say "" "Alice holds the lease jobs/report, with a TTL of 4 s. In a loop, she rea
   "600 ms, and writes the number plus one. The counter is in a register, which stands for the file or" \
   "database that the lease protects. Bob runs the same program and waits for the lease."
 worker alice
+alice_pid=$(worker_pid alice)
 wait_until 20 has_written alice 1 || not_as_expected "alice" "a write" "none"
 worker bob --wait "$all_day"
 wait_until 20 has_written alice 3 || not_as_expected "alice" "three writes" "$(count_of alice wrote)"
@@ -49,9 +50,9 @@ predict "Alice's process is paused for longer than her TTL. What does bob do?" \
   "He waits forever, because nobody has released the lease." \
   "*He gets the lease when her grant expires, and continues counting." \
   "He gets the lease immediately."
-before=await_read your_turn "Pause alice's process. Its process ID is ${workers[alice]}." \
+before=await_read your_turn "Pause alice's process. Its process ID is $alice_pid." \
   "kill -STOP PID freezes a process without ending it." \
-  alice_is_paused kill -STOP "${workers[alice]}"
+  alice_is_paused kill -STOP "$alice_pid"
 wait_until 30 has_written bob 4 || not_as_expected "bob" "four writes" "$(count_of bob wrote)"
 end_worker bob
 show_worker bob '"event":"held"' token
@@ -76,9 +77,9 @@ else
     "It waits until she has acquired the lease again." \
     "It is rejected, because she does not hold the lease."
 fi
-your_turn "Let alice's process continue. Its process ID is ${workers[alice]}." \
+your_turn "Let alice's process continue. Its process ID is $alice_pid." \
   "kill -CONT PID resumes a paused process." \
-  alice_has_resumed kill -CONT "${workers[alice]}"
+  alice_has_resumed kill -CONT "$alice_pid"
 wait_until 20 worker_ended alice || not_as_expected "alice" "her program to exit" "a running program"
 end_worker alice
 expect "the exit code of alice, who has lost her lease" 123 "$code"
@@ -89,7 +90,7 @@ if [[ ! $late ]] || { [[ $(field "$late" event) == wrote ]] && ((landed < $(fiel
   evidence "late writes" 0
 fi
 show_worker alice '"event":"woke"' pause_ms
-show_worker alice '"event":"\(wrote\|refused\)"' "$write_fields"
+show_worker alice '"event":"(wrote|refused)"' "$write_fields"
 show_counter
 if protected; then
   expect "the outcome of the late write" refused "$(field "$late" event)"

@@ -35,7 +35,7 @@ renewal() { json_body jobs/report alice "\"token\":$token"; }
 # keep_renewing NODE: renews alice's lease every second. It runs as a worker while the student's
 # command runs, because that command may take longer than the TTL.
 keep_renewing() { while sleep 1; do ask -L --output /dev/null "$(url_of "$1")/v1/renew" -d "$(renewal)" || true; done; }
-stop_alice() { [[ ! ${workers[alice]:-} ]] || end_worker alice; }
+stop_alice() { if has_worker alice; then end_worker alice; fi; }
 
 # acquire_for_alice: gives alice a new grant, just before the student's command takes the quorum away.
 # It sets $token.

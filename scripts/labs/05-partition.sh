@@ -28,7 +28,8 @@ has_successor() { leader=$(wait_for_leader 1) && [[ $leader != "$old_leader" ]];
 # show_entries INDEX: shows that entry in the log of each node.
 show_entries() {
   local node entry
-  show "$(typed curl -s "$(url_of n1)/v1/log?from=$1&limit=1")   # and the same for the other nodes"
+  show "$(typed curl -s "$(url_of n1)/v1/log?from=$1&limit=1")"
+  say "The lab sends the same request to every node:"
   for node in $(private_nodes); do
     entry=$(pick "index term kind holder" "$(log_entry "$node" "$1")")
     say "  $node   ${entry:-no entry $1 yet}"
@@ -88,7 +89,7 @@ fi
 # command makes no such cut, the worker sends nothing, and the next attempt replaces it.
 send_after_cut() { wait_until 90 leader_is_in_minority && send_request; }
 prepare_bob() {
-  [[ ! ${workers[bob]:-} ]] || end_worker bob
+  if has_worker bob; then end_worker bob; fi
   restore_cluster
   acquire_request bob
   start_worker bob send_after_cut >/dev/null

@@ -10,7 +10,7 @@ begin_lab "$@"
 redis() { run scripts/labs/redis.sh "$@"; }
 key_is_gone() { [[ $(scripts/labs/redis.sh GET lab7:lock) == '(nil)' ]]; }
 
-write_was_rejected() { [[ $("$binary" register get --json --timeout 2s batch/7) =~ \"refused\":[1-9] ]]; }
+write_was_rejected() { [[ $("$binary" register get --json --timeout 2s batch/7) == *'"refused":'[1-9]* ]]; }
 
 # job WAY FLAG...: runs the ten pods, and prints the main rows of their table. $story is the file with
 # their whole output.

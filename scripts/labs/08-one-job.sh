@@ -13,22 +13,22 @@ recorded='bin/leasehold exec --ttl 5s --holder REPLICA --wait 5m jobs/report -- 
 # replicas COUNT MINUTE LINE: starts the job for MINUTE on the first COUNT replicas. It avoids
 # start_worker, which is too slow: the last replica must start before the first replica finishes.
 replicas() {
-  local i words line=${3//MINUTE/$2}
-  show "for i in {1..$1}; do ${line//REPLICA/r\$i} & done"
+  local i words line=${3//MINUTE/$2} replica="r\$i"
+  show "for i in {1..$1}; do ${line//REPLICA/$replica} & done"
   for ((i = 1; i <= $1; i++)); do
     read -ra words <<<"${line//REPLICA/r$i}"
     [[ ${words[0]} != bin/leasehold ]] || words[0]=$binary
     "${words[@]}" >"$private_dir/r$i.jsonl" 2>"$private_dir/r$i.err" 3>&- </dev/null &
-    workers[r$i]=$!
+    workers[$!]=r$i
   done
 }
 
 wait_for_replicas() {
-  local name
-  for name in "${!workers[@]}"; do
-    wait "${workers[$name]}" || true # a replica exits with an error if the lease was held
-    unset "workers[$name]"
+  local pid
+  for pid in "${!workers[@]}"; do
+    wait "$pid" || true # a replica exits with an error if the lease was held
   done
+  workers=()
 }
 
 # count_reports MINUTE: stores in $reports how many times the report's register was written.
@@ -66,17 +66,19 @@ report_was_repeated() {
 # seconds, so this function starts as few processes as possible.
 kill_holder() {
   wait_until 60 find_holder "$1" || not_as_expected "the report for $1" "a replica that creates it" "none"
-  kill -KILL "${workers[$holder]}" 2>/dev/null || true
-  wait "${workers[$holder]}" 2>/dev/null || true
+  kill -KILL "$holder_pid" 2>/dev/null || true
+  wait "$holder_pid" 2>/dev/null || true
   say "$holder holds the lease and is creating the report. Now it crashes:"
-  show "kill -KILL ${workers[$holder]}"
-  unset "workers[$holder]"
+  show "kill -KILL $holder_pid"
+  unset "workers[$holder_pid]"
 }
 
-# find_holder MINUTE: finds the replica that is creating the report, and sets $holder and $token.
+# find_holder MINUTE: finds the replica that is creating the report, and sets $holder, $holder_pid
+# and $token.
 find_holder() {
   local line
-  for holder in "${!workers[@]}"; do
+  for holder_pid in "${!workers[@]}"; do
+    holder=${workers[holder_pid]}
     if read -r line <"$private_dir/$holder.jsonl" && [[ $line == "creating the report for $1"* ]]; then
       token=${line##* }
       return

@@ -38,10 +38,10 @@ release_alice() {
 # (turns of a single client).
 bench() {
   local command=("$binary" bench --work "$@" --clients 100 --hold 10ms --duration 8s)
+  local results='requests +([0-9]+).*turns of a client +([0-9]+) to ([0-9]+)'
   show "$(typed "${command[@]}")"
   capture "${command[@]}"
-  [[ $code == 0 && $output =~ requests\ +([0-9]+).*turns\ of\ a\ client\ +([0-9]+)\ to\ ([0-9]+) ]] ||
-    not_as_expected "the benchmark" "its results" "$output"
+  [[ $code == 0 && $output =~ $results ]] || not_as_expected "the benchmark" "its results" "$output"
   requests=${BASH_REMATCH[1]} fewest=${BASH_REMATCH[2]} most=${BASH_REMATCH[3]}
 }
 
@@ -118,7 +118,8 @@ predict "The same hundred clients wait in the queue. How many requests does a tu
 bench queue
 show_rows "requests|turns of a client|out of turn"
 expect "the requests per turn" 2 "$requests"
-[[ $output =~ out\ of\ turn\ +([0-9]+)\ of\ the\ last\ ([0-9]+) ]] || not_as_expected "the benchmark" "a comparison with the queue" "$output"
+comparison='out of turn +([0-9]+) of the last ([0-9]+)'
+[[ $output =~ $comparison ]] || not_as_expected "the benchmark" "a comparison with the queue" "$output"
 compared=${BASH_REMATCH[2]}
 expect "the grants out of turn" 0 "${BASH_REMATCH[1]}"
 evidence "grants compared with the queue" "$compared" 20

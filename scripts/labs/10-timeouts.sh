@@ -78,7 +78,7 @@ kill_leaders() {
   done
   end_worker stopwatch
   ((${#measured[@]} == $1)) || evidence "dead leaders" ${#measured[@]} "$1"
-  mapfile -t outages < <(printf '%s\n' "${measured[@]}" | sort -n)
+  read -ra outages <<<"$(printf '%s\n' "${measured[@]}" | sort -n | tr '\n' ' ')"
   say "  outages in ms: ${outages[*]}"
 }
 

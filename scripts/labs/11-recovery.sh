@@ -92,7 +92,7 @@ predict "All nodes are killed with kill -9, and then restarted. Who holds the le
   "Nobody holds it, because no node was left to remember it." \
   "*Alice holds it, with the same token." \
   "Alice holds it, but with a new token."
-mapfile -t pids < <(scripts/cluster.sh status | awk '$1 ~ /^n[1-3]$/ && $4 ~ /^[0-9]+$/ { print $4 }')
+read -ra pids <<<"$(scripts/cluster.sh status | awk '$1 ~ /^n[1-3]$/ && $4 ~ /^[0-9]+$/ { printf "%s ", $4 }')"
 asked=$(now_ms)
 your_turn "Crash all three nodes. Their process IDs are ${pids[*]}." \
   "kill -9 PID PID PID ends several processes at the same time." \

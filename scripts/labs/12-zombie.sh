@@ -19,7 +19,7 @@ renew() {
 # expiry_is_applied: succeeds if the watcher has seen the outcome of an expiry. It stores the event in
 # $event.
 expiry_is_applied() {
-  event=$(worker_said watch '"kind":"\(refused\|expired\)"' | head -n 1)
+  event=$(worker_said watch '"kind":"(refused|expired)"' | head -n 1)
   [[ $event ]]
 }
 

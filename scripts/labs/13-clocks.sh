@@ -53,7 +53,7 @@ inject() { must "$binary" fault "$@" --for "$all_day" --server "$(address_of "$l
 # student_injects TASK FIELD KIND FLAG VALUE: lets the student inject a fault into the leader. FIELD
 # is the JSON field by which the check recognizes the fault.
 student_injects() {
-  local faults
+  local faults lasts_long='"remaining_ms":[0-9]{5}'
   find_leader
   target=$leader wanted=$2
   your_turn "$1 The leader is $target at $(address_of "$target"). Let the fault last for $all_day." \
@@ -65,7 +65,7 @@ student_injects() {
     say "$leader has become the leader in the meantime, so the lab moves the fault there."
   elif [[ $faults == *'"id"'*'"id"'* ]]; then
     say "$leader has several faults now, so the lab replaces them with a single fault."
-  elif [[ ! $faults =~ \"remaining_ms\":[0-9]{5} ]]; then
+  elif [[ ! $faults =~ $lasts_long ]]; then
     say "Your fault could end during the measurement, so the lab replaces it with a longer fault."
   else
     return 0

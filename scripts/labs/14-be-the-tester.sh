@@ -102,15 +102,15 @@ fi
 # MUTANT with a star. It must know every mutant that torture/mutants/build selects by number. M1 and
 # M2 share a description, and M4 and M14 never appear together, because their symptoms are similar.
 choose_suspects() {
-  local release=$((seed / 5 % 2 ? 4 : 14)) entry wrong=0
+  local release=$((seed / 5 % 2 ? 4 : 14)) releases=() entry wrong=0
   [[ $1 != M4 && $1 != M14 ]] || release=${1#M}
-  local -A releases=([4]="A release succeeds even if its token belongs to an earlier grant."
-    [14]="The leader responds to a release before the entry is committed.")
+  releases[4]="A release succeeds even if its token belongs to an earlier grant."
+  releases[14]="The leader responds to a release before the entry is committed."
   suspects=()
   for entry in \
     "M12:A retried acquire is treated as a new request." \
     "M3:The state machine reads the clock of its own node." \
-    "M$release:${releases[$release]}" \
+    "M$release:${releases[release]}" \
     "M1 M2:Tokens come from a counter in memory, which can start again." \
     "M16:A register accepts a token that is lower than one it has seen." \
     "M5:A renewal revives a grant that has already ended."; do
@@ -128,7 +128,10 @@ choose_suspects() {
 # and stores its directory in $run_dir. Without --out, the test creates a directory in $TMPDIR.
 mutant_was_tested() {
   local directories=("$private_dir"/leasehold-torture-*) named='--out[= ]+([^ ]+)'
-  [[ ! $answer =~ $named ]] || directories+=("${BASH_REMATCH[1]//[\'\"]/}")
+  if [[ $answer =~ $named ]]; then
+    run_dir=${BASH_REMATCH[1]//[\'\"]/}
+    directories+=("$run_dir")
+  fi
   for run_dir in "${directories[@]}"; do
     run_dir=${run_dir/#\~/$HOME}
     [[ $run_dir/verdict.json -nt $private_dir/asked ]] && grep -qs '"version": "mutant-' "$run_dir/verdict.json" && return

@@ -16,8 +16,9 @@ while (($#)); do
       shift
       ;;
     [0-9] | [0-9][0-9])
-      scripts+=("$repo/scripts/labs/$(printf %02d "$((10#$1))")"-*.sh)
-      [[ -f ${scripts[-1]} ]] || die "there is no lab $1; see: scripts/lab.sh list"
+      found=("$repo/scripts/labs/$(printf %02d "$((10#$1))")"-*.sh)
+      [[ -f ${found[0]} ]] || die "there is no lab $1; see: scripts/lab.sh list"
+      scripts+=("${found[@]}")
       ;;
     *) die "unknown argument \"$1\"; see: scripts/lab.sh help" ;;
   esac
@@ -29,17 +30,19 @@ if ((${#scripts[@]} == 0)); then
   done
 fi
 
-# try_lab SCRIPT OPTION BASE-PORT: runs a lab and prints a one-line result. An inconclusive lab is retried once.
+# try_lab SCRIPT with|without BASE-PORT: runs a lab with or without its protection, and prints a
+# one-line result. An inconclusive lab is retried once.
 try_lab() {
-  local name code attempt begun command=("$1" --yes) verdicts=(passed FAILED inconclusive)
-  name=$(basename "$1" .sh)$2
+  local name code attempt begun option='' command=("$1" --yes) verdicts=(passed FAILED inconclusive)
+  [[ $2 == with ]] || option=--no-protection
+  name=$(basename "$1" .sh)$option
   if [[ $delay ]]; then
     command=("$repo/scripts/labs/student.sh" "$delay" "$1")
     sleep $((RANDOM % delay)) # otherwise all labs would do their work at the same moments
   fi
   for attempt in 1 2; do
     begun=$(now_ms) code=0
-    LEASEHOLD_BASE_PORT=$3 LEASEHOLD_LAB_RESULTS=$log/results "${command[@]}" ${2:+"$2"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
+    LEASEHOLD_BASE_PORT=$3 LEASEHOLD_LAB_RESULTS=$log/results "${command[@]}" ${option:+"$option"} >"$log/$name.txt" 2>&1 </dev/null || code=$?
     ((code == 2 && attempt == 1)) || break
     mv "$log/$name.txt" "$log/$name.first-attempt.txt"
   done
@@ -59,10 +62,10 @@ mkdir -p "$log"
 rm -f -- "$log"/*.failed "$log"/*.txt
 runs=()
 for script in "${scripts[@]}"; do
-  for option in '' --no-protection; do
+  for protection in with without; do # never empty, because the xargs of macOS drops empty arguments
     # A port looks free until its node has started, so no two runs may choose theirs independently.
     while port=$(free_base_port 5) && [[ " ${runs[*]-} " == *" $port "* ]]; do :; done
-    runs+=("$script" "$option" "$port")
+    runs+=("$script" "$protection" "$port")
   done
 done
 export -f try_lab now_ms

@@ -43,7 +43,7 @@ labs_running=$repo/data/labs/running
 # The path is absolute, because the script's header is read after changing the directory.
 lab_script=$(readlink -f "$0")
 yes='' json='' web_ui_explained='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
-declare -A workers=()
+workers=() # the names of the background processes, indexed by process ID
 
 # ---- Begin and end --------------------------------------------------------------
 
@@ -117,13 +117,14 @@ end_lab() {
 # close_lab: saves the result, stops all processes and removes all temporary files. It is the EXIT
 # trap.
 close_lab() {
-  local code=$? name
+  local code=$? pid
   set +e
   trap '' HUP INT TERM PIPE
-  for name in "${!workers[@]}"; do
-    kill -CONT "${workers[$name]}" 2>/dev/null
-    kill -KILL "${workers[$name]}" 2>/dev/null
-    wait "${workers[$name]}" 2>/dev/null # suppresses bash's "Killed" message
+  [[ $code != 0 || $verdict == passed ]] || code=1 # bash 3.2 reports 0 after it has met an unset variable
+  for pid in "${!workers[@]}"; do
+    kill -CONT "$pid" 2>/dev/null
+    kill -KILL "$pid" 2>/dev/null
+    wait "$pid" 2>/dev/null # suppresses bash's "Killed" message
   done
   [[ ! $typed_pid ]] || kill -KILL -- "-$typed_pid" 2>/dev/null
   if ((code == 1)) && [[ $own_command ]]; then
@@ -207,7 +208,7 @@ result_json() {
 # do not need --server.
 lab_cluster() {
   local i exports view
-  export LEASEHOLD_SERVE_FLAGS=${*:2}
+  export LEASEHOLD_SERVE_FLAGS="${*:2}"
   LEASEHOLD_SERVER=
   for ((i = 1; i <= $1; i++)); do LEASEHOLD_SERVER+=${LEASEHOLD_SERVER:+,}127.0.0.1:$((LEASEHOLD_BASE_PORT + i)); done
   export LEASEHOLD_SERVER
@@ -285,39 +286,54 @@ start_worker() {
   shift
   show "$(typed "$@") > $(typed "$private_dir/$name.jsonl") &"
   "$@" >"$private_dir/$name.jsonl" 2>"$private_dir/$name.err" 3>&- </dev/null &
-  workers[$name]=$!
+  workers[$!]=$name
   echo "$! $(arguments_of $!)" >>"$private_dir/workers"
 }
 
+# worker_pid NAME: prints the process ID of the worker, or fails if there is no such worker.
+worker_pid() {
+  local pid
+  for pid in "${!workers[@]}"; do
+    if [[ ${workers[pid]} == "$1" ]]; then echo "$pid" && return; fi
+  done
+  return 1
+}
+
+has_worker() { worker_pid "$1" >/dev/null; }
+
 # end_worker NAME: sends SIGTERM to the worker, waits for it, and stores its exit code in $code.
 end_worker() {
-  kill -TERM "${workers[$1]}" 2>/dev/null || true
+  local pid
+  pid=$(worker_pid "$1")
+  kill -TERM "$pid" 2>/dev/null || true
   code=0
-  wait "${workers[$1]}" || code=$?
-  unset "workers[$1]"
+  wait "$pid" 2>/dev/null || code=$? # suppresses bash's "Terminated" message
+  unset "workers[$pid]"
 }
 
 # worker_ended NAME: succeeds if the worker has exited.
-worker_ended() { [[ ! $(arguments_of "${workers[$1]}") ]]; }
+worker_ended() { [[ ! $(arguments_of "$(worker_pid "$1")") ]]; }
 
 # worker_paused NAME: succeeds if the worker is stopped by a signal.
 worker_paused() {
   if [[ -d /proc/self ]]; then
-    grep -qs '^State:[[:space:]]*T' "/proc/${workers[$1]}/status"
+    grep -qs '^State:[[:space:]]*T' "/proc/$(worker_pid "$1")/status"
   else
-    [[ $(ps -o stat= -p "${workers[$1]}") == T* ]]
+    [[ $(ps -o stat= -p "$(worker_pid "$1")") == T* ]]
   fi
 }
 
 # kill_worker NAME: kills the worker with kill -9, and shows the command.
 kill_worker() {
-  must kill -KILL "${workers[$1]}"
-  wait "${workers[$1]}" 2>/dev/null || true # suppresses bash's "Killed" message
-  unset "workers[$1]"
+  local pid
+  pid=$(worker_pid "$1")
+  must kill -KILL "$pid"
+  wait "$pid" 2>/dev/null || true # suppresses bash's "Killed" message
+  unset "workers[$pid]"
 }
 
-# worker_said NAME PATTERN: prints the lines of a worker that match.
-worker_said() { grep -- "$2" "$private_dir/$1.jsonl" || true; }
+# worker_said NAME PATTERN: prints the lines of a worker that match the extended regular expression.
+worker_said() { grep -E -- "$2" "$private_dir/$1.jsonl" || true; }
 
 # show_worker NAME PATTERN "FIELD..." [LINES]: prints these fields of the last lines of a worker that
 # match, by default of the last line.
@@ -329,7 +345,7 @@ show_worker() {
 }
 
 # count_of NAME PATTERN: prints the number of matching lines in the worker's output.
-count_of() { grep -c -- "$2" "$private_dir/$1.jsonl" || true; }
+count_of() { grep -cE -- "$2" "$private_dir/$1.jsonl" || true; }
 
 # log_time TIME: converts a log timestamp to milliseconds since midnight.
 log_time() {

@@ -51,7 +51,8 @@ predict() {
   done
   while [[ ! $yes && ! $guess ]]; do
     prompt "Your prediction, $range"
-    answer=${answer,,} answer=${answer%[).]}
+    answer=$(LC_ALL=C tr A-E a-e <<<"$answer")
+    answer=${answer%[).]}
     for ((i = 1; i <= $#; i++)); do
       if [[ $answer == "${letters[i - 1]}" || $answer == "$i" ]]; then guess=$i; fi
     done
@@ -158,7 +159,7 @@ run_own_command() {
   code=0
   wait "$typed_pid" 2>/dev/null || code=$?
   typed_pid=''
-  output=$(head -c 20000 "$private_dir/typed" | tr -d '\0')
+  output=$(head -c 20000 "$private_dir/typed" | LC_ALL=C tr -d '\0')
   print_output
 }
 
@@ -169,7 +170,7 @@ await_own_command() {
   wait_until 5 own_command_ended && return
   say "The command is still running. Wait for its output, or press Enter to stop it. Ctrl-C ends the lab."
   until own_command_ended 2>/dev/null; do
-    if (($(now_ms) >= deadline)) || read -r -t 0.1; then return 1; fi
+    if (($(now_ms) >= deadline)) || read -r -t 1; then return 1; fi
   done
 }
 

@@ -1,0 +1,40 @@
+package scripts_test
+
+import (
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Before bash 5, the clock is perl, which must not warn about a locale that the system lacks.
+func TestNowMs_HasMillisecondsWithoutTheClockOfBash(t *testing.T) {
+	t.Parallel()
+	if err := exec.Command("perl", "-MTime::HiRes", "-e", "1").Run(); err != nil {
+		t.Skipf("SKIPPED: perl with Time::HiRes is not installed: %v", err)
+	}
+	before := time.Now().UnixMilli()
+	got := shell{env: []string{"LC_ALL=", "LC_CTYPE=UTF-8"}}.run(t, "bash", "-c", "unset EPOCHREALTIME; source lib.sh; now_ms")
+	after := time.Now().UnixMilli() + 1 // now_ms rounds
+	if now, err := strconv.ParseInt(strings.TrimSpace(got.text), 10, 64); err != nil || now < before || now > after {
+		t.Errorf("now_ms prints %q, want a number from %d to %d", got.text, before, after)
+	}
+}
+
+// With BASH_COMPAT=32, a newer bash treats quotes in ${name/a/b} as bash 3.2 does.
+func TestQuoting_IsTheSameInBash32(t *testing.T) {
+	t.Parallel()
+	const script = `
+source lib.sh
+source tell.sh
+typed "$repo/bin/leasehold" "it's" 'log?from=1' '&'
+echo
+field '{"lease":{"detail":"inner"},"detail":"a \"b\""}' detail`
+	const want = `bin/leasehold 'it'\''s' 'log?from=1' '&'` + "\n" + `a "b"` + "\n"
+	for _, level := range []string{"", "32"} {
+		if got := (shell{env: []string{"BASH_COMPAT=" + level}}).run(t, "bash", "-c", script); got != (result{text: want}) {
+			t.Errorf("with BASH_COMPAT=%s, got %+v, want %q", level, got, want)
+		}
+	}
+}
