@@ -1,6 +1,7 @@
-// Command lint enforces two kinds of project rules: which package may import which (arrows.go),
-// and where certain functions may be used (calls.go). It prints one line for each violation, and
-// exits with code 1 if there are any.
+// Command lint enforces three kinds of project rules: which package may import which (arrows.go),
+// where certain functions may be used (calls.go), and what the shell scripts must avoid in order to
+// run on macOS (portable.go). It prints one line for each violation, and exits with code 1 if there
+// are any.
 //
 //	go run ./scripts/lint [MODULE DIRECTORY]
 //
@@ -9,6 +10,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -25,7 +27,10 @@ func main() {
 	if len(os.Args) > 1 {
 		dir = os.Args[1]
 	}
-	findings, err := lint(os.DirFS(dir))
+	findings, goErr := lint(os.DirFS(dir))
+	unportable, scriptErr := lintScripts(os.DirFS(dir))
+	findings = append(findings, unportable...)
+	err := errors.Join(goErr, scriptErr)
 	for _, f := range findings {
 		fmt.Println(f)
 	}
