@@ -10,6 +10,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/client"
+	"leasehold/internal/oserr"
 	"leasehold/supervise"
 )
 
@@ -116,7 +117,7 @@ func (p *program) observe(c *urfave.Context, f *runFlags) error {
 			fmt.Fprintf(p.stderr, "leasehold: %s; retrying\n", printable(err.Error()))
 			continue
 		}
-		if err := p.printHolding(f, seen); errors.Is(err, syscall.EPIPE) {
+		if err := p.printHolding(f, seen); oserr.Is(err, syscall.EPIPE) {
 			return nil // the reader has gone, as head does
 		} else if err != nil {
 			return err

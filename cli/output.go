@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"errors"
 	"io"
 	"os"
 	"syscall"
 
+	"leasehold/internal/oserr"
 	"leasehold/supervise"
 )
 
@@ -18,7 +18,7 @@ type ownStdout struct {
 
 func (o *ownStdout) Write(b []byte) (int, error) {
 	n, err := o.file.Write(b)
-	if errors.Is(err, syscall.EPIPE) {
+	if oserr.Is(err, syscall.EPIPE) {
 		o.signals.Handle(syscall.SIGPIPE)
 		err = &supervise.SignalError{Signal: syscall.SIGPIPE}
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/oserr"
 )
 
 type watchFlags struct {
@@ -67,7 +67,7 @@ func (p *program) watch(c *urfave.Context, f *watchFlags) error {
 		} else {
 			err = columns.print(ev)
 		}
-		if errors.Is(err, syscall.EPIPE) {
+		if oserr.Is(err, syscall.EPIPE) {
 			return nil // the reader has gone, as head does
 		}
 		if err != nil {

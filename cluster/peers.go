@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"leasehold/internal/oserr"
 	"leasehold/transport"
 )
 
@@ -254,7 +255,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 			p.countLocked(r, l.member, hello)
 			p.mu.Unlock()
 		} else if ctx.Err() == nil {
-			if errors.Is(err, syscall.ECONNREFUSED) {
+			if oserr.Is(err, syscall.ECONNREFUSED) {
 				p.mu.Lock()
 				l.contact.connRefusedAt = time.Now()
 				p.mu.Unlock()

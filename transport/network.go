@@ -9,7 +9,8 @@ import (
 // Network is the underlying network between nodes: [TCP], or an in-memory network in tests. Its
 // connections must behave like TCP connections.
 type Network interface {
-	// Listen binds an address. The error wraps syscall.EADDRINUSE if the address is already in use.
+	// Listen binds an address. If the address is already in use, the error wraps syscall.EADDRINUSE or
+	// its counterpart on Windows.
 	Listen(address string) (net.Listener, error)
 	// Dial connects to an address. It fails if ctx ends first.
 	Dial(ctx context.Context, address string) (net.Conn, error)

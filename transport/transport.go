@@ -15,6 +15,7 @@ import (
 
 	"leasehold/certs"
 	"leasehold/faults/lab"
+	"leasehold/internal/oserr"
 	"leasehold/transport/faulty"
 )
 
@@ -106,7 +107,7 @@ func Open(cfg Config) (*Transport, error) {
 }
 
 func bindError(bind string, err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if oserr.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("cannot listen on %s: another process on this machine is listening there: %w", bind, err)
 	}
 	return fmt.Errorf("cannot listen on %s: %w", bind, err)

@@ -27,7 +27,7 @@ var arrows = map[string][]string{
 	"cluster":      {"cluster/expiry", "cluster/disk", "cluster/internal/trace", "fsm", "keys", "transport"},
 	"metrics":      {"cluster"},
 	"fsm":          {"lease"},
-	"transport":    {"transport/faulty", "transport/memory", "certs"},
+	"transport":    {"transport/faulty", "transport/memory", "certs", "internal/oserr"},
 	"lease":        {},
 	"client":       {"httpapi/wire", "lease", "strictjson"},
 
@@ -62,7 +62,7 @@ var arrows = map[string][]string{
 	"cli/internal/clusterctl": {"client", "internal/process"},
 
 	// Runs the script of --lab-control.
-	"httpapi/internal/control": {},
+	"httpapi/internal/control": {"internal/process"},
 
 	// The logic of the commands that the labs use. Their flags and output are in cli.
 	"cli/internal/grade":     {"cli/internal/exercise"},
@@ -105,7 +105,7 @@ var arrows = map[string][]string{
 	"fence/sqlfence": {"fence"},
 
 	// Storage and expiry do not depend on package cluster.
-	"cluster/disk":          {"cluster/disk/segments", "cluster/internal/raftfix"},
+	"cluster/disk":          {"cluster/disk/segments", "cluster/internal/raftfix", "internal/oserr"},
 	"cluster/disk/segments": {},
 	"cluster/expiry":        {"lease", "faults/lab"},
 
@@ -144,6 +144,9 @@ var arrows = map[string][]string{
 	"internal/replay":        {},
 	"internal/replay/gotest": {"internal/replay"},
 	"internal/replay/seeded": {"internal/replay"},
+
+	// Recognizes the errors of the operating system, whose numbers differ on Windows.
+	"internal/oserr": {},
 
 	// The long test suites use this package to run only a sample in CI.
 	"internal/sample": {},
