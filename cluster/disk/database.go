@@ -13,6 +13,8 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"leasehold/internal/oserr"
 )
 
 const lockTimeout = 500 * time.Millisecond
@@ -40,12 +42,19 @@ func (f *Folder) createDatabase() error {
 	}
 	// Unlike a rename, a link fails if the name already exists. With a rename, two processes that
 	// start on the same directory could each lock a different raft.db.
-	err = os.Link(tmp.Name(), f.path(databaseFile))
+	err = link(tmp.Name(), f.path(databaseFile))
+	if errors.Is(err, syscall.EPERM) || errors.Is(err, errors.ErrUnsupported) || oserr.Is(err, syscall.EINVAL) {
+		return fmt.Errorf("the file system must support hard links, which exFAT and some shared directories do not (%w); "+
+			"choose a directory on another file system with --data, or with LEASEHOLD_CLUSTER_DIR for a local cluster", errors.Unwrap(err))
+	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return syncDir(f.Path)
 }
+
+// link is a variable so that a test can make it fail.
+var link = os.Link
 
 // openDatabase opens raft.db for writing. The lock on this file protects the whole data directory.
 func (f *Folder) openDatabase() (*raftboltdb.BoltStore, error) {
@@ -132,7 +141,7 @@ func entryIndexes(path string) ([]uint64, error) {
 // syncDir fsyncs a directory, which makes the names of new files in it durable. It is a variable so
 // that a test can observe the calls.
 var syncDir = func(path string) error {
-	dir, err := os.Open(path)
+	dir, err := openToSync(path)
 	if err != nil {
 		return err
 	}
@@ -150,7 +159,7 @@ func syncAncestors(path string) error {
 	for err == nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		err = syncDir(path)
-		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS) {
+		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) || oserr.Is(err, syscall.EINVAL) || oserr.Is(err, syscall.EROFS) {
 			err = nil
 		}
 	}

@@ -134,7 +134,7 @@ func (f *Folder) stores(state *raftState, identity Identity) (*Stores, error) {
 	}
 	return &Stores{
 		Name: "data directory " + f.Path,
-		Log:  state, Stable: state.bolt, Snapshots: snapshotFiles{snapshots, f.path(snapshotsDir)},
+		Log:  state, Stable: state.bolt, Snapshots: snapshotFiles{snapshots, f},
 		Identity: identity,
 		Save: func(id Identity) error {
 			id.Version = f.version(identity)
@@ -220,7 +220,7 @@ func ReplaceFile(path string, fill func(*os.File) error) error {
 	if err := errors.Join(fill(tmp), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
+	if err := rename(tmp.Name(), path); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(path))

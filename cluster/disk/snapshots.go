@@ -65,14 +65,18 @@ func (f *Folder) partlyDeleted(name string) bool {
 // when it exited. checkSnapshots has verified all other snapshots.
 func (f *Folder) removeUnfinishedSnapshots() error {
 	unfinished, err := f.snapshotNames(".tmp")
-	for i := range unfinished {
-		unfinished[i] += ".tmp"
-	}
-	names, namesErr := f.snapshotNames("")
-	unfinished = append(unfinished, slices.DeleteFunc(names, func(name string) bool { return !f.partlyDeleted(name) })...)
-	err = errors.Join(err, namesErr)
 	for _, name := range unfinished {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(f.path(snapshotsDir), name)))
+		err = errors.Join(err, os.RemoveAll(filepath.Join(f.path(snapshotsDir), name+".tmp")))
+	}
+	return errors.Join(err, f.removePartlyDeletedSnapshots())
+}
+
+func (f *Folder) removePartlyDeletedSnapshots() error {
+	names, err := f.snapshotNames("")
+	for _, name := range names {
+		if f.partlyDeleted(name) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(f.path(snapshotsDir), name)))
+		}
 	}
 	return err
 }
@@ -82,7 +86,7 @@ func (f *Folder) removeUnfinishedSnapshots() error {
 // the log, and the node would stop.
 type snapshotFiles struct {
 	raft.SnapshotStore
-	path string
+	folder *Folder
 }
 
 func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
@@ -90,7 +94,7 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 	if err != nil {
 		return nil, err
 	}
-	file := &snapshotFile{sink, filepath.Join(s.path, sink.ID()+".tmp")}
+	file := &snapshotFile{sink, s.folder, filepath.Join(s.folder.path(snapshotsDir), sink.ID()+".tmp")}
 	// Raft has just created both files of the snapshot. It fsyncs their content, but not their names.
 	if err := syncDir(file.unfinished); err != nil {
 		return nil, errors.Join(err, file.Cancel())
@@ -100,10 +104,13 @@ func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft
 
 type snapshotFile struct {
 	raft.SnapshotSink
+	folder     *Folder
 	unfinished string // the directory of the snapshot until it is complete
 }
 
-func (s *snapshotFile) Close() error { return s.removeOnError(s.SnapshotSink.Close()) }
+func (s *snapshotFile) Close() error {
+	return s.folder.finishSnapshot(s.ID(), s.removeOnError(s.SnapshotSink.Close()))
+}
 
 func (s *snapshotFile) Cancel() error { return s.removeOnError(s.SnapshotSink.Cancel()) }
 

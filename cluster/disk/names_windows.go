@@ -1,0 +1,82 @@
+package disk
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	walfs "github.com/hashicorp/raft-wal/fs"
+	"github.com/hashicorp/raft-wal/types"
+	"golang.org/x/sys/windows"
+)
+
+// Windows differs from Unix in two ways when a file is created, renamed or deleted.
+//
+// Durability. NTFS records a change of a name in its journal, which makes the change atomic, but it
+// writes the journal later. So a new name is durable only after [syncDir], which calls FlushFileBuffers
+// on the directory. A node calls syncDir wherever it fsyncs a directory on Unix, and treats an error in
+// the same way. Microsoft specifies this flush in [MS-FSA], "Server Requests Flushing Cached Data". It
+// has not been tested with a power cut.
+//
+// Open files. A file cannot be deleted or replaced while it is open, unless every opener has allowed
+// that, which Go does not. raft-wal closes a segment before it deletes the segment. If the deletion
+// fails nevertheless, the next start repeats it.
+
+// openToSync opens a directory for writing, which FlushFileBuffers requires.
+func openToSync(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0)
+}
+
+// rename retries for a short time, because a virus scanner or another command may be reading either file.
+func rename(from, to string) error {
+	for deadline := time.Now().Add(time.Second); ; time.Sleep(10 * time.Millisecond) {
+		err := os.Rename(from, to)
+		isOpen := errors.Is(err, windows.ERROR_SHARING_VIOLATION) || errors.Is(err, windows.ERROR_ACCESS_DENIED)
+		if !isOpen || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// finishSnapshot makes the name of a closed snapshot durable, which Raft omits on Windows. This happens
+// before Raft deletes the entries that the snapshot covers.
+//
+// After the rename, Raft only deletes old snapshots. That fails while one of them is being sent to a
+// follower, which is no reason to give up the new snapshot. Raft no longer recognizes a snapshot that it
+// has partly deleted, so each later snapshot retries the deletion.
+func (f *Folder) finishSnapshot(name string, closed error) error {
+	if _, err := os.Stat(filepath.Join(f.path(snapshotsDir), name)); closed != nil && err != nil {
+		return closed
+	}
+	if err := syncDir(f.path(snapshotsDir)); err != nil {
+		return err
+	}
+	_ = f.removePartlyDeletedSnapshots()
+	return nil
+}
+
+// segmentFiles returns the file system for the log segments. Appends are made durable by os.File.Sync.
+// The two methods that fsync a directory are replaced, because raft-wal opens it only for reading.
+func segmentFiles() types.VFS { return windowsFiles{walfs.New()} }
+
+type windowsFiles struct{ types.VFS }
+
+// Create reserves no space, because package segments fills the file immediately.
+func (windowsFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
+	file, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	if err := syncDir(dir); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+func (windowsFiles) Delete(dir, name string) error {
+	if err := os.Remove(filepath.Join(dir, name)); err != nil {
+		return err
+	}
+	return syncDir(dir)
+}
