@@ -19,6 +19,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"leasehold/internal/process"
 )
 
 // The actions of the script.
@@ -84,7 +86,6 @@ type Script struct {
 
 // New returns a Script that runs the executable file at path.
 func New(path string) *Script {
-	hideDescriptors()
 	return &Script{path: path, limit: timeLimit, turn: make(chan struct{}, 1)}
 }
 
@@ -138,14 +139,15 @@ func (s *Script) run(args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer out.Close()
-	// Remove the name now, so that nothing is left behind if the script kills this process.
-	if err := os.Remove(out.Name()); err != nil {
+	// Nothing must be left behind if the script kills this process.
+	if out, err = removeWhenClosed(out); err != nil {
 		return "", err
 	}
+	defer out.Close()
 	cmd := exec.Command(s.path, args...)
 	cmd.Env = append(os.Environ(), "LEASEHOLD_CALLER_PID="+strconv.Itoa(os.Getpid()))
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, ownSession()
+	cmd.Stdout, cmd.Stderr = out, out
+	process.Detach(cmd)
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
@@ -173,7 +175,7 @@ func (s *Script) wait(cmd *exec.Cmd, out *os.File) error {
 		}
 	}
 	killGroup(cmd.Process)
-	if err := <-exited; err == nil || cmd.ProcessState != nil && cmd.ProcessState.Exited() {
+	if err := <-exited; err == nil || cmd.ProcessState != nil && !wasKilled(cmd.ProcessState) {
 		return err // the script had exited before the signal
 	}
 	return exceeded
