@@ -9,6 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/client"
+	proc "leasehold/internal/process"
 	"leasehold/lease"
 	"leasehold/supervise"
 )
@@ -151,6 +152,9 @@ func (p *program) runArguments(c *urfave.Context, f *runFlags) (name string, com
 	name, command = args[0], args[2:]
 	if err := p.checkRun(c, f, name); err != nil {
 		return "", nil, err
+	}
+	if !proc.Supported {
+		return "", nil, runError(fmt.Errorf("%s needs a Unix system to stop its command when the lease is lost. On Windows, run it in WSL", c.Command.Name))
 	}
 	// A mistyped command should fail before the wait for the lease.
 	return name, command, supervise.CheckCommand(command[0])

@@ -13,6 +13,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	proc "leasehold/internal/process"
 	"leasehold/supervise"
 	"leasehold/torture"
 	"leasehold/torture/check"
@@ -83,6 +84,9 @@ func (p *program) torture(c *urfave.Context, f *tortureFlags) error {
 	debug.SetTraceback("crash")
 	if c.NArg() > 0 {
 		return usagef(c, "unknown command %q", c.Args().First())
+	}
+	if !proc.Supported {
+		return noVerdict(errors.New("torture needs a Unix system, such as Linux, macOS or WSL"))
 	}
 	cfg, err := p.tortureConfig(c, f)
 	if err != nil {

@@ -43,7 +43,7 @@ type Result struct {
 // returns an error only if it could not run a scenario. All its processes have ended by then.
 func Run(ctx context.Context, config Config, scenarios []Scenario, report func(Result)) error {
 	if !process.Supported {
-		return errors.New("the conformance suite pauses processes, which needs a Unix system such as Linux or macOS")
+		return errors.New("the conformance suite pauses processes, which needs a Unix system such as Linux, macOS or WSL")
 	}
 	if _, err := exec.LookPath(config.Driver[0]); err != nil {
 		return fmt.Errorf("start the driver: %w", err)
