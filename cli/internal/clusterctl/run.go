@@ -234,7 +234,7 @@ func (i invocation) clusterDirectory(getenv func(string) string) string {
 // program returns what the user types to run leasehold.
 func (i invocation) program() string {
 	if i.repository() != "" {
-		return filepath.Join("bin", "leasehold")
+		return inRepository("bin", "leasehold")
 	}
 	return "leasehold"
 }
@@ -242,9 +242,17 @@ func (i invocation) program() string {
 // name returns what the user types to run this command.
 func (i invocation) name() string {
 	if i.wrapper != "" {
-		return filepath.Join("scripts", filepath.Base(i.wrapper))
+		return inRepository("scripts", filepath.Base(i.wrapper))
 	}
 	return i.program() + " cluster"
+}
+
+// inRepository returns what the user types to run a program of the repository.
+func inRepository(dir, program string) string {
+	if onWindows { // without the dot, PowerShell may take the directory for the name of a module
+		return `.\` + filepath.Join(dir, program)
+	}
+	return filepath.Join(dir, program)
 }
 
 // self returns how messages refer to this command.
