@@ -69,9 +69,6 @@ var makeFeatures = []feature{
 // exemption ends a line that macOS never reaches, or whose failure there is handled.
 const exemption = "# not on macOS"
 
-// exemptScripts are the libraries of cluster.sh, which still need bash 4.
-var exemptScripts = regexp.MustCompile(`^scripts/(cluster|nodes|members|failover|flags|roles|partition|slow|start|control)\.sh$`)
-
 // lintScripts checks every Makefile and .sh file, including those of nested modules.
 //
 // It reads single lines, so two differences of bash 3.2 are left to the author. With set -u, an
@@ -91,7 +88,7 @@ func lintScripts(repository fs.FS) (findings []string, err error) {
 			return nil
 		case base == "Makefile":
 			features = slices.Concat(shellFeatures, makeFeatures)
-		case path.Ext(name) != ".sh" || exemptScripts.MatchString(name):
+		case path.Ext(name) != ".sh":
 			return nil
 		}
 		text, err := fs.ReadFile(repository, name)
