@@ -1,9 +1,10 @@
-// Package process runs the programs that the conformance suite and the exercises check, and lets a
-// check pause and kill them. Start reading at [Start].
+// Package process starts, pauses and kills other programs, and chooses free ports for them. Start
+// reading at [Start].
 package process
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/exec"
 	"runtime"
@@ -21,14 +22,22 @@ type Process struct {
 	exited chan struct{}
 }
 
-// Start starts a command and records the end of its standard error. It also records the standard
-// output, unless the caller has set cmd.Stdout.
+// Start starts a command and records the end of its standard error. A writer in cmd.Stderr receives
+// a copy, except that a file is passed to the process directly and nothing is recorded. The standard
+// output joins the standard error, unless the caller has set cmd.Stdout.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, exited: make(chan struct{})}
-	cmd.Stderr, cmd.SysProcAttr = &p.output, processAttributes()
-	if cmd.Stdout == nil {
-		cmd.Stdout = &p.output
+	switch w := cmd.Stderr.(type) {
+	case nil:
+		cmd.Stderr = &p.output
+	case *os.File:
+	default:
+		cmd.Stderr = io.MultiWriter(&p.output, w)
 	}
+	if cmd.Stdout == nil {
+		cmd.Stdout = cmd.Stderr
+	}
+	cmd.SysProcAttr = processAttributes()
 	cmd.WaitDelay = time.Second // a child that outlives the process may keep its output open
 	started := make(chan error)
 	go func() {
@@ -48,6 +57,12 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	}
 	return p, nil
 }
+
+// PID returns the ID of the process.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Done returns a channel that is closed when the process has exited and its output is complete.
+func (p *Process) Done() <-chan struct{} { return p.exited }
 
 // Exited reports whether the process has exited.
 func (p *Process) Exited() bool {
@@ -84,6 +99,14 @@ func (p *Process) Resume() { p.signal(sigCont) }
 func (p *Process) Kill() {
 	p.signal(sigKill)
 	<-p.exited
+}
+
+// Stop sends SIGTERM and waits until the process has exited. It kills the process after grace.
+func (p *Process) Stop(grace time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	defer cancel()
+	p.signal(sigTerm)
+	p.Wait(ctx)
 }
 
 // Environment returns this process's environment without the variables that configure leasehold,

@@ -4,12 +4,17 @@ package process
 
 import "syscall"
 
-// Supported is false, so callers refuse to run. The other declarations only let the package compile.
+// Supported is false, because a process can be killed here, but not paused, and its children survive.
 const Supported = false
 
 type signal int
 
-const sigKill, sigStop, sigCont signal = 0, 1, 2
+const sigKill, sigStop, sigCont, sigTerm signal = 0, 1, 2, 3
 
-func (p *Process) signalGroup(signal)         {}
+func (p *Process) signalGroup(s signal) {
+	if s == sigKill || s == sigTerm {
+		_ = p.cmd.Process.Kill() // the process may have exited
+	}
+}
+
 func processAttributes() *syscall.SysProcAttr { return nil }

@@ -9,7 +9,7 @@ const Supported = true
 
 type signal = syscall.Signal
 
-const sigKill, sigStop, sigCont = syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGCONT
+const sigKill, sigStop, sigCont, sigTerm = syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGCONT, syscall.SIGTERM
 
 func (p *Process) signalGroup(s signal) {
 	_ = syscall.Kill(-p.cmd.Process.Pid, s) // the group may be gone

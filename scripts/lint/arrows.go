@@ -38,11 +38,14 @@ var arrows = map[string][]string{
 	"client/internal/integration": {},
 
 	// The conformance suite for clients, and the driver that connects the Go client to it.
-	"cli/internal/conformance": {"client", "internal/process", "cli/internal/story"},
+	"cli/internal/conformance": {"internal/localcluster", "cli/internal/story"},
 	"client/internal/driver":   {"client"},
 
-	// The conformance suite and the exercises run other people's programs, and explain failures.
-	"internal/process":   {},
+	// These packages run other programs, and clusters of real nodes, as child processes.
+	"internal/process":      {},
+	"internal/localcluster": {"internal/process", "client"},
+
+	// The conformance suite and the exercises explain failures with this package.
 	"cli/internal/story": {},
 
 	// The exercises of the course: what their checkers share, and the checker of each.
@@ -129,7 +132,7 @@ var arrows = map[string][]string{
 	"torture/sets":          {"torture/internal/recipe"},
 	"torture/mutants":       {"internal/replay"},
 	"torture/mutants/build": {"torture/mutants"},
-	"torture":               {"torture/check", "torture/work", "torture/sets", "torture/internal/nemesis", "picture"},
+	"torture":               {"torture/check", "torture/work", "torture/sets", "torture/internal/nemesis", "picture", "internal/localcluster"},
 
 	// Real and simulated clusters share the code that generates and plays fault schedules.
 	"internal/steps":           {"faults"},
