@@ -2,202 +2,132 @@ package torture
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
 	"net"
+	"path/filepath"
+	"slices"
 	"strconv"
-	"strings"
-	"sync"
 	"time"
 
 	"leasehold/client"
+	"leasehold/httpapi/wire"
+	"leasehold/internal/localcluster"
+	"leasehold/torture/work"
 )
 
-// responseTimeout limits the wait for a node's response. On a busy machine a response can take a
-// second, and a retry would not be faster.
-const responseTimeout = 5 * time.Second
+// These are the settings of the nodes under test. Snapshots are frequent, so that a run takes many
+// of them and a node that was down needs one to catch up.
+const (
+	heartbeatTimeout  = 500 * time.Millisecond
+	snapshotThreshold = 64
+	snapshotInterval  = time.Second
+	trailingLogs      = 32
+)
 
-// cluster is the set of nodes under test.
+const (
+	// responseTimeout limits the wait for a node's response. On a busy machine a response can take a
+	// second, and a retry would not be faster.
+	responseTimeout = 5 * time.Second
+	// stateTimeout limits the wait for a node to start, for a leader, and for the nodes to converge.
+	stateTimeout = 20 * time.Second
+	// stopTimeout limits the wait for a node to exit on SIGTERM.
+	stopTimeout = 5 * time.Second
+)
+
+type node = localcluster.Node
+
+// cluster is the set of nodes under test, and their output.
 type cluster struct {
-	nodes []*node
-	api   *client.API // for requests that are not part of the workload
-
-	mu     sync.Mutex // guards closed
-	closed bool
+	*localcluster.Cluster
+	outputs map[*node]*output
 }
 
-// prepare creates the nodes without starting them. No process can be started after ctx has ended.
-func prepare(ctx context.Context, cfg *Config) (*cluster, error) {
-	addresses, err := freeAddresses(cfg.Nodes, cfg.Port)
+// prepare creates the nodes without starting them. Their data and their output are under cfg.Out.
+func prepare(cfg *Config) (*cluster, error) {
+	members, err := chooseMembers(cfg.Nodes, cfg.Port)
 	if err != nil {
 		return nil, err
 	}
-	var members []string
-	for i, address := range addresses {
-		members = append(members, fmt.Sprintf("n%d=%s", i+1, address))
+	local, err := localcluster.New(localcluster.Config{
+		Program: cfg.Program, Dir: filepath.Join(cfg.Out, "data"), Members: members, Timeout: stateTimeout,
+		Client: client.Config{Timeout: responseTimeout, TryTimeout: responseTimeout},
+		Flags: []string{
+			"--lab", "--lab-seed", strconv.FormatUint(cfg.Seed, 10),
+			"--heartbeat-timeout", heartbeatTimeout.String(), "--election-timeout", heartbeatTimeout.String(),
+			"--snapshot-threshold", strconv.Itoa(snapshotThreshold), "--snapshot-interval", snapshotInterval.String(),
+			"--trailing-logs", strconv.Itoa(trailingLogs),
+			"--max-ttl", work.DefaultConfig().LongestTTL.String(), "--max-waiters", strconv.Itoa(work.DefaultConfig().Waiters),
+		},
+	})
+	if err != nil {
+		return nil, err
 	}
-	start := starter(ctx.Done())
-	c := new(cluster)
-	for i, address := range addresses {
-		n, err := newNode(cfg, fmt.Sprintf("n%d", i+1), address, strings.Join(members, ","), cfg.Out, start)
+	c := &cluster{local, make(map[*node]*output)}
+	for _, n := range c.Nodes {
+		o, err := newOutput(filepath.Join(cfg.Out, n.ID+".log"))
 		if err != nil {
+			c.close()
 			return nil, err
 		}
-		c.nodes = append(c.nodes, n)
+		c.outputs[n], n.Log = o, o
 	}
-	c.api, err = client.NewAPI(client.Config{Servers: addresses, Timeout: responseTimeout, TryTimeout: responseTimeout})
-	return c, err
+	return c, nil
 }
 
-// freeAddresses returns count loopback addresses with consecutive free ports, starting at port. If
-// port is 0, it chooses ports below the operating system's range for outgoing connections.
-func freeAddresses(count, port int) ([]string, error) {
-	for range 100 {
-		from := port
-		if from == 0 {
-			from = 14000 + 10*rand.IntN(400) // CONTRIBUTING.md lists the ranges
-		}
-		addresses, err := checkFree(from, count)
-		if err == nil {
-			return addresses, nil
-		}
-		if port != 0 {
-			return nil, err
-		}
+// chooseMembers returns members on consecutive ports from port, or on any free ports if port is 0.
+func chooseMembers(count, port int) (localcluster.Members, error) {
+	if port == 0 {
+		return localcluster.Reserve(count)
 	}
-	return nil, fmt.Errorf("could not find %d free ports", count)
-}
-
-func checkFree(from, count int) (addresses []string, err error) {
-	for i := range count {
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(from+i))
-		l, err := net.Listen("tcp", address)
+	members := localcluster.Consecutive(port-1, count)
+	// If another cluster listened on these ports, the run would inject its faults into that cluster.
+	for _, m := range members {
+		l, err := net.Listen("tcp", m.Address)
 		if err != nil {
 			return nil, err
 		}
 		l.Close()
-		addresses = append(addresses, address)
 	}
-	return addresses, nil
+	return members, nil
 }
 
 // open starts all nodes and waits until there is a leader.
 func (c *cluster) open(ctx context.Context) error {
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		if err := c.startNode(ctx, n); err != nil {
 			return err
 		}
 	}
-	return c.until(ctx, startTimeout, "a leader", func(views []view) bool { return leaderOf(views) != "" })
+	_, err := c.AwaitLeader(ctx)
+	return err
 }
 
 // startNode starts a node and waits until it responds.
 func (c *cluster) startNode(ctx context.Context, n *node) error {
-	c.mu.Lock()
-	closed := c.closed
-	c.mu.Unlock()
-	if closed {
-		return errStopped
-	}
-	ended, err := n.begin()
-	if err != nil {
+	c.outputs[n].noteStart()
+	if err := n.Start(); err != nil {
 		return err
 	}
-	return n.awaitResponse(ctx, c.api, ended)
+	c.outputs[n].noteExit(n.Process())
+	return c.AwaitResponse(ctx, n)
 }
 
 // close kills all processes.
 func (c *cluster) close() {
-	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
-	for _, n := range c.nodes {
-		n.kill()
-		n.output.close()
+	c.Close()
+	for _, o := range c.outputs {
+		o.close()
 	}
-	c.api.Close()
 }
 
 func (c *cluster) ids() (ids []string) {
-	for _, n := range c.nodes {
-		ids = append(ids, n.id)
+	for _, n := range c.Nodes {
+		ids = append(ids, n.ID)
 	}
 	return ids
 }
 
-func (c *cluster) addresses() (all []string) {
-	for _, n := range c.nodes {
-		all = append(all, n.address)
-	}
-	return all
-}
-
-func (c *cluster) node(id string) *node {
-	for _, n := range c.nodes {
-		if n.id == id {
-			return n
-		}
-	}
-	return nil
-}
-
-// view is the status that a node reports. It is the zero value if the node does not respond.
-type view struct {
-	id, role      string
-	term, applied uint64
-	committed     uint64
-}
-
-// views requests the status of all nodes concurrently.
-func (c *cluster) views(ctx context.Context) []view {
-	all := make([]view, len(c.nodes))
-	var requests sync.WaitGroup
-	for i, n := range c.nodes {
-		requests.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, time.Second)
-			defer cancel()
-			if s, err := c.api.Status(ctx, n.address); err == nil {
-				all[i] = view{s.ID, s.Role, s.Term, s.AppliedIndex, s.CommitIndex}
-			}
-		})
-	}
-	requests.Wait()
-	return all
-}
-
-// until polls the nodes until reached returns true. The error for a timeout mentions what.
-func (c *cluster) until(ctx context.Context, timeout time.Duration, what string, reached func([]view) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for {
-		if reached(c.views(ctx)) {
-			return nil
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("the cluster did not reach the expected state (%s) within %v", what, timeout)
-		}
-	}
-}
-
-// leaderOf returns the node that leads in the highest term, or "" if there is no leader.
-func leaderOf(views []view) (id string) {
-	term := uint64(0)
-	for _, v := range views {
-		if v.role == "leader" && v.term > term {
-			id, term = v.id, v.term
-		}
-	}
-	return id
-}
-
 // converged reports whether there is a leader, and all nodes have the same applied index.
-func converged(views []view) bool {
-	for _, v := range views {
-		if v.id == "" || v.applied != views[0].applied {
-			return false
-		}
-	}
-	return leaderOf(views) != ""
+func converged(all []wire.Status) bool {
+	differs := func(s wire.Status) bool { return s.ID == "" || s.AppliedIndex != all[0].AppliedIndex }
+	return !slices.ContainsFunc(all, differs) && localcluster.LeaderOf(all) != ""
 }

@@ -9,7 +9,7 @@
 //
 // Start reading at run.go. The main parts are:
 //
-//   - A node is a data directory and the process that currently runs on it.
+//   - Package localcluster runs the nodes, with the settings in cluster.go.
 //   - Package nemesis plays the schedule and restarts nodes that have exited. It acts on the
 //     processes through realNodes in inject.go.
 //   - The monitor reads each node's log before compaction removes the entries.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,9 @@ import (
 // Other failures to start may be caused by the machine, so they lead to no verdict.
 var errNoRestart = errors.New("the node has stopped permanently")
 
+// exitPermanent is the exit code by which "leasehold serve" says that a restart is useless.
+const exitPermanent = 78
+
 // memberTimeout limits a leadership transfer, and one attempt to replace a member.
 const memberTimeout = 2 * time.Second
 
@@ -35,14 +37,11 @@ type realNodes struct {
 
 func (r *realNodes) Leader() string { return r.monitor.leader() }
 
-func (r *realNodes) Running(id string) bool {
-	p, _ := r.cluster.node(id).process()
-	return p != nil
-}
+func (r *realNodes) Running(id string) bool { return r.cluster.Node(id).Running() }
 
 // Start aborts the run if the node fails to start ten times.
 func (r *realNodes) Start(ctx context.Context, id string) {
-	n := r.cluster.node(id)
+	n := r.cluster.Node(id)
 	var err error
 	for range 10 {
 		if ctx.Err() != nil {
@@ -51,53 +50,51 @@ func (r *realNodes) Start(ctx context.Context, id string) {
 		if err = r.cluster.startNode(ctx, n); err == nil || ctx.Err() != nil {
 			return
 		}
-		n.kill()
+		n.Kill()
 		kind := "no start"
-		if n.wasRemoved() {
+		if wasRemoved(n) {
 			kind = string(faults.Replace)
 			r.Wipe(id)
 		}
 		r.log.Add(history.Fault{From: r.log.Now(), To: r.log.Now(), Kind: kind, Nodes: []string{id}, Detail: err.Error()})
 		work.Sleep(ctx, nemesis.RestartDelay)
 	}
-	if n.hasStoppedPermanently() {
+	if n.Process().State().ExitCode() == exitPermanent {
 		err = fmt.Errorf("%w: %w", errNoRestart, err)
 	}
 	r.abort(fmt.Errorf("restart node %s: %w", id, err))
 }
 
 func (r *realNodes) Wait(ctx context.Context, id string) (kind, detail string) {
-	n := r.cluster.node(id)
-	if p, ended := n.process(); p != nil {
-		select {
-		case <-ended:
-		case <-ctx.Done():
-		}
+	n := r.cluster.Node(id)
+	select {
+	case <-n.Process().Done():
+	case <-ctx.Done():
 	}
-	if n.wasRemoved() {
-		return string(faults.Replace), n.output.lastLine()
+	if wasRemoved(n) {
+		return string(faults.Replace), n.LastLine()
 	}
-	return "failed", n.output.lastLine()
+	return "failed", n.LastLine()
 }
 
 // wasRemoved reports whether the last process exited because the node is no longer a member. This
 // happens when a delayed removal of the old member hits the node that has replaced it.
-func (n *node) wasRemoved() bool {
-	return strings.Contains(n.output.lastLine(), " was removed at index ")
+func wasRemoved(n *node) bool {
+	return strings.Contains(n.LastLine(), " was removed at index ")
 }
 
 func (r *realNodes) Stop(step faults.Step) {
 	if step.Kind == faults.Stop {
-		r.cluster.node(step.Node).stop()
+		r.cluster.Node(step.Node).Stop(stopTimeout)
 	} else {
 		r.Kill(step.Node)
 	}
 }
 
-func (r *realNodes) Kill(id string) { r.cluster.node(id).kill() }
+func (r *realNodes) Kill(id string) { r.cluster.Node(id).Kill() }
 
 func (r *realNodes) Wipe(id string) {
-	if err := os.RemoveAll(filepath.Join(r.cluster.node(id).dir, "data", id)); err != nil {
+	if err := os.RemoveAll(r.cluster.Node(id).Data); err != nil {
 		r.abort(err)
 	}
 }
@@ -105,7 +102,7 @@ func (r *realNodes) Wipe(id string) {
 // Rejoin always returns 0, because polling cannot show exactly when the node began to vote.
 func (r *realNodes) Rejoin(ctx context.Context, id string) time.Duration {
 	for done := false; !done && ctx.Err() == nil; {
-		done = r.tryRejoin(ctx, r.cluster.node(id))
+		done = r.tryRejoin(ctx, r.cluster.Node(id))
 		work.Sleep(ctx, nemesis.RejoinInterval)
 	}
 	return 0
@@ -116,29 +113,29 @@ func (r *realNodes) Rejoin(ctx context.Context, id string) time.Duration {
 func (r *realNodes) tryRejoin(ctx context.Context, n *node) bool {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	c, err := r.cluster.api.Members(ctx)
-	i := slices.IndexFunc(c.Members, func(m wire.Member) bool { return m.ID == n.id && m.Suffrage == "voter" })
+	c, err := r.cluster.API.Members(ctx)
+	i := slices.IndexFunc(c.Members, func(m wire.Member) bool { return m.ID == n.ID && m.Suffrage == "voter" })
 	if err != nil || i < 0 {
 		return false
 	}
 	reachable := c.Members[i].Reachable != nil && *c.Members[i].Reachable
 	if !reachable {
-		_, _ = r.cluster.api.RemoveNode(ctx, n.id) // the next attempt repeats a failed removal
+		_, _ = r.cluster.API.RemoveNode(ctx, n.ID) // the next attempt repeats a failed removal
 	}
-	s, err := r.cluster.api.Status(ctx, n.address) // the leader's information may be a second old
+	s, err := r.cluster.API.Status(ctx, n.Address) // the leader's information may be a second old
 	return reachable && err == nil && s.Role != "starting"
 }
 
 // Inject is never exact, because signals and requests take effect after an unknown delay.
 func (r *realNodes) Inject(ctx context.Context, step faults.Step) (exact bool, err error) {
-	n := r.cluster.node(step.Node)
+	n := r.cluster.Node(step.Node)
 	switch step.Kind {
 	case faults.Pause:
-		err = n.pause(ctx, step.Duration())
+		err = pause(ctx, n, step.Duration())
 	case faults.Transfer:
 		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 		defer cancel()
-		_, err = r.cluster.api.Transfer(ctx, "")
+		_, err = r.cluster.API.Transfer(ctx, "")
 	default:
 		err = r.request(ctx, n, step.Fault)
 	}
@@ -146,23 +143,25 @@ func (r *realNodes) Inject(ctx context.Context, step faults.Step) (exact bool, e
 }
 
 // pause suspends the process for d, as a busy machine or a debugger might.
-func (n *node) pause(ctx context.Context, d time.Duration) error {
-	p, _ := n.process()
-	if p == nil {
+func pause(ctx context.Context, n *node, d time.Duration) error {
+	p := n.Process()
+	if p.Exited() {
 		return nemesis.ErrDown
 	}
-	if err := suspend(p); err != nil {
-		return err
-	}
+	p.Pause()
 	work.Sleep(ctx, d)
-	return resume(p)
+	if p.Exited() {
+		return os.ErrProcessDone
+	}
+	p.Resume()
+	return nil
 }
 
 // request makes a node inject a fault into itself, and waits until the fault has ended.
 func (r *realNodes) request(ctx context.Context, n *node, f faults.Fault) error {
 	attempt, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	begun, err := r.cluster.api.BeginFault(attempt, n.address, wire.FaultRequest{Fault: f})
+	begun, err := r.cluster.API.BeginFault(attempt, n.Address, wire.FaultRequest{Fault: f})
 	if errors.Is(err, client.ErrUnknown) {
 		r.waitUntilHealed(ctx, n, f)
 		return nil
@@ -173,7 +172,7 @@ func (r *realNodes) request(ctx context.Context, n *node, f faults.Fault) error 
 	if !work.Sleep(ctx, f.Duration()) {
 		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_, _ = r.cluster.api.HealFault(heal, n.address, begun.ID) // the fault also ends by itself
+		_, _ = r.cluster.API.HealFault(heal, n.Address, begun.ID) // the fault also ends by itself
 	}
 	return nil
 }
@@ -183,9 +182,9 @@ func (r *realNodes) request(ctx context.Context, n *node, f faults.Fault) error 
 func (r *realNodes) waitUntilHealed(ctx context.Context, n *node, f faults.Fault) {
 	for work.Sleep(ctx, f.Duration()) {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		active, err := r.cluster.api.Faults(attempt, n.address)
+		active, err := r.cluster.API.Faults(attempt, n.Address)
 		cancel()
-		if !r.Running(n.id) || err == nil && len(active.Faults) == 0 {
+		if !r.Running(n.ID) || err == nil && len(active.Faults) == 0 {
 			return
 		}
 	}

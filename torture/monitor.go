@@ -46,9 +46,9 @@ type nodeMonitor struct {
 
 func newMonitor(c *cluster, log *work.Log) *monitor {
 	w := &monitor{cluster: c, log: log}
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		one := &nodeMonitor{monitor: w, node: n}
-		one.collector = history.Collector{Node: n.id, To: log.Recorder, Fetch: one.fetch}
+		one.collector = history.Collector{Node: n.ID, To: log.Recorder, Fetch: one.fetch}
 		w.all = append(w.all, one)
 	}
 	return w
@@ -107,7 +107,7 @@ var errUnclearSnapshot = errors.New("cannot determine whether a snapshot was tak
 func (m *nodeMonitor) fetch(ctx context.Context, from uint64, limit int) (history.Page, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	status, err := m.cluster.api.Status(ctx, m.node.address)
+	status, err := m.cluster.API.Status(ctx, m.node.Address)
 	if err != nil {
 		return history.Page{}, err
 	}
@@ -116,7 +116,7 @@ func (m *nodeMonitor) fetch(ctx context.Context, from uint64, limit int) (histor
 	if status.AppliedIndex < from {
 		return page, nil
 	}
-	log, err := m.cluster.api.Log(ctx, m.node.address, from, limit)
+	log, err := m.cluster.API.Log(ctx, m.node.Address, from, limit)
 	if err != nil {
 		return history.Page{}, err
 	}
@@ -141,7 +141,7 @@ func (m *nodeMonitor) fetch(ctx context.Context, from uint64, limit int) (histor
 // origin of a snapshot stays unknown, checkSnapshot assumes that it came from a leader.
 func (m *nodeMonitor) checkSnapshot(status wire.Status, from uint64) error {
 	const timeout = 2 * time.Second
-	own, arrived, _ := m.node.output.snapshots(status.SnapshotIndex)
+	own, arrived, _ := m.cluster.outputs[m.node].snapshots(status.SnapshotIndex)
 	switch {
 	case status.SnapshotIndex < from || own && arrived == m.known:
 		m.unclear = 0
@@ -164,14 +164,14 @@ func (m *nodeMonitor) sample(ctx context.Context, s wire.Status) {
 		return
 	}
 	m.sampled = now
-	if f, err := m.cluster.api.Faults(ctx, m.node.address); err == nil {
+	if f, err := m.cluster.API.Faults(ctx, m.node.Address); err == nil {
 		m.held = f.HeldBack
 	}
 	hash, err := strconv.ParseUint(s.StateHash, 16, 64)
 	if err != nil {
 		return
 	}
-	_, _, installed := m.node.output.snapshots(s.SnapshotIndex)
+	_, _, installed := m.cluster.outputs[m.node].snapshots(s.SnapshotIndex)
 	m.log.Add(history.Sample{
 		At: now, Node: s.ID, Term: s.Term, Role: s.Role, Applied: s.AppliedIndex, Snapshot: s.SnapshotIndex,
 		Marks: []history.Mark{{Index: s.AppliedIndex, Hash: history.Hash(hash)}}, Installed: installed, Dropped: m.held,

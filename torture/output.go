@@ -7,14 +7,17 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"leasehold/internal/process"
 )
 
 // output copies a node's output to a file, and scans it for lines about snapshots.
 type output struct {
+	noting sync.WaitGroup // counts the goroutine of noteExit
+
 	mu        sync.Mutex // guards the fields below
 	file      *os.File
 	rest      string          // incomplete line at the end of the output
-	last      string          // last complete line
 	own       map[uint64]bool // indexes of the snapshots that the node took itself
 	arrived   uint64          // number of snapshots from a leader that have reached the disk
 	installed uint64          // number of snapshots from a leader that have been installed
@@ -31,7 +34,6 @@ func (o *output) Write(b []byte) (int, error) {
 	lines := strings.Split(o.rest+string(b), "\n")
 	o.rest = lines[len(lines)-1]
 	for _, line := range lines[:len(lines)-1] {
-		o.last = line
 		o.readLocked(line)
 	}
 	return o.file.Write(b)
@@ -59,10 +61,18 @@ func (o *output) note(text string) {
 	fmt.Fprintf(o.file, "--- %s %s ---\n", time.Now().UTC().Format(time.RFC3339Nano), text)
 }
 
-func (o *output) lastLine() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.last
+// noteStart marks the start of a process, after the exit of the previous process has been marked.
+func (o *output) noteStart() {
+	o.noting.Wait()
+	o.note("starts")
+}
+
+// noteExit marks the exit of p when it happens.
+func (o *output) noteExit(p *process.Process) {
+	o.noting.Go(func() {
+		<-p.Done()
+		o.note("ended: " + p.State().String())
+	})
 }
 
 // snapshots reports whether the node itself took the snapshot at index, and how many snapshots it
@@ -73,4 +83,8 @@ func (o *output) snapshots(index uint64) (own bool, arrived, installed uint64) {
 	return o.own[index], o.arrived, o.installed
 }
 
-func (o *output) close() { _ = o.file.Close() }
+// close closes the file. The process must have exited.
+func (o *output) close() {
+	o.noting.Wait()
+	_ = o.file.Close()
+}

@@ -11,11 +11,14 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/internal/process"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
 	"leasehold/torture/internal/nemesis"
 	"leasehold/torture/work"
 )
+
+var errStopped = errors.New("the run has ended")
 
 // Outcome is the result of a run.
 type Outcome struct {
@@ -41,6 +44,9 @@ type Outcome struct {
 func Run(ctx context.Context, cfg Config) (*Outcome, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
+	}
+	if !process.Supported {
+		return nil, errors.New("torture pauses processes, which needs a Unix system such as Linux or macOS")
 	}
 	r := &run{cfg: cfg}
 	if err := r.open(); err != nil {
@@ -90,7 +96,7 @@ func (r *run) open() error {
 func (r *run) do(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	if r.cluster, err = prepare(ctx, &r.cfg); err != nil {
+	if r.cluster, err = prepare(&r.cfg); err != nil {
 		return err
 	}
 	defer os.RemoveAll(filepath.Join(r.cfg.Out, "data"))
@@ -116,8 +122,8 @@ func (r *run) play(ctx context.Context, cancel context.CancelCauseFunc, schedule
 	defer r.nemesis.Wait()
 	defer background.Wait()
 	defer cancel(errStopped)
-	for _, n := range r.cluster.nodes {
-		r.nemesis.Supervise(ctx, n.id)
+	for _, n := range r.cluster.Nodes {
+		r.nemesis.Supervise(ctx, n.ID)
 	}
 	background.Go(func() { r.monitor.watch(ctx) })
 	background.Go(func() { r.machine.watch(ctx) })
@@ -141,7 +147,7 @@ func cause(ctx context.Context, err error) error {
 
 func (r *run) work() work.Config {
 	w := work.DefaultConfig()
-	w.Servers, w.Seed, w.Log, w.Until = r.cluster.addresses(), r.cfg.Seed, r.log, r.cfg.Duration
+	w.Servers, w.Seed, w.Log, w.Until = r.cluster.Members.Addresses(), r.cfg.Seed, r.log, r.cfg.Duration
 	w.Dial = func(string) work.Dial { return new(net.Dialer).DialContext }
 	return w
 }
@@ -149,8 +155,7 @@ func (r *run) work() work.Config {
 // finish waits until all nodes have applied the same entries, and reads the rest of their logs.
 // Without the complete log, a response whose entry is missing cannot be checked.
 func (r *run) finish(ctx context.Context) {
-	const timeout = 20 * time.Second
-	err := r.cluster.until(ctx, timeout, "the same entry on all nodes", converged)
+	err := r.cluster.Await(ctx, "the same entry on all nodes", converged)
 	if err == nil {
 		err = r.monitor.finish(ctx)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/localcluster"
 	"leasehold/torture/work"
 )
 
@@ -43,8 +44,8 @@ func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
 		t.Run(commit, func(t *testing.T) {
 			released := releasedProgram(t, commit)
 			c := startUpgradeCluster(t, released)
-			t.Parallel() // only now, so that the next cluster finds these ports taken
-			c.load = startLoad(t, c.addresses())
+			t.Parallel()
+			c.load = startLoad(t, c.Members.Addresses())
 			c.awaitProgress()
 
 			first := c.follower(released)
@@ -53,15 +54,15 @@ func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
 
 			// The second node crashes, so the current version opens a log that was not closed.
 			second := c.follower(released)
-			c.stopNode(second, (*node).kill)
+			c.stopNode(second, (*node).Kill)
 			c.startAs(second, current)
 			c.awaitProgress()
 
-			last := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.program == released })]
+			last := c.Nodes[slices.IndexFunc(c.Nodes, func(n *node) bool { return n.Program == released })]
 			c.restartBySnapshot(last, released)
 			c.runMixed(current)
 
-			c.stopNode(last, (*node).stop)
+			c.stopNode(last, stopGracefully)
 			c.startAs(last, current)
 			c.awaitProgress()
 
@@ -119,7 +120,7 @@ type upgradeCluster struct {
 func startUpgradeCluster(t *testing.T, program string) *upgradeCluster {
 	cfg := DefaultConfig()
 	cfg.Program, cfg.Out = program, t.ArtifactDir()
-	prepared, err := prepare(t.Context(), &cfg)
+	prepared, err := prepare(&cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,10 +131,10 @@ func startUpgradeCluster(t *testing.T, program string) *upgradeCluster {
 			t.Log("run the test with -artifacts to keep the logs of the nodes")
 		}
 	})
-	for _, n := range c.nodes {
-		n.args[slices.Index(n.args, "--max-ttl")+1] = longTTL.String()
+	for _, n := range c.Nodes {
+		n.Args[slices.Index(n.Args, "--max-ttl")+1] = longTTL.String()
 		// A node that restarts immediately should catch up from the log, not from a snapshot.
-		n.args[slices.Index(n.args, "--trailing-logs")+1] = "256"
+		n.Args[slices.Index(n.Args, "--trailing-logs")+1] = "256"
 	}
 	if err := c.open(t.Context()); err != nil {
 		t.Fatal(err)
@@ -154,16 +155,16 @@ func (c *upgradeCluster) await(pending func() error) {
 		case err == nil:
 			return
 		case time.Now().After(deadline):
-			c.t.Fatalf("after %v: %v\nnodes: %+v", upgradeTimeout, err, c.views(c.t.Context()))
+			c.t.Fatalf("after %v: %v\nnodes: %+v", upgradeTimeout, err, c.Statuses(c.t.Context()))
 		}
 	}
 }
 
 func (c *upgradeCluster) requireRunning() {
 	c.t.Helper()
-	for _, n := range c.nodes {
-		if p, _ := n.process(); p == nil && n != c.stopped {
-			c.t.Fatalf("%s exited by itself: %s", n.id, n.output.lastLine())
+	for _, n := range c.Nodes {
+		if !n.Running() && n != c.stopped {
+			c.t.Fatalf("%s exited by itself: %s", n.ID, n.LastLine())
 		}
 	}
 }
@@ -172,7 +173,7 @@ func (c *upgradeCluster) requireRunning() {
 func (c *upgradeCluster) leader() (leader *node) {
 	c.t.Helper()
 	c.await(func() error {
-		if leader = c.node(leaderOf(c.views(c.t.Context()))); leader == nil {
+		if leader = c.Node(localcluster.LeaderOf(c.Statuses(c.t.Context()))); leader == nil {
 			return errors.New("there is no leader")
 		}
 		return nil
@@ -183,8 +184,10 @@ func (c *upgradeCluster) leader() (leader *node) {
 // follower returns a follower that runs the program. At least two nodes must run it.
 func (c *upgradeCluster) follower(program string) *node {
 	leader := c.leader()
-	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != leader && n.program == program })]
+	return c.Nodes[slices.IndexFunc(c.Nodes, func(n *node) bool { return n != leader && n.Program == program })]
 }
+
+func stopGracefully(n *node) { n.Stop(stopTimeout) }
 
 func (c *upgradeCluster) stopNode(n *node, stop func(*node)) {
 	c.t.Helper()
@@ -197,14 +200,14 @@ func (c *upgradeCluster) stopNode(n *node, stop func(*node)) {
 func (c *upgradeCluster) startAs(n *node, program string) {
 	c.t.Helper()
 	committed := c.load.highestToken()
-	n.program, c.stopped = program, nil
+	n.Program, c.stopped = program, nil
 	if err := c.startNode(c.t.Context(), n); err != nil {
 		c.t.Fatal(err)
 	}
 	c.await(func() error {
-		s, err := c.api.Status(c.t.Context(), n.address)
+		s, err := c.API.Status(c.t.Context(), n.Address)
 		if err == nil && (s.Leader == nil || s.AppliedIndex < committed) {
-			err = fmt.Errorf("%s has not caught up with entry %d", n.id, committed)
+			err = fmt.Errorf("%s has not caught up with entry %d", n.ID, committed)
 		}
 		return err
 	})
@@ -214,17 +217,17 @@ func (c *upgradeCluster) startAs(n *node, program string) {
 // needs, and then starts it with the program.
 func (c *upgradeCluster) restartBySnapshot(n *node, program string) {
 	c.t.Helper()
-	c.stopNode(n, (*node).stop)
+	c.stopNode(n, stopGracefully)
 	// After the first compaction the leader cannot build another request with entries for the node,
 	// but an earlier request may still wait for its connection. The second compaction removes the
 	// entries that follow that request.
 	c.awaitCompaction()
 	c.awaitCompaction()
-	_, _, before := n.output.snapshots(0)
+	_, _, before := c.outputs[n].snapshots(0)
 	c.startAs(n, program)
 	c.await(func() error {
-		if _, _, installed := n.output.snapshots(0); installed == before {
-			return fmt.Errorf("%s has not installed a snapshot", n.id)
+		if _, _, installed := c.outputs[n].snapshots(0); installed == before {
+			return fmt.Errorf("%s has not installed a snapshot", n.ID)
 		}
 		return nil
 	})
@@ -236,12 +239,12 @@ func (c *upgradeCluster) awaitCompaction() {
 	c.awaitProgress()
 	index := c.load.highestToken()
 	c.await(func() error {
-		for _, n := range c.nodes {
+		for _, n := range c.Nodes {
 			if n == c.stopped {
 				continue
 			}
-			if log, err := c.api.Log(c.t.Context(), n.address, index, 1); err != nil || log.First <= index {
-				return errors.Join(fmt.Errorf("%s has not compacted entry %d", n.id, index), err)
+			if log, err := c.API.Log(c.t.Context(), n.Address, index, 1); err != nil || log.First <= index {
+				return errors.Join(fmt.Errorf("%s has not compacted entry %d", n.ID, index), err)
 			}
 		}
 		return nil
@@ -255,10 +258,10 @@ func (c *upgradeCluster) runMixed(program string) {
 	c.t.Helper()
 	for range 5 {
 		leader := c.leader()
-		if leader.program != program {
-			c.stopNode(leader, (*node).stop)
+		if leader.Program != program {
+			c.stopNode(leader, stopGracefully)
 			c.awaitProgress()
-			c.startAs(leader, leader.program)
+			c.startAs(leader, leader.Program)
 			continue
 		}
 		c.runFor(mixedPhase)
@@ -267,7 +270,7 @@ func (c *upgradeCluster) runMixed(program string) {
 			c.runFor(mixedPhase)
 			c.awaitEqualStates()
 		})
-		if c.leader().program == program {
+		if c.leader().Program == program {
 			return
 		}
 	}
@@ -302,10 +305,10 @@ func (c *upgradeCluster) awaitProgress() {
 // awaitEqualStates waits until all nodes have applied the same entries, and compares their hashes.
 func (c *upgradeCluster) awaitEqualStates() {
 	c.t.Helper()
-	all := make([]wire.Status, len(c.nodes))
+	all := make([]wire.Status, len(c.Nodes))
 	c.await(func() (err error) {
-		for i, n := range c.nodes {
-			if all[i], err = c.api.Status(c.t.Context(), n.address); err != nil {
+		for i, n := range c.Nodes {
+			if all[i], err = c.API.Status(c.t.Context(), n.Address); err != nil {
 				return err
 			}
 			if all[i].AppliedIndex != all[0].AppliedIndex {

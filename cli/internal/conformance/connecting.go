@@ -19,10 +19,10 @@ import (
 func otherCluster(t *trial) {
 	const rule = "Use the cluster to which most servers belong, according to the response header X-Leasehold-Cluster, and send that header with every request."
 	stranger := t.startCluster([]string{"stranger"}, client.Config{})
-	n := t.newNetwork(append(stranger.nodes, t.cluster.followersFirst()...))
+	n := t.newNetwork(append(stranger.Nodes, t.cluster.followersFirst()...))
 	d := t.startDriverOn(n, t.config.Driver, command{})
 	mustIgnoreStranger := func(name string) {
-		l, err := stranger.api.Lease(t.ctx, name, client.Linearizable)
+		l, err := stranger.API.Lease(t.ctx, name, client.Linearizable)
 		t.must(err, "read "+name+" in the other cluster")
 		if l.Token != 0 {
 			t.failf("The client acquired %s from the node of the other cluster. %s", name, rule)
@@ -57,7 +57,7 @@ func tlsAndKeys(t *trial) {
 		"--tls-cert", filepath.Join(certs, "127.0.0.1.pem"), "--tls-key", filepath.Join(certs, "127.0.0.1-key.pem"))
 	start := func(open command, ca, key string) *driver {
 		follower := t.cluster.followersFirst()[0]
-		return t.launchDriver(t.config.Driver, open, "LEASEHOLD_SERVER="+follower.address, "LEASEHOLD_CA="+ca, "LEASEHOLD_KEY="+key)
+		return t.launchDriver(t.config.Driver, open, "LEASEHOLD_SERVER="+follower.Address, "LEASEHOLD_CA="+ca, "LEASEHOLD_KEY="+key)
 	}
 	mustHideKey := func(d *driver, r reply, key string) {
 		if strings.Contains(r.Message+strings.Join(d.process.Output(100), "\n"), key) {

@@ -71,7 +71,7 @@ const contestTTL = 2 * time.Second
 func (c *contest) run(t *trial, drivers []string) {
 	c.t = t
 	for _, path := range drivers {
-		d := t.startDriverOn(t.newNetwork(t.cluster.nodes), []string{path}, command{})
+		d := t.startDriverOn(t.newNetwork(t.cluster.Nodes), []string{path}, command{})
 		c.holders = append(c.holders, &contender{d: d})
 	}
 	for _, h := range c.holders {

@@ -78,7 +78,7 @@ func observe(t *trial) {
 	rival := t.rivalAcquires(wire.AcquireRequest{Name: job, Value: "10.0.0.1:9000"})
 	sees()
 	t.story.Notef("suite", "the rival changes its value")
-	_, err := t.cluster.api.Renew(t.ctx, wire.RenewRequest{Name: job, Holder: rival.Holder, Token: rival.Token, Value: new("10.0.0.2:9000 (Zürich)")})
+	_, err := t.cluster.API.Renew(t.ctx, wire.RenewRequest{Name: job, Holder: rival.Holder, Token: rival.Token, Value: new("10.0.0.2:9000 (Zürich)")})
 	t.must(err, "change the rival's value")
 	sees()
 	t.cluster.kill(streamingNode(d))
@@ -119,7 +119,7 @@ func setValue(t *trial) {
 	set("new value")
 	for _, r := range d.network.sent("renew") {
 		if bytes.Contains(r.body, []byte("old value")) {
-			t.story.Notef("fault", "a late copy of the request with the old value arrives at %s", r.node.id)
+			t.story.Notef("fault", "a late copy of the request with the old value arrives at %s", r.node.ID)
 			res, err := d.network.forward(t.ctx, &r)
 			t.must(err, "deliver a late copy")
 			res.Body.Close()

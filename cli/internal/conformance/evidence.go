@@ -153,7 +153,7 @@ func (d *driver) collect(e *Evidence) {
 	for _, r := range d.network.requests {
 		a := Attempt{
 			Sent: r.at.Sub(begun), Ended: r.ended,
-			Op: r.op, Lease: r.name, Node: r.node.id, RequestID: r.requestID, Body: story.OneLine(string(r.body)),
+			Op: r.op, Lease: r.name, Node: r.node.ID, RequestID: r.requestID, Body: story.OneLine(string(r.body)),
 			Status: r.status, Answered: r.answered, Delay: r.fate.delay, Lost: r.fate.swallow || r.fate.drop, Broken: r.fate.drop,
 		}
 		if r.fate.status != 0 {

@@ -21,8 +21,8 @@ func holdThroughFailover(fail func(*cluster, *node)) func(*trial) {
 		g := d.hold(job, ttl)
 		fail(t.cluster, t.cluster.leader())
 		leader := t.cluster.leader()
-		t.story.Notef("cluster", "%s is the new leader", leader.id)
-		t.record(Incident{Kind: NewLeader, Node: leader.id})
+		t.story.Notef("cluster", "%s is the new leader", leader.ID)
+		t.record(Incident{Kind: NewLeader, Node: leader.ID})
 		g.mustLast(ttl+time.Second, "When a node does not respond, or responds with 503 or 504, send the request to the other nodes until the deadline. Limit each attempt, because a paused node never responds.")
 		g.release()
 	}
@@ -152,7 +152,7 @@ var shortTimeout = command{TimeoutMillis: 2000}
 
 func noServer(t *trial) {
 	d := t.startDriver(shortTimeout)
-	for _, n := range t.cluster.nodes {
+	for _, n := range t.cluster.Nodes {
 		t.cluster.kill(n)
 	}
 	d.expectError(d.acquire(job, shortTTL, 0), "Unavailable", "every connection was refused, so nothing was sent")

@@ -63,8 +63,9 @@ func (t *trial) newNetwork(nodes []*node) *network {
 		t.must(err, "choose a port for a proxy")
 		p := &proxy{network: n, node: target, address: l.Addr().String(), listener: l}
 		t.onCleanup(p.close)
-		n.proxies, target.proxies = append(n.proxies, p), append(target.proxies, p)
-		pairs = append(pairs, target.address, p.address)
+		n.proxies = append(n.proxies, p)
+		t.cluster.proxies[target] = append(t.cluster.proxies[target], p)
+		pairs = append(pairs, target.Address, p.address)
 	}
 	n.rewrite = strings.NewReplacer(pairs...)
 	for _, p := range n.proxies {

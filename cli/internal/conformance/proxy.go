@@ -131,7 +131,7 @@ func (p *proxy) applyRule(ctx context.Context, w http.ResponseWriter, r *request
 
 // forward sends a request to its node. It is also used to deliver a late copy of a request.
 func (n *network) forward(ctx context.Context, r *request) (*http.Response, error) {
-	out, err := http.NewRequestWithContext(ctx, r.method, "http://"+r.node.address+r.uri, bytes.NewReader(r.body))
+	out, err := http.NewRequestWithContext(ctx, r.method, "http://"+r.node.Address+r.uri, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err
 	}

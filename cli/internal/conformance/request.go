@@ -71,11 +71,11 @@ func (r request) succeeded(op string) bool { return r.op == op && r.status == ht
 func (r request) String() string {
 	switch {
 	case r.op == "acquire" && r.wait > 0:
-		return fmt.Sprintf("acquire %s (request_id %q, wait %v) at %s", r.name, r.requestID, r.wait, r.node.id)
+		return fmt.Sprintf("acquire %s (request_id %q, wait %v) at %s", r.name, r.requestID, r.wait, r.node.ID)
 	case r.op == "acquire":
-		return fmt.Sprintf("acquire %s (request_id %q) at %s", r.name, r.requestID, r.node.id)
+		return fmt.Sprintf("acquire %s (request_id %q) at %s", r.name, r.requestID, r.node.ID)
 	case r.op == "renew", r.op == "release":
-		return fmt.Sprintf("%s %s (token %d) at %s", r.op, r.name, r.token, r.node.id)
+		return fmt.Sprintf("%s %s (token %d) at %s", r.op, r.name, r.token, r.node.ID)
 	}
-	return fmt.Sprintf("%s %s at %s", r.method, r.uri, r.node.id)
+	return fmt.Sprintf("%s %s at %s", r.method, r.uri, r.node.ID)
 }

@@ -127,7 +127,7 @@ func (t *trial) poll(timeout time.Duration, condition func() bool) bool {
 
 // lease returns the true state of a lease.
 func (t *trial) lease(name string) wire.Lease {
-	l, err := t.cluster.api.Lease(t.ctx, name, client.Linearizable)
+	l, err := t.cluster.API.Lease(t.ctx, name, client.Linearizable)
 	t.must(err, "read "+name)
 	return l
 }
@@ -145,7 +145,7 @@ func (t *trial) events(prefix string, since uint64) []wire.Event {
 	defer cancel()
 	until := t.lease("any").Index
 	var all []wire.Event
-	for e, err := range t.cluster.api.Watch(ctx, client.WatchOptions{Prefix: prefix, Since: &since, Until: &until}) {
+	for e, err := range t.cluster.API.Watch(ctx, client.WatchOptions{Prefix: prefix, Since: &since, Until: &until}) {
 		t.must(err, "read the events")
 		all = append(all, e)
 	}
@@ -167,7 +167,7 @@ func (t *trial) rivalWaits(name string) wire.Grant {
 
 func (t *trial) rivalAcquires(a wire.AcquireRequest) wire.Grant {
 	a.Holder, a.TTLMillis = rivalHolder, time.Hour.Milliseconds()
-	g, err := t.cluster.api.Acquire(t.ctx, a)
+	g, err := t.cluster.API.Acquire(t.ctx, a)
 	if refusal, ok := err.(*client.Error); ok && refusal.Holder() != "" {
 		t.violatef(BlocksRival, "A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up. On an overloaded machine, repeated changes of leader can also cause this, because each restarts the TTL.", a.Name, describeLease(*refusal.Lease))
 	}
@@ -179,7 +179,7 @@ func (t *trial) rivalAcquires(a wire.AcquireRequest) wire.Grant {
 
 func (t *trial) rivalReleases(g wire.Grant) {
 	t.story.Notef("suite", "the rival releases %s", g.Name)
-	_, err := t.cluster.api.Release(t.ctx, wire.ReleaseRequest{Name: g.Name, Holder: g.Holder, Token: g.Token})
+	_, err := t.cluster.API.Release(t.ctx, wire.ReleaseRequest{Name: g.Name, Holder: g.Holder, Token: g.Token})
 	t.must(err, "release "+g.Name+" as the rival")
 }
 
@@ -188,7 +188,7 @@ const revokeReason = "revoked by the suite"
 func (t *trial) revoke(name string, token uint64) {
 	t.story.Notef("fault", "an operator revokes %s (token %d)", name, token)
 	t.record(Incident{Kind: Revoked, Lease: name, Token: token})
-	_, err := t.cluster.api.Revoke(t.ctx, wire.RevokeRequest{Name: name, Token: token, Reason: revokeReason})
+	_, err := t.cluster.API.Revoke(t.ctx, wire.RevokeRequest{Name: name, Token: token, Reason: revokeReason})
 	t.must(err, "revoke "+name)
 }
 
