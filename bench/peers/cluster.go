@@ -1,15 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"leasehold/internal/process"
 )
 
 // A cluster is the processes of one peer. One goroutine calls its methods, and each process has
@@ -24,20 +26,19 @@ type cluster struct {
 	dir       string
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
-	processes []*process // the latest process of each node
+	processes []*child // the latest process of each node
 	running   sync.WaitGroup
 }
 
-type process struct {
-	*os.Process
-	crashed atomic.Bool   // set before crash sends its signal
-	ended   chan struct{} // closed when the process has exited
+type child struct {
+	*process.Process
+	crashed atomic.Bool // set before crash sends its signal
 }
 
 // start creates a cluster with its files in a new directory below parent. If a node cannot start,
 // or exits unexpectedly, the returned context ends and its cause says why.
 func start(ctx context.Context, p peer, ports ports, parent string) (context.Context, *cluster) {
-	c := &cluster{peer: p, ports: ports, processes: make([]*process, ports.nodes)}
+	c := &cluster{peer: p, ports: ports, processes: make([]*child, ports.nodes)}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	var err error
 	c.dir, err = os.MkdirTemp(parent, "peers.")
@@ -67,18 +68,15 @@ func (c *cluster) startNode(node int) error {
 	if err != nil {
 		return err
 	}
-	var output bytes.Buffer
-	cmd := exec.CommandContext(c.ctx, args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &output, &output, dieWithParent()
-	if err := cmd.Start(); err != nil {
+	started, err := process.Start(exec.Command(args[0], args[1:]...))
+	if err != nil {
 		return err
 	}
-	p := &process{Process: cmd.Process, ended: make(chan struct{})}
+	p := &child{Process: started}
 	c.processes[node] = p
 	c.running.Go(func() {
-		defer close(p.ended)
-		if err := cmd.Wait(); !p.crashed.Load() {
-			c.cancel(fmt.Errorf("node %d of %s exited (%v): %s", node+1, c.peer, err, output.Bytes()[max(0, output.Len()-1000):]))
+		if p.Wait(c.ctx); !p.crashed.Load() {
+			c.cancel(fmt.Errorf("node %d of %s exited (%v): %s", node+1, c.peer, p.State(), strings.Join(p.Output(10), "\n")))
 		}
 	})
 	return nil
@@ -86,12 +84,8 @@ func (c *cluster) startNode(node int) error {
 
 // crash kills a node and returns when its process has exited.
 func (c *cluster) crash(node int) error {
-	p := c.processes[node]
-	p.crashed.Store(true)
-	if err := p.Kill(); err != nil {
-		return err
-	}
-	<-p.ended
+	c.processes[node].crashed.Store(true)
+	c.processes[node].Kill()
 	return nil
 }
 
@@ -99,11 +93,9 @@ func (c *cluster) crash(node int) error {
 // serve requests for some milliseconds after the signal.
 func (c *cluster) freeze(node int) error {
 	p := c.processes[node]
-	if err := p.Signal(syscall.SIGSTOP); err != nil {
-		return err
-	}
+	p.Pause()
 	var status syscall.WaitStatus
-	if _, err := syscall.Wait4(p.Pid, &status, syscall.WUNTRACED, nil); err != nil {
+	if _, err := syscall.Wait4(p.PID(), &status, syscall.WUNTRACED, nil); err != nil {
 		return fmt.Errorf("wait for node %d to stop: %w", node+1, err)
 	}
 	if status.Exited() || status.Signaled() {
@@ -113,4 +105,7 @@ func (c *cluster) freeze(node int) error {
 }
 
 // resume continues a frozen node.
-func (c *cluster) resume(node int) error { return c.processes[node].Signal(syscall.SIGCONT) }
+func (c *cluster) resume(node int) error {
+	c.processes[node].Resume()
+	return nil
+}

@@ -42,8 +42,8 @@ func TestStop_EndsRestartedAndFrozenNodes(t *testing.T) {
 	}
 	c.stop()
 	for _, p := range append(slices.Clone(c.processes), crashed) {
-		if err := p.Signal(syscall.Signal(0)); !errors.Is(err, os.ErrProcessDone) {
-			t.Errorf("process %d is left: %v", p.Pid, err)
+		if err := syscall.Kill(p.PID(), 0); !errors.Is(err, syscall.ESRCH) {
+			t.Errorf("process %d is left: %v", p.PID(), err)
 		}
 	}
 }

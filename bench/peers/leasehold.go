@@ -8,10 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	api "leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/localcluster"
 )
 
 // These are the peer names of the leasehold binary under test and of the version that it is
@@ -38,14 +39,8 @@ func createCerts(program, dir string) error {
 }
 
 func (l leasehold) command(ports ports, node int, dir string) ([]string, error) {
-	var cluster []string
-	for i, address := range ports.addresses(forClients) {
-		cluster = append(cluster, fmt.Sprintf("n%d=%s", i+1, address))
-	}
-	args := []string{
-		l.program, "serve", "--id", fmt.Sprint("n", node+1), "--address", ports.address(node, forClients),
-		"--cluster", strings.Join(cluster, ","), "--data", dir, "--log-level", "warn",
-	}
+	members := localcluster.Consecutive(ports.base, ports.nodes) // these are the ports for clients
+	args := slices.Concat([]string{l.program}, localcluster.ServeArgs(members[node], dir, members), []string{"--log-level", "warn"})
 	if l.certs != "" {
 		args = append(args, "--tls-ca", filepath.Join(l.certs, "ca.pem"),
 			"--tls-cert", filepath.Join(l.certs, "127.0.0.1.pem"), "--tls-key", filepath.Join(l.certs, "127.0.0.1-key.pem"))
