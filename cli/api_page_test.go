@@ -275,20 +275,15 @@ func members(line string) (parts []string) {
 // the other nodes have much longer timeouts.
 func (w world) startThree(t *testing.T) []*server {
 	t.Helper()
-	dir := t.TempDir()
-	var addresses, founders []string
-	for i := range 3 {
-		addresses = append(addresses, dead(t))
-		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
-	}
+	members, dir := reserveMembers(t, 3), t.TempDir()
 	var nodes []*server
-	for i, address := range addresses {
-		id, timeout := fmt.Sprintf("n%d", i+1), "20s"
+	for i, m := range members {
+		timeout := "20s"
 		if i == 0 {
 			timeout = "4s" // with less it steps down when a busy machine stalls
 		}
-		nodes = append(nodes, begin(t, filepath.Join(dir, id), address, append([]string{
-			"--id", id, "--cluster", strings.Join(founders, ","), "--heartbeat-timeout", timeout, "--election-timeout", timeout,
+		nodes = append(nodes, begin(t, filepath.Join(dir, m.ID), m.Address, append([]string{
+			"--id", m.ID, "--cluster", members.String(), "--heartbeat-timeout", timeout, "--election-timeout", timeout,
 			"--lab", "--lab-control", "../httpapi/testdata/control.sh",
 		}, w.flags...)...))
 	}

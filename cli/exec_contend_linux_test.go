@@ -82,38 +82,25 @@ func writeAgainAndAgain(dir string, token uint64) {
 	}
 }
 
-// contenders are two exec that want the same lease of a cluster of three.
+// contenders are two exec commands that compete for one lease of a cluster of three.
 type contenders struct {
-	dir, all string
-	nodes    map[string]*process
-	founders string
-	pair     [2]*process
-	stopped  map[uint64]bool  // tokens whose command was stopped, with all that guards it
-	fates    map[*process]int // the code that an exec must end with if its lease is not lost before
-	codes    map[int]int      // how often exec ended with each code
+	*trio
+	dir     string
+	pair    [2]*process
+	stopped map[uint64]bool  // tokens whose command was stopped, with all that guards it
+	fates   map[*process]int // the code that an exec must end with if its lease is not lost before
+	codes   map[int]int      // how often exec ended with each code
 }
 
 const contenderTTL = 2 * time.Second
 
 func startContenders(t *testing.T) *contenders {
-	c := &contenders{dir: t.TempDir(), nodes: make(map[string]*process), stopped: make(map[uint64]bool), fates: make(map[*process]int), codes: make(map[int]int)}
-	var addresses, founders []string
-	for i := range 3 {
-		addresses = append(addresses, dead(t))
-		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
-	}
-	c.all, c.founders = strings.Join(addresses, ","), strings.Join(founders, ",")
-	for id := range 3 {
-		c.serve(t, fmt.Sprintf("n%d", id+1), addresses[id])
-	}
+	c := &contenders{trio: newTrio(t), dir: t.TempDir(), stopped: make(map[uint64]bool), fates: make(map[*process]int), codes: make(map[int]int)}
+	c.start()
 	if err := os.Mkdir(filepath.Join(c.dir, "work"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return c
-}
-
-func (c *contenders) serve(t *testing.T, id, address string) {
-	c.nodes[id] = launch(t, c.all, "serve", "--id", id, "--address", address, "--data", filepath.Join(c.dir, id), "--cluster", c.founders)
 }
 
 // contend sees to it that both contenders run. One that has ended must have had a reason.
@@ -186,24 +173,6 @@ func (c *contenders) tokenOf(pid int) uint64 {
 	return 0
 }
 
-// leader is the node that leads, with its address.
-func (c *contenders) leader(t *testing.T) (id, address string) {
-	t.Helper()
-	for deadline := time.After(testTimeout); ; {
-		for line := range strings.Lines(run(t, c.all, "status", "--json").stdout) {
-			var st wire.Status
-			if json.Unmarshal([]byte(line), &st) == nil && st.Role == "leader" {
-				return st.ID, st.Address
-			}
-		}
-		select {
-		case <-deadline:
-			t.Fatal("nobody leads")
-		default:
-		}
-	}
-}
-
 // disturbances are what happens to the holder or the leader. Whatever is stopped goes
 // on after the pause.
 var disturbances = map[string]func(t *testing.T, c *contenders, pause time.Duration){
@@ -244,15 +213,13 @@ var disturbances = map[string]func(t *testing.T, c *contenders, pause time.Durat
 		c.stopped[token] = true
 		stopped(pause, append([]int{p.cmd.Process.Pid, guard, pid}, proctree.Descendants(pid)...)...)
 	},
-	"leader killed": func(t *testing.T, c *contenders, _ time.Duration) {
-		id, address := c.leader(t)
-		signalAll(syscall.SIGKILL, c.nodes[id].cmd.Process.Pid)
-		<-c.nodes[id].ended
-		c.serve(t, id, address)
+	"leader killed": func(_ *testing.T, c *contenders, _ time.Duration) {
+		leader := c.leader(nil)
+		leader.Kill()
+		c.must(leader.Start())
 	},
-	"leader stopped": func(t *testing.T, c *contenders, pause time.Duration) {
-		id, _ := c.leader(t)
-		stopped(pause, c.nodes[id].cmd.Process.Pid)
+	"leader stopped": func(_ *testing.T, c *contenders, pause time.Duration) {
+		stopped(pause, c.leader(nil).Process().PID())
 	},
 }
 

@@ -25,21 +25,15 @@ type labNodes struct {
 func startLab(t *testing.T, flags ...string) *labNodes {
 	t.Helper()
 	x := &labNodes{t: t, nodes: make(map[string]*server)}
-	var founders, addresses []string
-	for i := range 3 {
-		addresses = append(addresses, dead(t))
-		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
-	}
-	dir := t.TempDir()
-	for i, address := range addresses {
-		id := fmt.Sprintf("n%d", i+1)
-		x.nodes[id] = begin(t, filepath.Join(dir, id), address, append([]string{
-			"--id", id, "--cluster", strings.Join(founders, ","),
+	members, dir := reserveMembers(t, 3), t.TempDir()
+	for _, m := range members {
+		x.nodes[m.ID] = begin(t, filepath.Join(dir, m.ID), m.Address, append([]string{
+			"--id", m.ID, "--cluster", members.String(),
 			// The tests expect the leader to stay, even if a busy machine stalls the nodes for a moment.
 			"--heartbeat-timeout", "1s", "--election-timeout", "1s", "--lab",
 		}, flags...)...)
 	}
-	x.all = strings.Join(addresses, ",")
+	x.all = strings.Join(members.Addresses(), ",")
 	x.leader()
 	return x
 }

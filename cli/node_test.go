@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -24,6 +23,7 @@ import (
 	"leasehold/client"
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/localcluster"
 )
 
 // testTimeout is how long a test waits for a node to do something that takes it
@@ -421,40 +421,18 @@ func (s *server) wasReleased(t *testing.T, name string) {
 	}
 }
 
-// ports returns the pool from which dead takes its ports. Neither the system nor another package
-// uses this range (see CONTRIBUTING.md), so a port stays free while its node is down. Listening on
-// the first port of a block of 400 reserves the block, in case this package is tested twice at a time.
-var ports = sync.OnceValue(func() (free chan int) {
-	for first := 10_000; first < 14_000; first += 400 {
-		if guard, err := net.Listen("tcp", loopback(first)); err == nil {
-			free = make(chan int, 400)
-			for port := first + 1; port < first+400; port++ {
-				free <- port
-			}
-			portsGuard = guard
-			break
-		}
-	}
-	return free
-})
-
-var portsGuard net.Listener // which would be closed if nothing referred to it
-
-func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
-
-// dead returns the address of a server that is not there. It is the test's own until its end.
+// dead returns a reserved address on which nothing listens.
 func dead(t *testing.T) string {
 	t.Helper()
-	for {
-		select {
-		case port := <-ports():
-			t.Cleanup(func() { ports() <- port })
-			if l, err := net.Listen("tcp", loopback(port)); err == nil {
-				l.Close()
-				return loopback(port)
-			}
-		default:
-			t.Fatal("no port is free")
-		}
+	return reserveMembers(t, 1)[0].Address
+}
+
+// reserveMembers returns the members n1, n2, and so on, with reserved addresses.
+func reserveMembers(t *testing.T, count int) localcluster.Members {
+	t.Helper()
+	members, err := localcluster.Reserve(count)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return members
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -94,15 +93,9 @@ func (c *talk) ends(t *testing.T, code int) {
 // LEASEHOLD_SERVER has them.
 func startAny(t *testing.T) (nodes []*server, servers string) {
 	t.Helper()
-	dir := t.TempDir()
-	var addresses, founders []string
-	for i := range 3 {
-		addresses = append(addresses, dead(t))
-		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
-	}
-	for i, address := range addresses {
-		id := fmt.Sprintf("n%d", i+1)
-		nodes = append(nodes, begin(t, filepath.Join(dir, id), address, "--id", id, "--cluster", strings.Join(founders, ","),
+	members, dir := reserveMembers(t, 3), t.TempDir()
+	for _, m := range members {
+		nodes = append(nodes, begin(t, filepath.Join(dir, m.ID), m.Address, "--id", m.ID, "--cluster", members.String(),
 			"--heartbeat-timeout", "300ms", "--election-timeout", "300ms"))
 	}
 	for _, n := range nodes {
@@ -115,7 +108,7 @@ func startAny(t *testing.T) (nodes []*server, servers string) {
 			return r.StatusCode == http.StatusOK
 		})
 	}
-	return nodes, strings.Join(addresses, ",")
+	return nodes, strings.Join(members.Addresses(), ",")
 }
 
 // silent returns the address of a server that takes requests and never answers, as a

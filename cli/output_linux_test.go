@@ -1,48 +1,14 @@
 package cli
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 )
 
-// unreadCluster starts three nodes that log to one pipe. What is said of that pipe is so
-// before they start.
-func unreadCluster(t *testing.T, log *os.File, flags ...string) (all string, nodes map[string]*process) {
-	t.Helper()
-	var addresses, founders []string
-	for i := range 3 {
-		addresses = append(addresses, dead(t))
-		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
-	}
-	nodes = make(map[string]*process)
-	for i, address := range addresses {
-		id := fmt.Sprintf("n%d", i+1)
-		args := []string{"serve", "--id", id, "--address", address, "--data", filepath.Join(t.TempDir(), id), "--cluster", strings.Join(founders, ",")}
-		p := &process{cmd: exec.Command(os.Args[0], append(args, flags...)...), ended: make(chan struct{})}
-		p.cmd.Env, p.cmd.Stderr = asLeasehold(""), log
-		if err := p.cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			defer close(p.ended)
-			_ = p.cmd.Wait()
-		}()
-		t.Cleanup(func() {
-			_ = p.cmd.Process.Kill()
-			<-p.ended
-		})
-		nodes[id] = p
-	}
-	return strings.Join(addresses, ","), nodes
-}
-
-// Nodes whose log nobody reads serve on, be the pipe closed or full, and hand leadership
-// over when they are told to stop.
+// Nodes keep serving if their log is a closed or a full pipe, and transfer the leadership when they
+// are stopped.
 func TestServe_NobodyReadsTheLog(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"closed", "full"} {
@@ -68,18 +34,15 @@ func TestServe_NobodyReadsTheLog(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			all, nodes := unreadCluster(t, w)
-			c := &contenders{all: all, nodes: nodes}
-			id, _ := c.leader(t)
-			run(t, all, "acquire", "--ttl", "1h", "a").expect(t, exitDone, "token", "")
-			nodes[id].signal(t, syscall.SIGTERM)
-			if code := nodes[id].code(t); code != exitDone {
-				t.Errorf("%s ended with %d", id, code)
+			x := newTrio(t)
+			for _, n := range x.Nodes {
+				n.Log = w
 			}
-			if next, _ := c.leader(t); next == id {
-				t.Errorf("%s still leads", id)
-			}
-			run(t, all, "get", "a").expect(t, exitDone, "held", "")
+			leader := x.start()
+			run(t, x.all, "acquire", "--ttl", "1h", "a").expect(t, exitDone, "token", "")
+			x.stop(leader)
+			x.leader(leader)
+			run(t, x.all, "get", "a").expect(t, exitDone, "held", "")
 		})
 	}
 }

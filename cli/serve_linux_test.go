@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"leasehold/internal/localcluster"
 )
 
 // Who manages services sends a TERM, and wants to see that all went well.
@@ -22,15 +24,8 @@ func TestServe_EndsByAnInterrupt(t *testing.T) {
 	for sig, want := range map[syscall.Signal]int{
 		syscall.SIGTERM: exitDone, syscall.SIGINT: exitSignal + int(syscall.SIGINT),
 	} {
-		address := dead(t)
-		p := launch(t, address, "serve", "--id", "n1", "--address", address, "--data", filepath.Join(t.TempDir(), "n1"), "--cluster", "n1="+address)
-		for late := time.After(testTimeout); !strings.Contains(p.stderr.String(), "serving"); {
-			select {
-			case <-late:
-				t.Fatal("it does not serve")
-			case <-time.After(5 * time.Millisecond):
-			}
-		}
+		p := launch(t, "", serveArguments(t)...)
+		p.logs(t, "serving", 1)
 		p.signal(t, sig)
 		if code := p.code(t); code != want {
 			t.Errorf("after %v it ended with %d, want %d", sig, code, want)
@@ -43,28 +38,18 @@ func TestServe_EndsByAnInterrupt(t *testing.T) {
 func TestServe_ManyIdleClients_AnotherLeads(t *testing.T) {
 	t.Parallel()
 	const files = 100
-	var addresses, founders []string
-	for i := range 3 {
-		addresses = append(addresses, dead(t))
-		founders = append(founders, fmt.Sprintf("n%d=%s", i+1, addresses[i]))
+	x := newTrio(t)
+	for _, n := range x.Nodes {
+		n.Program, n.Args = "sh", append([]string{"-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files), n.Program}, n.Args...)
 	}
-	c := &contenders{all: strings.Join(addresses, ","), nodes: make(map[string]*process)}
-	for i, address := range addresses {
-		id := fmt.Sprintf("n%d", i+1)
-		c.nodes[id] = launchCommand(t, asLeasehold(""), "sh", "-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files), os.Args[0],
-			"serve", "--id", id, "--address", address, "--data", filepath.Join(t.TempDir(), id), "--cluster", strings.Join(founders, ","))
-	}
-	id, _ := c.leader(t)
+	leader := x.start()
 	for range files + 20 {
-		for _, address := range addresses {
-			idleConnection(t, address)
+		for _, n := range x.Nodes {
+			idleConnection(t, n.Address)
 		}
 	}
-	c.nodes[id].signal(t, syscall.SIGKILL)
-	c.nodes[id].code(t)
-	if next, _ := c.leader(t); next == id {
-		t.Errorf("%s is dead, and is said to lead", id)
-	}
+	leader.Kill()
+	x.leader(leader)
 }
 
 // idleConnection makes a request, and leaves its connection open.
@@ -79,8 +64,8 @@ func idleConnection(t *testing.T, address string) {
 }
 
 func serveArguments(t *testing.T, more ...string) []string {
-	address := dead(t)
-	return append([]string{"serve", "--id", "n1", "--address", address, "--data", filepath.Join(t.TempDir(), "n1"), "--cluster", "n1=" + address}, more...)
+	members := reserveMembers(t, 1)
+	return append(localcluster.ServeArgs(members[0], filepath.Join(t.TempDir(), "n1"), members), more...)
 }
 
 // logs waits until the process has written the text to its stderr that many times.

@@ -16,46 +16,6 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// trio is a cluster of three processes.
-type trio struct {
-	t         *testing.T
-	dir       string
-	addresses []string
-	nodes     [3]*process
-	api       *client.API
-}
-
-func newTrio(t *testing.T) *trio {
-	x := &trio{t: t, dir: t.TempDir()}
-	for range 3 {
-		x.addresses = append(x.addresses, dead(t))
-	}
-	var err error
-	if x.api, err = client.NewAPI(client.Config{Servers: x.addresses, Timeout: testTimeout}); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { x.api.Close() })
-	return x
-}
-
-// start starts a node on a folder, which may be new.
-func (x *trio) start(i int, folder string, flags ...string) {
-	x.t.Helper()
-	x.nodes[i] = launch(x.t, "", append([]string{
-		"serve", "--id", fmt.Sprint("n", i+1), "--address", x.addresses[i], "--data", filepath.Join(x.dir, folder),
-	}, flags...)...)
-}
-
-func (x *trio) kill(nodes ...int) {
-	x.t.Helper()
-	for _, i := range nodes {
-		x.nodes[i].signal(x.t, syscall.SIGKILL)
-	}
-	for _, i := range nodes {
-		x.nodes[i].code(x.t)
-	}
-}
-
 // grants makes n grants, by several clients at the same time, and returns their tokens in order.
 func (x *trio) grants(n int) (tokens []uint64) {
 	x.t.Helper()
@@ -65,7 +25,7 @@ func (x *trio) grants(n int) (tokens []uint64) {
 		clients.Go(func() {
 			name, holder := fmt.Sprint("jobs/", i), fmt.Sprint("h", i)
 			for range n / 10 {
-				g, err := x.api.Acquire(x.t.Context(), wire.AcquireRequest{Name: name, Holder: holder, TTLMillis: 60_000, Reclaim: true})
+				g, err := x.API.Acquire(x.t.Context(), wire.AcquireRequest{Name: name, Holder: holder, TTLMillis: 60_000, Reclaim: true})
 				if err != nil {
 					x.t.Errorf("%s: %v", name, err)
 					return
@@ -111,14 +71,14 @@ func (x *trio) agree() {
 // does not answer is at 0.
 func (x *trio) view() (voters int, indexes map[uint64]bool, hashes map[string]bool) {
 	indexes, hashes = make(map[uint64]bool), make(map[string]bool)
-	members, _ := x.api.Cluster(x.t.Context()) // first, so that all who are at one index know them
+	members, _ := x.API.Cluster(x.t.Context()) // first, so that all who are at one index know them
 	for _, m := range members.Members {
 		if m.Suffrage == "voter" {
 			voters++
 		}
 	}
-	for _, address := range x.addresses {
-		s, _ := x.api.Status(x.t.Context(), address)
+	for _, address := range x.Members.Addresses() {
+		s, _ := x.API.Status(x.t.Context(), address)
 		indexes[s.AppliedIndex], hashes[s.StateHash] = true, true
 	}
 	return voters, indexes, hashes
@@ -130,14 +90,12 @@ func (x *trio) view() (voters int, indexes map[uint64]bool, hashes map[string]bo
 func TestSnapshot_AllDisksLost(t *testing.T) {
 	t.Parallel()
 	x := newTrio(t)
-	for i := range 3 {
-		x.start(i, fmt.Sprint("old", i), "--cluster", fmt.Sprintf("n1=%s,n2=%s,n3=%s", x.addresses[0], x.addresses[1], x.addresses[2]))
-	}
+	x.start()
 	before := x.grants(100)
-	file := filepath.Join(x.dir, "backup")
+	file := filepath.Join(t.TempDir(), "backup")
 	var work sync.WaitGroup
 	work.Go(func() { before = append(before, x.grants(300)...) })
-	b := save(t, strings.Join(x.addresses, ","), file)
+	b := save(t, x.all, file)
 	work.Wait()
 	more := 1000
 	if testing.Short() {
@@ -145,26 +103,34 @@ func TestSnapshot_AllDisksLost(t *testing.T) {
 	}
 	before = append(before, x.grants(more)...)
 	highest := slices.Max(before)
-	x.kill(0, 1, 2)
+	for _, n := range x.Nodes {
+		n.Kill()
+		x.must(os.RemoveAll(n.Data))
+	}
 
-	restore(t, file, filepath.Join(x.dir, "new0"), x.addresses[0])
-	x.start(0, "new0")
-	x.start(1, "new1", "--join", x.addresses[0])
-	x.start(2, "new2", "--join", x.addresses[0])
+	first := x.Nodes[0]
+	restore(t, file, first.Data, first.Address)
+	for _, n := range x.Nodes {
+		n.Args = n.Args[:slices.Index(n.Args, "--cluster")]
+		if n != first {
+			n.Args = append(n.Args, "--join", first.Address)
+		}
+		x.must(n.Start())
+	}
 	after := x.grants(100)
 	x.agree()
 	if after[0] <= highest || b.Index >= highest {
 		t.Errorf("tokens begin again at %d, after %d; the backup was of %d", after[0], highest, b.Index)
 	}
 
-	x.kill(0)
+	first.Kill()
 	again := x.grants(100)
-	x.start(0, "new0")
+	x.must(first.Start())
 	x.agree()
 	if again[0] <= after[len(after)-1] {
 		t.Errorf("tokens begin again at %d, after %d", again[0], after[len(after)-1])
 	}
-	_, err := x.api.Renew(t.Context(), wire.RenewRequest{Name: "jobs/0", Holder: "h0", Token: highest})
+	_, err := x.API.Renew(t.Context(), wire.RenewRequest{Name: "jobs/0", Holder: "h0", Token: highest})
 	if !errors.Is(err, client.ErrLost) {
 		t.Errorf("a holder from before renews: %v", err)
 	}

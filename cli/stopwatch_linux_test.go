@@ -81,17 +81,12 @@ func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 	for signal, want := range map[syscall.Signal]string{syscall.SIGKILL: stopwatch.Outage, syscall.SIGTERM: stopwatch.Handover} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()
-			addresses := map[string]string{"n1": dead(t), "n2": dead(t), "n3": dead(t)}
-			members := "n1=" + addresses["n1"] + ",n2=" + addresses["n2"] + ",n3=" + addresses["n3"]
-			nodes, dir := map[string]*process{}, t.TempDir()
-			for id, address := range addresses {
-				nodes[id] = launch(t, "", "serve", "--id", id, "--address", address, "--data", filepath.Join(dir, id),
-					"--cluster", members, "--heartbeat-timeout", "1s", "--election-timeout", "1s")
+			x := newTrio(t, "--heartbeat-timeout", "1s", "--election-timeout", "1s")
+			x.start()
+			for _, n := range x.Nodes {
+				waitUntilReady(t, n.Address)
 			}
-			for _, address := range addresses {
-				waitUntilReady(t, address)
-			}
-			watch := launch(t, addresses["n1"], "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "1m")
+			watch := launch(t, x.Nodes[0].Address, "stopwatch", "--json", "--outages", "1", "--heartbeat-timeout", "1m")
 			next := func() (g stopwatch.Gap) {
 				if err := json.Unmarshal([]byte(watch.line(t)), &g); err != nil {
 					t.Fatal(err)
@@ -99,7 +94,7 @@ func TestStopwatch_DistinguishesCrashFromGracefulStop(t *testing.T) {
 				return g
 			}
 			leader := next().Leader
-			nodes[leader].signal(t, signal)
+			x.must(syscall.Kill(x.Node(leader).Process().PID(), signal))
 			if g := next(); g.Event != want || g.Before != leader || g.Fast != (want == stopwatch.Outage) {
 				t.Fatalf("reported %+v, want event %q after %s", g, want, leader)
 			}

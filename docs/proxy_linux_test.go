@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/localcluster"
 	"leasehold/lease"
 )
 
@@ -37,8 +37,8 @@ func TestOperationsPage_ReverseProxy(t *testing.T) {
 		{"redirects stay on the proxy", checkRedirect},
 		{"a PUT is not repeated", checkLostResponse},
 		{"browsers", checkBrowser},
-		{"the leader crashes", checkFailover(syscall.SIGKILL)},
-		{"the leader hangs", checkFailover(syscall.SIGSTOP)},
+		{"the leader crashes", checkFailover((*localcluster.Node).Kill)},
+		{"the leader hangs", checkFailover((*localcluster.Node).Pause)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -171,9 +171,9 @@ func checkBrowser(t *testing.T, d *deployment, proxy string) {
 	}
 }
 
-// checkFailover stops the leader by a signal while a Go client holds a lease, another client waits
+// checkFailover applies fail to the leader while a Go client holds a lease, another client waits
 // for it, and a third reads events.
-func checkFailover(signal syscall.Signal) func(*testing.T, *deployment, string) {
+func checkFailover(fail func(*localcluster.Node)) func(*testing.T, *deployment, string) {
 	return func(t *testing.T, d *deployment, proxy string) {
 		api, err := client.NewAPI(client.Config{Servers: []string{proxy}, TLS: d.tls, Key: d.adminKey, DisableDiscovery: true})
 		if err != nil {
@@ -189,10 +189,7 @@ func checkFailover(signal syscall.Signal) func(*testing.T, *deployment, string) 
 		waiting, events := startWait(t.Context(), t, d, proxy, "a"), openEvents(t, d, proxy)
 
 		old := d.leader(t)
-		old.down = true
-		if err := old.process.Signal(signal); err != nil {
-			t.Fatal(err)
-		}
+		fail(old)
 		eventually(t, "the Go client has renewed its grant", func() bool {
 			_, err := api.Renew(ctx, wire.RenewRequest{Name: "a", Holder: "alice", Token: g.Token})
 			return err == nil
@@ -210,7 +207,7 @@ func checkFailover(signal syscall.Signal) func(*testing.T, *deployment, string) 
 		d.awaitRouting(t, proxy)
 		waiting = startWait(t.Context(), t, d, proxy, "a")
 		r := d.send(ctx, "POST", proxy+"/v1/release", fmt.Sprintf(`{"name":"a","holder":"alice","token":%d}`, g.Token)).expect(t, 200, "")
-		if node := r.header.Get("X-Leasehold-Node"); node == old.id {
+		if node := r.header.Get("X-Leasehold-Node"); node == old.ID {
 			t.Errorf("%s still responds", node)
 		}
 		if next := (<-waiting).token(t); next <= g.Token {

@@ -1,7 +1,6 @@
 package docs_test
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -9,35 +8,27 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/localcluster"
+	"leasehold/internal/process"
 )
 
 // deployment is three real nodes with keys, for the reverse proxy of OPERATIONS.md.
 type deployment struct {
 	haproxy, dir       string
 	adminKey, proxyKey string
-	nodes              []*node
+	nodes              []*localcluster.Node
 	nodeScheme         string
 	tls                *tls.Config
 	client             *http.Client // follows no redirect
-}
-
-type node struct {
-	id, address string
-	process     *os.Process
-	down        bool // killed or frozen
 }
 
 func needHAProxy(t *testing.T) string {
@@ -54,23 +45,11 @@ func needHAProxy(t *testing.T) string {
 	return ""
 }
 
-// lastPort counts up in the range that CONTRIBUTING.md assigns to this package.
-var lastPort = func() *atomic.Int32 {
-	var port atomic.Int32
-	port.Store(18000 + rand.Int32N(400))
-	return &port
-}()
-
-func freeAddress(t *testing.T) string {
+func must(t *testing.T, err error) {
 	t.Helper()
-	for range 100 {
-		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", lastPort.Add(1))); err == nil {
-			l.Close()
-			return l.Addr().String()
-		}
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("found no free port")
-	return ""
 }
 
 // deploy starts the nodes and waits for a leader.
@@ -99,40 +78,33 @@ func deploy(t *testing.T, haproxy, program string, nodesUseTLS bool) *deployment
 	}
 	t.Cleanup(d.client.CloseIdleConnections)
 
-	var members []string
-	for _, id := range []string{"n1", "n2", "n3"} {
-		n := &node{id: id, address: freeAddress(t)}
-		d.nodes, members = append(d.nodes, n), append(members, id+"="+n.address)
-	}
-	flags := []string{"--cluster", strings.Join(members, ","), "--keys", "node.keys", "--lab"}
+	members, err := localcluster.Reserve(3)
+	must(t, err)
+	in := func(name string) string { return filepath.Join(d.dir, name) }
+	cfg := localcluster.Config{Program: program, Dir: d.dir, Members: members, Flags: []string{"--keys", in("node.keys"), "--lab"}}
+	cfg.Client.Key = d.adminKey
 	if nodesUseTLS {
-		d.nodeScheme = "https"
-		flags = append(flags, "--tls-cert", "127.0.0.1.pem", "--tls-key", "127.0.0.1-key.pem", "--tls-ca", "ca.pem")
+		d.nodeScheme, cfg.Client.TLS = "https", d.tls
+		cfg.Flags = append(cfg.Flags, "--tls-cert", in("127.0.0.1.pem"), "--tls-key", in("127.0.0.1-key.pem"), "--tls-ca", in("ca.pem"))
 	}
+	c, err := localcluster.New(cfg)
+	must(t, err)
+	t.Cleanup(c.Close)
+	must(t, c.Start(t.Context()))
+	d.nodes = c.Nodes
 	for _, n := range d.nodes {
-		n.process = d.start(t, exec.Command(program, append([]string{"serve", "--id", n.id, "--address", n.address, "--data", n.id}, flags...)...))
+		logOnFailure(t, n.ID, n.Process())
 	}
 	d.leader(t)
 	return d
 }
 
-// start runs a process until the test ends.
-func (d *deployment) start(t *testing.T, cmd *exec.Cmd) *os.Process {
-	t.Helper()
-	var log bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = d.dir, &log, &log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+func logOnFailure(t *testing.T, name string, p *process.Process) {
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have been killed before
-		_ = cmd.Wait()
 		if t.Failed() {
-			t.Logf("%s:\n%s", cmd, log.Bytes()[max(0, log.Len()-1500):])
+			t.Logf("%s:\n%s", name, strings.Join(p.Output(15), "\n"))
 		}
 	})
-	return cmd.Process
 }
 
 // proxyConfig returns the configuration as OPERATIONS.md prints it, and the whole section.
@@ -156,10 +128,11 @@ func proxyConfig(t *testing.T) (config, section string) {
 func (d *deployment) startProxy(t *testing.T, edits ...string) string {
 	t.Helper()
 	config, _ := proxyConfig(t)
-	address := freeAddress(t)
+	address, err := process.FreeAddress()
+	must(t, err)
 	edits = append(edits, "bind :443", "bind "+address, "/etc/haproxy", d.dir)
 	for i, n := range d.nodes {
-		edits = append(edits, fmt.Sprintf("10.0.0.%d:8001", i+1), n.address)
+		edits = append(edits, fmt.Sprintf("10.0.0.%d:8001", i+1), n.Address)
 	}
 	for i := 0; i < len(edits); i += 2 {
 		if !strings.Contains(config, edits[i]) {
@@ -172,20 +145,23 @@ func (d *deployment) startProxy(t *testing.T, edits ...string) string {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(d.haproxy, "-f", file)
-	cmd.Env = append(os.Environ(), "LEASEHOLD_KEY="+d.proxyKey)
-	d.start(t, cmd)
+	cmd.Dir, cmd.Env = d.dir, append(os.Environ(), "LEASEHOLD_KEY="+d.proxyKey)
+	p, err := process.Start(cmd)
+	must(t, err)
+	t.Cleanup(p.Kill)
+	logOnFailure(t, "haproxy", p)
 	url := "https://" + address
 	eventually(t, "the proxy responds", func() bool { return d.send(t.Context(), "GET", url+"/livez", "").status == 200 })
 	return url
 }
 
-func (d *deployment) url(n *node) string { return d.nodeScheme + "://" + n.address }
+func (d *deployment) url(n *localcluster.Node) string { return d.nodeScheme + "://" + n.Address }
 
-func (d *deployment) leader(t *testing.T) (leader *node) {
+func (d *deployment) leader(t *testing.T) (leader *localcluster.Node) {
 	t.Helper()
 	eventually(t, "a node leads", func() bool {
 		for _, leader = range d.nodes {
-			if !leader.down && d.send(t.Context(), "GET", d.url(leader)+"/v1/leases/any", "").status == 200 {
+			if leader.Running() && !leader.Paused() && d.send(t.Context(), "GET", d.url(leader)+"/v1/leases/any", "").status == 200 {
 				return true
 			}
 		}

@@ -37,7 +37,7 @@ func TestUI_MovesFromLocalhostToTheNodesAddress(t *testing.T) {
 	c := startCluster(t, 3, steady...)
 	home := c.node("n1")
 	p := open(t, "about:blank")
-	eval[string](p, "location.href = %s", viaLocalhost(home.address)+"/#events") // unlike navigate, it allows a redirect during the load
+	eval[string](p, "location.href = %s", viaLocalhost(home.Address)+"/#events") // unlike navigate, it allows a redirect during the load
 	p.waitFor("location.href === %s", home.url+"/#events")
 	p.waitForStatus("3 of 3 nodes up")
 	p.waitFor("!document.querySelector('.notices')")
@@ -53,10 +53,10 @@ func TestUI_StaysAtTheAddressOfATunnel(t *testing.T) {
 	leader := c.leader()
 	follower := c.others(leader)[0]
 	for _, n := range []*node{follower, leader} {
-		url := viaLocalhost(openTunnel(t, n.address).address)
+		url := viaLocalhost(openTunnel(t, n.Address).address)
 		p := open(t, url)
-		p.waitForText(".notices", "the browser can reach only "+n.id)
-		p.waitForStatus("Leader: "+leader.id, "3 of 3 nodes up")
+		p.waitForText(".notices", "the browser can reach only "+n.ID)
+		p.waitForStatus("Leader: "+leader.ID, "3 of 3 nodes up")
 		if n == leader {
 			checkLeases(p, c, "jobs-")
 		}
@@ -70,8 +70,8 @@ func TestUI_StaysAtTheAddressOfATunnel(t *testing.T) {
 func TestUI_ReconnectsAfterASilentBreak(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.node("n1")
-	tun := openTunnel(t, n.address)
-	n.args = []string{"serve", "--id", n.id, "--address", tun.address, "--bind", n.address, "--data", n.data, "--cluster", n.id + "=" + tun.address}
+	tun := openTunnel(t, n.Address)
+	n.Args = []string{"serve", "--id", n.ID, "--address", tun.address, "--bind", n.Address, "--data", n.Data, "--cluster", n.ID + "=" + tun.address}
 	c.start()
 	p := open(t, "http://"+tun.address+"/#events")
 	c.acquire("jobs/before", "alice")
@@ -97,12 +97,12 @@ func TestUI_FollowsAProxyFromNodeToNode(t *testing.T) {
 	first := c.leader()
 	target.Store(first)
 	proxy := httptest.NewServer(http.StripPrefix("/leasehold", &httputil.ReverseProxy{
-		Rewrite:  func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", target.Load().address },
+		Rewrite:  func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", target.Load().Address },
 		ErrorLog: log.New(io.Discard, "", 0),
 	}))
 	t.Cleanup(proxy.Close)
 	p := open(t, proxy.URL+"/leasehold/")
-	p.waitForStatus("Leader: "+first.id, "3 of 3 nodes up")
+	p.waitForStatus("Leader: "+first.ID, "3 of 3 nodes up")
 	checkLeases(p, c, "before-")
 
 	p.expectConnectionErrors(proxy.URL)
@@ -111,18 +111,18 @@ func TestUI_FollowsAProxyFromNodeToNode(t *testing.T) {
 	p.waitForStatus("No node responds")
 	second := c.leader()
 	target.Store(second)
-	p.waitForStatus("Leader: "+second.id, "2 of 3 nodes up")
-	p.waitForText(".notices", "the browser can reach only "+second.id)
+	p.waitForStatus("Leader: "+second.ID, "2 of 3 nodes up")
+	p.waitForText(".notices", "the browser can reach only "+second.ID)
 	checkLeases(p, c, "after-")
 
 	// This time the proxy switches while its node keeps running.
 	first.start()
 	c.waitUntilReady()
 	target.Store(first)
-	c.call("POST", "/v1/transfer", map[string]string{"to": first.id}, nil)
+	c.call("POST", "/v1/transfer", map[string]string{"to": first.ID}, nil)
 	p.expectStatus(http.StatusServiceUnavailable, "/leasehold/v1/leases")
-	p.waitForStatus("Leader: "+first.id, "3 of 3 nodes up")
-	p.waitForText(".notices", "the browser can reach only "+first.id)
+	p.waitForStatus("Leader: "+first.ID, "3 of 3 nodes up")
+	p.waitForText(".notices", "the browser can reach only "+first.ID)
 	checkLeases(p, c, "later-")
 }
 
@@ -138,7 +138,7 @@ type tunnel struct {
 
 func openTunnel(t *testing.T, to string) *tunnel {
 	t.Helper()
-	l, err := net.Listen("tcp", loopback(0))
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

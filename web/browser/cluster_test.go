@@ -8,17 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"leasehold/internal/localcluster"
+	"leasehold/internal/process"
 )
 
 // steady contains flags for tests that an unplanned election would disturb. With them, a leader
@@ -28,6 +27,7 @@ var steady = []string{"--heartbeat-timeout=2s", "--election-timeout=2s"}
 // A cluster consists of leasehold processes named n1, n2, and so on. They end with the test.
 type cluster struct {
 	t         testing.TB
+	local     *localcluster.Cluster // also finds the leader of nodes that scripts/cluster.sh has started
 	nodes     []*node
 	dir       string
 	basePort  int
@@ -37,11 +37,9 @@ type cluster struct {
 }
 
 type node struct {
-	cluster          *cluster
-	id, address, url string
-	data             string    // the data directory
-	args             []string  // the command line, unless scripts/cluster.sh starts the node
-	process          *exec.Cmd // nil unless the test has started the node itself
+	*localcluster.Node
+	cluster *cluster
+	url     string
 }
 
 // startCluster starts nodes with the given flags, and waits until all of them are ready.
@@ -72,57 +70,28 @@ func startScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 func newCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
 	needChromium(t)
-	c := &cluster{t: t, dir: t.TempDir(), basePort: reservePorts(t), client: &http.Client{Timeout: patience}}
-	var members []string
-	for i := 1; i <= size; i++ {
-		id, address := fmt.Sprint("n", i), loopback(c.basePort+i)
-		c.nodes = append(c.nodes, &node{cluster: c, id: id, address: address, url: "http://" + address, data: filepath.Join(c.dir, id)})
-		members = append(members, id+"="+address)
+	basePort, err := process.FreeBasePort(9) // the web UI can add nodes
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, n := range c.nodes {
-		n.args = append([]string{"serve", "--id", n.id, "--address", n.address, "--data", n.data, "--cluster", strings.Join(members, ",")}, flags...)
+	c := &cluster{t: t, dir: t.TempDir(), basePort: basePort, client: &http.Client{Timeout: patience}}
+	c.local, err = localcluster.New(localcluster.Config{Program: program, Dir: c.dir, Members: localcluster.Consecutive(basePort, size), Flags: flags})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.local.Nodes {
+		c.nodes = append(c.nodes, &node{n, c, "http://" + n.Address})
 	}
 	t.Cleanup(func() {
+		c.local.Close()
 		for _, n := range c.nodes {
-			if n.process != nil {
-				n.kill()
-			}
 			if t.Failed() {
 				log := n.logFile()
-				t.Logf("the log of %s ends with:\n%s", n.id, log[max(0, len(log)-600):])
+				t.Logf("the log of %s ends with:\n%s", n.ID, log[max(0, len(log)-600):])
 			}
 		}
 	})
 	return c
-}
-
-func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
-
-// reservePorts returns a port that is followed by nine free ports, all below the ephemeral range.
-// The test listens on the returned port, which keeps concurrent tests away from the other nine.
-func reservePorts(t testing.TB) int {
-	t.Helper()
-	inUse := func(port int) bool {
-		l, err := net.Listen("tcp", loopback(port))
-		return err != nil || l.Close() != nil
-	}
-	for range 100 {
-		base := 18500 + 10*rand.IntN(150) // CONTRIBUTING.md lists the ranges
-		reservation, err := net.Listen("tcp", loopback(base))
-		if err != nil {
-			continue
-		}
-		t.Cleanup(func() { reservation.Close() })
-		free := true
-		for port := base + 1; free && port < base+10; port++ {
-			free = !inUse(port)
-		}
-		if free {
-			return base
-		}
-	}
-	t.Fatal("found no ten consecutive free ports")
-	return 0
 }
 
 // script runs a command of scripts/cluster.sh and returns its output.
@@ -159,7 +128,7 @@ func (c *cluster) waitUntilReady() {
 // node returns the node with the given ID.
 func (c *cluster) node(id string) *node {
 	c.t.Helper()
-	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.id == id })
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.ID == id })
 	if i < 0 {
 		c.t.Fatalf("the cluster has no node %q", id)
 	}
@@ -181,21 +150,12 @@ func (c *cluster) leader() (leader *node) {
 	return leader
 }
 
-func (c *cluster) findLeader() (leader *node, err error) {
-	var term uint64
-	for _, n := range c.nodes {
-		s, err := n.status()
-		if err == nil && s.Term > term {
-			leader, term = nil, s.Term
-		}
-		if err == nil && s.Term == term && s.Role == "leader" {
-			leader = n
-		}
-	}
-	if leader == nil {
+func (c *cluster) findLeader() (*node, error) {
+	id := localcluster.LeaderOf(c.local.Statuses(context.Background()))
+	if id == "" {
 		return nil, errors.New("the cluster has no leader")
 	}
-	return leader, nil
+	return c.node(id), nil
 }
 
 // call sends a request to the leader, and retries it until it succeeds.
@@ -223,55 +183,49 @@ func (n *node) start() {
 	t := n.cluster.t
 	t.Helper()
 	if n.cluster.scriptEnv != nil {
-		n.cluster.script("control", "start", n.id)
+		n.cluster.script("control", "start", n.ID)
 	} else {
-		log, err := os.OpenFile(n.data+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+		log, err := os.OpenFile(n.Data+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer log.Close()
-		process := exec.Command(program, n.args...)
-		process.Stderr = log
-		if err := process.Start(); err != nil {
+		n.Log = log
+		if err := n.Start(); err != nil {
 			t.Fatal(err)
 		}
-		n.process = process
 	}
 	eventually(t, func() error { return n.request("GET", "/livez", nil, nil) })
 }
 
-func (n *node) kill()   { n.signal("kill", syscall.SIGKILL) }
-func (n *node) resume() { n.signal("resume", syscall.SIGCONT) }
+func (n *node) kill()   { n.control("kill", n.Kill) }
+func (n *node) resume() { n.control("resume", n.Resume) }
 
 // pause freezes the node, and waits until the signal has taken effect.
 func (n *node) pause() {
 	n.cluster.t.Helper()
-	n.signal("pause", syscall.SIGSTOP)
+	n.control("pause", n.Pause)
 	eventually(n.cluster.t, func() error {
 		if _, err := n.status(); err == nil {
-			return fmt.Errorf("%s still responds", n.id)
+			return fmt.Errorf("%s still responds", n.ID)
 		}
 		return nil
 	})
 }
 
-func (n *node) signal(command string, signal syscall.Signal) {
+// control runs a command of scripts/cluster.sh if the script has started the node, and otherwise
+// calls direct.
+func (n *node) control(command string, direct func()) {
 	if n.cluster.scriptEnv != nil {
-		n.cluster.script("control", command, n.id)
-		return
-	}
-	if err := n.process.Process.Signal(signal); err != nil {
-		n.cluster.t.Fatalf("%s %s: %v", command, n.id, err)
-	}
-	if signal == syscall.SIGKILL {
-		_ = n.process.Wait() // reports the signal
-		n.process = nil
+		n.cluster.script("control", command, n.ID)
+	} else {
+		direct()
 	}
 }
 
 // logFile returns what all processes of the node have logged.
 func (n *node) logFile() string {
-	text, _ := os.ReadFile(n.data + ".log") // missing if the node was never started
+	text, _ := os.ReadFile(n.Data + ".log") // missing if the node was never started
 	return string(text)
 }
 
@@ -333,7 +287,7 @@ func (n *node) requestContext(ctx context.Context, method, path string, body, re
 		return err
 	}
 	if got.StatusCode/100 != 2 {
-		return fmt.Errorf("%s %s on %s: %s: %s", method, path, n.id, got.Status, text)
+		return fmt.Errorf("%s %s on %s: %s: %s", method, path, n.ID, got.Status, text)
 	}
 	if response == nil {
 		return nil

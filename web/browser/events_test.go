@@ -63,7 +63,7 @@ func TestEvents_StreamResumesOnAnotherNode(t *testing.T) {
 	paused := c.leader()
 	paused.pause()
 	acquire()
-	p.fill("Filter by", paused.id)
+	p.fill("Filter by", paused.ID)
 	p.click("Faults")
 	p.waitForText("#events", "stopped responding")
 }
@@ -73,7 +73,7 @@ func TestEvents_ReplayElection(t *testing.T) {
 	p := open(t, c.leader().url+"/#events")
 	p.waitForText("#events", "New leader")
 	c.call("POST", "/v1/transfer", struct{}{}, nil)
-	p.waitForText("#events [aria-rowindex='2']", c.leader().id+" won term")
+	p.waitForText("#events [aria-rowindex='2']", c.leader().ID+" won term")
 	p.clickIn("#events [aria-rowindex='2']", "Replay election")
 	p.waitFor("location.hash === '#cluster'")
 	p.waitForStatus("Replay")

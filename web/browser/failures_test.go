@@ -47,11 +47,11 @@ func TestUI_SurvivesTheNodeThatServedIt(t *testing.T) {
 		c := startScriptCluster(t, 3, flags...)
 		home := c.leader()
 		p := open(t, home.url)
-		p.waitForStatus("Leader: "+home.id, "3 of 3 nodes up")
+		p.waitForStatus("Leader: "+home.ID, "3 of 3 nodes up")
 
 		p.expectDown(home)
 		home.kill()
-		p.waitForStatus("2 of 3 nodes up", "Leader: "+c.leader().id)
+		p.waitForStatus("2 of 3 nodes up", "Leader: "+c.leader().ID)
 		checkLeases(p, c, "after-")
 
 		home.start()
@@ -64,15 +64,15 @@ func TestUI_FollowsTheSuccessorOfAFrozenLeader(t *testing.T) {
 	c := startCluster(t, 3, append(steady, "--lab")...)
 	frozen := c.leader()
 	p := open(t, frozen.url)
-	p.waitForStatus("Leader: "+frozen.id, "3 of 3 nodes up")
+	p.waitForStatus("Leader: "+frozen.ID, "3 of 3 nodes up")
 
 	frozen.pause()
 	successor := c.leader()
-	p.waitForStatus("Leader: "+successor.id, "2 of 3 nodes up")
+	p.waitForStatus("Leader: "+successor.ID, "2 of 3 nodes up")
 	checkLeases(p, c, "after-")
 
 	frozen.resume()
-	p.waitForStatus("3 of 3 nodes up", "Leader: "+successor.id)
+	p.waitForStatus("3 of 3 nodes up", "Leader: "+successor.ID)
 }
 
 func TestUI_ReportsTheLossOfTheQuorum(t *testing.T) {
@@ -85,13 +85,13 @@ func TestUI_ReportsTheLossOfTheQuorum(t *testing.T) {
 	p.expectDown(c.nodes...)
 	followers[0].kill()
 	followers[1].kill()
-	p.waitForStatus("3 of 5 nodes up", "Leader: "+leader.id)
+	p.waitForStatus("3 of 5 nodes up", "Leader: "+leader.ID)
 	followers[2].kill()
 	p.waitForStatus("2 of 5 nodes up", "No quorum")
 	p.waitFor("document.title.startsWith('No quorum')")
 
 	followers[0].start()
-	p.waitForStatus("3 of 5 nodes up", "Leader: "+c.leader().id)
+	p.waitForStatus("3 of 5 nodes up", "Leader: "+c.leader().ID)
 	checkLeases(p, c, "after-")
 
 	for _, n := range c.others(followers[1], followers[2]) {
@@ -113,7 +113,7 @@ func TestUI_ShowsAClusterThatIsForming(t *testing.T) {
 		for _, n := range c.others(first) {
 			n.start()
 		}
-		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().id)
+		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().ID)
 		p.waitFor("!document.querySelector('.notices')")
 		checkLeases(p, c, "after-")
 	})
@@ -129,10 +129,10 @@ func TestUI_LinksToAMemberAfterItsNodeIsRemoved(t *testing.T) {
 
 	p.expectDown(c.nodes...)
 	p.expectRefusedOrigin(removed.url)
-	run(t, "members", "remove", "--server", leader.address, removed.id)
+	run(t, "members", "remove", "--server", leader.Address, removed.ID)
 	p.waitForText(".notices", "may no longer be a member")
 	p.clickOn(".notices a")
-	p.waitForStatus("2 of 2 nodes up", "Leader: "+leader.id)
+	p.waitForStatus("2 of 2 nodes up", "Leader: "+leader.ID)
 }
 
 func TestUI_ForgetsAWipedCluster(t *testing.T) {
@@ -145,7 +145,7 @@ func TestUI_ForgetsAWipedCluster(t *testing.T) {
 		p.expectDown(c.nodes...)
 		for _, n := range c.nodes {
 			n.kill()
-			if err := os.RemoveAll(n.data); err != nil {
+			if err := os.RemoveAll(n.Data); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -154,7 +154,7 @@ func TestUI_ForgetsAWipedCluster(t *testing.T) {
 		p.waitForStatus("The cluster is forming")
 		c.node("n2").start()
 		c.node("n3").start()
-		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().id)
+		p.waitForStatus("3 of 3 nodes up", "Leader: "+c.leader().ID)
 		checkLeases(p, c, "new-")
 		checkForgotten(p, "old-")
 	})
@@ -171,7 +171,7 @@ func TestUI_ReadsTheLogAgainAfterAWipe(t *testing.T) {
 	p.expectDown(n)
 	n.kill()
 	p.waitForStatus("No node responds")
-	if err := os.RemoveAll(n.data); err != nil {
+	if err := os.RemoveAll(n.Data); err != nil {
 		t.Fatal(err)
 	}
 	// The UI is suspended until the election is over, so that it sees no intermediate state.
@@ -200,15 +200,15 @@ func TestUI_ForgetsTheClusterBeforeARestore(t *testing.T) {
 	p.waitForStatus("3 of 3 nodes up", "Leader: ")
 	checkLeases(p, c, "old-")
 	backup, restored := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "restored")
-	run(t, "snapshot", "save", "--server", home.address, backup)
+	run(t, "snapshot", "save", "--server", home.Address, backup)
 
 	p.expectDown(c.nodes...)
 	for _, n := range c.nodes {
 		n.kill()
 	}
 	p.waitForStatus("No node responds")
-	run(t, "snapshot", "restore", "--id", home.id, "--address", home.address, "--data", restored, backup)
-	home.args = []string{"serve", "--id", home.id, "--address", home.address, "--data", restored, "--lab"}
+	run(t, "snapshot", "restore", "--id", home.ID, "--address", home.Address, "--data", restored, backup)
+	home.Args = []string{"serve", "--id", home.ID, "--address", home.Address, "--data", restored, "--lab"}
 	home.start()
 	p.waitForStatus("1 of 1 node up", "Leader: n1")
 	checkLeases(p, c, "new-")

@@ -197,7 +197,7 @@ type holderProcess struct {
 
 func startHolder(t *testing.T, leader *node, name string, flags ...string) *holderProcess {
 	t.Helper()
-	args := []string{"hold", "--json", "--server", leader.address, "--holder", name, "--ttl", "3s", "--count", "pages"}
+	args := []string{"hold", "--json", "--server", leader.Address, "--holder", name, "--ttl", "3s", "--count", "pages"}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
 	t.Cleanup(cancel)
 	command := exec.CommandContext(ctx, program, slices.Concat(args, flags, []string{"jobs/count"})...)

@@ -86,7 +86,7 @@ func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
 	p.expectStatus(503, "/v1/acquire")
 	p.expectDown(old) // it may close the connections of its waiters
 	c.call("POST", "/v1/transfer", struct{}{}, nil)
-	p.waitForStatus("Leader: " + c.leader().id)
+	p.waitForStatus("Leader: " + c.leader().ID)
 	p.clickIn(".waiters li:first-child", "Leave")
 	p.waitForText(".activity", "bob left the queue")
 
@@ -128,7 +128,7 @@ func TestLeases_RevokeSparesTheSameTokenInARecreatedCluster(t *testing.T) {
 
 	p.expectDown(only)
 	only.kill()
-	if err := os.RemoveAll(only.data); err != nil {
+	if err := os.RemoveAll(only.Data); err != nil {
 		t.Fatal(err)
 	}
 	only.start()
@@ -244,7 +244,7 @@ func TestLeaseCard_AcquiresSelectsAndRewinds(t *testing.T) {
 	p.waitForText(".lease.on", "of 600 s")
 	p.waitForText(".lease.on .token", fmt.Sprint(c.readLease("jobs/nightly").Token))
 	c.call("POST", "/v1/transfer", struct{}{}, nil)
-	p.waitForStatus("Leader: " + c.leader().id)
+	p.waitForStatus("Leader: " + c.leader().ID)
 	for _, name := range []string{"a", "b", "c"} {
 		c.acquire(name, "bob")
 	}

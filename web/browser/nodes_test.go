@@ -11,21 +11,21 @@ import (
 // act chooses an item from the menu of a node.
 func (p *page) act(n *node, item string) {
 	p.t.Helper()
-	p.clickOn(".node[data-node=" + n.id + "]")
+	p.clickOn(".node[data-node=" + n.ID + "]")
 	p.clickElement(item, format(`[...document.querySelectorAll('.menu button')].find((e) => e.querySelector('b').textContent === %s)`, item))
 }
 
 // waitForNode waits until a node is drawn with a role, or with the reason for its silence.
 func (p *page) waitForNode(n *node, title string) {
 	p.t.Helper()
-	p.waitFor(`document.querySelector(%s).ariaDescription === %s`, ".node[data-node="+n.id+"]", title)
+	p.waitFor(`document.querySelector(%s).ariaDescription === %s`, ".node[data-node="+n.ID+"]", title)
 }
 
 func waitForProcess(t *testing.T, c *cluster, n *node, state string) {
 	t.Helper()
 	eventually(t, func() error {
-		if table := c.script("status"); !regexp.MustCompile(n.address + ` +` + state).MatchString(table) {
-			return fmt.Errorf("%s is not %s:\n%s", n.id, state, table)
+		if table := c.script("status"); !regexp.MustCompile(n.Address + ` +` + state).MatchString(table) {
+			return fmt.Errorf("%s is not %s:\n%s", n.ID, state, table)
 		}
 		return nil
 	})
@@ -51,11 +51,11 @@ func TestNodeMenu_ActsOnRealProcesses(t *testing.T) {
 		waitForProcess(t, c, n, step.process)
 		p.waitForNode(n, step.drawn)
 		if step.item == "Isolate" {
-			p.waitForStatus(n.id + " cut off")
+			p.waitForStatus(n.ID + " cut off")
 		}
 	}
 	if leader := c.leader(); leader != n {
-		t.Errorf("%s is the leader, want %s", leader.id, n.id)
+		t.Errorf("%s is the leader, want %s", leader.ID, n.ID)
 	}
 }
 
@@ -71,8 +71,8 @@ func TestSilentNode_IsCrashedOnlyIfTheProcessControlConfirmsIt(t *testing.T) {
 			victim.kill()
 			p.waitForNode(victim, title)
 			if title == "Unreachable" {
-				p.clickOn(".node[data-node=" + victim.id + "]")
-				p.waitForText(".menu", "scripts/cluster.sh start "+victim.id)
+				p.clickOn(".node[data-node=" + victim.ID + "]")
+				p.waitForText(".menu", "scripts/cluster.sh start "+victim.ID)
 			}
 		})
 	}
@@ -88,13 +88,13 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 	p := open(t, next.url)
 	p.waitForStatus("Leader: ", "3 of 3 nodes up")
 
-	node := ".node[data-node=" + next.id + "]"
+	node := ".node[data-node=" + next.ID + "]"
 	p.tabTo(node)
 	p.press(kb.Enter)
 	p.waitFor(`document.activeElement.role === 'menu'`)
 	p.checkAccessibility("the menu of a node")
 	p.press(kb.ArrowUp, kb.Enter) // the last item is "Make leader"
-	p.waitForStatus("Leader: " + next.id)
+	p.waitForStatus("Leader: " + next.ID)
 	p.waitFor(`document.activeElement.matches(%s)`, node)
 
 	p.tabTo("button.lease")
@@ -105,12 +105,12 @@ func TestClusterView_WorksByKeyboard(t *testing.T) {
 	p.tabTo(".log-grid")
 	p.waitForText(".log-row[data-node=n1] .cell:last-of-type", "lead")
 	p.press(kb.ArrowLeft)
-	p.waitForText(".logs .foot", next.id+" now keeps the lease timers")
+	p.waitForText(".logs .foot", next.ID+" now keeps the lease timers")
 	p.press(kb.Escape)
 
 	p.tabTo(".time .btn.main")
 	p.press(kb.Enter)
-	p.waitForText(".time", next.id+" requests votes")
+	p.waitForText(".time", next.ID+" requests votes")
 	p.tabTo(".scrubber")
 	p.press(kb.Home)
 	p.waitFor(`document.activeElement.ariaValueNow === '0'`)

@@ -8,7 +8,7 @@ func TestUI_WorksWithoutLabMode(t *testing.T) {
 	leader := c.leader()
 	follower := c.others(leader)[0]
 	p := open(t, leader.url)
-	p.waitForStatus("Leader: "+leader.id, "3 of 3 nodes up")
+	p.waitForStatus("Leader: "+leader.ID, "3 of 3 nodes up")
 	p.waitForNoText("header", "Lab mode")
 	checkLeases(p, c, "plain-")
 
@@ -19,10 +19,10 @@ func TestUI_WorksWithoutLabMode(t *testing.T) {
 		p.click("Close")
 	}
 
-	p.clickOn("[data-node=" + follower.id + "]")
+	p.clickOn("[data-node=" + follower.ID + "]")
 	p.waitForText("[role=menu]", "Requires --lab")
-	p.waitForText("[role=menu]", "scripts/cluster.sh kill "+follower.id)
+	p.waitForText("[role=menu]", "scripts/cluster.sh kill "+follower.ID)
 	p.click("Make leader")
 	p.expectStatus(503, "/v1/leases") // the old leader refuses a read that arrives during the transfer
-	p.waitForStatus("Leader: " + follower.id)
+	p.waitForStatus("Leader: " + follower.ID)
 }

@@ -50,7 +50,7 @@ func checkHealthy(t *testing.T, c *cluster, p *page) {
 	c.waitUntilReady()
 	for _, n := range c.nodes {
 		if status, err := n.status(); err != nil || len(status.Faults) > 0 {
-			t.Errorf("%s has the faults %v, error %v", n.id, status.Faults, err)
+			t.Errorf("%s has the faults %v, error %v", n.ID, status.Faults, err)
 		}
 	}
 	var listed struct{ Leases []struct{ Name string } }
@@ -71,7 +71,7 @@ func checkCells(t *testing.T, p *page, nodes []*node) (compared int) {
 			Text  []string
 		}](p, `[...document.querySelectorAll(%s)].map((cell) => ({
 		  Index: Number(cell.dataset.index), Text: [...cell.querySelectorAll('text')].map((e) => e.textContent),
-		}))`, ".log-row[data-node="+n.id+"] .cell")
+		}))`, ".log-row[data-node="+n.ID+"] .cell")
 		for _, cell := range cells {
 			entry := log[cell.Index-1]
 			want := []string{fmt.Sprint(entry.Term), entry.Kind}
@@ -79,7 +79,7 @@ func checkCells(t *testing.T, p *page, nodes []*node) (compared int) {
 				want[1] = label
 			}
 			if len(cell.Text) < 2 || !slices.Equal(cell.Text[:2], want) {
-				t.Errorf("entry %d of %s is drawn as %q, but its log has %q", cell.Index, n.id, cell.Text, want)
+				t.Errorf("entry %d of %s is drawn as %q, but its log has %q", cell.Index, n.ID, cell.Text, want)
 			}
 			compared++
 		}
@@ -101,14 +101,14 @@ func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
 	c.acquire("jobs/nightly", "alice")
 	old := c.leader()
 	p := open(t, old.url) // the scenario kills the node that served the page
-	p.waitForStatus("Leader: "+old.id, "5 of 5 nodes up")
+	p.waitForStatus("Leader: "+old.ID, "5 of 5 nodes up")
 	p.startScenario("Crash the leader")
 	p.reachStep(1)
 	p.clickOn(".guide .main")
 
-	match(t, old.id+", the leader, has crashed", p.reachStep(2))
+	match(t, old.ID+", the leader, has crashed", p.reachStep(2))
 	if _, err := old.status(); err == nil {
-		t.Fatalf("%s still responds", old.id)
+		t.Fatalf("%s still responds", old.ID)
 	}
 	p.waitForStatus("Replay", "No leader", "4 of 5 nodes up")
 	p.click("Next")
@@ -123,28 +123,28 @@ func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
 	// Raft stops counting at a majority, so the vote of the third node may have overtaken one of these.
 	third := c.others(old, winner, c.node(voters[0]), c.node(voters[1]))[0]
 	for _, voter := range voters {
-		p.waitForText(".ballot [data-node="+voter+"]", "Voted for "+winner.id)
-		if !counted(voter) && !counted(third.id) {
-			t.Errorf("the replay shows a vote from %s, which is not in the log of %s", voter, winner.id)
+		p.waitForText(".ballot [data-node="+voter+"]", "Voted for "+winner.ID)
+		if !counted(voter) && !counted(third.ID) {
+			t.Errorf("the replay shows a vote from %s, which is not in the log of %s", voter, winner.ID)
 		}
 	}
-	verdict := p.texts(".ballot [data-node=" + third.id + "]")[0]
-	if strings.Contains(verdict, "Refused") && counted(third.id) {
-		t.Errorf("the replay shows %q for %s, whose vote %s has counted", verdict, third.id, winner.id)
+	verdict := p.texts(".ballot [data-node=" + third.ID + "]")[0]
+	if strings.Contains(verdict, "Refused") && counted(third.ID) {
+		t.Errorf("the replay shows %q for %s, whose vote %s has counted", verdict, third.ID, winner.ID)
 	}
 	if strings.Contains(verdict, "still follows") {
-		match(t, "rejecting vote request since we have a leader: from="+winner.address, third.logFile())
+		match(t, "rejecting vote request since we have a leader: from="+winner.Address, third.logFile())
 	}
-	p.waitForStatus(winner.id + " is a candidate in term " + term)
+	p.waitForStatus(winner.ID + " is a candidate in term " + term)
 	p.checkAccessibility("a replayed election")
 	p.click("Next")
 
 	p.reachStep(5)
-	p.waitForStatus("Leader: "+winner.id, "term "+term)
+	p.waitForStatus("Leader: "+winner.ID, "term "+term)
 	if compared := checkCells(t, p, c.others(old)); compared < 4*4 {
 		t.Errorf("only %d cells are drawn", compared)
 	}
-	p.click("Restart " + old.id)
+	p.click("Restart " + old.ID)
 	checkHealthy(t, c, p)
 }
 

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"leasehold/client"
 )
 
 func TestUI_WorksWithTLSAndKeys(t *testing.T) {
@@ -62,9 +64,15 @@ func (c *cluster) useTLS(ca string) {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(text)
-	c.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
+	config := &tls.Config{RootCAs: roots}
+	c.client.Transport = &http.Transport{TLSClientConfig: config}
+	c.local.API.Close()
+	c.local.API, err = client.NewAPI(client.Config{Servers: c.local.Members.Addresses(), TLS: config, Key: c.key})
+	if err != nil {
+		c.t.Fatal(err)
+	}
 	for _, n := range c.nodes {
-		n.url = "https://" + n.address
+		n.url = "https://" + n.Address
 	}
 }
 
@@ -95,7 +103,7 @@ func TestOtherOrigin_CannotControlNodesOrReadTheTrace(t *testing.T) {
 	fetch := func(path string, options map[string]any) int {
 		return eval[int](p, "fetch(%s, %s).then((response) => response.status, () => -1)", operator.url+path, options)
 	}
-	isPaused := func() bool { return strings.TrimSpace(c.script("control", "status", target.id)) == "paused" }
+	isPaused := func() bool { return strings.TrimSpace(c.script("control", "status", target.ID)) == "paused" }
 	const pause = `{"node":"n3","action":"pause"}`
 	withPreflight := map[string]any{"method": "POST", "body": pause, "headers": map[string]string{"Content-Type": "application/json"}}
 	for _, request := range []struct {
