@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"leasehold/internal/oserr"
 )
 
 // A data directory contains:
@@ -220,7 +222,7 @@ func ReplaceFile(path string, fill func(*os.File) error) error {
 	if err := errors.Join(fill(tmp), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	if err := rename(tmp.Name(), path); err != nil {
+	if err := oserr.RetryWhileOpen(func() error { return os.Rename(tmp.Name(), path) }); err != nil {
 		return err
 	}
 	return syncDir(filepath.Dir(path))

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
@@ -26,17 +25,6 @@ import (
 // openToSync opens a directory for writing, which FlushFileBuffers requires.
 func openToSync(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY|windows.O_FILE_FLAG_BACKUP_SEMANTICS, 0)
-}
-
-// rename retries for a short time, because a virus scanner or another command may be reading either file.
-func rename(from, to string) error {
-	for deadline := time.Now().Add(time.Second); ; time.Sleep(10 * time.Millisecond) {
-		err := os.Rename(from, to)
-		isOpen := errors.Is(err, windows.ERROR_SHARING_VIOLATION) || errors.Is(err, windows.ERROR_ACCESS_DENIED)
-		if !isOpen || time.Now().After(deadline) {
-			return err
-		}
-	}
 }
 
 // finishSnapshot makes the name of a closed snapshot durable, which Raft omits on Windows. This happens

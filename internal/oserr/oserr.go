@@ -1,4 +1,5 @@
-// Package oserr recognizes errors of the operating system by their Unix names.
+// Package oserr recognizes errors of the operating system by their Unix names, and retries file
+// operations that fail only on Windows.
 //
 // On Windows, package syscall defines constants such as ECONNREFUSED, but no system call returns them.
 // A comparison with errors.Is compiles there, and is always false.
@@ -9,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"syscall"
+	"time"
 )
 
 // onWindows lists the numbers that Windows returns instead of a Unix error.
@@ -25,4 +27,20 @@ var onWindows = map[syscall.Errno][]syscall.Errno{
 func Is(err error, unix syscall.Errno) bool {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	return errors.Is(err, unix) || runtime.GOOS == "windows" && slices.Contains(onWindows[unix], errno)
+}
+
+// RetryWhileOpen runs a file operation. Windows refuses to replace or delete a file that another command
+// or a virus scanner is reading, and to open a file that is being replaced. Such an operation is
+// repeated for up to a second.
+func RetryWhileOpen(operation func() error) error {
+	const accessDenied, sharingViolation = syscall.Errno(5), syscall.Errno(32)
+	err := operation()
+	for range 100 {
+		if runtime.GOOS != "windows" || !errors.Is(err, accessDenied) && !errors.Is(err, sharingViolation) {
+			break
+		}
+		time.Sleep(10 * time.Millisecond)
+		err = operation()
+	}
+	return err
 }

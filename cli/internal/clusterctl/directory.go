@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/internal/oserr"
 	"leasehold/internal/process"
 )
 
@@ -70,9 +71,17 @@ func exists(path string) bool {
 	return err == nil
 }
 
+func (d *directory) read(name string) (content []byte, err error) {
+	err = oserr.RetryWhileOpen(func() error {
+		content, err = os.ReadFile(d.path(name))
+		return err
+	})
+	return content, err
+}
+
 // text returns the content of a small file, or "" if it cannot be read.
 func (d *directory) text(name string) string {
-	content, _ := os.ReadFile(d.path(name))
+	content, _ := d.read(name)
 	return strings.TrimSpace(string(content))
 }
 
@@ -83,7 +92,7 @@ func (d *directory) write(name, content string) error {
 		defer os.Remove(f.Name())
 		_, err = f.WriteString(content)
 		if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil {
-			err = os.Rename(f.Name(), d.path(name))
+			err = oserr.RetryWhileOpen(func() error { return os.Rename(f.Name(), d.path(name)) })
 		}
 	}
 	if err != nil {
@@ -96,7 +105,7 @@ func (d *directory) write(name, content string) error {
 func (d *directory) delete(patterns ...string) {
 	for _, pattern := range patterns {
 		for _, name := range d.glob(pattern) {
-			_ = os.Remove(d.path(name))
+			_ = oserr.RetryWhileOpen(func() error { return os.Remove(d.path(name)) })
 		}
 	}
 }
@@ -138,7 +147,7 @@ func (d *directory) readSize() (bool, error) {
 	if info, err := os.Stat(d.path("size")); err != nil || !info.Mode().IsRegular() {
 		return false, nil
 	}
-	content, err := os.ReadFile(d.path("size"))
+	content, err := d.read("size")
 	if err != nil {
 		return false, err
 	}

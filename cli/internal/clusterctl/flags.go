@@ -77,7 +77,7 @@ type settings struct {
 }
 
 func (d *directory) loadSettings(node string) (settings, bool) {
-	content, _ := os.ReadFile(d.path(node + ".flags"))
+	content, _ := d.read(node + ".flags")
 	v := strings.Split(string(content), "\x00")
 	if len(v) < 5 {
 		return settings{}, false

@@ -76,7 +76,7 @@ func (c *cluster) logs(args []string) error {
 	if err != nil {
 		return err
 	}
-	log, err := os.Open(c.path(nodes[0] + ".log"))
+	log, err := c.openLog(nodes[0])
 	if os.IsNotExist(err) {
 		return failf("%s has no log yet", nodes[0])
 	} else if err != nil {
@@ -96,9 +96,16 @@ func (c *cluster) logs(args []string) error {
 	return err
 }
 
+func (d *directory) openLog(node string) (*os.File, error) {
+	if onWindows { // unlike os.Open, this lets wipe delete a log that "logs -f" is following
+		return os.OpenInRoot(d.dir, node+".log")
+	}
+	return os.Open(d.path(node + ".log"))
+}
+
 // lastLines returns the last lines of a node's log.
 func (d *directory) lastLines(node string, count int) string {
-	log, err := os.Open(d.path(node + ".log"))
+	log, err := d.openLog(node)
 	if err != nil {
 		return err.Error()
 	}
