@@ -2,11 +2,13 @@ package main
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -145,6 +147,25 @@ func checkDebian(t *testing.T, file string) {
 	for _, want := range []string{"./usr/bin/leasehold", "./usr/lib/systemd/system/leasehold.service", "./usr/lib/sysusers.d/leasehold.conf", "./etc/default/leasehold"} {
 		if !strings.Contains(list, want+"\n") {
 			t.Errorf("%s is not in it:\n%s", want, list)
+		}
+	}
+}
+
+// A text file stands in for the program, because compiling for Windows takes long.
+func TestZipFile_ContainsTheProgramAndTheLicenses(t *testing.T) {
+	r := release{folder: t.TempDir(), version: version, licences: []byte("licenses")}
+	binary := filepath.Join(t.TempDir(), "leasehold")
+	if err := errors.Join(os.WriteFile(binary, []byte("program"), 0o600), r.zipFile(target{"windows", "arm64"}, binary)); err != nil {
+		t.Fatal(err)
+	}
+	archive, err := zip.OpenReader(r.file("_windows_arm64.zip"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	for name, want := range map[string]string{"leasehold.exe": "program", "LICENSES": "licenses"} {
+		if got, err := fs.ReadFile(archive, "leasehold_"+version+"/"+name); string(got) != want {
+			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
 }

@@ -28,7 +28,7 @@ type release struct {
 
 type target struct{ os, arch string }
 
-var targets = []target{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}}
+var targets = []target{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "amd64"}, {"darwin", "arm64"}, {"windows", "amd64"}, {"windows", "arm64"}}
 
 func main() {
 	if len(os.Args) != 2 {
@@ -84,6 +84,9 @@ func (r release) build(t target) error {
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+t.os, "GOARCH="+t.arch, "GOFLAGS=", "GOAMD64=", "GOARM64=")
 	if err := do(build); err != nil {
 		return err
+	}
+	if t.os == "windows" {
+		return r.zipFile(t, binary)
 	}
 	if err := r.tarball(t, binary); err != nil || t.os != "linux" {
 		return err
