@@ -47,6 +47,13 @@ if [[ -d $solutions ]]; then
   check "staticcheck in $solutions" "$solutions" "${staticcheck[@]}" .
 fi
 
+# Some tests do not compile for Windows, so an overlay hides the tests from vet on the other systems.
+tests=$(find . -name node_modules -prune -o -name '*_test.go' -print | sed 's/.*/"&":""/' | paste -s -d , -)
+echo "{\"Replace\":{$tests}}" >"$assembled/overlay.json"
+for system in darwin/arm64 windows/amd64; do
+  check "vet for $system" . env GOOS="${system%/*}" GOARCH="${system#*/}" go vet -overlay "$assembled/overlay.json" ./...
+done
+
 check 'imports and calls' . go run ./scripts/lint
 
 if command -v shellcheck >/dev/null; then
