@@ -1,8 +1,10 @@
 package oserr
 
 import (
+	"io"
 	"net"
 	"os"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -30,7 +32,10 @@ func TestIs_RecognizesTheErrorsOfThisSystem(t *testing.T) {
 	must(err)
 	must(server.(*net.TCPConn).SetLinger(0))
 	must(server.Close())
-	_, errs[syscall.ECONNRESET] = client.Read(make([]byte, 1))
+	// Wine sometimes reports a reset as the end of the stream.
+	if _, err := client.Read(make([]byte, 1)); err != io.EOF || runtime.GOOS != "windows" {
+		errs[syscall.ECONNRESET] = err
+	}
 
 	must(l.Close())
 	_, errs[syscall.ECONNREFUSED] = net.DialTimeout("tcp", address, time.Minute)
