@@ -40,7 +40,10 @@ func (p *program) cluster(ctx context.Context, args []string) error {
 		fmt.Fprintf(p.stderr, "leasehold: ignoring the API key: %v\n", err)
 		key = ""
 	}
-	code := clusterctl.Run(ctx, clusterctl.Options{Stdout: p.stdout, Stderr: p.stderr, Getenv: p.env, Key: key, PrintMembers: p.printMembers}, args)
+	code := clusterctl.Run(ctx, clusterctl.Options{
+		Stdout: p.stdout, Stderr: p.stderr, Getenv: p.env, Key: key,
+		PrintMembers: p.printMembers, ExitOnClosedPipe: p.exitOnClosedPipe,
+	}, args)
 	switch {
 	case ctx.Err() != nil:
 		return &stoppedError{context.Cause(ctx)}

@@ -171,7 +171,7 @@ func (p *program) report(err error) {
 // hintServers explains what to do if the default servers are unavailable.
 func (p *program) hintServers(err error) {
 	if p.defaults != nil && errors.Is(err, client.ErrUnavailable) {
-		fmt.Fprintf(p.stderr, "the default servers were tried; if no cluster is running, start one with \"leasehold cluster start\", or name other servers with --server or %s\n", serversVariable)
+		fmt.Fprintf(p.stderr, "%s, or name other servers with --server or %s\n", p.defaults.Advice, serversVariable)
 	}
 }
 

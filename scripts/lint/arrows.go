@@ -62,7 +62,7 @@ var arrows = map[string][]string{
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
 
 	// The command that runs and breaks a local cluster.
-	"cli/internal/clusterctl": {"internal/oserr", "client", "internal/process"},
+	"cli/internal/clusterctl": {"client", "internal/localcluster", "internal/oserr"},
 
 	// Runs the script of --lab-control.
 	"httpapi/internal/control": {"internal/process"},

@@ -20,8 +20,8 @@ func (c *cluster) control(args []string) error {
 	if !slices.Contains([]string{"kill", "pause", "resume", "start", "status"}, action) {
 		return usagef("invalid action %q: expected kill, pause, resume, start or status", action)
 	}
-	if len(args) == 3 && (action != "pause" || args[2] != "" && !secondsFormat.MatchString(args[2])) {
-		return usagef(`invalid argument %q: only "control pause" takes SECONDS, a number such as 5 or 0.5`, args[2])
+	if len(args) == 3 && (action != "pause" || slices.ContainsFunc(splitList(args[2:]), isNodeWord)) {
+		return usagef(`too many arguments after "control %s"`, action)
 	}
 	if err := c.checkCaller(); err != nil {
 		return err

@@ -16,8 +16,12 @@ import (
 
 // liveTargets opens the cluster, and returns the nodes that the words name. All of them must be live.
 func (c *cluster) liveTargets(command string, words []string) (nodes nodeList, procs processSet, err error) {
-	if len(words) == 0 || len(words) > 1 && slices.ContainsFunc(words, func(word string) bool { return !isNodeWord(word) }) {
+	if len(words) == 0 {
 		return nil, nil, usagef("%q needs one or more node IDs, for example n2 or n2,n3", command)
+	}
+	// A single unknown word is reported later, together with the nodes of the cluster.
+	if invalid := nodeList(words).where(func(word string) bool { return !isNodeWord(word) }); len(invalid) > 0 && len(words) > 1 {
+		return nil, nil, usagef("%q is not a node ID, such as n2", invalid[0])
 	}
 	if err := c.open(); err != nil {
 		return nil, nil, err
@@ -50,7 +54,7 @@ func (c *cluster) killNodes(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := c.killProcesses(procs, nodes); err != nil {
+	if err := c.killProcesses(procs); err != nil {
 		return err
 	}
 	how := "kill -9"
@@ -64,15 +68,15 @@ func (c *cluster) killNodes(args []string) error {
 }
 
 // killProcesses kills nodes, and waits until they have exited.
-func (c *cluster) killProcesses(procs processSet, nodes nodeList) error {
+func (c *cluster) killProcesses(procs processSet) error {
 	cause := ""
-	for _, node := range nodes {
-		if err := process.Kill(procs[node].PID); err != nil { // harmless if the process has just exited
+	for _, p := range procs {
+		if err := process.Kill(p.PID); err != nil { // harmless if the process has just exited
 			cause = fmt.Sprintf(" (%v)", err)
 		}
 	}
-	if left := c.awaitExit(5*time.Second, procs, nodes); len(left) > 0 {
-		return failf("these nodes are still running after kill -9: %s%s", left, cause)
+	if left := c.awaitExit(5*time.Second, procs); len(left) > 0 {
+		return failf("these nodes are still running after kill -9: %s%s", left.live(), cause)
 	}
 	return nil
 }
@@ -88,11 +92,12 @@ func (c *cluster) pause(args []string) error {
 var secondsFormat = regexp.MustCompile(`^[0-9]{1,6}(\.[0-9]{1,3})?$`)
 
 func (c *cluster) pauseNodes(args []string) error {
-	args, seconds := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "" }), ""
+	seconds := ""
 	if last := len(args) - 1; last > 0 && !slices.ContainsFunc(splitList(args[last:]), isNodeWord) {
-		if args, seconds = args[:last], args[last]; !secondsFormat.MatchString(seconds) {
-			return usagef("SECONDS must be a number such as 5 or 0.5, not %q", seconds)
-		}
+		args, seconds = args[:last], args[last]
+	}
+	if seconds != "" && !secondsFormat.MatchString(seconds) {
+		return usagef("SECONDS must be a number such as 5 or 0.5, not %q", seconds)
 	}
 	nodes, procs, err := c.liveTargets("pause", splitList(args))
 	if err != nil {

@@ -1,7 +1,6 @@
 package clusterctl
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,10 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"leasehold/internal/oserr"
-	"leasehold/internal/process"
 )
 
 const defaultBasePort = 8000
@@ -85,15 +82,12 @@ func (d *directory) text(name string) string {
 	return strings.TrimSpace(string(content))
 }
 
-// write replaces a file atomically, so that neither Ctrl-C nor a full disk leaves a part of it.
+// write replaces a file atomically, so that neither Ctrl-C nor a full disk leaves a part of it. The
+// caller holds the lock, and unlock deletes what a failed attempt has left.
 func (d *directory) write(name, content string) error {
-	f, err := os.CreateTemp(d.dir, ".new-")
+	err := os.WriteFile(d.path(temporaryFile), []byte(content), 0o666)
 	if err == nil {
-		defer os.Remove(f.Name())
-		_, err = f.WriteString(content)
-		if err = errors.Join(err, f.Chmod(0o644), f.Close()); err == nil {
-			err = oserr.RetryWhileOpen(func() error { return os.Rename(f.Name(), d.path(name)) })
-		}
+		err = oserr.RetryWhileOpen(func() error { return os.Rename(d.path(temporaryFile), d.path(name)) })
 	}
 	if err != nil {
 		return fmt.Errorf("write error in %s: %w", d.path(name), err)
@@ -101,11 +95,21 @@ func (d *directory) write(name, content string) error {
 	return nil
 }
 
-// delete deletes files and empty directories. Anything that cannot be deleted stays.
-func (d *directory) delete(patterns ...string) {
+const temporaryFile = ".cluster.new"
+
+// deleteFiles deletes the regular files that match the patterns. A file that cannot be deleted stays.
+func (d *directory) deleteFiles(patterns ...string) { d.deleteType(0, patterns) }
+
+// deleteEmptyDirs deletes the empty directories that match the patterns.
+func (d *directory) deleteEmptyDirs(patterns ...string) { d.deleteType(fs.ModeDir, patterns) }
+
+// deleteType never deletes a symbolic link, because only the user can have created it.
+func (d *directory) deleteType(fileType fs.FileMode, patterns []string) {
 	for _, pattern := range patterns {
 		for _, name := range d.glob(pattern) {
-			_ = oserr.RetryWhileOpen(func() error { return os.Remove(d.path(name)) })
+			if info, err := os.Lstat(d.path(name)); err == nil && info.Mode().Type() == fileType {
+				_ = oserr.RetryWhileOpen(func() error { return os.Remove(d.path(name)) })
+			}
 		}
 	}
 }
@@ -174,12 +178,12 @@ func (c *cluster) load() (bool, error) {
 	if given := c.Getenv(basePortVariable); given != "" && given != strconv.Itoa(c.basePort) {
 		return false, failf(`the cluster in %s uses base port %d, but LEASEHOLD_BASE_PORT is %s.
 Nodes cannot be moved to other ports. Unset LEASEHOLD_BASE_PORT, or use another LEASEHOLD_CLUSTER_DIR.
-To delete this cluster: unset LEASEHOLD_BASE_PORT, then %s, then %s`, c.dir, c.basePort, given, c.command("stop"), c.command("wipe"))
+To delete this cluster: unset LEASEHOLD_BASE_PORT, then run: %s`, c.dir, c.basePort, given, sequence(c.command("stop"), c.command("wipe")))
 	}
 	// Machines can share a directory, but not their processes. A different name alone proves nothing,
 	// because the name of a laptop changes with its network.
 	here, _ := os.Hostname()
-	if host := c.text(".host"); host != "" && host != here && len(c.processes()) == 0 && len(c.nodes.where(c.inUse)) > 0 {
+	if host := c.text(".cluster.host"); host != "" && host != here && len(c.processes()) == 0 && len(c.nodes.where(c.inUse)) > 0 {
 		return false, failf("the cluster in %s is running on the machine %q. Run the command there, or use another LEASEHOLD_CLUSTER_DIR.", c.dir, host)
 	}
 	return true, nil
@@ -193,122 +197,6 @@ func (c *cluster) open() error {
 	if err := c.checkNoOrphans(); err != nil {
 		return err
 	}
+	c.reportOtherClusters()
 	return failf("there is no cluster in %s yet; start one with: %s", c.dir, c.command("start"))
-}
-
-// openLocked is like open, but first takes the lock.
-func (c *cluster) openLocked() error {
-	if err := c.lockIfExists(); err != nil {
-		return err
-	}
-	return c.open()
-}
-
-func (c *cluster) lockIfExists() error {
-	if !exists(c.dir) {
-		return nil
-	}
-	return c.lock()
-}
-
-// lock creates the directory if necessary, and waits until no other command holds its lock. The
-// operating system releases the lock if this process exits.
-func (c *cluster) lock() (err error) {
-	c.await(time.Minute, func() bool {
-		if c.lockFile == nil {
-			err = c.tryLock()
-		}
-		// Another command may have just deleted the directory. Windows also refuses to open a file
-		// while it is being deleted.
-		return c.lockFile != nil || err != nil && !errors.Is(err, fs.ErrNotExist) && !onWindows
-	})
-	if err == nil && c.lockFile == nil {
-		return failf("another %s has held the lock on %s for a minute; try again when it has finished", c.name(), c.dir)
-	}
-	return err
-}
-
-func (d *directory) tryLock() error {
-	if err := os.MkdirAll(d.dir, 0o777); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(d.path(".cluster.lock"), os.O_RDWR|os.O_CREATE, 0o666)
-	if err != nil {
-		return err
-	}
-	locked, err := process.TryLock(f)
-	// The previous holder deletes the file, and other commands then lock a new file with that name.
-	opened, _ := f.Stat()
-	if named, _ := os.Stat(f.Name()); locked && os.SameFile(opened, named) {
-		d.lockFile = f
-		return nil
-	}
-	f.Close()
-	return err
-}
-
-// unlock releases the lock, if this command holds it. It deletes the lock file, and also the directory
-// if that is then empty.
-func (d *directory) unlock() {
-	if d.lockFile == nil {
-		return
-	}
-	err := os.Remove(d.lockFile.Name())
-	d.lockFile.Close()
-	if err != nil && onWindows { // Windows deletes the file only if no command has it open
-		_ = os.Remove(d.lockFile.Name())
-	}
-	_ = os.Remove(d.dir)
-	d.lockFile = nil
-}
-
-// hasData reports whether the directory with the node's name contains the data of that node.
-func (d *directory) hasData(node string) bool {
-	var identity struct{ ID string }
-	return json.Unmarshal([]byte(d.text(filepath.Join(node, "node.json"))), &identity) == nil && identity.ID == node
-}
-
-// inUse reports whether any process has the node's data open. Such a process locks raft.db.
-func (d *directory) inUse(node string) bool {
-	f, err := os.OpenFile(d.path(node, "raft.db"), os.O_RDWR, 0)
-	if err != nil {
-		return exists(d.path(node, "raft.db"))
-	}
-	defer f.Close()
-	locked, _ := process.TryLock(f)
-	return !locked
-}
-
-// ownFiles lists the files of a node outside its data directory.
-func ownFiles(node string) []string { return []string{node + ".log", node + ".pid", node + ".flags"} }
-
-// deleteNode deletes the files that the node and this command have written, each by name. A directory
-// that contains any other file is kept.
-func (d *directory) deleteNode(node string) {
-	if d.hasData(node) {
-		for _, pattern := range []string{
-			"snapshots/*-*-*/meta.json", "snapshots/*-*-*/state.bin", "snapshots/*-*-*", "snapshots",
-			"log/*-*.wal", "log", "raft.db", ".raft.db-*", ".node.json-*",
-			"node.json", // last, because it identifies the other files as the node's data
-		} {
-			d.delete(node + "/" + pattern)
-		}
-	}
-	d.delete(ownFiles(node)...)
-	if info, err := os.Lstat(d.path(node)); err == nil && info.IsDir() {
-		d.delete(node)
-	}
-}
-
-// foreignFiles returns a line for each path that matches one of the patterns but not the expression own.
-// Hidden files, such as those that macOS leaves everywhere, do not count.
-func (d *directory) foreignFiles(own *regexp.Regexp, patterns ...string) (lines string) {
-	for _, pattern := range patterns {
-		for _, name := range d.glob(pattern) {
-			if !own.MatchString(name) && !strings.Contains(name, "/.") {
-				lines += "  " + d.path(name) + "\n"
-			}
-		}
-	}
-	return lines
 }

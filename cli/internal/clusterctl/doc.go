@@ -9,7 +9,7 @@
 //	NODE.log       the node's output
 //	NODE.pid       its process ID, followed by "stopping" once it has been asked to shut down
 //	NODE.flags     how to start it again; see flags.go
-//	.host          the name of the machine on which the nodes were started
+//	.cluster.host  the name of the machine on which the nodes were started
 //	.slow          exists in slow mode
 //	.partition     the nodes on one side of a partition; see partition.go
 //	.NODE.pending  exists if the partition has changed while the node was paused

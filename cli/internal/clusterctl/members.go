@@ -13,8 +13,8 @@ import (
 
 // This file has the commands that change the membership of the cluster.
 
-func (c *cluster) add([]string) error {
-	if _, err := c.openMember("leader"); err != nil {
+func (c *cluster) add() error {
+	if _, err := c.openMember("leader"); err != nil { // without a leader, the node could not join
 		return err
 	}
 	free := possibleNodes.where(func(node string) bool {
@@ -30,8 +30,8 @@ func (c *cluster) add([]string) error {
 	return c.showMembers()
 }
 
-func (c *cluster) remove(args []string) error {
-	node, err := c.openMember(args[0])
+func (c *cluster) remove(word string) error {
+	node, err := c.openMember(word)
 	if err != nil {
 		return err
 	}
@@ -47,16 +47,13 @@ func (c *cluster) remove(args []string) error {
 	return c.showMembers()
 }
 
-// nodeData matches the files that a node writes into its data directory.
-var nodeData = regexp.MustCompile(`^n./(node\.json|raft\.db|log|log/.*-.*\.wal|snapshots|snapshots/.*-.*-.*|lost\+found)$`)
-
-func (c *cluster) replace(args []string) error {
-	node, err := c.openMember(args[0])
+func (c *cluster) replace(word string) error {
+	node, err := c.openMember(word)
 	if err != nil {
 		return err
 	}
-	if others := c.foreignFiles(nodeData, node+"/*", node+"/log/*", node+"/snapshots/*"); others != "" {
-		return failf("%s was not replaced, because a new node needs an empty data directory and these files are not leasehold's:\n%sMove the files, then try again.", node, others)
+	if others := c.foreignFiles(node, "*", "log/*", "snapshots/*", snapshotDir+"/*"); len(others) > 0 {
+		return failf("%s was not replaced, because a new node needs an empty data directory and these files are not leasehold's:\n%sMove the files, then try again.", node, c.listPaths(others))
 	}
 	if err := c.checkTimeouts(); err != nil { // before anything is deleted
 		return err
@@ -100,6 +97,9 @@ func (c *cluster) takeOut(node string) error {
 	// A node with an empty data directory may have rejoined automatically.
 	if err := c.leave(node); err != nil {
 		return err
+	}
+	if c.inUse(node) {
+		return failf("%s has left the cluster, but its data was not deleted, because a process is still using it", node)
 	}
 	c.deleteNode(node)
 	if exists(c.path(node)) {

@@ -75,8 +75,10 @@ func (c *cluster) currentPartition(procs processSet) partition {
 	return split
 }
 
+// faults returns the active faults of a node. It ignores an interruption of the command, which would
+// otherwise look as if the node did not respond.
 func (c *cluster) faults(node string) ([]wire.Fault, error) {
-	list, err := c.api.Faults(c.ctx, c.address(node))
+	list, err := c.api.Faults(context.WithoutCancel(c.ctx), c.address(node))
 	return list.Faults, err
 }
 
@@ -95,9 +97,9 @@ func (c *cluster) hasMajority(procs processSet, split partition, node string) bo
 
 // partitionFlags returns the flags with which a starting node gets its cut. The caller holds the lock.
 func (c *cluster) partitionFlags(node string, flags flagList, split partition) flagList {
-	c.delete(pendingFile(node))
+	c.deleteFiles(pendingFile(node))
 	if !split.exists() {
-		c.delete(".partition") // it may have been healed in another way
+		c.deleteFiles(".partition") // it may have been healed in another way
 	} else if lab, _ := flags.boolean("lab"); lab && c.supports("lab-cut") {
 		return flagList{"--lab-cut", strings.Join(split.opposite(node), ",")}
 	}
@@ -137,7 +139,7 @@ func (c *cluster) updateFaults(node string, split partition) error {
 func (c *cluster) updateNodes(split partition) error {
 	procs, failed := c.processes(), ""
 	for _, node := range c.nodes {
-		c.delete(pendingFile(node))
+		c.deleteFiles(pendingFile(node))
 		switch c.state(procs, node) {
 		case paused:
 			if err := c.write(pendingFile(node), ""); err != nil {
@@ -169,7 +171,7 @@ func (c *cluster) updateResumed(nodes nodeList) error {
 		if err := c.updateFaults(node, split); err != nil {
 			return failf("%s was resumed, but its faults could not be changed: %s", node, reason(err))
 		}
-		c.delete(pendingFile(node))
+		c.deleteFiles(pendingFile(node))
 	}
 	return nil
 }
@@ -231,18 +233,18 @@ func (c *cluster) partition(args []string) error {
 	return nil
 }
 
-func (c *cluster) isolate(args []string) error {
-	if len(splitList(args)) > 1 {
-		return usagef(`"isolate" takes one node; to separate several nodes from the rest, use: partition %s`, args[0])
+func (c *cluster) isolate(word string) error {
+	if len(splitList([]string{word})) > 1 {
+		return usagef(`"isolate" takes one node; to separate several nodes from the rest, use: partition %s`, word)
 	}
-	return c.partition(args)
+	return c.partition([]string{word})
 }
 
-func (c *cluster) heal([]string) error {
+func (c *cluster) heal() error {
 	if err := c.openLocked(); err != nil {
 		return err
 	}
-	c.delete(".partition")
+	c.deleteFiles(".partition")
 	if err := c.updateNodes(partition{}); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package clusterctl
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -19,42 +20,86 @@ type Servers struct {
 	Addresses []string
 	Warning   string
 	Err       error
+	// Advice says what to do if none of the addresses responds.
+	Advice string
 }
 
-// DefaultServers returns the nodes of the cluster that "leasehold cluster" would control, or the default
-// ports if there is no such cluster.
+// DefaultServers returns the nodes of the cluster that "leasehold cluster" would control. If there is no
+// such cluster, it returns the addresses that a new cluster would have.
 func DefaultServers(getenv func(string) string) Servers {
-	path, _ := executable() // without it, the directory is relative to the working directory
-	return serversIn(invocation{executable: path}.clusterDirectory(getenv), allNodes())
+	c := cluster{Options: Options{Getenv: getenv}}
+	c.executable, _ = executable() // without it, the directory is relative to the working directory
+	return c.defaultServers(allNodes)
 }
 
-func serversIn(dir string, machine []nodeProcess) (s Servers) {
-	var d directory
-	var err error
+func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 	found := false
-	if d.dir, err = canonical(dir); err == nil {
-		found, _ = d.readSize() // an unrelated file with that name must not keep a command from working
+	if dir, err := canonical(c.clusterDirectory(c.Getenv)); err == nil {
+		c.dir = dir
+		found, _ = c.readSize() // an unrelated file with that name must not keep a command from working
 	}
-	if !found {
-		d.nodes, d.basePort = firstNodes(3), defaultBasePort
+	if found {
+		s.Advice = fmt.Sprintf("the nodes of the cluster in %s were tried; start them with %q", c.dir, c.command("start"))
+	} else {
+		s.Advice = fmt.Sprintf("the default servers were tried; if no cluster is running, start one with %q", c.command("start"))
+		if c.nodes = firstNodes(3); c.readBasePort() != nil {
+			c.basePort = defaultBasePort
+		}
 	}
-	s.Addresses = d.addresses(d.nodes)
-	for _, p := range machine {
-		// A node outside lab mode may be a service that runs under its own account.
-		if lab, _ := p.flags.boolean("lab"); !lab || !slices.Contains(s.Addresses, p.address) || d.owns(p) {
+	s.Addresses = c.addresses(c.nodes)
+	if found && len(c.recordedProcesses(c.nodes)) == len(c.nodes) {
+		return s // searching all processes takes time
+	}
+	others := machine()
+	for _, address := range s.Addresses {
+		i := slices.IndexFunc(others, func(p nodeProcess) bool { return p.address == address && p.isLocal() && !c.owns(p) })
+		if i < 0 {
 			continue
 		}
 		const remedy = "To use that cluster on purpose, set LEASEHOLD_SERVER or --server."
-		switch {
+		switch p := others[i]; {
 		case p.OtherUser != "" && found:
-			return Servers{Addresses: s.Addresses, Err: failf("%s, an address of your cluster in %s, now belongs to the cluster of user %s. %s", p.address, d.dir, p.OtherUser, remedy)}
+			s.Err = failf("%s, an address of your cluster in %s, now belongs to the cluster of user %s. %s", address, c.dir, p.OtherUser, remedy)
+			return s
+		case s.Warning != "":
 		case p.OtherUser != "":
-			s.Warning = fmt.Sprintf("%s belongs to the cluster of user %s. %s", p.address, p.OtherUser, remedy)
+			s.Warning = fmt.Sprintf("%s belongs to the cluster of user %s. %s", address, p.OtherUser, remedy)
 		case found:
-			s.Warning = fmt.Sprintf("%s belongs to the cluster in %q, not to the cluster in %q. %s", p.address, filepath.Dir(p.data), d.dir, remedy)
+			s.Warning = fmt.Sprintf("%s belongs to the cluster in %q, not to the cluster in %q. %s", address, filepath.Dir(p.data), c.dir, remedy)
 		}
 	}
 	return s
+}
+
+// isLocal distinguishes a node of a local cluster from a service that runs under its own account. The
+// directory of another user may be unreadable, so lab mode counts too.
+func (p nodeProcess) isLocal() bool {
+	lab, _ := p.flags.boolean("lab")
+	return lab || filepath.IsAbs(p.data) && exists(filepath.Join(filepath.Dir(p.data), "size"))
+}
+
+// readBasePort sets the base port for a new cluster.
+func (c *cluster) readBasePort() error {
+	given := cmp.Or(c.Getenv(basePortVariable), strconv.Itoa(defaultBasePort))
+	if c.basePort, _ = strconv.Atoi(given); c.basePort < 1000 || c.basePort > 65000 || given != strconv.Itoa(c.basePort) {
+		return failf("invalid LEASEHOLD_BASE_PORT %q: must be a number from 1000 to 65000", given)
+	}
+	return nil
+}
+
+// reportOtherClusters names the user's running clusters, because the default directory of an installed
+// program changes with the working directory.
+func (c *cluster) reportOtherClusters() {
+	if c.Getenv(directoryVariable) != "" {
+		return
+	}
+	var dirs []string
+	for _, p := range allNodes() {
+		if dir := filepath.Dir(p.data); p.OtherUser == "" && exists(filepath.Join(dir, "size")) && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+			c.notef("you have a running cluster in another directory: %s", c.command("status", directoryVariable, dir))
+		}
+	}
 }
 
 // checkPorts fails if the port of any of these nodes is in use.
@@ -122,13 +167,12 @@ func (c *cluster) reportPorts() {
 		return
 	}
 	c.notef("the manual uses the ports 8001, 8002, …; with curl and in the browser, use %d, %d, … instead", c.basePort+1, c.basePort+2)
+	if c.Getenv(directoryVariable) == "" {
+		c.notef("%s finds the cluster by itself here, but the client libraries need the following variable", c.program())
+	}
 	line := assignment("LEASEHOLD_SERVER", strings.Join(c.addresses(c.nodes), ","))
 	if !onWindows {
 		line = "export " + line
 	}
-	users := "the client libraries"
-	if c.Getenv(directoryVariable) != "" { // another terminal would not find the directory
-		users = c.program()
-	}
-	c.printf("to use this cluster with %s: %s", users, line)
+	c.printf("to use this cluster with %s: %s", c.program(), line)
 }

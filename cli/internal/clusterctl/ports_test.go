@@ -14,11 +14,12 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 		return []nodeProcess{{Info: process.Info{OtherUser: user}, id: "n1", address: "127.0.0.1:8001", data: "/elsewhere/n1", flags: flags}}
 	}
 	for name, test := range map[string]struct {
-		size                    string
+		size, basePort          string
 		machine                 []nodeProcess
 		addresses, warning, err string
 	}{
 		"no cluster":                      {addresses: defaults},
+		"no cluster, but a base port":     {basePort: "8100", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8102 127.0.0.1:8103]"},
 		"an unrelated file":               {size: "XL", addresses: defaults},
 		"own cluster on other ports":      {size: "2 8100\nn1 n4\n", machine: node("alice", "--lab"), addresses: "[127.0.0.1:8101 127.0.0.1:8104]"},
 		"own cluster in another checkout": {machine: node("", "--lab"), addresses: defaults},
@@ -33,7 +34,10 @@ func TestDefaultServers_KeepTheClustersOfOneMachineApart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got := serversIn(d.dir, test.machine)
+		c := cluster{Options: Options{Getenv: func(name string) string {
+			return map[string]string{directoryVariable: d.dir, basePortVariable: test.basePort}[name]
+		}}}
+		got := c.defaultServers(func() []nodeProcess { return test.machine })
 		if fmt.Sprint(got.Addresses) != test.addresses ||
 			(got.Warning == "") != (test.warning == "") || !strings.Contains(got.Warning, test.warning) ||
 			(got.Err == nil) != (test.err == "") || !strings.Contains(fmt.Sprint(got.Err), test.err) {

@@ -22,7 +22,7 @@ const (
 	stopped = "stopped"
 )
 
-// nodeProcess is a process whose command line has the form that launch produces.
+// nodeProcess is a process whose command line has the form that localcluster.ServeArgs produces.
 type nodeProcess struct {
 	process.Info
 	id, address, data string
@@ -84,22 +84,30 @@ func (s processSet) running() nodeList {
 // processes finds the processes of the cluster's nodes.
 func (d *directory) processes() processSet { return d.processesOf(d.nodes) }
 
-// processesOf finds the processes of these nodes. A pid file is only a hint, because it may be missing
-// and process IDs are reused.
+// processesOf finds the processes of these nodes. It searches the whole machine for a node unless its pid
+// file names the node itself: the file may be missing, process IDs are reused, and LEASEHOLD may be a
+// script that runs the node as its child. Such a script stands for the node only while it has no child.
 func (d *directory) processesOf(nodes nodeList) processSet {
-	found := processSet{}
-	for _, node := range nodes {
-		hint, _, _ := strings.Cut(d.text(node+".pid"), " ")
-		if pid, err := strconv.Atoi(hint); err == nil {
-			if p, ok := findNode(pid); ok && p.id == node && d.owns(p) {
-				found[node] = p
-			}
-		}
-	}
-	if missing := nodes.without(found.live()...); len(missing) > 0 {
+	found := d.recordedProcesses(nodes)
+	missing := nodes.where(func(node string) bool { p, ok := found[node]; return !ok || p.Args[1] != "serve" })
+	if len(missing) > 0 {
 		for _, p := range allNodes() {
 			if missing.has(p.id) && d.owns(p) {
 				found[p.id] = p
+			}
+		}
+	}
+	return found
+}
+
+// recordedProcesses returns the processes that the pid files of these nodes name correctly.
+func (d *directory) recordedProcesses(nodes nodeList) processSet {
+	found := processSet{}
+	for _, node := range nodes {
+		recorded, _, _ := strings.Cut(d.text(node+".pid"), " ")
+		if pid, err := strconv.Atoi(recorded); err == nil {
+			if p, ok := findNode(pid); ok && p.id == node && d.owns(p) {
+				found[node] = p
 			}
 		}
 	}
@@ -134,23 +142,16 @@ A running node notices this within seconds and stops. To stop all nodes now, inc
 		c.dir, strings.Join(orphans, ", "), c.command("stop"))
 }
 
-// awaitExit waits for nodes to exit, and returns those that are still live after the limit.
-func (c *cluster) awaitExit(limit time.Duration, procs processSet, nodes nodeList) nodeList {
-	left := nodes
-	c.await(limit, func() bool {
-		left = left.where(func(node string) bool {
-			p, ok := findNode(procs[node].PID)
-			return ok && p.data == procs[node].data
-		})
-		return len(left) == 0
-	})
+// awaitExit waits for nodes to exit, and returns the processes that they still have after the limit.
+func (c *cluster) awaitExit(limit time.Duration, procs processSet) (left processSet) {
+	if !c.await(limit, func() bool { left = c.processesOf(procs.live()); return len(left) == 0 }) {
+		return left
+	}
 	// A process loses its command line before its last thread has closed its files.
 	c.await(2*time.Second, func() bool {
-		return !slices.ContainsFunc(nodes.without(left...), func(node string) bool {
-			return c.inUse(node) || listening(procs[node].address)
-		})
+		return !slices.ContainsFunc(procs.live(), func(node string) bool { return c.inUse(node) || listening(procs[node].address) })
 	})
-	return left
+	return nil
 }
 
 // listening reports whether a process accepts connections at a loopback address. Windows takes long to

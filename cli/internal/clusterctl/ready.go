@@ -92,13 +92,13 @@ func (c *cluster) failedStart() error {
 	exited, procs := c.exited(), c.processes()
 	message := ""
 	for _, node := range exited {
-		message += c.whyExited(node) + "\n"
-		// In the meantime, another command may have stopped the cluster or started the node.
-		if !exists(c.path(node+".flags")) || procs.live().has(node) {
+		if c.state(procs, node) != dead {
+			message += fmt.Sprintf("another command has stopped or restarted %s in the meantime.\n", node)
 			continue
 		}
+		message += c.whyExited(node) + "\n"
 		if earlier := c.started[node].earlier; earlier == nil || c.saveSettings(node, *earlier) != nil {
-			c.delete(node + ".flags")
+			c.deleteFiles(node + ".flags")
 		}
 	}
 	c.unlock()

@@ -132,7 +132,7 @@ func (c *cluster) resolve(words []string) (nodeList, error) {
 		}
 		chosen = append(chosen, free[:wanted]...)
 	}
-	return c.nodes.where(chosen.has), nil
+	return c.nodes.where(chosen.has), c.ctx.Err() // after an interruption, some statuses may be missing
 }
 
 // resolveIDs is like resolve, for a command that acts on nodes in one of these states. Such a node does

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"strings"
 	"time"
@@ -49,6 +47,8 @@ type Options struct {
 	Key string
 	// PrintMembers prints the members as "leasehold members" does.
 	PrintMembers func(context.Context, *client.API, wire.Cluster) error
+	// ExitOnClosedPipe ends the command as soon as nobody reads its output.
+	ExitOnClosedPipe func()
 }
 
 // cluster is a local cluster, for the duration of one command.
@@ -92,31 +92,33 @@ func Run(ctx context.Context, o Options, args []string) int {
 	return 1
 }
 
-// commands lists the commands with the smallest and the largest number of arguments that they accept.
-var commands = map[string]struct {
-	least, most int
-	run         func(*cluster, []string) error
-}{
-	"start":     {0, many, (*cluster).start},
-	"restart":   {0, many, (*cluster).restart},
-	"stop":      {0, many, (*cluster).stop},
-	"wipe":      {0, 0, (*cluster).wipe},
-	"status":    {0, 0, (*cluster).status},
-	"logs":      {1, 2, (*cluster).logs},
-	"kill":      {0, many, (*cluster).kill},
-	"pause":     {0, many, (*cluster).pause},
-	"resume":    {0, many, (*cluster).resume},
-	"partition": {0, many, (*cluster).partition},
-	"isolate":   {1, 1, (*cluster).isolate},
-	"heal":      {0, 0, (*cluster).heal},
-	"add":       {0, 0, (*cluster).add},
-	"remove":    {1, 1, (*cluster).remove},
-	"replace":   {1, 1, (*cluster).replace},
-	"control":   {0, many, (*cluster).control},
-	wakeOption:  {0, many, (*cluster).wake},
+// parse returns the function that runs a command, or an error if the command is unknown or has the wrong
+// number of arguments.
+func (c *cluster) parse(name string, args []string) (func() error, error) {
+	plain := map[string]func() error{"wipe": c.wipe, "status": c.status, "heal": c.heal, "add": c.add}
+	withNode := map[string]func(string) error{"isolate": c.isolate, "remove": c.remove, "replace": c.replace}
+	withList := map[string]func([]string) error{
+		"start": c.start, "restart": c.restart, "stop": c.stop, "logs": c.logs, "partition": c.partition,
+		"kill": c.kill, "pause": c.pause, "resume": c.resume, "control": c.control, wakeOption: c.wake,
+	}
+	switch {
+	case plain[name] != nil && len(args) > 0:
+		return nil, usagef("too many arguments after %q", name)
+	case plain[name] != nil:
+		return plain[name], nil
+	case withNode[name] != nil && len(args) != 1:
+		return nil, needsOneNode(name)
+	case withNode[name] != nil:
+		return func() error { return withNode[name](args[0]) }, nil
+	case withList[name] != nil:
+		return func() error { return withList[name](args) }, nil
+	}
+	return nil, usagef("unknown command %q", name)
 }
 
-const many = 100
+func needsOneNode(command string) error {
+	return usagef("%q needs exactly one node ID, for example n2", command)
+}
 
 func (c *cluster) run(args []string) (err error) {
 	if c.executable, err = executable(); err != nil {
@@ -125,21 +127,17 @@ func (c *cluster) run(args []string) (err error) {
 	if len(args) == 0 || args[0] == "" {
 		args = []string{"help"}
 	}
-	name, args := args[0], args[1:]
-	command, known := commands[name]
-	switch {
-	case name == executableOption:
+	switch args[0] {
+	case executableOption:
 		c.printf("%s", c.executable)
 		return nil
-	case name == "help", name == "-h", name == "--help":
+	case "help", "-h", "--help":
 		_, err := strings.NewReplacer("{command}", c.name(), "{program}", c.program()).WriteString(c.Stdout, help)
 		return err
-	case !known:
-		return usagef("unknown command %q", name)
-	case command.least == 1 && (len(args) == 0 || len(args) > command.most):
-		return usagef("%q needs exactly one node ID, for example n2", name)
-	case len(args) > command.most:
-		return usagef("too many arguments after %q", name)
+	}
+	command, err := c.parse(args[0], args[1:])
+	if err != nil {
+		return err
 	}
 
 	if c.dir, err = canonical(c.clusterDirectory(c.Getenv)); err != nil {
@@ -157,7 +155,7 @@ func (c *cluster) run(args []string) (err error) {
 	}
 	defer c.api.Close()
 	defer c.unlock()
-	return command.run(c, args)
+	return command()
 }
 
 // printf prints a line of the result.
@@ -182,110 +180,19 @@ func usagef(format string, args ...any) error { return usageError(fmt.Sprintf(fo
 func (c *cluster) await(limit time.Duration, condition func() bool) bool {
 	deadline := time.Now().Add(limit)
 	for interval := 2 * time.Millisecond; !condition(); interval = min(2*interval, 50*time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
-		}
-		select {
-		case <-time.After(interval):
-		case <-c.ctx.Done():
+		if time.Now().After(deadline) || !c.sleep(interval) {
 			return false
 		}
 	}
 	return true
 }
 
-// invocation describes how the user runs this program, so that advice can be pasted into their shell.
-type invocation struct {
-	executable string
-	wrapper    string // empty unless a wrapper runs the command
-}
-
-func executable() (string, error) {
-	path, err := os.Executable()
-	if err != nil {
-		return "", fmt.Errorf("find this program: %w", err)
+// sleep waits, and returns false if the command is interrupted.
+func (c *cluster) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-c.ctx.Done():
+		return false
 	}
-	if resolved, err := filepath.EvalSymlinks(path); err == nil {
-		path = resolved
-	}
-	return path, nil
-}
-
-// repository returns the clone that contains the wrapper or this program, or "" if the program is
-// installed elsewhere.
-func (i invocation) repository() string {
-	if i.wrapper != "" {
-		return filepath.Dir(filepath.Dir(i.wrapper))
-	}
-	if root := filepath.Dir(filepath.Dir(i.executable)); exists(filepath.Join(root, "scripts", "cluster.sh")) {
-		return root
-	}
-	return ""
-}
-
-// clusterDirectory returns the cluster directory. The path may be relative.
-func (i invocation) clusterDirectory(getenv func(string) string) string {
-	if dir := getenv(directoryVariable); dir != "" {
-		return dir
-	}
-	return filepath.Join(i.repository(), "data", "cluster")
-}
-
-// program returns what the user types to run leasehold.
-func (i invocation) program() string {
-	if i.repository() != "" {
-		return inRepository("bin", "leasehold")
-	}
-	return "leasehold"
-}
-
-// name returns what the user types to run this command.
-func (i invocation) name() string {
-	if i.wrapper != "" {
-		return inRepository("scripts", filepath.Base(i.wrapper))
-	}
-	return i.program() + " cluster"
-}
-
-// inRepository returns what the user types to run a program of the repository.
-func inRepository(dir, program string) string {
-	if onWindows { // without the dot, PowerShell may take the directory for the name of a module
-		return `.\` + filepath.Join(dir, program)
-	}
-	return filepath.Join(dir, program)
-}
-
-// self returns how messages refer to this command.
-func (i invocation) self() string {
-	if i.wrapper != "" {
-		return "this script"
-	}
-	return "this command"
-}
-
-// command returns a command line with these arguments. variables are pairs of a name and a value.
-func (i invocation) command(args string, variables ...string) string {
-	line := ""
-	for ; len(variables) > 0; variables = variables[2:] {
-		line += assignment(variables[0], variables[1])
-		if onWindows {
-			line += ";"
-		}
-		line += " "
-	}
-	return line + i.name() + " " + args
-}
-
-var plainWord = regexp.MustCompile(`^([\w./:,-][\w./:=,-]*)?$`)
-
-// assignment returns the text that sets an environment variable in a POSIX shell, or on Windows in
-// PowerShell.
-func assignment(name, value string) string {
-	switch {
-	case onWindows:
-		return "$env:" + name + "='" + strings.ReplaceAll(value, "'", "''") + "'"
-	case plainWord.MatchString(value):
-		return name + "=" + value
-	}
-	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }

@@ -38,7 +38,7 @@ func (c *cluster) saveSpeed() error {
 	if c.willBeSlow() {
 		return c.write(".slow", "")
 	}
-	c.delete(".slow")
+	c.deleteFiles(".slow")
 	return nil
 }
 

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"leasehold/internal/localcluster"
 	"leasehold/internal/process"
 )
 
@@ -69,10 +69,9 @@ func (c *cluster) start(args []string) error {
 
 // startAll starts the nodes of the existing cluster that are not live, or else a new cluster. size is
 // the number of nodes that the user has named, or 0.
-func (c *cluster) startAll(size int) (err error) {
-	given := cmp.Or(c.Getenv(basePortVariable), strconv.Itoa(defaultBasePort))
-	if c.basePort, _ = strconv.Atoi(given); c.basePort < 1000 || c.basePort > 65000 || given != strconv.Itoa(c.basePort) {
-		return failf("invalid LEASEHOLD_BASE_PORT %q: must be a number from 1000 to 65000", given)
+func (c *cluster) startAll(size int) error {
+	if err := c.readBasePort(); err != nil {
+		return err
 	}
 	if err := c.lock(); err != nil {
 		return err
@@ -82,7 +81,10 @@ func (c *cluster) startAll(size int) (err error) {
 		return err
 	}
 	if !found {
-		c.nodes, c.wantSlow = firstNodes(cmp.Or(size, 3)), cmp.Or(c.wantSlow, new(false))
+		c.nodes = firstNodes(cmp.Or(size, 3))
+		if c.wantSlow == nil {
+			c.wantSlow = new(false) // a deleted cluster may have left the file .slow
+		}
 		if err := cmp.Or(c.checkNoOrphans(), c.checkNames()); err != nil {
 			return err
 		}
@@ -103,7 +105,7 @@ To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start")
 		c.unlock()
 		c.printf("the cluster is already running")
 		c.reportFastFailover()
-		return c.status(nil)
+		return c.status()
 	}
 	if len(procs) == 0 && len(c.nodes.where(c.hasData)) == 0 {
 		c.notef("no node has any data, so the cluster starts empty and its tokens begin again from the start")
@@ -113,7 +115,7 @@ To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start")
 
 // startOver returns the commands that replace the cluster with an empty one. variables apply to the start.
 func (c *cluster) startOver(size int, variables ...string) string {
-	return c.command("stop") + ", then " + c.command("wipe") + ", then " + c.command("start "+strconv.Itoa(size), variables...)
+	return sequence(c.command("stop"), c.command("wipe"), c.command("start "+strconv.Itoa(size), variables...))
 }
 
 func (c *cluster) restart(args []string) error {
@@ -156,19 +158,19 @@ func (c *cluster) checkBinary() error {
 	return nil
 }
 
-// checkedByNode matches the files in a data directory that a starting node checks itself.
-var checkedByNode = regexp.MustCompile(`^n./(raft\.db|log|snapshots|lost\+found)$`)
-
 // checkNames fails if an existing file has a name that a new cluster needs, because wipe later deletes
 // files by those names. Data that was left by a node with the same ID is allowed.
 func (c *cluster) checkNames() error {
-	patterns := []string{"size"}
+	taken := c.glob("size")
 	for _, node := range c.nodes.without(c.nodes.where(c.hasData)...) {
-		patterns = append(append(patterns, ownFiles(node)...), node+"/*")
+		for _, name := range append(ownFiles(node), node+"/node.json") {
+			taken = append(taken, c.glob(name)...)
+		}
+		taken = append(taken, c.foreignFiles(node, "*")...)
 	}
-	if taken := c.foreignFiles(checkedByNode, patterns...); taken != "" {
+	if len(taken) > 0 {
 		return failf("nothing was started, because the cluster needs these paths, which contain unrelated files:\n%sMove the files, or use another directory: %s",
-			taken, c.command("start", directoryVariable, c.dir+"-2"))
+			c.listPaths(taken), c.command("start", directoryVariable, c.dir+"-2"))
 	}
 	return nil
 }
@@ -236,17 +238,16 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 		flags = append(flags, "--heartbeat-timeout", slowTimeout, "--election-timeout", slowTimeout)
 	}
 	flags = append(flags, c.partitionFlags(node, flags, split)...)
-	var members []string
-	for _, member := range c.nodes {
-		members = append(members, member+"="+c.address(member))
+	var members localcluster.Members
+	for _, id := range c.nodes {
+		members = append(members, localcluster.Member{ID: id, Address: c.address(id)})
 	}
-	cmd := c.detached(c.binary, append([]string{
-		"serve", "--id", node, "--address", c.address(node), "--data", c.path(node), "--cluster", strings.Join(members, ","),
-	}, flags...)...)
+	args := localcluster.ServeArgs(localcluster.Member{ID: node, Address: c.address(node)}, c.path(node), members)
+	cmd := c.detached(c.binary, append(args, flags...)...)
 	cmd.Dir = s.workDir
 
 	host, _ := os.Hostname()
-	if err := c.write(".host", host+"\n"); err != nil {
+	if err := c.write(".cluster.host", host+"\n"); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(c.path(node+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
@@ -263,7 +264,10 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 		_ = cmd.Wait() // the log says why the node has exited
 		close(started.exited)
 	}()
-	if err := cmp.Or(c.write(node+".pid", strconv.Itoa(cmd.Process.Pid)+"\n"), c.saveSettings(node, s)); err != nil {
+	if err := c.write(node+".pid", strconv.Itoa(cmd.Process.Pid)+"\n"); err != nil {
+		return err
+	}
+	if err := c.saveSettings(node, s); err != nil {
 		return err
 	}
 	// Other commands identify a node by its arguments, and may look for it as soon as the lock is released.

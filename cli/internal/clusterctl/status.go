@@ -3,14 +3,14 @@ package clusterctl
 import (
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"strings"
+	"time"
 
 	"leasehold/httpapi/wire"
 )
 
-func (c *cluster) status([]string) error {
+func (c *cluster) status() error {
 	if err := c.open(); err != nil {
 		return err
 	}
@@ -65,6 +65,9 @@ To keep the remaining data: see "Back up and restore" in docs/OPERATIONS.md
 }
 
 func (c *cluster) logs(args []string) error {
+	if len(args) < 1 || len(args) > 2 {
+		return needsOneNode("logs")
+	}
 	follow := len(args) == 2 && args[1] != ""
 	if follow && args[1] != "-f" {
 		return usagef("invalid option %q: logs accepts only -f after the node ID", args[1])
@@ -86,14 +89,13 @@ func (c *cluster) logs(args []string) error {
 	if _, err = io.WriteString(c.Stdout, tail(log, 100)); err != nil || !follow {
 		return err
 	}
-	c.await(math.MaxInt64, func() bool {
-		_, err = io.Copy(c.Stdout, log)
-		return err != nil
-	})
-	if err == nil {
-		err = c.ctx.Err()
+	c.ExitOnClosedPipe()
+	for c.sleep(100 * time.Millisecond) {
+		if _, err := io.Copy(c.Stdout, log); err != nil {
+			return err
+		}
 	}
-	return err
+	return c.ctx.Err()
 }
 
 func (d *directory) openLog(node string) (*os.File, error) {

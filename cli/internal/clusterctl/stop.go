@@ -22,6 +22,7 @@ func (c *cluster) stop(args []string) error {
 	if !found {
 		if c.nodes = c.processesOf(possibleNodes).live(); len(c.nodes) == 0 {
 			c.printf("there is no cluster in %s", c.dir)
+			c.reportOtherClusters()
 			return nil
 		}
 		c.printf("the directory %s was deleted, but these nodes are still running: %s", c.dir, c.nodes)
@@ -42,16 +43,16 @@ func (c *cluster) stop(args []string) error {
 	if found {
 		c.reportForgottenFlags()
 		for _, node := range c.nodes {
-			c.delete(node+".pid", node+".flags")
+			c.deleteFiles(node+".pid", node+".flags")
 		}
-		c.delete(filesOfLiveCluster...)
+		c.deleteFiles(filesOfLiveCluster...)
 	}
 	return nil
 }
 
 // filesOfLiveCluster matches the files that lose their meaning when the cluster is stopped, apart from
 // those of single nodes.
-var filesOfLiveCluster = []string{".host", ".partition", ".n[1-9].pending"}
+var filesOfLiveCluster = []string{".cluster.host", ".partition", ".n[1-9].pending"}
 
 // shutDown stops nodes gracefully, and kills those that take too long.
 func (c *cluster) shutDown(procs processSet) error {
@@ -64,15 +65,15 @@ func (c *cluster) shutDown(procs processSet) error {
 		_ = process.Resume(p.PID)
 		_ = process.Terminate(p.PID)
 	}
-	left := c.awaitExit(10*time.Second, procs, procs.live())
+	left := c.awaitExit(10*time.Second, procs)
 	if len(left) == 0 || c.ctx.Err() != nil {
 		return c.ctx.Err()
 	}
-	c.printf("still running after 10 seconds, sending kill -9 to: %s", left)
-	return c.killProcesses(procs, left)
+	c.printf("still running after 10 seconds, sending kill -9 to: %s", left.live())
+	return c.killProcesses(left)
 }
 
-func (c *cluster) wipe([]string) error {
+func (c *cluster) wipe() error {
 	if err := c.lockIfExists(); err != nil {
 		return err
 	}
@@ -83,6 +84,7 @@ func (c *cluster) wipe([]string) error {
 			return err
 		}
 		c.printf("there is no cluster in %s", c.dir)
+		c.reportOtherClusters()
 		return nil
 	}
 	live := c.processes().live()
@@ -92,8 +94,8 @@ func (c *cluster) wipe([]string) error {
 	for _, node := range c.nodes {
 		c.deleteNode(node)
 	}
-	c.delete(filesOfLiveCluster...)
-	c.delete(".slow", "size")
+	c.deleteFiles(filesOfLiveCluster...)
+	c.deleteFiles(".slow", "size")
 	if exists(c.path("size")) {
 		return failf("cannot delete %s; check who owns the directory", c.path("size"))
 	}

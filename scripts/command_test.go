@@ -42,7 +42,7 @@ func TestCluster_ActsOnSeveralNodes(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start", "5").expect(t, 0)
 	c.do(t, "kill", "n1", "n9").expect(t, 1, "has no node n9")
-	c.do(t, "kill", "n1", "#", "comment").expect(t, 2, "one or more node IDs")
+	c.do(t, "kill", "n1", "#", "comment").expect(t, 2, `"#" is not a node ID`)
 	c.do(t, "pause", "n1", "soon").expect(t, 2, "SECONDS must be a number")
 	c.do(t, "kill", "n2,n3").expect(t, 0, "killed n2", "killed n3")
 	c.do(t, "kill", "n1", "n2").expect(t, 1, "n2 is not running")
@@ -76,7 +76,7 @@ func TestCluster_RefusesAClusterThatRunsOnAnotherMachine(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)
 	c.do(t, "kill", "n1,n2,n3").expect(t, 0)
-	if err := os.WriteFile(filepath.Join(c.folder, ".host"), []byte("login2\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(c.folder, ".cluster.host"), []byte("login2\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	stop := c.serveByHand(t, "n2")
@@ -86,4 +86,52 @@ func TestCluster_RefusesAClusterThatRunsOnAnotherMachine(t *testing.T) {
 	}
 	stop()
 	c.do(t, "status").expect(t, 0, " dead ")
+}
+
+func TestCluster_SignalsReachANodeBehindAScript(t *testing.T) {
+	c := newCluster(t)
+	c.env = append(c.env, "LEASEHOLD="+c.executable(t, filepath.Join(t.TempDir(), "parent"), "#!/bin/sh\n'"+program+"' \"$@\"\nexit $?\n"))
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "kill", "n3").expect(t, 0)
+	if got := c.running(t); got != 2 {
+		t.Errorf("%d nodes are running after the kill, want 2", got)
+	}
+	c.do(t, "stop").expect(t, 0, "stopped n1 n2")
+	if got := c.running(t); got != 0 {
+		t.Errorf("%d nodes are running after the stop", got)
+	}
+}
+
+func TestCluster_KeepsFilesAndLinksWhoseNamesResembleANodes(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	files := []string{"n1/snapshots/2026-12-27.tar", "n2/snapshots/2026-12-27/notes"}
+	c.write(t, files...)
+	c.do(t, "replace", "n1").expect(t, 1, "n1 was not replaced", files[0])
+	c.do(t, "replace", "n2").expect(t, 1, "n2 was not replaced", files[1])
+	c.do(t, "stop").expect(t, 0)
+	link := filepath.Join(c.folder, "n3", "snapshots", "1-2-3")
+	if err := os.Symlink(t.TempDir(), link); err != nil {
+		t.Fatal(err)
+	}
+	c.do(t, "wipe").expect(t, 0, "(see n1, n2, n3)")
+	if err := os.Remove(link); err != nil {
+		t.Error(err)
+	}
+	c.holdsOnly(t, files...)
+}
+
+// The closed pipe interrupts the command while it is starting the node.
+func TestCluster_InterruptedStartDoesNotRestoreAHealedPartition(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start").expect(t, 0)
+	c.do(t, "isolate", "n3").expect(t, 0)
+	for _, node := range []string{"n1", "n2", "n3"} {
+		c.send(t, node, "DELETE", "/v1/faults", "").expect(t, 200)
+	}
+	c.run(t, "sh", "-c", "./cluster.sh restart n2 | true")
+	c.do(t, "start").expect(t, 0)
+	await(t, "n2 to respond", func() bool { return c.running(t) == 3 })
+	c.expectCuts(t, "n2:")
+	c.run(t, "sh", "-c", "./cluster.sh logs n1 -f | grep -q serving").expect(t, 0)
 }

@@ -1,0 +1,87 @@
+package clusterctl
+
+import (
+	"encoding/json"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"leasehold/internal/process"
+)
+
+// This file tells the files of a node from the files of the user, which are never deleted.
+
+const snapshotDir = "snapshots/[0-9]*-[0-9]*-[0-9]*"
+
+// These patterns match what a node creates in its data directory, in the order of deletion. node.json is
+// last, because it identifies the other files as the node's data.
+var (
+	dataFiles = []string{snapshotDir + "/meta.json", snapshotDir + "/state.bin", "log/*-*.wal", "raft.db", ".raft.db-*", ".node.json-*", "node.json"}
+	dataDirs  = []string{snapshotDir, "snapshots", "log"}
+)
+
+// hasData reports whether the directory with the node's name contains the data of that node.
+func (d *directory) hasData(node string) bool {
+	var identity struct{ ID string }
+	return json.Unmarshal([]byte(d.text(filepath.Join(node, "node.json"))), &identity) == nil && identity.ID == node
+}
+
+// inUse reports whether any process has the node's data open. Such a process locks raft.db.
+func (d *directory) inUse(node string) bool {
+	f, err := os.OpenFile(d.path(node, "raft.db"), os.O_RDWR, 0)
+	if err != nil {
+		return exists(d.path(node, "raft.db"))
+	}
+	defer f.Close()
+	locked, _ := process.TryLock(f)
+	return !locked
+}
+
+// ownFiles lists the files of a node outside its data directory.
+func ownFiles(node string) []string { return []string{node + ".log", node + ".pid", node + ".flags"} }
+
+// deleteNode deletes the files that the node and this command have written, each by name. A directory
+// that contains any other file is kept.
+func (d *directory) deleteNode(node string) {
+	if d.hasData(node) {
+		for _, pattern := range dataFiles {
+			d.deleteFiles(node + "/" + pattern)
+		}
+		for _, pattern := range dataDirs {
+			d.deleteEmptyDirs(node + "/" + pattern)
+		}
+	}
+	d.deleteFiles(ownFiles(node)...)
+	d.deleteEmptyDirs(node)
+}
+
+// foreignFiles returns the paths in a node's data directory that match one of the patterns, and that no
+// node creates. Hidden files, such as those that macOS leaves everywhere, do not count.
+func (d *directory) foreignFiles(node string, patterns ...string) (names []string) {
+	for _, pattern := range patterns {
+		for _, name := range d.glob(node + "/" + pattern) {
+			own := dataFiles
+			if info, err := os.Stat(d.path(name)); err == nil && info.IsDir() {
+				own = append(slices.Clone(dataDirs), "lost+found")
+			}
+			isOwn := slices.ContainsFunc(own, func(pattern string) bool {
+				matches, _ := path.Match(node+"/"+pattern, name)
+				return matches
+			})
+			if !isOwn && !strings.Contains(name, "/.") {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// listPaths returns an indented line for each name.
+func (d *directory) listPaths(names []string) (lines string) {
+	for _, name := range names {
+		lines += "  " + d.path(name) + "\n"
+	}
+	return lines
+}
