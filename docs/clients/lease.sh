@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs a command while holding a leasehold lease. This client needs bash and curl, runs on Linux
-# and macOS, and follows the rules in docs/OTHER_LANGUAGES.md.
+# Runs a command while holding a leasehold lease. This client needs bash, curl and Linux, and
+# follows the rules in docs/OTHER_LANGUAGES.md.
 #
 #   LEASEHOLD_SERVER=127.0.0.1:8001,127.0.0.1:8002 lease.sh NAME TTL_SECONDS COMMAND…
 #
@@ -17,32 +17,12 @@ finish() { # re-raises the signal, if there was one, so that a calling script al
 }
 # A write to stderr can block, which would stop the renewals. The script therefore writes nothing
 # while the job runs, and discards the messages that bash itself prints when a job is killed.
-exec 19>&2 2>/dev/null
-report() { echo "lease.sh: $1" >&19; }
+exec {stderr}>&2 2>/dev/null
+report() { echo "lease.sh: $1" >&"$stderr"; }
 fail() { ((signal)) || report "$2"; finish "$1"; }
-
-# These parts depend on the operating system:
-#   now      sets $now to a monotonic time in milliseconds
-#   exists   succeeds if the job's first process exists
-#   left     succeeds if the job's process group has a live process
-#   $setsid  runs a command in a new session, and thus in a new process group
-#   $margin  allows for the coarse clock and for the time that it takes to start processes, in ms
-if [[ -r /proc/uptime ]]; then
-  # This avoids $(…), because bash 5.2 can lose a signal that arrives during a command substitution.
-  now() { read -r now _ </proc/uptime && now=${now/./}0; }
-  exists() { [[ -e /proc/$job ]]; }
-  left() { grep -qsE "\) [^ZX] [0-9]+ $job " /proc/[0-9]*/stat; }
-  setsid=(setsid) margin=50 # not on macOS
-else
-  clock() { LC_ALL=C perl -MTime::HiRes=clock_gettime,CLOCK_MONOTONIC -e 'printf "%d", 1000 * clock_gettime(CLOCK_MONOTONIC)'; }
-  now() { now=$(clock) || now=$(clock); } # Ctrl-C also reaches perl, and may end the first attempt
-  exists() { kill -0 "$job" || ps -p "$job" >/dev/null; } # kill fails if the job has changed its user
-  # shellcheck disable=SC2009 # pgrep may also list zombies
-  left() { ps -A -o pgid= -o stat= | grep -qE "^ *$job +[^Z ]"; }
-  # shellcheck disable=SC2016 # these are variables of perl
-  setsid=(env PERL_BADLANG=0 perl -MPOSIX -e 'setsid; exec {$ARGV[0]} @ARGV; warn "$ARGV[0]: $!\n"; exit($! == ENOENT ? 127 : 126)' --) margin=150
-fi
-
+# Sets $now to a monotonic time in milliseconds. It avoids $(…), because bash 5.2 can lose a signal
+# that arrives during a command substitution.
+now() { read -r now _ </proc/uptime && now=${now/./}0; }
 pause() { # pause UNTIL: sleeps for 0.1 s, but not past UNTIL
   now
   local ms=$(($1 - now))
@@ -74,9 +54,11 @@ call() {
 renew() { # renew UNTIL: moves the deadline $until. A refusal sets it to 0, and a missing response leaves it unchanged.
   call /v1/renew "$grant}" "$1" "$grant," || return
   if [[ $status != 200 ]]; then until=0; return; fi
-  # Count the TTL from before the request was sent.
-  ((until = sent + ttl * 95 / 100 - margin, next = sent + ttl / 3))
+  # Count the TTL from before the request was sent. The extra 50 ms of margin allow for the coarse
+  # clock and for the time that it takes to start processes.
+  ((until = sent + ttl * 95 / 100 - 50, next = sent + ttl / 3))
 }
+left() { grep -qsE "\) [^ZX] [0-9]+ $job " /proc/[0-9]*/stat; } # succeeds if the job's process group has a live process
 end_job() { # sends TERM to the job, and KILL after five seconds or at the lease's deadline
   now
   local limit=$((now + 5000))
@@ -90,11 +72,9 @@ end_job() { # sends TERM to the job, and KILL after five seconds or at the lease
 if (($# < 3)) || ! LC_ALL=C printf -v ttl %.0f "$2e3"; then fail 2 "usage: lease.sh NAME TTL_SECONDS COMMAND…"; fi
 list=${LEASEHOLD_SERVER:-127.0.0.1:8001} # may come from a file, with a byte-order mark and CRLF
 IFS=$', \r' read -ra servers <<<"${list#$'\xef\xbb\xbf'}"
-# The holder name is also the request ID, so it must be unique. It has a random part, because two
+# The holder name is also the request ID, so it must be unique. It contains a UUID, because two
 # containers can have the same host name and process ID.
-random=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
-((${#random} == 32)) || fail 125 "cannot read /dev/urandom"
-holder=bash-$HOSTNAME-$random
+read -r uuid </proc/sys/kernel/random/uuid || fail 125 "cannot read /proc/sys/kernel/random/uuid"; holder=bash-$HOSTNAME-$uuid
 grant="{\"name\":\"$1\",\"holder\":\"$holder\""
 now
 call /v1/acquire "$grant,\"ttl_ms\":$ttl,\"request_id\":\"$holder\"}" $((now + 10000)) "$grant,\"token\":[0-9]" ||
@@ -108,15 +88,15 @@ now
 ((signal || now < until)) || fail 123 "the lease was lost before the command began"
 
 if ((!signal)); then
-  (trap - INT QUIT TSTP PIPE; LEASEHOLD_TOKEN=$token exec "${setsid[@]}" "${@:3}" 2>&19 19>&-) <&0 &
+  (trap - INT QUIT TSTP PIPE; LEASEHOLD_TOKEN=$token exec setsid "${@:3}" 2>&"$stderr" {stderr}>&-) <&0 &
   job=$!
-  while exists && ! left; do :; done # wait until setsid has created the process group
-  while exists && now && ((!signal && now < until)); do
+  while [[ -e /proc/$job ]] && ! left; do :; done # wait until setsid has created the process group
+  while [[ -e /proc/$job ]] && now && ((!signal && now < until)); do
     pause "$until"
     ((now < next)) || renew $((now + 2000 < until ? now + 2000 : until)) # try for at most 2 s, so that the loop notices a signal soon
   done
 fi
-if [[ $job ]] && ! exists; then
+if [[ $job && ! -e /proc/$job ]]; then
   wait $job
   code=$? signal=0
 elif ((signal)); then

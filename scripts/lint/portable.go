@@ -69,6 +69,9 @@ var makeFeatures = []feature{
 // exemption ends a line that macOS never reaches, or whose failure there is handled.
 const exemption = "# not on macOS"
 
+// linuxOnly is the shell client. Its deadline depends on a clock that is cheap to read, which macOS lacks.
+const linuxOnly = "docs/clients/lease.sh"
+
 // lintScripts checks every Makefile and .sh file, including those of nested modules.
 //
 // It reads single lines, so two differences of bash 3.2 are left to the author. With set -u, an
@@ -88,7 +91,7 @@ func lintScripts(repository fs.FS) (findings []string, err error) {
 			return nil
 		case base == "Makefile":
 			features = slices.Concat(shellFeatures, makeFeatures)
-		case path.Ext(name) != ".sh":
+		case path.Ext(name) != ".sh", name == linuxOnly:
 			return nil
 		}
 		text, err := fs.ReadFile(repository, name)
