@@ -156,8 +156,8 @@ func inPython(t *testing.T, script string, servers ...string) *talk {
 // inBash starts docs/clients/lease.sh. What it says on stderr is among its lines.
 func inBash(t *testing.T, servers string, args ...string) *talk {
 	t.Helper()
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("SKIPPED: docs/clients/lease.sh is not tested, because bash is not installed")
+	if _, err := os.Stat("/proc/uptime"); err != nil {
+		t.Skip("SKIPPED: docs/clients/lease.sh is not tested, for it needs the /proc of Linux")
 	}
 	args = append([]string{"-c", `exec ../docs/clients/lease.sh "$@" 2>&1`, "sh"}, args...)
 	return startTalk(t, []string{serversVariable + "=" + servers}, "sh", args...)

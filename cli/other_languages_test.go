@@ -166,39 +166,6 @@ read go; exit 4`)
 	isFree(t, s, "jobs/left")
 }
 
-// On macOS, the script uses perl and ps instead of /proc and setsid. The test hides /proc from a
-// copy of the script, so that this code also runs on Linux.
-func TestOtherLanguages_BashWithoutProc(t *testing.T) {
-	t.Parallel()
-	if err := exec.Command("sh", "-c", "perl -MTime::HiRes -e 1 && ps -A").Run(); err != nil {
-		t.Skipf("SKIPPED: lease.sh is not tested without /proc, because perl or ps is missing: %v", err)
-	}
-	text, err := os.ReadFile("../docs/clients/lease.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	script := "exec 2>&1\n" + strings.ReplaceAll(string(text), "/proc/", "/missing/")
-	s := start(t, t.TempDir(), dead(t))
-	hold := func(job ...string) *talk {
-		args := append([]string{"-c", script, "lease.sh", "jobs/a", "10"}, job...)
-		return startTalk(t, []string{serversVariable + "=" + s.address}, "bash", args...)
-	}
-
-	hold("no-such-program").ends(t, 127)
-	isFree(t, s, "jobs/a")
-
-	// A background process of the job is stopped while the lease is still held.
-	c := hold("sh", "-c", `
-(exec 2>/dev/null; trap "curl -s --noproxy '*' $LEASEHOLD_SERVER/v1/leases/jobs/a; echo; exit" TERM
-echo ready; while :; do sleep 0.1; done) &
-read go; exit 4`)
-	c.says(t, "ready")
-	fmt.Fprintln(c.in)
-	c.says(t, `{"name":"jobs/a","state":"held"`)
-	c.ends(t, 4)
-	isFree(t, s, "jobs/a")
-}
-
 // A request that is wrong is told from a lease that is held, which in cron is no failure.
 // TTLs are what people write. The message is whole.
 func TestOtherLanguages_BashArguments(t *testing.T) {
