@@ -68,7 +68,7 @@ func (c *cluster) startNode(node int) error {
 	if err != nil {
 		return err
 	}
-	started, err := process.Start(exec.Command(args[0], args[1:]...))
+	started, err := process.StartSingle(exec.Command(args[0], args[1:]...))
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,8 @@ func New(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// Start starts all nodes, and waits until they respond and have a leader.
+// Start starts all nodes, and waits until they respond and have a leader. It returns [ErrExited] if a
+// node exits first.
 func (c *Cluster) Start(ctx context.Context) error {
 	for _, n := range c.Nodes {
 		if err := n.Start(); err != nil {
@@ -71,8 +72,14 @@ func (c *Cluster) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	_, err := c.AwaitLeader(ctx)
-	return err
+	var exited error
+	err := c.Await(ctx, "a leader", func(statuses []wire.Status) bool {
+		for _, n := range c.Nodes {
+			exited = cmp.Or(exited, n.exitError())
+		}
+		return exited != nil || LeaderOf(statuses) != ""
+	})
+	return cmp.Or(exited, err)
 }
 
 // Close kills all nodes. It leaves their data directories in place.
@@ -149,14 +156,18 @@ func (c *Cluster) Await(ctx context.Context, what string, reached func([]wire.St
 // process exits first.
 func (c *Cluster) AwaitResponse(ctx context.Context, n *Node) (err error) {
 	c.poll(ctx, func() bool {
-		_, err = c.status(ctx, n)
+		var status wire.Status
+		// If another node has the port, this node will exit shortly.
+		if status, err = c.status(ctx, n); err == nil && (status.ID != n.ID || status.UptimeMillis > time.Since(n.started).Milliseconds()) {
+			err = fmt.Errorf("another node is listening on %s", n.Address)
+		}
 		return err == nil || !n.Running()
 	})
 	switch {
 	case err == nil:
 		return nil
 	case !n.Running():
-		return fmt.Errorf("node %s %w: %s", n.ID, ErrExited, n.LastLine())
+		return n.exitError()
 	}
 	return cmp.Or(context.Cause(ctx), fmt.Errorf("node %s did not respond within %v: %w", n.ID, c.timeout, err))
 }

@@ -1,7 +1,10 @@
 package localcluster
 
 import (
+	"encoding/json"
 	"errors"
+	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -62,5 +65,31 @@ func TestStart_ReportsTheLastLineOfANodeThatExits(t *testing.T) {
 	}
 	if log.String() != "first\nlast\n" {
 		t.Errorf("the log is %q", &log)
+	}
+}
+
+func TestStart_DoesNotMistakeAnotherNodeForItsOwn(t *testing.T) {
+	if !process.Supported {
+		t.Skip("needs a shell")
+	}
+	c, err := newScriptCluster("sleep 0.3; echo the port is in use; exit 1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	l, err := net.Listen("tcp", c.Members[0].Address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(wire.Status{ID: "n1", Role: "leader", Term: 2, UptimeMillis: 3_600_000})
+	}))
+	if err := c.Start(t.Context()); !errors.Is(err, ErrExited) {
+		t.Errorf("got %v, want the exit of the node", err)
+	}
+	if got := c.Statuses(t.Context())[0].ID; got != "n1" {
+		t.Errorf("the other node responds with the ID %q", got)
 	}
 }

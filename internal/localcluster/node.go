@@ -20,6 +20,7 @@ type Node struct {
 	Log     io.Writer // receives the output of the process, unless it is nil
 
 	env     []string
+	started time.Time // just before the latest process was started
 	process atomic.Pointer[process.Process]
 	paused  atomic.Bool
 }
@@ -28,7 +29,8 @@ type Node struct {
 func (n *Node) Start() error {
 	cmd := exec.Command(n.Program, n.Args...)
 	cmd.Env, cmd.Stderr = n.env, n.Log
-	p, err := process.Start(cmd)
+	n.started = time.Now()
+	p, err := process.StartSingle(cmd)
 	if err != nil {
 		return fmt.Errorf("start node %s: %w", n.ID, err)
 	}
@@ -44,6 +46,14 @@ func (n *Node) Process() *process.Process { return n.process.Load() }
 func (n *Node) Running() bool {
 	p := n.Process()
 	return p != nil && !p.Exited()
+}
+
+// exitError returns [ErrExited] with the last line of the node's output, or nil if the node is running.
+func (n *Node) exitError() error {
+	if n.Running() {
+		return nil
+	}
+	return fmt.Errorf("node %s %w: %s", n.ID, ErrExited, n.LastLine())
 }
 
 // Paused reports whether [Node.Pause] has frozen the node.

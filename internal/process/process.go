@@ -25,7 +25,13 @@ type Process struct {
 // Start starts a command and records the end of its standard error. A writer in cmd.Stderr receives
 // a copy, except that a file is passed to the process directly and nothing is recorded. The standard
 // output joins the standard error, unless the caller has set cmd.Stdout.
-func Start(cmd *exec.Cmd) (*Process, error) {
+func Start(cmd *exec.Cmd) (*Process, error) { return start(cmd, true) }
+
+// StartSingle is like [Start], for a program that has no children. Only Linux can kill a process together
+// with its parent. Elsewhere, this process stays in its parent's group, so that Ctrl-C reaches both.
+func StartSingle(cmd *exec.Cmd) (*Process, error) { return start(cmd, runtime.GOOS == "linux") }
+
+func start(cmd *exec.Cmd, ownGroup bool) (*Process, error) {
 	p := &Process{cmd: cmd, exited: make(chan struct{})}
 	switch w := cmd.Stderr.(type) {
 	case nil:
@@ -37,7 +43,9 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	if cmd.Stdout == nil {
 		cmd.Stdout = cmd.Stderr
 	}
-	cmd.SysProcAttr = processAttributes()
+	if cmd.SysProcAttr = nil; ownGroup {
+		cmd.SysProcAttr = processAttributes()
+	}
 	cmd.WaitDelay = time.Second // a child that outlives the process may keep its output open
 	started := make(chan error)
 	go func() {

@@ -12,5 +12,9 @@ type signal = syscall.Signal
 const sigKill, sigStop, sigCont, sigTerm = syscall.SIGKILL, syscall.SIGSTOP, syscall.SIGCONT, syscall.SIGTERM
 
 func (p *Process) signalGroup(s signal) {
+	if p.cmd.SysProcAttr == nil { // the process has no group of its own
+		_ = p.cmd.Process.Signal(s) // it may have exited
+		return
+	}
 	_ = syscall.Kill(-p.cmd.Process.Pid, s) // the group may be gone
 }
