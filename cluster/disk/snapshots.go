@@ -73,8 +73,8 @@ func (f *Folder) removeUnfinishedSnapshots() error {
 
 func (f *Folder) removePartlyDeletedSnapshots() error {
 	names, err := f.snapshotNames("")
-	for _, name := range names {
-		if f.partlyDeleted(name) {
+	for i, name := range names {
+		if i >= snapshotsKept && f.partlyDeleted(name) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(f.path(snapshotsDir), name)))
 		}
 	}

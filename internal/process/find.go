@@ -15,7 +15,8 @@ type Info struct {
 	OtherUser string
 }
 
-// All returns the processes of this machine whose command lines this user may read.
+// All returns the processes of this machine whose command lines this user may read. On Windows, it
+// returns only those of leasehold.
 func All() ([]Info, error) {
 	pids, err := allPIDs()
 	var all []Info

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"unsafe"
 
@@ -214,7 +216,10 @@ func userOf(p windows.Handle) string {
 	return "unknown"
 }
 
+// allPIDs lists only the programs that are named like leasehold or like this program. Find reads the
+// memory of a process, and virus scanners object to a program that does so for every process.
 func allPIDs() (pids []int, err error) {
+	self, _ := os.Executable()
 	snapshot, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPPROCESS, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("CreateToolhelp32Snapshot", err)
@@ -222,7 +227,10 @@ func allPIDs() (pids []int, err error) {
 	defer windows.CloseHandle(snapshot)
 	entry := windows.ProcessEntry32{Size: uint32(unsafe.Sizeof(windows.ProcessEntry32{}))}
 	for err := windows.Process32First(snapshot, &entry); err == nil; err = windows.Process32Next(snapshot, &entry) {
-		pids = append(pids, int(entry.ProcessID))
+		name := strings.ToLower(windows.UTF16ToString(entry.ExeFile[:]))
+		if strings.Contains(name, "leasehold") || name == strings.ToLower(filepath.Base(self)) {
+			pids = append(pids, int(entry.ProcessID))
+		}
 	}
 	return pids, nil
 }
