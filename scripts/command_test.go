@@ -84,13 +84,17 @@ func TestCluster_RefusesAClusterThatRunsOnAnotherMachine(t *testing.T) {
 	for _, command := range []string{"status", "start", "stop", "wipe"} {
 		c.do(t, command).expect(t, 1, `is running on the machine "login2"`)
 	}
+	if err := os.Remove(filepath.Join(c.folder, ".cluster.host")); err != nil {
+		t.Fatal(err)
+	}
+	c.do(t, "stop").expect(t, 1, "cannot stop n2")
 	stop()
 	c.do(t, "status").expect(t, 0, " dead ")
 }
 
 func TestCluster_SignalsReachANodeBehindAScript(t *testing.T) {
 	c := newCluster(t)
-	c.env = append(c.env, "LEASEHOLD="+c.executable(t, filepath.Join(t.TempDir(), "parent"), "#!/bin/sh\n'"+program+"' \"$@\"\nexit $?\n"))
+	c.env = append(c.env, "LEASEHOLD="+c.executable(t, filepath.Join(t.TempDir(), "parent"), "#!/bin/sh\n'"+program+"' \"$@\"\n[ $1 != serve ] || [ x$3 != xn3 ] || sleep 7\n"))
 	c.do(t, "start").expect(t, 0)
 	c.do(t, "kill", "n3").expect(t, 0)
 	if got := c.running(t); got != 2 {

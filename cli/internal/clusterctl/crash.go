@@ -70,9 +70,12 @@ func (c *cluster) killNodes(args []string) error {
 // killProcesses kills nodes, and waits until they have exited.
 func (c *cluster) killProcesses(procs processSet) error {
 	cause := ""
-	for _, p := range procs {
+	for node, p := range procs {
 		if err := process.Kill(p.PID); err != nil { // harmless if the process has just exited
 			cause = fmt.Sprintf(" (%v)", err)
+		}
+		if script, ok := c.recordedProcesses(nodeList{node})[node]; ok && script.Args[1] != "serve" {
+			_ = process.Kill(script.PID) // it may exit together with its child
 		}
 	}
 	if left := c.awaitExit(5*time.Second, procs); len(left) > 0 {

@@ -97,17 +97,17 @@ func (d *directory) write(name, content string) error {
 
 const temporaryFile = ".cluster.new"
 
-// deleteFiles deletes the regular files that match the patterns. A file that cannot be deleted stays.
-func (d *directory) deleteFiles(patterns ...string) { d.deleteType(0, patterns) }
+// deleteFiles deletes the files that match the patterns, but no directories. A file that cannot be deleted
+// stays.
+func (d *directory) deleteFiles(patterns ...string) { d.deleteMatches(patterns, false) }
 
-// deleteEmptyDirs deletes the empty directories that match the patterns.
-func (d *directory) deleteEmptyDirs(patterns ...string) { d.deleteType(fs.ModeDir, patterns) }
+// deleteEmptyDirs deletes the empty directories that match the patterns, but no links to directories.
+func (d *directory) deleteEmptyDirs(patterns ...string) { d.deleteMatches(patterns, true) }
 
-// deleteType never deletes a symbolic link, because only the user can have created it.
-func (d *directory) deleteType(fileType fs.FileMode, patterns []string) {
+func (d *directory) deleteMatches(patterns []string, dirs bool) {
 	for _, pattern := range patterns {
 		for _, name := range d.glob(pattern) {
-			if info, err := os.Lstat(d.path(name)); err == nil && info.Mode().Type() == fileType {
+			if info, err := os.Lstat(d.path(name)); err == nil && info.IsDir() == dirs {
 				_ = oserr.RetryWhileOpen(func() error { return os.Remove(d.path(name)) })
 			}
 		}

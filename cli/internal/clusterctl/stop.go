@@ -32,6 +32,11 @@ func (c *cluster) stop(args []string) error {
 	if err := c.shutDown(procs); err != nil {
 		return err
 	}
+	// A node that was started with more privileges can be invisible, but it still locks its data.
+	hidden := c.nodes.where(func(node string) bool { return exists(c.path(node + ".pid")) })
+	if !c.await(2*time.Second, func() bool { hidden = hidden.where(c.inUse); return len(hidden) == 0 }) {
+		return failf("cannot stop %s: the data is in use by a process that %s cannot find. If an administrator has started the cluster, stop it as an administrator.", hidden, c.self())
+	}
 	if len(procs) > 0 {
 		c.printf("stopped %s", procs.live())
 	} else {
