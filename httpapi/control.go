@@ -21,7 +21,7 @@ const controlPath = "/v1/control"
 // setUpControl enables the endpoint if the node has a script.
 func (s *Server) setUpControl(script string) {
 	if script == "" {
-		s.disableRoute(controlPath, "process control is off because node "+s.nodeID+" was not started with --lab-control; scripts/cluster.sh starts nodes with that flag")
+		s.disableRoute(controlPath, "process control is off because node "+s.nodeID+" was not started with --lab-control; the nodes of a local cluster (leasehold cluster start) have that flag")
 		return
 	}
 	s.script = control.New(script)

@@ -98,7 +98,8 @@ export function notices({ cluster, history, api, run, route }) {
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open `, linkTo(home.address), '.'],
     allSilent && [
-      'No node responds. To start a local cluster again, run ', h('code', null, 'scripts/cluster.sh start'), '.',
+      'No node responds. To start a local cluster again, run ', h('code', null, 'scripts/cluster.sh start'),
+      ' or ', h('code', null, 'leasehold cluster start'), '.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
     run && route.view !== run.scenario.view &&

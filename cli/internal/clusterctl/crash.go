@@ -36,6 +36,9 @@ func (c *cluster) liveTargets(command string, words []string) (nodes nodeList, p
 	}
 	procs = c.processesOf(nodes)
 	if down := nodes.without(procs.live()...); len(down) > 0 {
+		if len(nodes) > 1 {
+			return nil, nil, failf("nothing happened, because %s is not running", down[0])
+		}
 		return nil, nil, failf("%s is not running", down[0])
 	}
 	return nodes, procs, nil
@@ -107,7 +110,7 @@ func (c *cluster) pauseNodes(args []string) error {
 		return err
 	}
 	if already := nodes.without(procs.running()...); len(already) > 0 {
-		return failf("%s is already paused; resume it with: %s", already[0], c.command("resume "+already[0]))
+		return failf("nothing happened, because %s is already paused; resume it with: %s", already[0], c.command("resume "+already[0]))
 	}
 	c.cancelWakers(nodes)
 	for _, node := range nodes {

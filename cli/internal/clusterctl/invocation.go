@@ -3,6 +3,7 @@ package clusterctl
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -49,6 +50,12 @@ func (i invocation) clusterDirectory(getenv func(string) string) string {
 func (i invocation) program() string {
 	if i.repository() != "" {
 		return inRepository("bin", "leasehold")
+	}
+	if _, err := exec.LookPath("leasehold"); err != nil {
+		here, _ := os.Stat(".")
+		if dir, _ := os.Stat(filepath.Dir(i.executable)); os.SameFile(here, dir) {
+			return "." + string(filepath.Separator) + "leasehold" // the user has just unpacked an archive
+		}
 	}
 	return "leasehold"
 }

@@ -39,9 +39,9 @@ func (c *cluster) defaultServers(machine func() []nodeProcess) (s Servers) {
 		found, _ = c.readSize() // an unrelated file with that name must not keep a command from working
 	}
 	if found {
-		s.Advice = fmt.Sprintf("the nodes of the cluster in %s were tried; start them with %q", c.dir, c.command("start"))
+		s.Advice = fmt.Sprintf(`the nodes of the cluster in %s were tried; start them with "%s"`, c.dir, c.command("start"))
 	} else {
-		s.Advice = fmt.Sprintf("the default servers were tried; if no cluster is running, start one with %q", c.command("start"))
+		s.Advice = fmt.Sprintf(`the default servers were tried; if no cluster is running, start one with "%s"`, c.command("start"))
 		if c.nodes = firstNodes(3); c.readBasePort() != nil {
 			c.basePort = defaultBasePort
 		}
@@ -168,7 +168,7 @@ func (c *cluster) reportPorts() {
 	}
 	c.notef("the manual uses the ports 8001, 8002, …; with curl and in the browser, use %d, %d, … instead", c.basePort+1, c.basePort+2)
 	if c.Getenv(directoryVariable) == "" {
-		c.notef("%s finds the cluster by itself here, but the client libraries need the following variable", c.program())
+		c.notef("the following variable is optional here, but programs that use a client library need it")
 	}
 	line := assignment("LEASEHOLD_SERVER", strings.Join(c.addresses(c.nodes), ","))
 	if !onWindows {

@@ -93,8 +93,11 @@ func (c *cluster) followers() []string {
 }
 
 func (c *cluster) checkRunning() error {
-	if len(c.processes().running()) == 0 {
+	switch procs := c.processes(); {
+	case len(procs) == 0:
 		return failf("no node is running; start the cluster with: %s", c.command("start"))
+	case len(procs.running()) == 0:
+		return failf("no node is running; resume the paused nodes with: %s", c.command("resume "+procs.live().String()))
 	}
 	return nil
 }

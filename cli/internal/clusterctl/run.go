@@ -8,6 +8,7 @@ import (
 	"io"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -124,14 +125,14 @@ func (c *cluster) run(args []string) (err error) {
 	if c.executable, err = executable(); err != nil {
 		return err
 	}
-	if len(args) == 0 || args[0] == "" {
+	if len(args) == 0 || args[0] == "" || slices.Contains(args, "--help") {
 		args = []string{"help"}
 	}
 	switch args[0] {
 	case executableOption:
 		c.printf("%s", c.executable)
 		return nil
-	case "help", "-h", "--help":
+	case "help", "-h":
 		_, err := strings.NewReplacer("{command}", c.name(), "{program}", c.program()).WriteString(c.Stdout, help)
 		return err
 	}

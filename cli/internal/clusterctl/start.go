@@ -180,7 +180,11 @@ func (c *cluster) checkNames() error {
 func (c *cluster) startNodes(nodes nodeList) error {
 	procs := c.processes()
 	for _, node := range nodes.where(procs.live().has) {
-		c.printf("%s is already running", node)
+		if procs[node].Paused {
+			c.printf("%s is already running, but paused; resume it with: %s", node, c.command("resume "+node))
+		} else {
+			c.printf("%s is already running", node)
+		}
 	}
 	if nodes = nodes.without(procs.live()...); len(nodes) == 0 {
 		return nil
