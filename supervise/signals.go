@@ -49,7 +49,10 @@ func NewSignals(ctx context.Context) (context.Context, *Signals) {
 	s := &Signals{arriving: make(chan os.Signal, 16)}
 	stoppable, cancel := context.WithCancelCause(ctx)
 	s.cancel = cancel
-	context.AfterFunc(ctx, func() { s.Handle(syscall.SIGTERM) })
+	context.AfterFunc(ctx, func() {
+		cancel(context.Cause(ctx)) // the cancellation may not have reached stoppable yet
+		s.Handle(syscall.SIGTERM)
+	})
 	return stoppable, s
 }
 
