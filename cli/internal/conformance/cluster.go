@@ -63,7 +63,12 @@ func (c *cluster) kill(n *node) {
 	c.t.record(Incident{Kind: NodeKilled, Node: n.ID})
 	n.Kill()
 	for _, p := range c.proxies[n] {
-		p.close() // the port of a dead node refuses connections
+		// The port of a dead node must refuse connections. A process that another trial is starting
+		// holds a copy of every socket until it executes its program, and keeps the port open that long.
+		p.close()
+		if !c.t.poll(startTimeout, p.refuses) {
+			c.t.abortf("the port of node %s is still open", n.ID)
+		}
 	}
 }
 

@@ -35,6 +35,15 @@ func (p *proxy) close() {
 	p.listener.Close()
 }
 
+// refuses reports whether the port refuses connections.
+func (p *proxy) refuses() bool {
+	conn, err := net.DialTimeout("tcp", p.address, time.Second)
+	if err == nil {
+		conn.Close()
+	}
+	return err != nil
+}
+
 func (p *proxy) reopen() error {
 	l, err := net.Listen("tcp", p.address)
 	if err != nil {
