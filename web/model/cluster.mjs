@@ -7,7 +7,7 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
 /** @import { Silence } from './outages.mjs' */
 /** @import { RaftState } from './steps.mjs' */
-/** @import { Status } from './wire.mjs' */
+/** @import { Fault, Status } from './wire.mjs' */
 
 /**
  * A node is 'indirect' if only its peers can see it, 'foreign' if it belongs to another cluster, and
@@ -22,6 +22,7 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
  * @property {boolean} voter
  * @property {Presence} presence If the node is not up, its Raft state is the last known one.
  * @property {number} sinceContact How long ago the heartbeat timer was reset. NaN if that is unknown.
+ * @property {boolean} manual Whether the node ran with --lab-manual at that time.
  * @property {Status | null} status The latest status, whatever the time of the view.
  */
 
@@ -39,6 +40,8 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
  * @property {FaultSpan[]} faults The active faults.
  * @property {boolean} lab Whether any node runs with --lab.
  * @property {boolean} control Whether any node runs with --lab-control.
+ * @property {boolean} manual Whether the nodes run with --lab-manual, so that no timer fires by itself.
+ * @property {(from: string, to: string) => number} limit The highest index that one node may send to another, or Infinity.
  * @property {number} heartbeatTimeout
  */
 
@@ -47,6 +50,12 @@ const probeDelay = 1500;
 
 /** @param {NodeView} node */
 export const isUp = (node) => node.presence === 'up' || node.presence === 'indirect';
+
+/**
+ * @param {Fault} fault
+ * @param {string} peer
+ */
+const covers = ({ peers }, peer) => !peers?.length || peers.includes(peer);
 
 /**
  * @param {History} history
@@ -76,6 +85,8 @@ export function clusterAt(history, t) {
     faults,
     lab: statuses.some((status) => status.lab),
     control: statuses.some((status) => status.control),
+    manual: (nodes.some(isUp) ? nodes.filter(isUp) : nodes).some((node) => node.manual),
+    limit: (from, to) => limitOn(faults, from, to)?.fault.index ?? Infinity,
     heartbeatTimeout: statuses.find((status) => status.heartbeat_timeout_ms)?.heartbeat_timeout_ms ?? NaN,
   };
 }
@@ -87,7 +98,8 @@ export function clusterAt(history, t) {
  * @returns {Omit<NodeView, 'voter'>}
  */
 function nodeAt(history, node, t) {
-  const facts = { id: node.id, address: node.address, status: node.status, sinceContact: NaN };
+  const { manual = false } = node.boots.findLast(({ offset }) => offset <= t) ?? node.boots[0] ?? {};
+  const facts = { id: node.id, address: node.address, status: node.status, manual, sinceContact: NaN };
   if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
   if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
 
@@ -131,11 +143,18 @@ function hearsay(history, node, t) {
  * @param {string} to
  */
 export function isCut(faults, from, to) {
-  return faults.some(({ node, fault }) => {
-    const covers = (/** @type {string} */ peer) => !fault.peers?.length || fault.peers.includes(peer);
-    return fault.fault === 'cut' && ((node === from && covers(to) && fault.direction !== 'in') || (node === to && covers(from) && fault.direction !== 'out'));
-  });
+  return faults.some(({ node, fault }) => fault.fault === 'cut' &&
+    ((node === from && covers(fault, to) && fault.direction !== 'in') || (node === to && covers(fault, from) && fault.direction !== 'out')));
 }
+
+/**
+ * Returns the entry limit that applies from one node to another, which is the newest.
+ * @param {FaultSpan[]} faults
+ * @param {string} from
+ * @param {string} to
+ */
+export const limitOn = (faults, from, to) =>
+  faults.findLast(({ node, fault }) => fault.fault === 'entry_limit' && node === from && from !== to && covers(fault, to));
 
 /**
  * Reports whether a running node has been unable to reach a running peer for a while, and no cut explains that.

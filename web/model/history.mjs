@@ -192,6 +192,7 @@ function addPoll(history, { sentAt, status, only, trace }) {
     const last = node.boots.at(-1);
     const boot = last && status.uptime_ms >= last.knownUntil - 1 && !last.id ? last : addBoot(node, '', sentAt - status.uptime_ms);
     boot.offset = Math.max(boot.offset, sentAt - status.uptime_ms);
+    boot.manual = status.manual;
     addStatus(boot, status);
   }
   settleOutages(history, since);
@@ -206,6 +207,7 @@ function addPoll(history, { sentAt, status, only, trace }) {
 function addTracePage(history, node, { body, sentAt, at }) {
   const boot = node.boots.find(({ id }) => id === body.boot_id) ?? addBoot(node, body.boot_id, 0);
   estimateOffset(boot, body.now_us / 1000, sentAt, at);
+  boot.manual = node.status?.manual;
   const steps = addTrace(boot, body);
   const lastIndex = steps.at(-1)?.state.lastIndex ?? 0;
   for (const { ms, record: traced } of steps) {

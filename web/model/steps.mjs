@@ -39,6 +39,7 @@
  * A boot is one run of a node's process.
  * @typedef {object} Boot
  * @property {string} id Empty if the node has no trace.
+ * @property {boolean} [manual] Whether the process runs with --lab-manual.
  * @property {number} offset Adding it to a time of the process gives the time of the browser.
  * @property {number} roundTrip The duration of the poll from which the offset was estimated.
  * @property {number} measured When that poll was made.
@@ -141,7 +142,7 @@ export function addTrace(boot, trace) {
     const ms = record.t_us / 1000;
     const lost = record.seq > boot.seq + 1;
     if (lost) addGap(boot, previous?.ms ?? 0, ms);
-    const state = stateAfter(previous?.state ?? initialState, record);
+    const state = stateAfter(previous?.state ?? initialState, record, boot.manual);
     const contact = resetsTimer(previous?.state ?? state, record) ? ms : lost ? NaN : previous?.contact ?? NaN;
     const step = { ms, record, state, contact, response: null };
     addStep(boot, step);
@@ -170,7 +171,7 @@ export function addStatus(boot, status) {
   const collectsVotes = raisedAt !== undefined && ms - raisedAt < (status.heartbeat_timeout_ms ?? 500);
   const state = update(previous ?? initialState, {
     ...initialState,
-    role: status.role === 'candidate' && !collectsVotes ? 'pre-candidate' : /** @type {Role} */ (status.role),
+    role: status.role === 'candidate' && !collectsVotes && !status.manual ? 'pre-candidate' : /** @type {Role} */ (status.role),
     term: status.term,
     leader: status.leader?.id ?? '',
     commit: status.commit_index,
@@ -217,16 +218,17 @@ function resetsTimer(state, record) {
 /**
  * @param {RaftState} before
  * @param {TraceRecord} record
+ * @param {boolean} [manual]
  * @returns {RaftState}
  */
-function stateAfter(before, record) {
+function stateAfter(before, record, manual) {
   // Raft stores a term before it adopts the term in memory, which is what every record reports.
   const term = Math.max(before.term, record.term, record.stored_term ?? 0);
   const round = roundAfter(before.round, record, term > before.term);
   const knowsLeader = record.type === 'role' || record.type === 'received';
   const appended = record.stored === 'append' ? (record.log_index ?? 0) + (record.entries ?? 0) - 1 : null;
   return update(before, {
-    role: roleOf(record.role, round),
+    role: roleOf(record.role, round, manual),
     term,
     leader: knowsLeader ? record.leader ?? '' : before.leader,
     vote: record.stored === 'vote' ? record.peer ?? '' : term > before.term ? '' : before.vote,
@@ -239,10 +241,11 @@ function stateAfter(before, record) {
 /**
  * @param {string} role The role that Raft reports.
  * @param {Round | null} round
+ * @param {boolean} [manual] Without Pre-Vote, a node counts as a follower until it has raised its term.
  * @returns {Role}
  */
-function roleOf(role, round) {
-  if (role === 'candidate') return round?.rpc === 'request_vote' ? 'candidate' : 'pre-candidate';
+function roleOf(role, round, manual) {
+  if (role === 'candidate') return round?.rpc === 'request_vote' ? 'candidate' : manual ? 'follower' : 'pre-candidate';
   return role === 'leader' || role === 'follower' ? role : 'stopped';
 }
 

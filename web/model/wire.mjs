@@ -26,7 +26,8 @@
  * @property {number} uptime_ms
  * @property {boolean} lab
  * @property {boolean} [control] Older releases do not report it.
- * @property {Fault[]} [faults]
+ * @property {boolean} [manual] Whether the node runs with --lab-manual.
+ * @property {Fault[]} [faults] Oldest first.
  * @property {string} [waiting]
  * @property {string} [keys]
  * @property {string} [warning]
@@ -41,6 +42,7 @@
  * @property {string[]} [peers]
  * @property {'in' | 'out' | 'both'} [direction]
  * @property {number} [delay_ms]
+ * @property {number} [index] The highest index that an entry_limit lets the node send.
  */
 
 /**
@@ -76,14 +78,16 @@
  * @property {number} [log_index]
  * @property {number} [log_term]
  * @property {number} [entries]
- * @property {boolean} [transfer]
+ * @property {number} [leader_commit] Older releases do not report it.
+ * @property {number} [compared_term] The term of the receiver's own entry at log_index. Older releases do not report it.
+ * @property {boolean} [transfer] It means nothing in manual mode, where every vote request has it.
  * @property {number} [request]
  * @property {number} [response_term]
  * @property {boolean} [success]
  * @property {boolean} [error]
  * @property {string} [leader]
  * @property {number} [last_term]
- * @property {'term' | 'vote' | 'append' | 'delete'} [stored]
+ * @property {'term' | 'vote' | 'append' | 'delete' | 'snapshot'} [stored]
  * @property {number} [stored_term]
  * @property {string} [kind]
  * @property {string} [action]

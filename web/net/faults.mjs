@@ -4,8 +4,12 @@
 /** @import { Fault } from '../model/wire.mjs' */
 /** @import { Api, Result } from './api.mjs' */
 
-/** A cut heals by itself after ten minutes. */
-const longestFault = 600_000;
+/**
+ * A fault heals by itself after ten minutes, or after a day in manual mode, where the user sets the pace.
+ * @param {Api} api
+ * @param {string} id
+ */
+export const faultDuration = (api, id) => (api.history.nodes.get(id)?.status?.manual ? 86_400_000 : 600_000);
 
 /**
  * Cuts a node off from some peers, or from all other nodes. Clients can still reach it.
@@ -14,7 +18,7 @@ const longestFault = 600_000;
  * @param {string[]} [peers]
  * @returns {Promise<Result<Fault>>}
  */
-export const cut = (api, id, peers) => api.request(id, '/v1/faults', { body: { fault: 'cut', peers, duration_ms: longestFault } });
+export const cut = (api, id, peers) => api.request(id, '/v1/faults', { body: { fault: 'cut', peers, duration_ms: faultDuration(api, id) } });
 
 /**
  * Heals faults, and returns the first failure, if there is one.

@@ -1,0 +1,73 @@
+// Drives nodes that run with --lab-manual, and switches a local cluster into and out of that mode.
+
+import { sleep } from './api.mjs';
+import { faultDuration } from './faults.mjs';
+
+/** @import { NodeHistory } from '../model/history.mjs' */
+/** @import { Fault } from '../model/wire.mjs' */
+/** @import { Api, Result } from './api.mjs' */
+/** @import { Poller } from './poller.mjs' */
+
+const switchTimeout = 120_000;
+const checkPeriod = 250;
+
+/**
+ * Fires a node's election timer. The response names the term of the election, which may still be in progress.
+ * @param {Api} api
+ * @param {string} id
+ * @returns {Promise<Result<{node: string, term: number}>>}
+ */
+export const timeOut = (api, id) => api.request(id, '/v1/timeout', { method: 'POST' });
+
+/**
+ * Makes a node take a snapshot, and discard the entries that the snapshot covers.
+ * @param {Api} api
+ * @param {string} id
+ * @returns {Promise<Result<{node: string, snapshot_index: number}>>}
+ */
+export const compact = (api, id) => api.request(id, '/v1/compact', { method: 'POST' });
+
+/**
+ * Keeps a node from sending entries above an index to some peers, or to all. Healing the fault lifts the limit.
+ * @param {Api} api
+ * @param {string} id
+ * @param {number} index
+ * @param {string[]} [peers]
+ * @returns {Promise<Result<Fault>>}
+ */
+export const limit = (api, id, index, peers) =>
+  api.request(id, '/v1/faults', { body: { fault: 'entry_limit', index, peers, duration_ms: faultDuration(api, id) } });
+
+/**
+ * Restarts the whole cluster with its data, in manual or in automatic mode. It resolves when every node
+ * responds in that mode, or immediately if the cluster is in that mode already. It never rejects.
+ * @param {Poller} poller
+ * @param {boolean} manual
+ * @returns {Promise<Result<unknown>>}
+ */
+export async function switchMode(poller, manual) {
+  const { api, history } = poller;
+  const nodes = () => [...history.nodes.values()].filter(({ id }) => api.canReach(id));
+  const isSwitched = (/** @type {NodeHistory} */ { responds, status }) => responds && Boolean(status?.manual) === manual;
+  /** @type {Result<null>} */
+  const done = { ok: true, status: 200, body: null, node: '' };
+  if (nodes().some(isSwitched) && nodes().every((node) => isSwitched(node) || !node.responds)) return done;
+
+  const operator = poller.operatorFor('');
+  if (!operator) return { ok: false, status: 503, body: { code: 'out_of_reach', detail: 'No responding node runs with --lab-control, so the web UI cannot restart the cluster.' } };
+  const result = await api.request(operator, '/v1/control', { body: { node: operator, action: manual ? 'manual' : 'automatic' }, timeout: switchTimeout });
+  // The operator restarts too, so its response can be lost.
+  if (!result.ok && result.status !== 0) return result;
+
+  const late = () => nodes().filter((node) => !isSwitched(node) || node.status?.role === 'starting').map(({ id }) => id);
+  for (let waited = 0; late().length > 0; waited += checkPeriod) {
+    if (waited >= switchTimeout) {
+      const detail = `Not every node is in ${manual ? 'manual' : 'automatic'} mode yet; the web UI is missing ${late().join(', ')}. Run scripts/cluster.sh status to see why.`;
+      return { ok: false, status: 504, body: { code: 'not_switched', detail } };
+    }
+    // While all nodes are down, no peer can report that a node is back.
+    if (waited % 1000 === 0) late().forEach((id) => poller.expect(id));
+    await sleep(checkPeriod);
+  }
+  return done;
+}
