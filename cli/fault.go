@@ -50,6 +50,7 @@ var faultUsage = map[faults.Kind]string{
 	faults.Jam:          "hold back data on existing connections; new connections work",
 	faults.Delay:        "delay network traffic",
 	faults.Loss:         "drop packets, which TCP then retransmits",
+	faults.EntryLimit:   "send no log entry above an index; requires --lab-manual",
 	faults.DropReply:    "process requests, but close their connections without a response",
 	faults.SlowFsync:    "slow down every disk write",
 	faults.DiskFull:     "simulate a full disk; the node stops at its next write",
@@ -67,7 +68,7 @@ type faultFlags struct {
 	direction               string
 	duration, delay, jitter millis
 	shift                   shift
-	percent, count          int64
+	percent, count, index   int64
 	path                    string
 }
 
@@ -90,6 +91,8 @@ func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 		return &urfave.Int64Flag{Name: "percent", Destination: &f.percent, DefaultText: "none; the flag is required", Usage: usage}
 	case "count":
 		return &urfave.Int64Flag{Name: "count", Destination: &f.count, DefaultText: "none; the flag is required", Usage: "drop `N` responses"}
+	case "index":
+		return &urfave.Int64Flag{Name: "index", Destination: &f.index, DefaultText: "none; the flag is required", Usage: "send entries only up to `INDEX`"}
 	case "path":
 		return &urfave.StringFlag{Name: "path", Destination: &f.path, DefaultText: "all write requests", Usage: "affect only requests to `PATH`, such as /v1/acquire"}
 	default:
@@ -100,7 +103,7 @@ func (f *faultFlags) flag(kind faults.Kind, field string) urfave.Flag {
 func (f *faultFlags) fault(kind faults.Kind) faults.Fault {
 	return faults.Fault{
 		Kind: kind, Peers: f.peers.Value(), Direction: faults.Direction(f.direction), DurationMillis: int64(f.duration),
-		DelayMillis: int64(f.delay), JitterMillis: int64(f.jitter), Percent: f.percent, Count: f.count, Path: f.path, ShiftMillis: int64(f.shift),
+		DelayMillis: int64(f.delay), JitterMillis: int64(f.jitter), Percent: f.percent, Count: f.count, Path: f.path, ShiftMillis: int64(f.shift), Index: f.index,
 	}
 }
 

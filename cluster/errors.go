@@ -146,6 +146,12 @@ func (n *Node) noLeaderError() *Unavailable {
 	if waiting := n.waitingFor(); waiting != "" {
 		return &Unavailable{NoLeader, "there is no cluster yet: " + waiting}
 	}
+	if l := n.leading.Load(); l != nil && l.ctx.Err() == nil && !l.hasServed() {
+		return &Unavailable{NoLeader, fmt.Sprintf("%s has won term %d, but serves no requests until a majority has stored the first entries of that term", n.cfg.ID, l.term)}
+	}
+	if n.cfg.Manual {
+		return &Unavailable{NoLeader, "no leader is known; in manual mode, an election starts only when you time out a node"}
+	}
 	return &Unavailable{NoLeader, "no leader is known; an election is in progress"}
 }
 

@@ -55,9 +55,9 @@ func (t *Trace) tap() raftfix.Tap {
 }
 
 // wrapStores returns stores whose writes are recorded, or the given stores if t is nil.
-func (t *Trace) wrapStores(log raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
+func (t *Trace) wrapStores(log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (raft.LogStore, raft.StableStore, raft.SnapshotStore) {
 	if t == nil {
-		return log, stable
+		return log, stable, snapshots
 	}
-	return t.recorder.Log(log), t.recorder.Stable(stable)
+	return t.recorder.Log(log), t.recorder.Stable(stable), t.recorder.Snapshots(snapshots)
 }

@@ -55,7 +55,7 @@ type recording struct {
 
 func recordings(trace *Trace) []recording {
 	network := trace.tap().Wrap(nothingBelow{})
-	log, stable := trace.wrapStores(nothingBelow{}, nothingBelow{})
+	log, stable, _ := trace.wrapStores(nothingBelow{}, nothingBelow{}, nil)
 	joined := joinedID("n4", "8fdbcd97e1968b4e")
 	request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte(joined), Addr: []byte("n4:1")}, Term: 2}
 	response := new(raft.AppendEntriesResponse)
@@ -93,7 +93,7 @@ func TestTrace_RecordingDoesNotAllocate(t *testing.T) {
 func TestTrace_Off_InstallsNothing(t *testing.T) {
 	trace, store := newTrace(DefaultConfig()), raft.NewInmemStore()
 	trace.Control("kill", "n1", time.Now(), true)
-	if log, stable := trace.wrapStores(store, store); trace != nil || trace.tap() != nil || log != store || stable != store {
+	if log, stable, _ := trace.wrapStores(store, store, nil); trace != nil || trace.tap() != nil || log != store || stable != store {
 		t.Errorf("got the trace %v, the tap %v, and the stores %T and %T", trace, trace.tap(), log, stable)
 	}
 }

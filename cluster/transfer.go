@@ -81,6 +81,9 @@ func (n *Node) leaderAfterTransfer(ctx context.Context, id string, err error) (P
 // transfer runs the three steps. The error is an *Unknown if step 3 has failed.
 func (l *leadership) transfer(ctx context.Context, id string) error {
 	n := l.node
+	if n.cfg.Manual { // The library ends a failed transfer with its election timer, which never fires there.
+		return &Unsafe{n.cfg.ID + " cannot transfer its leadership in manual mode; time out the node that should lead instead"}
+	}
 	if !l.inTransfer.CompareAndSwap(false, true) {
 		return n.transferringError()
 	}

@@ -18,9 +18,9 @@ import (
 //	unreachable (reachability.go)       a majority reaches it, or no other voter can lead
 //	stalled or too slow (stall.go)      the other voters have had time for an election
 //
-// Unless it has diverged, a node withdraws only while the other voters can lead without it.
-// A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting
-// its own ticks, so a pause of the process counts as a single tick.
+// Unless it has diverged, a node withdraws only while the other voters can lead without it, and
+// never in manual mode. A withdrawal always lasts until Raft has stepped down. The watchdog measures
+// time by counting its own ticks, so a pause of the process counts as a single tick.
 type watchdog struct {
 	node         *Node
 	divergence   divergence
@@ -51,7 +51,9 @@ func (w *watchdog) run(ctx context.Context) {
 			return
 		}
 		reports := w.reachability.update(members)
-		w.enforce(cmp.Or(w.checkReachable(reports), w.stall.check(members, reports)))
+		if !w.node.cfg.Manual {
+			w.enforce(cmp.Or(w.checkReachable(reports), w.stall.check(members, reports)))
+		}
 	}
 }
 

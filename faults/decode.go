@@ -9,7 +9,7 @@ import (
 // faultFields lists the fields of all kinds. [Fault.Validate] checks which fields a kind needs.
 var (
 	faultFields = strictjson.Fields{Names: []string{
-		"fault", "duration_ms", "peers", "direction", "delay_ms", "jitter_ms", "percent", "count", "path", "shift_ms",
+		"fault", "duration_ms", "peers", "direction", "delay_ms", "jitter_ms", "percent", "count", "path", "shift_ms", "index",
 	}}
 	stepFields = strictjson.Fields{Names: slices.Concat([]string{"at_ms", "node"}, faultFields.Names)}
 )
@@ -79,6 +79,8 @@ func (f *Fault) read(r *strictjson.Reader, name string) (err error) {
 		f.DelayMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	case "jitter_ms":
 		f.JitterMillis, err = r.Int(boundsOf[name].min, boundsOf[name].max)
+	case "index":
+		f.Index, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	case "count":
 		f.Count, err = r.Int(boundsOf[name].min, boundsOf[name].max)
 	}

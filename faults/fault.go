@@ -24,6 +24,7 @@ type Fault struct {
 	Count        int64  `json:"count,omitempty"`     // number of responses to drop
 	Path         string `json:"path,omitempty"`      // request path whose responses are dropped
 	ShiftMillis  int64  `json:"shift_ms,omitempty"`  // wall clock offset; may be negative
+	Index        int64  `json:"index,omitempty"`     // last log entry that may be sent
 
 	// DurationMillis is how long the fault lasts. A fault must end by itself, because a fault that
 	// affects clients also keeps them from healing it through /v1/faults. Only a kill or a stop may
@@ -52,6 +53,7 @@ var boundsOf = map[string]bounds{
 	"delay_ms":    {1, MaxDelay.Milliseconds()},
 	"jitter_ms":   {1, MaxDelay.Milliseconds()},
 	"count":       {1, MaxCount},
+	"index":       {1, 1<<53 - 1},
 	"shift_ms":    {-MaxShift.Milliseconds(), MaxShift.Milliseconds()},
 	"at_ms":       {0, (24 * time.Hour).Milliseconds()},
 }
@@ -77,7 +79,7 @@ func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond 
 // Touches reports whether the fault affects the link to peer in direction d. The peer is a node ID
 // or [Clients].
 func (f Fault) Touches(peer string, d Direction) bool {
-	if !f.Kind.OfLink() || f.Direction != "" && f.Direction != Both && f.Direction != d {
+	if !f.Kind.OfLink() || f.Direction != "" && f.Direction != Both && f.Direction != d || f.Kind == EntryLimit && d == In {
 		return false
 	}
 	if len(f.Peers) == 0 {
@@ -106,6 +108,9 @@ func (f Fault) Validate() error {
 			return refuse(name, "is missing; %s takes %s", f.Kind, form)
 		}
 	}
+	if f.Kind == EntryLimit && slices.Contains(f.Peers, Clients) {
+		return refuse("peers", "contains %s, but only nodes receive log entries", Clients)
+	}
 	if b := boundsOf["duration_ms"]; !b.has(f.DurationMillis) && !(f.DurationMillis == 0 && form.mayLast()) {
 		return refuse("duration_ms", "must be a whole number from %d to %d, not %d", b.min, b.max, f.DurationMillis)
 	}
@@ -127,7 +132,7 @@ func (f Fault) ValidateOn(node string) error {
 // numbers returns the numeric fields by name.
 func (f Fault) numbers() map[string]int64 {
 	return map[string]int64{
-		"delay_ms": f.DelayMillis, "jitter_ms": f.JitterMillis, "percent": f.Percent, "count": f.Count, "shift_ms": f.ShiftMillis,
+		"delay_ms": f.DelayMillis, "jitter_ms": f.JitterMillis, "percent": f.Percent, "count": f.Count, "shift_ms": f.ShiftMillis, "index": f.Index,
 	}
 }
 
@@ -208,6 +213,7 @@ func (f Fault) String() string {
 		}
 	}
 	add(f.Kind == DropReply, "%d", f.Count)
+	add(f.Index != 0, "%d for", f.Index)
 	add(f.Path != "", "of %s", f.Path)
 	add(f.Percent != 0, "%d%%", f.Percent)
 	add(f.DelayMillis != 0, "by %v", f.Delay())
@@ -218,10 +224,10 @@ func (f Fault) String() string {
 		if len(f.Peers) > 0 {
 			peers = strings.Join(f.Peers, ",")
 		}
-		switch f.Direction {
-		case Out:
+		switch {
+		case f.Direction == Out || f.Kind == EntryLimit:
 			add(true, "traffic to %s", peers)
-		case In:
+		case f.Direction == In:
 			add(true, "traffic from %s", peers)
 		default:
 			add(true, "to and from %s", peers)

@@ -19,6 +19,8 @@ const (
 	Delay Kind = "delay"
 	// Loss simulates packet loss. As in TCP, the lost bytes are retransmitted after a timeout.
 	Loss Kind = "loss"
+	// EntryLimit keeps a node in manual mode from sending log entries above an index.
+	EntryLimit Kind = "entry_limit"
 )
 
 // This fault affects clients. So does a link fault whose peers include [Clients].
@@ -93,6 +95,7 @@ var forms = []form{
 	{kind: Jam, fields: []string{"peers", "direction"}},
 	{kind: Delay, fields: []string{"delay_ms", "jitter_ms", "peers", "direction"}, required: 1},
 	{kind: Loss, fields: []string{"percent", "peers", "direction"}, required: 1, percent: bounds{1, 100}},
+	{kind: EntryLimit, fields: []string{"index", "peers"}, required: 1},
 	{kind: DropReply, fields: []string{"count", "path"}, required: 1},
 	{kind: SlowFsync, fields: []string{"delay_ms"}, required: 1},
 	{kind: DiskFull},
@@ -138,7 +141,9 @@ func (k Kind) Fields() (names []string, required int) {
 }
 
 // OfLink reports whether the kind affects network links.
-func (k Kind) OfLink() bool { return k == Cut || k == Jam || k == Delay || k == Loss }
+func (k Kind) OfLink() bool {
+	return k == Cut || k == Jam || k == Delay || k == Loss || k == EntryLimit
+}
 
 // OfProcess reports whether the kind affects a whole process.
 func (k Kind) OfProcess() bool {

@@ -40,6 +40,9 @@ func (s *Server) beginFault(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
+	if f.Kind == faults.EntryLimit && s.manual == nil {
+		return response{}, &lease.FieldError{Field: "fault", Detail: "cannot be entry_limit: " + s.whyNotManual()}
+	}
 	c.notes = []any{"fault", f}
 	a, err := s.lab.Prepare(f)
 	if err != nil {

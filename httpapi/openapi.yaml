@@ -708,6 +708,56 @@ paths:
         '408': {$ref: '#/components/responses/SlowBody'}
         '409': {$ref: '#/components/responses/ControlFailed'}
         '413': {$ref: '#/components/responses/LargeBody'}
+  /v1/timeout:
+    post:
+      operationId: timeout
+      tags: [faults]
+      security: *admin
+      summary: Make this node start an election, in manual mode.
+      description: >-
+        A follower or a candidate starts an election in the next term. A leader and a non-voter respond with 409.
+        The request has no body and is never redirected. Without `--lab-manual`, the path does not exist.
+      parameters:
+        - $ref: '#/components/parameters/Via'
+      responses:
+        '200':
+          description: The election has begun. Its outcome is not known yet.
+          headers: *commonHeaders
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Timeout'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/SlowBody'}
+        '409': {$ref: '#/components/responses/UnsafeChange'}
+        '413': {$ref: '#/components/responses/LargeBody'}
+        '503': {$ref: '#/components/responses/NotRunning'}
+  /v1/compact:
+    post:
+      operationId: compact
+      tags: [faults]
+      security: *admin
+      summary: Replace this node's applied entries with a snapshot, in manual mode.
+      description: >-
+        A node that has applied no entry since it started responds with 409.
+        The request has no body and is never redirected. Without `--lab-manual`, the path does not exist.
+      parameters:
+        - $ref: '#/components/parameters/Via'
+      responses:
+        '200':
+          description: The snapshot is on disk, and the entries that it covers are deleted.
+          headers: *commonHeaders
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Compaction'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '408': {$ref: '#/components/responses/SlowBody'}
+        '409': {$ref: '#/components/responses/UnsafeChange'}
+        '413': {$ref: '#/components/responses/LargeBody'}
+        '503': {$ref: '#/components/responses/NotRunning'}
   /v1/faults:
     get:
       operationId: faults
@@ -1318,6 +1368,15 @@ components:
             $ref: '#/components/schemas/Problem'
             required: [retry_after_ms]
             properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum]}}
+    NotRunning:
+      description: The node has not joined a cluster yet, or is shutting down.
+      headers: *commonHeadersAndRetry
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+            required: [retry_after_ms]
+            properties: {status: {const: 503}, code: {enum: [no_leader]}}
     NotReady:
       description: No leader is known, or this node has not caught up or not completed its move. Send clients to another node.
       headers: *commonHeadersAndRetry
@@ -1846,6 +1905,18 @@ components:
           enum: [running, paused, dead, stopped]
           description: The state of the process after the action. A dead process has crashed, and a stopped process was shut down by the script.
         output: {type: string, description: 'The last 4 KiB of what the script printed, for people to read.'}
+    Timeout:
+      type: object
+      required: [node, term]
+      properties:
+        node: {type: string}
+        term: {$ref: '#/components/schemas/Index', description: The term of the election.}
+    Compaction:
+      type: object
+      required: [node, snapshot_index]
+      properties:
+        node: {type: string}
+        snapshot_index: {$ref: '#/components/schemas/Index', description: The last entry that the snapshot covers.}
     FaultRequest:
       type: object
       additionalProperties: false
@@ -1853,7 +1924,7 @@ components:
       required: [fault, duration_ms]
       properties:
         fault:
-          enum: [cut, jam, delay, loss, drop_reply, slow_fsync, disk_full, clock_rate, clock_stall, wall_shift, late_expiry, late_proposal]
+          enum: [cut, jam, delay, loss, entry_limit, drop_reply, slow_fsync, disk_full, clock_rate, clock_stall, wall_shift, late_expiry, late_proposal]
           description: The kind of fault. `docs/FAULTS.md` describes each kind.
         duration_ms: {type: integer, minimum: 1, maximum: 86400000, description: How long the fault lasts before it ends automatically.}
         peers:
@@ -1872,19 +1943,21 @@ components:
         count: {type: integer, minimum: 1, maximum: 1000, description: The number of responses to drop.}
         path: {type: string, minLength: 1, maxLength: 255, pattern: '^/[!-~]*$', description: 'The path of the requests whose responses are dropped. By default, the fault applies to all writes.'}
         shift_ms: {type: integer, minimum: -86400000, maximum: 86400000, not: {const: 0}, description: How far the wall clock is ahead. A negative value sets the clock back.}
+        index: {type: integer, minimum: 1, maximum: 9007199254740991, description: 'For `entry_limit`, the last log entry that the node may send.'}
       oneOf:
-        - {properties: {fault: {const: cut}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
-        - {properties: {fault: {const: jam}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
-        - {required: [delay_ms], properties: {fault: {const: delay}, percent: false, count: false, path: false, shift_ms: false}}
-        - {required: [percent], properties: {fault: {const: loss}, percent: {maximum: 100}, delay_ms: false, jitter_ms: false, count: false, path: false, shift_ms: false}}
-        - {required: [count], properties: {fault: {const: drop_reply}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, shift_ms: false}}
-        - {required: [delay_ms], properties: {fault: {const: slow_fsync}, peers: false, direction: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
-        - {properties: {fault: {const: disk_full}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
-        - {required: [percent], properties: {fault: {const: clock_rate}, percent: {minimum: 50}, peers: false, direction: false, delay_ms: false, jitter_ms: false, count: false, path: false, shift_ms: false}}
-        - {properties: {fault: {const: clock_stall}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
-        - {required: [shift_ms], properties: {fault: {const: wall_shift}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false}}
-        - {required: [delay_ms], properties: {fault: {const: late_proposal}, peers: false, direction: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
-        - {properties: {fault: {const: late_expiry}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
+        - {properties: {fault: {const: cut}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {properties: {fault: {const: jam}, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {required: [delay_ms], properties: {fault: {const: delay}, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {required: [percent], properties: {fault: {const: loss}, percent: {maximum: 100}, delay_ms: false, jitter_ms: false, count: false, path: false, shift_ms: false, index: false}}
+        - {required: [index], properties: {fault: {const: entry_limit}, peers: {items: {not: {const: clients}}}, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false}}
+        - {required: [count], properties: {fault: {const: drop_reply}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, shift_ms: false, index: false}}
+        - {required: [delay_ms], properties: {fault: {const: slow_fsync}, peers: false, direction: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {properties: {fault: {const: disk_full}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {required: [percent], properties: {fault: {const: clock_rate}, percent: {minimum: 50}, peers: false, direction: false, delay_ms: false, jitter_ms: false, count: false, path: false, shift_ms: false, index: false}}
+        - {properties: {fault: {const: clock_stall}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {required: [shift_ms], properties: {fault: {const: wall_shift}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, index: false}}
+        - {required: [delay_ms], properties: {fault: {const: late_proposal}, peers: false, direction: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
+        - {properties: {fault: {const: late_expiry}, peers: false, direction: false, delay_ms: false, jitter_ms: false, percent: false, count: false, path: false, shift_ms: false, index: false}}
     Fault:
       type: object
       required: [id, remaining_ms, fault, duration_ms]
@@ -1901,6 +1974,7 @@ components:
         count: {$ref: '#/components/schemas/FaultRequest/properties/count'}
         path: {$ref: '#/components/schemas/FaultRequest/properties/path'}
         shift_ms: {$ref: '#/components/schemas/FaultRequest/properties/shift_ms'}
+        index: {$ref: '#/components/schemas/FaultRequest/properties/index'}
     Faults:
       type: object
       required: [node, faults]
@@ -1955,6 +2029,7 @@ components:
         heartbeat_timeout_ms: {$ref: '#/components/schemas/Millis', description: How long a follower waits for its leader before it may start an election.}
         lab: {type: boolean, description: 'True if the node was started with `--lab`, which enables fault injection.'}
         control: {type: boolean, description: 'True if the node was started with `--lab-control`, which enables `POST /v1/control`.'}
+        manual: {type: boolean, description: 'True if the node was started with `--lab-manual`, and absent otherwise.'}
         faults: {type: array, items: {$ref: '#/components/schemas/Fault'}, description: 'The active faults, in lab mode.'}
         waiting: {type: string, description: One sentence that says what a starting node is waiting for.}
         keys: {type: string, description: "The first 8 hexadecimal digits of the SHA-256 hash of the node's key file, which should be the same on every node."}
@@ -2020,20 +2095,22 @@ components:
         role: {enum: [follower, candidate, leader, shutdown]}
         commit_index: {$ref: '#/components/schemas/Index'}
         last_index: {$ref: '#/components/schemas/Index'}
-        peer: {type: string, description: 'The ID of the other node of a request, the candidate of a vote, or the target of an action.'}
+        peer: {type: string, description: 'The ID of the other node of a request, the candidate of a vote, the sender of an installed snapshot, or the target of an action.'}
         rpc: {enum: [heartbeat, append_entries, pre_vote, request_vote, install_snapshot, timeout_now]}
         request_term: {$ref: '#/components/schemas/Index'}
-        log_index: {$ref: '#/components/schemas/Index', description: 'The entry that a request refers to, or the first entry of a write.'}
+        log_index: {$ref: '#/components/schemas/Index', description: 'The entry that a request refers to, the first entry of a write, or the last entry of a snapshot.'}
         log_term: {$ref: '#/components/schemas/Index', description: 'The term of the entry at `log_index`.'}
         entries: {$ref: '#/components/schemas/Count', description: The number of entries in a request or a write.}
-        transfer: {type: boolean, description: True if a vote request is part of a leadership transfer or a fast failover.}
+        transfer: {type: boolean, description: True if a vote request is part of a leadership transfer or a fast failover. In manual mode it is always true.}
         request: {$ref: '#/components/schemas/Index', description: 'The `seq` of the `sent` record that a response belongs to.'}
         response_term: {$ref: '#/components/schemas/Index'}
         success: {type: boolean, description: 'True if the request was accepted, the vote was granted, or the action succeeded.'}
         error: {type: boolean, description: True if the call failed without a response.}
         leader: {type: string, description: The ID of the leader that this node knows.}
         last_term: {$ref: '#/components/schemas/Index', description: 'The term of the entry at `last_index`.'}
-        stored: {enum: [term, vote, append, delete]}
+        leader_commit: {$ref: '#/components/schemas/Index', description: 'The commit index in an `append_entries` request. It never exceeds the last entry of the request.'}
+        compared_term: {$ref: '#/components/schemas/Index', description: "The term of the receiver's entry at `log_index` when an `append_entries` request arrived. Absent if its log has no such entry."}
+        stored: {enum: [term, vote, append, delete, snapshot]}
         stored_term: {$ref: '#/components/schemas/Index', description: 'The new term, or the term of the vote.'}
         kind: {type: string, description: 'The kind of the appended entries, as in `LogEntry`.'}
         action: {enum: [kill, pause, resume, start]}

@@ -117,7 +117,7 @@ func everyCall() map[string]string {
 // server is real, not what is behind it.
 func TestOpenAPI_EveryAnswer(t *testing.T) {
 	answers := playControl(t)
-	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playFaults, playTrace, playTrouble, playCutOffRemoval, playStepDown, playBugs} {
+	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playFaults, playTrace, playManual, playTrouble, playCutOffRemoval, playStepDown, playBugs} {
 		synctest.Test(t, func(t *testing.T) { answers = append(answers, play(t)...) })
 	}
 	for _, fault := range described(t).answerFaults(answers) {
@@ -332,7 +332,11 @@ func playFaults(t *testing.T) []answered {
 		for _, name := range fields[:required] {
 			body += `,"` + name + `":50`
 		}
-		x.say("lab", "POST /v1/faults", body+"}", 200)
+		status := 200
+		if kind == faults.EntryLimit {
+			status = 400 // The node is not in manual mode.
+		}
+		x.say("lab", "POST /v1/faults", body+"}", status)
 	}
 	x.say("lab", "GET /v1/faults", "", 200)
 	x.say("lab", "GET /v1/status", "", 200)

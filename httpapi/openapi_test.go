@@ -88,7 +88,7 @@ var (
 	intBoundsOf = map[string]strictjson.Bounds{
 		"ttl_ms": defaultTTL, "wait_ms": waitBounds, "lock_delay_ms": lockDelayBounds, "token": anyToken, "reclaim_token": anyToken,
 		"duration_ms": {Min: 1, Max: uint64(faults.DurationLimit.Milliseconds())}, "delay_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())},
-		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount},
+		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount}, "index": {Min: 1, Max: 1<<53 - 1},
 		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex,
 	}
 	// ownBoundsOf has the parameters whose name means something else in other calls.
@@ -234,14 +234,14 @@ var requestTypes = map[string]struct {
 
 // faultFields are those of all kinds of faults together.
 var faultFields = strictjson.Fields{
-	Names:    []string{"fault", "duration_ms", "peers", "direction", "delay_ms", "jitter_ms", "percent", "count", "path", "shift_ms"},
+	Names:    []string{"fault", "duration_ms", "peers", "direction", "delay_ms", "jitter_ms", "percent", "count", "path", "shift_ms", "index"},
 	Required: 2,
 }
 
 func requestFaults(_ testing.TB, d *document) (faults []string) {
 	for key, o := range d.operations {
 		request, takes := requestTypes[key]
-		if takes != (o.method != "GET" && o.method != "DELETE") {
+		if takes != (o.method != "GET" && o.method != "DELETE" && o.path != timeoutPath && o.path != compactPath) {
 			faults = append(faults, fmt.Sprintf("%s: this test does not know its body", key))
 		}
 		if takes != (o.body != nil) {

@@ -31,7 +31,7 @@ var wireTypes = []reflect.Type{
 	reflect.TypeFor[wire.RemoveNodeRequest](), reflect.TypeFor[wire.RemoveNode](), reflect.TypeFor[wire.TransferRequest](), reflect.TypeFor[wire.Transfer](),
 	reflect.TypeFor[wire.Problem](), reflect.TypeFor[wire.FaultRequest](), reflect.TypeFor[wire.Fault](), reflect.TypeFor[wire.Faults](),
 	reflect.TypeFor[wire.ControlRequest](), reflect.TypeFor[wire.Control](), reflect.TypeFor[wire.Waiter](),
-	reflect.TypeFor[wire.LogLevelRequest](), reflect.TypeFor[wire.LogLevel](),
+	reflect.TypeFor[wire.LogLevelRequest](), reflect.TypeFor[wire.LogLevel](), reflect.TypeFor[wire.Timeout](), reflect.TypeFor[wire.Compaction](),
 }
 
 func wireFaults(t testing.TB, d *document) (faults []string) {

@@ -48,7 +48,7 @@ func traceRecordOf(r cluster.TraceRecord) wire.TraceRecord {
 		Peer: r.Peer, RPC: r.RPC.String(), RequestTerm: r.RequestTerm,
 		LogIndex: r.LogIndex, LogTerm: r.LogTerm, Entries: int(r.Entries), Transfer: r.Transfer,
 		Request: r.Request, ResponseTerm: r.ResponseTerm, Success: r.Success, Error: r.Error,
-		Leader: r.Leader, LastTerm: r.LastTerm,
+		Leader: r.Leader, LastTerm: r.LastTerm, LeaderCommit: r.LeaderCommit, ComparedTerm: r.ComparedTerm,
 		Stored: r.Stored.String(), StoredTerm: r.StoredTerm, Kind: r.Kind,
 		Action: r.Action, BeganMicros: r.Began.Microseconds(),
 	}

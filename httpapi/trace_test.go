@@ -19,14 +19,18 @@ func withTrace(trace *cluster.Trace) func(*Config) {
 	return func(cfg *Config) { cfg.Trace = trace }
 }
 
-// newServerWithEveryRoute is newServer with the routes that need a flag. Its trace comes from a node
+// newServerWithEveryRoute is newServer with the routes that need a flag. Those routes use a node
 // that has run in a bubble, so the caller must not be in a bubble itself.
 func newServerWithEveryRoute(t *testing.T, b Backend) *Server {
 	var trace *cluster.Trace
+	var manual *cluster.Manual
 	synctest.Test(t, func(t *testing.T) {
-		trace = clustertest.New(t, 1, clustertest.Options{Configure: enableTrace}).Leader().Trace()
+		c := clustertest.New(t, 1, manualMode)
+		trace, manual = c.Node("n1").Trace(), c.Node("n1").Manual()
+		synctest.Wait()
+		c.Stop("n1")
 	})
-	return newServer(t, b, withControl, withTrace(trace))
+	return newServer(t, b, withControl, withTrace(trace), func(cfg *Config) { cfg.Manual = manual })
 }
 
 // playTrace collects every response of GET /v1/trace, with the records of an election, a transfer

@@ -29,6 +29,7 @@ type Status struct {
 	UptimeMillis      int64        `json:"uptime_ms"`
 	Lab               bool         `json:"lab"`
 	Control           bool         `json:"control"`          // whether the node serves POST /v1/control
+	Manual            bool         `json:"manual,omitempty"` // whether the node is in manual mode
 	Faults            []Fault      `json:"faults,omitempty"` // the active faults
 	Waiting           string       `json:"waiting,omitempty"`
 	// Keys is the first 8 hex digits of the key file's SHA-256 hash. It is empty if the node

@@ -34,6 +34,8 @@ type TraceRecord struct {
 	Error        bool   `json:"error,omitempty"`
 	Leader       string `json:"leader,omitempty"`
 	LastTerm     uint64 `json:"last_term,omitempty"`
+	LeaderCommit uint64 `json:"leader_commit,omitempty"`
+	ComparedTerm uint64 `json:"compared_term,omitempty"`
 	Stored       string `json:"stored,omitempty"`
 	StoredTerm   uint64 `json:"stored_term,omitempty"`
 	Kind         string `json:"kind,omitempty"`

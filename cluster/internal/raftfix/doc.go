@@ -27,8 +27,8 @@
 // A connection belongs to a member, not to an address, because an address can pass from one node to
 // another (routes.go).
 //
-// Two files are not workarounds. tap.go lets package trace observe the messages on the wire, and
-// followers.go records what the followers have stored.
+// Three files are not workarounds. tap.go lets package trace observe the messages on the wire,
+// followers.go records what the followers have stored, and manual.go lets a student drive Raft by hand.
 //
 // The library uses two requests from the thesis that the paper does not have. With a pre-vote
 // (section 9.6), a node asks whether it could win an election before it increases its term. With

@@ -11,7 +11,7 @@ type NetworkTransport interface {
 }
 
 // Tap observes the messages between the shim and the network. It is not a workaround, and it must
-// neither change a message nor block.
+// neither change a message nor block. [Manual] is the only exception.
 type Tap interface {
 	// Wrap returns the transport that the shim uses instead of the given one.
 	Wrap(NetworkTransport) NetworkTransport

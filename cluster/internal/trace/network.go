@@ -28,7 +28,23 @@ func (t *Recorder) Received(rpc raft.RPC) {
 		return
 	}
 	record.Type, record.Peer = Received, t.cfg.NodeID(t.senders.note(from))
+	if record.RPC == AppendEntries {
+		record.ComparedTerm = t.termBeforeLast(record.LogIndex)
+	}
 	t.add(&record)
+}
+
+// termBeforeLast returns the term of the entry at index, or 0 if the log has no such entry. It also
+// returns 0 for the last entry, whose term the recorder knows without reading the log.
+func (t *Recorder) termBeforeLast(index uint64) uint64 {
+	if r := t.raft.Load(); r == nil || t.log == nil || index == 0 || index >= r.LastIndex() {
+		return 0
+	}
+	var entry raft.Log
+	if t.log.GetLog(index, &entry) != nil {
+		return 0
+	}
+	return entry.Term
 }
 
 // describe returns the fields that the records of a request have in common, and the request's
@@ -40,7 +56,7 @@ func describe(request any) (Record, *raft.RPCHeader) {
 		if r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0 {
 			rpc = Heartbeat // the library's own criterion
 		}
-		return Record{RPC: rpc, RequestTerm: r.Term, LogIndex: r.PrevLogEntry, LogTerm: r.PrevLogTerm, Entries: uint32(len(r.Entries))}, &r.RPCHeader
+		return Record{RPC: rpc, RequestTerm: r.Term, LogIndex: r.PrevLogEntry, LogTerm: r.PrevLogTerm, Entries: uint32(len(r.Entries)), LeaderCommit: r.LeaderCommitIndex}, &r.RPCHeader
 	case *raft.RequestPreVoteRequest:
 		return Record{RPC: PreVote, RequestTerm: r.Term, LogIndex: r.LastLogIndex, LogTerm: r.LastLogTerm}, &r.RPCHeader
 	case *raft.RequestVoteRequest:

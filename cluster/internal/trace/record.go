@@ -2,7 +2,7 @@
 // changes of its role, and its writes to the disk. The web UI draws its messages and its replay
 // from these records.
 //
-// A [Recorder] only observes. It changes no message and does no I/O, and it keeps the latest
+// A [Recorder] only observes. It changes no message, writes nothing to the disk, and keeps the latest
 // records in two rings of a fixed size. Start with [Record]. Then read network.go and stores.go,
 // which wrap the parts that Raft uses, and recorder.go, which keeps the records.
 package trace
@@ -27,14 +27,14 @@ type Record struct {
 	RPC    RPC   // Sent, Response, Received
 	Stored Write // Stored
 
-	// Peer is the node ID of the other end of a request, of the candidate of a vote, or of the
-	// target of a control action.
+	// Peer is the node ID of the other end of a request, of the candidate of a vote, of the sender of
+	// an installed snapshot, or of the target of a control action.
 	Peer   string
 	Leader string // Received, Role: node ID of the leader that this node knows
 
 	// In a request, LogIndex and LogTerm identify the entry that precedes the new entries, the
 	// candidate's last entry, or the snapshot's last entry. In a write to the log, they identify the
-	// first entry.
+	// first entry, and in a stored snapshot the last entry.
 	LogIndex, LogTerm uint64
 	Entries           uint32 // number of entries in a request or a write
 
@@ -46,6 +46,8 @@ type Record struct {
 	Request      uint64        // Response: Seq of the Sent record
 	ResponseTerm uint64        // Response
 	LastTerm     uint64        // Received: term of this node's entry at LastIndex
+	LeaderCommit uint64        // AppendEntries
+	ComparedTerm uint64        // Received AppendEntries: term of this node's entry at LogIndex, if it has one
 	StoredTerm   uint64        // Stored: the new term, or the term of the vote
 	Kind         string        // Stored: kind of the appended entries
 	Action       string        // Control
@@ -55,9 +57,23 @@ type Record struct {
 // isRare reports whether the record belongs in the small ring, where the steady flow of heartbeats
 // and entries cannot overwrite it.
 func (r *Record) isRare() bool {
-	return r.Type == Role || r.Type == Control ||
-		r.Stored == WriteTerm || r.Stored == WriteVote ||
-		r.RPC == PreVote || r.RPC == RequestVote || r.RPC == TimeoutNow
+	switch r.RPC {
+	case PreVote, RequestVote, TimeoutNow:
+		return true
+	case InstallSnapshot: // The leader repeats a failed request for as long as the follower is down.
+		return r.Type != Sent && !r.Error
+	case AppendEntries:
+		return r.isRejected()
+	}
+	return r.Type == Role || r.Type == Control || r.Type == Stored && r.Stored != WriteAppend
+}
+
+// isRejected reports whether an AppendEntries request has been rejected, or is about to be.
+func (r *Record) isRejected() bool {
+	if r.Type == Received {
+		return r.RequestTerm < r.Term || r.LogIndex > r.LastIndex || r.ComparedTerm != 0 && r.ComparedTerm != r.LogTerm
+	}
+	return r.Type == Response && !r.Success && !r.Error
 }
 
 // Type says what a record describes.
@@ -103,8 +119,9 @@ const (
 	WriteVote
 	WriteAppend
 	WriteDelete
+	WriteSnapshot
 )
 
 func (w Write) String() string {
-	return [...]string{"", "term", "vote", "append", "delete"}[w]
+	return [...]string{"", "term", "vote", "append", "delete", "snapshot"}[w]
 }

@@ -13,7 +13,7 @@ import (
 const (
 	// largeRing covers about a minute on the idle leader of five nodes.
 	largeRing = 16384
-	// smallRing holds the records of elections; see Record.isRare.
+	// smallRing holds the records of elections, log repairs and snapshots; see Record.isRare.
 	smallRing = 1024
 	// readStep is how many records Read copies before it releases the lock.
 	readStep = 256
@@ -44,6 +44,7 @@ type Recorder struct {
 	bootID  string
 	began   time.Time
 	raft    atomic.Pointer[raft.Raft] // nil until Started
+	log     raft.LogStore             // set before Started
 	senders senders
 
 	mu           sync.Mutex // guards the fields below
@@ -93,6 +94,9 @@ func (t *Recorder) add(record *Record) {
 	t.checkRoleLocked(now)
 	if record.Type == Received {
 		record.Leader, record.LastTerm = now.leader, now.last.term
+		if record.RPC == AppendEntries && record.LogIndex == now.last.index {
+			record.ComparedTerm = now.last.term
+		}
 	}
 	t.addLocked(record, now)
 	t.last.expect(record)

@@ -98,7 +98,7 @@ func TestRead_CountsOverwrittenRecords(t *testing.T) {
 	}
 }
 
-func TestRecorder_HeartbeatsCannotEvictAnElection(t *testing.T) {
+func TestRecorder_HeartbeatsCannotEvictAnElectionOrARepair(t *testing.T) {
 	trace := newRecorder()
 	election := []Record{
 		{Type: Sent, RPC: TimeoutNow},
@@ -107,16 +107,21 @@ func TestRecorder_HeartbeatsCannotEvictAnElection(t *testing.T) {
 		{Type: Stored, Stored: WriteVote},
 		{Type: Response, RPC: RequestVote},
 		{Type: Control},
+		{Type: Received, RPC: AppendEntries, LogIndex: 9},
+		{Type: Response, RPC: AppendEntries},
+		{Type: Stored, Stored: WriteDelete},
+		{Type: Received, RPC: InstallSnapshot},
+		{Type: Stored, Stored: WriteSnapshot},
 	}
 	for i := range election {
 		trace.add(&election[i])
 	}
 	for _, r := range []Record{
 		{Type: Sent, RPC: Heartbeat},
-		{Type: Response, RPC: AppendEntries},
-		{Type: Received, RPC: InstallSnapshot},
+		{Type: Response, RPC: AppendEntries, Success: true},
+		{Type: Response, RPC: AppendEntries, Error: true},
+		{Type: Response, RPC: InstallSnapshot, Error: true},
 		{Type: Stored, Stored: WriteAppend},
-		{Type: Stored, Stored: WriteDelete},
 	} {
 		for range largeRing {
 			trace.add(&r)

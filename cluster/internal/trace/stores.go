@@ -10,7 +10,10 @@ const (
 )
 
 // Log wraps Raft's log so that appends and truncations are recorded.
-func (t *Recorder) Log(below raft.LogStore) raft.LogStore { return &logStore{below, t} }
+func (t *Recorder) Log(below raft.LogStore) raft.LogStore {
+	t.log = below
+	return &logStore{below, t}
+}
 
 type logStore struct {
 	raft.LogStore
@@ -83,4 +86,50 @@ func (s *stableStore) Set(key, value []byte) error {
 		s.trace.add(&Record{Type: Stored, Stored: WriteVote, StoredTerm: s.voteTerm, Peer: s.trace.nodeAt(value)})
 	}
 	return nil
+}
+
+// Snapshots wraps Raft's snapshot store so that completed snapshots are recorded.
+func (t *Recorder) Snapshots(below raft.SnapshotStore) raft.SnapshotStore {
+	return &snapshotStore{below, t}
+}
+
+type snapshotStore struct {
+	raft.SnapshotStore
+	trace *Recorder
+}
+
+// Create prepares the record of a snapshot. A node's own snapshot covers only applied entries, and it
+// accepts a leader's snapshot only if that covers more.
+func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(v, index, term, c, configIndex, trans)
+	if err != nil {
+		return nil, err
+	}
+	record := Record{Type: Stored, Stored: WriteSnapshot, LogIndex: index, LogTerm: term}
+	if r := s.trace.raft.Load(); r != nil && index > r.AppliedIndex() {
+		_, leader := r.LeaderWithID()
+		record.Peer = s.trace.cfg.NodeID(leader)
+	}
+	return &snapshotSink{SnapshotSink: sink, trace: s.trace, record: record}, nil
+}
+
+type snapshotSink struct {
+	raft.SnapshotSink
+	trace  *Recorder
+	record Record
+	ended  bool // The library closes a sink that the state machine has already closed.
+}
+
+func (s *snapshotSink) Cancel() error {
+	s.ended = true
+	return s.SnapshotSink.Cancel()
+}
+
+func (s *snapshotSink) Close() error {
+	err := s.SnapshotSink.Close()
+	if err == nil && !s.ended {
+		s.trace.add(&s.record)
+	}
+	s.ended = true
+	return err
 }
