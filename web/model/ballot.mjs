@@ -98,7 +98,7 @@ export function compareLogs({ request, receipt }) {
  * A response does not say why a vote was refused. This function repeats Raft's checks, in their
  * order, on what the voter had recorded. It returns '' if none of them explains the refusal.
  * @param {Message} message
- * @param {NodeView | undefined} voter The voter's state when it responded.
+ * @param {NodeView | undefined} voter The voter's state when the candidate received the response.
  */
 export function refusalReason(message, voter) {
   const { from, to, request, receipt } = message;
@@ -107,9 +107,13 @@ export function refusalReason(message, voter) {
   const wanted = request.request_term ?? 0;
   if (leader && leader !== from && !request.transfer) return leader === to ? 'is still the leader' : `still follows ${leader}`;
   if (term > wanted) return `is already in term ${term}`;
-  const vote = message.rpc === 'request_vote' && voter?.term === wanted ? voter.vote : '';
+  // A vote that was saved after the request had arrived may also have been cast after the refusal.
+  // It is the reason only if the log is not.
+  const isAhead = compareLogs(message) > 0;
+  const state = isAhead ? receipt.state : voter;
+  const vote = message.rpc === 'request_vote' && state?.term === wanted ? state.vote : '';
   if (vote && vote !== from) return `has already voted for ${vote === to ? 'itself' : vote}`;
-  return compareLogs(message) > 0 ? 'has a more recent log' : '';
+  return isAhead ? 'has a more recent log' : '';
 }
 
 /**

@@ -23,6 +23,9 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
  * @property {Presence} presence If the node is not up, its Raft state is the last known one.
  * @property {number} sinceContact How long ago the heartbeat timer was reset. NaN if that is unknown.
  * @property {boolean} manual Whether the node ran with --lab-manual at that time.
+ * @property {number} heartbeatTimeout The timeout that the node had at that time, or NaN.
+ * @property {number} staleFor The age of the Raft state of a node that is up, if its report is overdue, and otherwise 0.
+ *   A stale state must not be combined with the states of other nodes.
  * @property {Status | null} status The latest status, whatever the time of the view.
  */
 
@@ -47,6 +50,9 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
 
 // A node needs a moment to notice that a peer has started, or that a cut has ended.
 const probeDelay = 1500;
+
+// A node reports five times a second.
+const overdue = 1000;
 
 /** @param {NodeView} node */
 export const isUp = (node) => node.presence === 'up' || node.presence === 'indirect';
@@ -87,7 +93,7 @@ export function clusterAt(history, t) {
     control: statuses.some((status) => status.control),
     manual: (nodes.some(isUp) ? nodes.filter(isUp) : nodes).some((node) => node.manual),
     limit: (from, to) => limitOn(faults, from, to)?.fault.index ?? Infinity,
-    heartbeatTimeout: statuses.find((status) => status.heartbeat_timeout_ms)?.heartbeat_timeout_ms ?? NaN,
+    heartbeatTimeout: nodes.find((node) => isUp(node) && node.heartbeatTimeout)?.heartbeatTimeout ?? NaN,
   };
 }
 
@@ -98,8 +104,8 @@ export function clusterAt(history, t) {
  * @returns {Omit<NodeView, 'voter'>}
  */
 function nodeAt(history, node, t) {
-  const { manual = false } = node.boots.findLast(({ offset }) => offset <= t) ?? node.boots[0] ?? {};
-  const facts = { id: node.id, address: node.address, status: node.status, manual, sinceContact: NaN };
+  const { manual = false, heartbeatTimeout = NaN } = node.boots.findLast(({ offset }) => offset <= t) ?? node.boots[0] ?? {};
+  const facts = { id: node.id, address: node.address, status: node.status, manual, heartbeatTimeout, sinceContact: NaN, staleFor: 0 };
   if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
   if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
 
@@ -115,7 +121,8 @@ function nodeAt(history, node, t) {
   const inGap = boot.gaps.some(({ from, to }) => from < ms && ms < to);
   const restarting = node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
   const state = restarting ? { ...step.state, role: initialState.role } : step.state;
-  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact };
+  const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue ? ms - boot.knownUntil : 0;
+  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor };
 }
 
 /**

@@ -5,7 +5,7 @@
 // All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
 
 import { addCompacted, addEntries, addStored, forgetEntries } from './log.mjs';
-import { addOutage, addRunning, settleOutages } from './outages.mjs';
+import { addOutage, addRunning, precision, settleOutages } from './outages.mjs';
 import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
 
 /** @import { Log } from './log.mjs' */
@@ -25,7 +25,10 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {Log} log
  */
 
-/** @typedef {{node: string, fault: Fault, from: number, to: number}} FaultSpan */
+/**
+ * A fault that ends early ends when it was last seen. Its end is `vague` if the next status came much later.
+ * @typedef {{node: string, fault: Fault, from: number, to: number, vague?: boolean}} FaultSpan
+ */
 
 /** @typedef {{node: string, peer: string, from: number, to: number}} LostLink A node could not reach a peer. */
 
@@ -99,7 +102,7 @@ export function record(history, report) {
   if (!node) return;
   if (report.type === 'log') return addEntries(node.log, report.entries, report.commit, report.at);
   if (report.type === 'compacted') return addCompacted(node.log, report.indexes, report.at);
-  const heard = node.status ? Math.min(node.statusAt, report.at) : report.at;
+  const heard = Math.min(node.statusAt, report.at);
   if (report.type === 'silence') {
     node.responds = false;
     return addOutage(history, node, { state: 'unreachable', earliest: heard, latest: report.at, commanded: false });
@@ -107,7 +110,8 @@ export function record(history, report) {
   const state = silences[report.state];
   if (!state) return addRunning(node, report.sentAt);
   node.responds = false;
-  addOutage(history, node, { state, earliest: report.sentAt, latest: report.at, commanded: report.commanded });
+  const { commanded, sentAt, at } = report;
+  addOutage(history, node, { state, earliest: commanded ? sentAt : heard, latest: at, commanded, confirmed: sentAt });
 }
 
 /**
@@ -192,7 +196,7 @@ function addPoll(history, { sentAt, status, only, trace }) {
     const last = node.boots.at(-1);
     const boot = last && status.uptime_ms >= last.knownUntil - 1 && !last.id ? last : addBoot(node, '', sentAt - status.uptime_ms);
     boot.offset = Math.max(boot.offset, sentAt - status.uptime_ms);
-    boot.manual = status.manual;
+    setModes(boot, status);
     addStatus(boot, status);
   }
   settleOutages(history, since);
@@ -207,7 +211,7 @@ function addPoll(history, { sentAt, status, only, trace }) {
 function addTracePage(history, node, { body, sentAt, at }) {
   const boot = node.boots.find(({ id }) => id === body.boot_id) ?? addBoot(node, body.boot_id, 0);
   estimateOffset(boot, body.now_us / 1000, sentAt, at);
-  boot.manual = node.status?.manual;
+  setModes(boot, node.status);
   const steps = addTrace(boot, body);
   const lastIndex = steps.at(-1)?.state.lastIndex ?? 0;
   for (const { ms, record: traced } of steps) {
@@ -218,6 +222,15 @@ function addTracePage(history, node, { body, sentAt, at }) {
     if (target && state) addOutage(history, target, { state, earliest, latest: ms + boot.offset, commanded: true });
   }
   return steps.length > 0 ? steps[0].ms + boot.offset : undefined;
+}
+
+/**
+ * A restart can change the flags of a node, so each process keeps its own.
+ * @param {Boot} boot
+ * @param {Status | null} status
+ */
+function setModes(boot, status) {
+  Object.assign(boot, { manual: status?.manual, heartbeatTimeout: status?.heartbeat_timeout_ms });
 }
 
 /**
@@ -261,7 +274,7 @@ function followFaults(history, { id: node, faults = [], uptime_ms: uptime }, pre
   const active = history.faults.filter((span) => span.node === node && span.to > previousAt);
   for (const span of active) {
     const endedEarly = restarted || (span.to > at && !faults.some(({ id }) => id === span.fault.id));
-    if (endedEarly) span.to = Math.min(span.to, Math.max(previousAt, span.from + 1));
+    if (endedEarly) Object.assign(span, { to: Math.min(span.to, Math.max(previousAt, span.from + 1)), vague: at - previousAt > precision });
   }
   for (const fault of faults) {
     const to = at + fault.remaining_ms;

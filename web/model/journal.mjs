@@ -168,12 +168,13 @@ function describeMilestone(milestone) {
  * @param {Extract<Milestone, {kind: 'silent'}>} outage
  * @returns {Description}
  */
-function describeOutage({ node, state, commanded, wasLeader }) {
+function describeOutage({ t, node, state, commanded, wasLeader }) {
   const [title, what] = {
     crashed: ['Crashed', commanded ? 'was killed with SIGKILL' : 'is no longer running'],
     paused: ['Paused', commanded ? 'was paused with SIGSTOP' : 'is paused'],
     stopped: ['Stopped', 'was stopped'],
     unreachable: ['Unreachable', 'stopped responding to the web UI'],
   }[state];
-  return { title, parts: [{ name: node }, `${wasLeader ? ', the leader,' : ''} ${what}.`], bad: true };
+  const when = t === -Infinity ? ' No node has a record of its last message.' : commanded ? '' : ' The time is that of its last sign of life.';
+  return { title, parts: [{ name: node }, `${wasLeader ? ', the leader,' : ''} ${what}.${when}`], bad: true };
 }

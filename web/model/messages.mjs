@@ -47,9 +47,6 @@ const responseOf = ({ step }) => (step.response?.record?.error ? null : step.res
  */
 export function alignMessages(history, from, to) {
   const pairs = pairRecords(history, from, to);
-  for (const node of history.nodes.values()) {
-    for (const outage of node.outages) if (from <= outage.earliest && outage.earliest <= to) outage.from = outage.earliest;
-  }
   settleOutages(history, from);
   return pairs.map((pair) => messageOf(pair, to)).sort((a, b) => a.sent - b.sent);
 }

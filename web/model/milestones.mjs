@@ -3,6 +3,7 @@
 
 import { clusterAt } from './cluster.mjs';
 import { allNodes } from './history.mjs';
+import { isEndDated } from './outages.mjs';
 import { stepIndex, stepsBetween } from './steps.mjs';
 
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
@@ -24,15 +25,17 @@ import { stepIndex, stepsBetween } from './steps.mjs';
 /**
  * @typedef {Election
  *   | {kind: 'stepped-down', t: number, node: string, term: number, alone: boolean}
- *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean}
- *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean}
- *   | {kind: 'split', t: number, cutOff: string[], rest: string[], healing: boolean}
- *   | {kind: 'rejoined', t: number}
- *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan}} Milestone
+ *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean, bound?: Bound}
+ *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean, bound?: Bound}
+ *   | {kind: 'split', t: number, cutOff: string[], rest: string[], healing: boolean, bound?: Bound}
+ *   | {kind: 'rejoined', t: number, bound?: Bound}
+ *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan, bound?: Bound}} Milestone
  *
  * A leader that steps down `alone` has not learned of a higher term: it has lost its majority.
  * A split is `healing` if it is what remains of a larger one.
  */
+
+/** @typedef {'after' | 'by'} Bound No report gives the time of the milestone. It happened after `t`, or by `t`. */
 
 // The cuts of one partition begin and end on several nodes within this time.
 const sameMoment = 400;
@@ -58,7 +61,7 @@ export function milestones(history, now) {
       milestone.lostAt = times.length > 0 ? Math.min(...times) : NaN;
       cuts.clear();
       losses.clear();
-    } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader)) {
+    } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader && !milestone.bound)) {
       if (!losses.has(milestone.node)) losses.set(milestone.node, milestone.t);
     } else if (milestone.kind === 'split') {
       cuts = new Map(milestone.cutOff.map((node) => [node, cuts.get(node) ?? milestone.t]));
@@ -70,6 +73,12 @@ export function milestones(history, now) {
   }
   return all;
 }
+
+/**
+ * Returns how the time of a milestone is to be read, if it is only a bound.
+ * @param {Milestone} milestone
+ */
+export const boundOf = (milestone) => ('bound' in milestone ? milestone.bound : undefined);
 
 /**
  * Returns the latest election that can be replayed.
@@ -118,13 +127,13 @@ function leaderBefore(boot, t) {
  * @returns {Milestone[]}
  */
 function ofOutages({ id: node, outages, boots }) {
-  return outages.flatMap(/** @returns {Milestone[]} */ ({ state, commanded, from, to }, i) => {
+  return outages.flatMap(/** @returns {Milestone[]} */ ({ state, commanded, from, dated, led, to }, i) => {
     const boot = boots.findLast(({ offset }) => offset <= from);
-    const wasLeader = boot?.changes.findLast(({ ms }) => ms + boot.offset <= from)?.state.role === 'leader';
-    const silent = /** @type {const} */ ({ kind: 'silent', t: from, node, state, commanded, wasLeader });
+    const wasLeader = boot ? boot.changes.findLast(({ ms }) => ms + boot.offset <= from)?.state.role === 'leader' : led && dated;
+    const silent = /** @type {const} */ ({ kind: 'silent', t: from, node, state, commanded, wasLeader, bound: dated ? undefined : 'after' });
     if (outages[i + 1]?.from < to) return [silent];
     const restarted = boots.some(({ offset }) => offset > from && offset <= to + sameMoment);
-    return [silent, { kind: 'returned', t: to, node, state, restarted }];
+    return [silent, { kind: 'returned', t: to, node, state, restarted, bound: isEndDated(boots, outages[i]) ? undefined : 'by' }];
   });
 }
 
@@ -138,18 +147,20 @@ function ofFaults(history) {
   const found = [];
   const cutOffAt = (/** @type {number} */ t) => clusterAt(history, t).groups.map((group) => group.map(({ id }) => id));
   const edges = history.faults
-    .flatMap((span) => /** @type {const} */ ([{ kind: 'fault', t: span.from, span }, { kind: 'healed', t: span.to, span }]))
+    .flatMap((span) => /** @type {const} */ ([
+      { kind: 'fault', t: span.from, span, bound: undefined }, { kind: 'healed', t: span.to, span, bound: span.vague ? 'after' : undefined },
+    ]))
     .sort((a, b) => a.t - b.t);
   found.push(...edges.filter(({ span }) => span.fault.fault !== 'cut'));
   for (let cuts = edges.filter(({ span }) => span.fault.fault === 'cut').slice(-64); cuts.length > 0;) {
-    const { t, kind } = cuts[0];
+    const { t, kind, bound } = cuts[0];
     const end = cuts.findIndex((edge) => edge.kind !== kind || edge.t - t >= sameMoment);
     const together = end < 0 ? cuts : cuts.slice(0, end);
     cuts = cuts.slice(together.length);
     const [before, after] = [cutOffAt(t - 0.01), cutOffAt(together[together.length - 1].t + 0.01)];
     if (String(before.at(-1)) === String(after.at(-1))) found.push(...together);
-    else if (after.length === 1) found.push({ kind: 'rejoined', t });
-    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing: kind === 'healed' });
+    else if (after.length === 1) found.push({ kind: 'rejoined', t, bound });
+    else found.push({ kind: 'split', t, cutOff: after.slice(0, -1).flat(), rest: after[after.length - 1], healing: kind === 'healed', bound });
   }
   return found;
 }

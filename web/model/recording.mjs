@@ -5,7 +5,7 @@ import { roundsOf, winningBallots } from './ballot.mjs';
 import { clusterAt } from './cluster.mjs';
 import { limitTo, snapshot } from './history.mjs';
 import { alignMessages } from './messages.mjs';
-import { milestones } from './milestones.mjs';
+import { boundOf, milestones } from './milestones.mjs';
 import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 
 /** @import { Ballot } from './ballot.mjs' */
@@ -143,7 +143,7 @@ function recordingOf(history, messages, ballots, election) {
   const appends = messages.filter((message) => message.request.entries).map((message) => appendTime(history, message));
   const from = Math.min(first, ...appends, ...changes.filter((t) => t < first && t > first - idleGap)) - 0.2;
   const to = commitTime(history, messages, last) + 0.2;
-  const marks = milestones(history, to).filter(({ t }) => t >= from);
+  const marks = milestones(history, to).filter((mark) => mark.t >= from && !boundOf(mark));
   const events = [...times, ...appends, ...changes, ...marks.map(({ t }) => t)].filter((t) => from < t && t < to);
   return { history, election, messages, ballots, milestones: marks, axis: axisOf([from, ...events, to], flights, election?.lostAt ?? NaN), from, to };
 }

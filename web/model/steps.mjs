@@ -40,6 +40,7 @@
  * @typedef {object} Boot
  * @property {string} id Empty if the node has no trace.
  * @property {boolean} [manual] Whether the process runs with --lab-manual.
+ * @property {number} [heartbeatTimeout]
  * @property {number} offset Adding it to a time of the process gives the time of the browser.
  * @property {number} roundTrip The duration of the poll from which the offset was estimated.
  * @property {number} measured When that poll was made.

@@ -144,7 +144,11 @@ export class EventStream {
       if (switching || performance.now() - heardAt > silenceTimeout) connection.abort();
     }, checkPeriod);
     try {
-      await this.#read(status, connection.signal, () => { heardAt = performance.now(); });
+      await this.#read(status, connection.signal, () => {
+        // After a stall of the browser, buffered events would seem to have just happened. On a new connection they are late.
+        if (performance.now() - heardAt > silenceTimeout) connection.abort();
+        heardAt = performance.now();
+      });
     } catch {
       if (!switching) this.#avoided.set(status.id, performance.now() + avoidPeriod);
     } finally {

@@ -28,6 +28,8 @@ async function start(t) {
         await new Promise((resolve) => setImmediate(resolve));
       }
     },
+    /** Lets time pass without running any timer, as in a frozen tab. */
+    stall(ms) { now += ms; },
     get last() { return this.connections.at(-1); },
   };
   world.api = {
@@ -76,6 +78,18 @@ test('the stream leaves a silent connection, and follows a new leader', async (t
   world.leader = 'n3';
   await world.advance(300);
   assert.equal(world.stream.node, 'n3');
+});
+
+test('an event that waited for a stalled browser is not dated by its arrival', async (t) => {
+  const world = await start(t);
+  world.stall(20_000);
+  world.last.send('granted', { index: 11 });
+  for (const { status } of world.history.nodes.values()) status.applied_index = 11;
+  await new Promise(setImmediate);
+  await world.advance(300);
+  world.last.send('granted', { index: 11 });
+  await world.advance(50);
+  assert.deepEqual(world.stream.recent.all().map(({ index, late }) => [index, late]), [[11, true]]);
 });
 
 test('the stream leaves a leader that falls behind', async (t) => {

@@ -30,13 +30,16 @@ export function headline({ nodes, leader, groups, majority, faults }, replaying 
   if (up.every((node) => node.role === 'starting')) return [{ text: 'The cluster is forming' }];
 
   const hasQuorum = groups.some((group) => group.filter((node) => node.voter && isUp(node)).length >= majority);
-  const candidate = up.filter((node) => node.role === 'candidate').sort((a, b) => b.term - a.term)[0];
+  const stale = up.filter((node) => node.staleFor).map((node) => node.id);
+  const candidate = up.filter((node) => node.role === 'candidate' && !node.staleFor).sort((a, b) => b.term - a.term)[0];
   const cutOff = groups.slice(0, -1).flat().map((node) => node.id);
   const others = faults.filter(({ fault }) => fault.fault !== 'cut' || cutOff.length === 0);
   return [
-    leader ? { text: `Leader: ${leader.id}` } : { text: hasQuorum ? 'No leader' : 'No quorum', bad: true },
+    leader
+      ? { text: `${leader.staleFor ? 'Last known leader' : 'Leader'}: ${leader.id}` }
+      : { text: !hasQuorum ? 'No quorum' : stale.length > 0 ? 'No known leader' : 'No leader', bad: true },
     leader ? { text: `term ${leader.term}` } : candidate && { text: `${candidate.id} is a candidate in term ${candidate.term}` },
-    !awaited && { text: `${up.length} of ${count(nodes.length, 'node')} up` },
+    !awaited && { text: stale.length > 0 ? `no recent report from ${stale.length > 2 ? count(stale.length, 'node') : list(stale)}` : `${up.length} of ${count(nodes.length, 'node')} up` },
     cutOff.length > 0 && { text: groups.length > 2 ? `split into ${groups.length} groups` : `${list(cutOff)} cut off`, bad: true },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
   ].flatMap((part) => part || []);

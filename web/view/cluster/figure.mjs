@@ -29,6 +29,16 @@ export const capitalize = (word) => word[0].toUpperCase() + word.slice(1);
  * @returns {Figure}
  */
 export function figureOf(node, cluster) {
+  const figure = reportedFigure(node, cluster);
+  return node.staleFor ? { ...figure, note: `as of ${Math.floor(node.staleFor / 1000)} s ago`, timer: 0 } : figure;
+}
+
+/**
+ * @param {NodeView} node
+ * @param {Cluster} cluster
+ * @returns {Figure}
+ */
+function reportedFigure(node, cluster) {
   const { id, term, role, presence } = node;
   if (presence === 'unknown') return { id, term, title: 'No report', note: '' };
   if (presence === 'foreign') return { id, term, title: 'Foreign', note: 'in another cluster' };
@@ -46,7 +56,7 @@ export function figureOf(node, cluster) {
   }
   if (role === 'leader') return { id, term, title: 'Leader', note: cluster.leader && cluster.leader.term > term ? 'of an old term' : '' };
   if (role !== 'follower') return { id, term, title: role === 'stopped' ? 'Stopping' : 'Starting', note: '' };
-  const timer = node.sinceContact / cluster.heartbeatTimeout || 0;
+  const timer = node.sinceContact / node.heartbeatTimeout || 0;
   return { id, term, title: node.voter ? 'Follower' : 'Non-voter', note: followerNote(node, timer >= 1 && cluster.groups.length < 2), timer };
 }
 

@@ -54,7 +54,7 @@ function drawNode({ cluster, arrangement: { places, radius, boxes }, narrow, fir
   const { x, y, side } = /** @type {Place} */ (places.get(node.id));
   const figure = figureOf(node, cluster);
   const label = { ...figure };
-  if (first && figure.title === 'Leader' && side !== 'above') label.note = 'handles all requests';
+  if (first && figure.title === 'Leader' && !node.staleFor && side !== 'above') label.note = 'handles all requests';
   const crowded = cluster.nodes.length > 6 || cluster.groups.length > (narrow ? 1 : 2);
   if (crowded) label.note = '';
   const onkeydown = (/** @type {KeyboardEvent} */ event) => {

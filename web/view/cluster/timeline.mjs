@@ -3,7 +3,7 @@
 import { clusterAt, isUp } from '../../model/cluster.mjs';
 import { indexRange } from '../../model/flights.mjs';
 import { burstsOf, gapsOf } from '../../model/lanes.mjs';
-import { lastElection, milestones } from '../../model/milestones.mjs';
+import { boundOf, lastElection, milestones } from '../../model/milestones.mjs';
 import { slowdowns } from '../../model/player.mjs';
 import { positionOf, timeAt } from '../../model/recording.mjs';
 import { duration, number } from '../../model/words.mjs';
@@ -107,7 +107,7 @@ function liveLanes({ shown: history, span, end: to }, frame) {
   const { left, right, bottom, width, narrow, y } = frame;
   const from = to - span;
   const x = (/** @type {number} */ t) => left + ((t - from) / span) * (right - left);
-  const marks = milestones(history, to).filter((mark) => mark.t >= from && (mark.kind !== 'stepped-down' || mark.alone)).slice(-40);
+  const marks = milestones(history, to).filter((mark) => mark.t >= from && !boundOf(mark) && (mark.kind !== 'stepped-down' || mark.alone)).slice(-40);
   const labels = marks.toReversed().sort((a, b) => importance[a.kind] - importance[b.kind])
     .map((mark) => ({ ...milestoneLabel(mark), x: x(mark.t) + (milestoneLabel(mark).before ? -2 : 2) }));
   const bursts = burstsOf(history, from, to, (span * (narrow ? 7 : 14)) / (right - left), span <= 6000)

@@ -1,7 +1,7 @@
 // The Events view: the committed events and the milestones of the nodes in one list, newest first.
 
 import { describe, filterJournal, journal, plainText } from '../../model/journal.mjs';
-import { milestones } from '../../model/milestones.mjs';
+import { boundOf, milestones } from '../../model/milestones.mjs';
 import { clip } from '../../model/words.mjs';
 import { button, searchField, segments, toggle, userText } from '../controls.mjs';
 import { h } from '../dom.mjs';
@@ -23,6 +23,19 @@ const refreshPeriod = 200;
 function clockOrigin() {
   const origin = Date.now() - performance.now();
   return Math.abs(origin - performance.timeOrigin) < 100 ? performance.timeOrigin : origin;
+}
+
+/**
+ * Returns the time that a node has recorded for a line. If no node has, it says which bound is known.
+ * @param {Line} line
+ * @param {number} origin
+ */
+export function timeOf(line, origin) {
+  if ('event' in line) return timeOfDay(Date.parse(line.event.at), { millis: true });
+  if ('gap' in line || line.t === -Infinity) return 'unknown';
+  const bound = boundOf(line.milestone);
+  if (!bound) return timeOfDay(origin + line.t, { millis: true });
+  return `${bound} ${timeOfDay(origin + line.t + (bound === 'by' ? 999 : 0))}`;
 }
 
 export class EventsView {
@@ -114,7 +127,7 @@ export class EventsView {
     return {
       props: { key: event?.seq ?? `${title} ${plainText(parts)}` },
       cells: [
-        h('span.dim.num', { role }, timeOfDay(event ? Date.parse(event.at) : this.#journal.origin + line.t, { millis: true })),
+        h('span.dim.num', { role }, timeOf(line, this.#journal.origin)),
         h('span.num.index', { role }, event ? h('b', null, event.index) : dash),
         h('span', { role }, term ? h('span.chip', { class: termClass(term) }, `term ${term}`) : dash),
         h('b.kind', { role, class: bad && 'bad' }, title),

@@ -257,12 +257,12 @@ function nodesCard({ cluster, history, now }) {
   // The nodes are polled at different moments, so a node is behind only if it lacks an entry that is a second old.
   const settled = Math.max(0, ...clusterAt(history, now - 1000).nodes.map((node) => node.commit));
   const down = cluster.nodes.filter((node) => !isUp(node) && node.presence !== 'unknown');
-  const behind = cluster.nodes.filter((node) => node.presence === 'up' && node.commit < settled);
+  const behind = cluster.nodes.filter((node) => node.presence === 'up' && !node.staleFor && node.commit < settled);
   const problems = [!cluster.leader && 'No leader', down.length > 0 && `${down.length} down`, behind.length > 0 && `${behind.length} behind`];
   const trouble = cluster.nodes.length > 0 && problems.filter(Boolean).join(', ');
   return h('a.card.stat.node-strip', { href: '#cluster' },
     h('span.row', null, 'Nodes',
-      h('span.push.state', { class: trouble ? 'bad' : 'dim' }, trouble || (cluster.nodes.every((node) => node.presence === 'up') && 'All caught up'))),
+      h('span.push.state', { class: trouble ? 'bad' : 'dim' }, trouble || (cluster.nodes.every((node) => node.presence === 'up' && !node.staleFor) && 'All caught up'))),
     h('span.row', null, cluster.nodes.map((node) => {
       const leads = node === cluster.leader;
       return h('span.chip', { class: down.includes(node) ? 'red down' : `${termClass(node.term)} ${leads ? 'leads' : ''}` },

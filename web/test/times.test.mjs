@@ -1,0 +1,143 @@
+// Tests that events are dated by what the nodes recorded, and that old reports are not shown as current.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { refusalReason } from '../model/ballot.mjs';
+import { clusterAt } from '../model/cluster.mjs';
+import { newHistory, record } from '../model/history.mjs';
+import { lastElection, milestones } from '../model/milestones.mjs';
+import { recordElection } from '../model/recording.mjs';
+import { figureOf } from '../view/cluster/figure.mjs';
+import { timeOf } from '../view/events/view.mjs';
+import { headline } from '../view/header.mjs';
+import { failover, fakeNodes, heartbeats, pollAll, random } from './raftfixtures.mjs';
+
+const find = (history, kind) => milestones(history, 1e9).findLast((milestone) => milestone.kind === kind);
+const shownTime = (milestone) => timeOf({ t: milestone.t, milestone }, 0);
+const silence = (id, at) => ({ type: 'silence', id, at });
+const check = (id, state, at) => ({ type: 'process', id, state, commanded: false, sentAt: at - 50, at });
+
+function assertBetween(t, from, to) {
+  assert.ok(from < t && t < to, `${t} is not between ${from} and ${to}`);
+}
+
+/** Opens the web UI at a time, and polls all nodes except n1. */
+function openWithoutN1(nodes, t, keep = () => true) {
+  const history = newHistory();
+  for (const node of nodes.slice(1)) {
+    const report = node.poll(t, nodes.filter((other) => other !== node));
+    report.trace.body.records = report.trace.body.records.filter(keep);
+    record(history, report);
+  }
+  record(history, silence('n1', t + 100));
+  record(history, check('n1', 'dead', t + 200));
+  return history;
+}
+
+test('a crash before the web UI was opened is dated by the last heartbeat, and begins the failover', () => {
+  const history = openWithoutN1(failover(random(1)), 30_000);
+  const crash = find(history, 'silent');
+  assertBetween(crash.t, 900, 1002);
+  assert.deepEqual([crash.state, crash.wasLeader, crash.bound], ['crashed', true, undefined]);
+  assert.equal(find(history, 'elected').lostAt, crash.t);
+});
+
+test('the time of a crash does not depend on the order of the reports', () => {
+  const nodes = failover(random(1));
+  const history = newHistory();
+  record(history, { type: 'members', members: nodes.map(({ id }) => ({ id, address: id, suffrage: 'voter' })), at: 29_000 });
+  record(history, check('n1', 'dead', 29_500));
+  pollAll(nodes.slice(1), 30_000, history);
+  assert.equal(find(history, 'silent').t, find(openWithoutN1(nodes, 30_000), 'silent').t);
+});
+
+test('a crash of which no trace has a record has no time, and no duration counts from it', () => {
+  const history = openWithoutN1(failover(random(1)), 30_000, ({ rpc }) => rpc !== 'heartbeat');
+  assert.equal(shownTime(find(history, 'silent')), 'unknown');
+  assert.equal(find(history, 'elected').lostAt, NaN);
+});
+
+test('a message before a gap in the trace is only a lower bound for a crash', () => {
+  const history = openWithoutN1(failover(random(1)), 30_000, ({ rpc, seq }) => rpc !== 'heartbeat' || seq < 4);
+  assert.match(shownTime(find(history, 'silent')), /^after \d\d:\d\d:\d\d$/);
+  assert.equal(find(history, 'elected').lostAt, NaN);
+});
+
+test('a slow poll of the old leader does not move its crash behind the first pre-vote', () => {
+  const nodes = failover(random(1));
+  const history = newHistory();
+  record(history, nodes[0].poll(990, nodes.slice(1), 1, 2000));
+  record(history, silence('n1', 3100));
+  pollAll(nodes.slice(1), 3200, history);
+  assertBetween(find(history, 'silent').t, 900, 1002);
+  const recording = recordElection(history, lastElection(milestones(history, 3200)));
+  assertBetween(recording.ballots[0].began - recording.election.lostAt, 550, 750);
+});
+
+test('a node that only its peers could reach crashes when they last hear from it', () => {
+  const nodes = fakeNodes(3);
+  heartbeats(nodes[0], nodes.slice(1), 0, 8000);
+  const history = pollAll(nodes, 100);
+  record(history, silence('n1', 300));
+  pollAll(nodes.slice(1), 20_000, history);
+  record(history, check('n1', 'dead', 20_100));
+  assertBetween(find(history, 'silent').t, 7900, 8002);
+});
+
+test('a paused node that is found dead crashed after it was last found paused', () => {
+  const history = pollAll(fakeNodes(3), 100);
+  for (const report of [silence('n3', 1700), check('n3', 'paused', 1800), check('n3', 'paused', 6800), check('n3', 'dead', 60_000)]) record(history, report);
+  const [pause, crash] = milestones(history, 60_000);
+  assert.deepEqual([pause.state, pause.t, pause.bound], ['paused', 99, undefined]);
+  assert.deepEqual([crash.state, crash.t, crash.bound], ['crashed', 6750, 'after']);
+});
+
+test('a return is dated by the first record, and is only bounded by a poll', () => {
+  for (const [busy, bound] of [[true, undefined], [false, 'by']]) {
+    const nodes = fakeNodes(2);
+    if (busy) heartbeats(nodes[0], [nodes[1]], 5000, 9000);
+    const history = pollAll(nodes, 100);
+    record(history, check('n2', 'paused', 1800));
+    const returned = find(pollAll(nodes, 9000, history), 'returned');
+    assert.deepEqual([Math.floor(returned.t / 1000), returned.bound], [busy ? 5 : 9, bound]);
+  }
+});
+
+test('a partition that was healed between two distant polls has only a lower bound', () => {
+  for (const [next, bound] of [[1200, undefined], [60_000, 'after']]) {
+    const nodes = fakeNodes(3);
+    nodes[0].faults = [{ id: 'f1', fault: 'cut', duration_ms: 600_000, remaining_ms: 599_500 }];
+    const history = pollAll(nodes, 1000);
+    nodes[0].faults = [];
+    const rejoined = find(pollAll(nodes, next, history), 'rejoined');
+    assert.deepEqual([rejoined.t, rejoined.bound], [999, bound]);
+  }
+});
+
+test('an overdue report is labeled with its age, and is not counted as current', () => {
+  const nodes = fakeNodes(3);
+  heartbeats(nodes[0], nodes.slice(1), 0, 5000);
+  const cluster = clusterAt(pollAll([nodes[2]], 3500, pollAll(nodes, 1000)), 3600);
+  assert.deepEqual(headline(cluster).map(({ text }) => text), ['Last known leader: n1', 'term 2', 'no recent report from n1 and n2']);
+  assert.deepEqual(cluster.nodes.map((node) => figureOf(node, cluster).note.replace(/\d+ ms/, 'X')), ['as of 2 s ago', 'as of 2 s ago', 'heard X ago']);
+});
+
+test('a ring in the past uses the timeout of the process that ran then', () => {
+  const nodes = fakeNodes(2);
+  heartbeats(nodes[0], [nodes[1]], 0, 200);
+  const history = pollAll(nodes, 1000);
+  const report = Object.assign(nodes[1], { boot: 'boot-2', offset: 2000, records: [] }).poll(3000, []);
+  report.status.heartbeat_timeout_ms = 3000;
+  record(history, report);
+  const cluster = clusterAt(history, 900);
+  assert.ok(figureOf(cluster.nodes[1], cluster).timer > 1);
+});
+
+test('a vote that was cast after a refusal is not given as its reason', () => {
+  const reason = (lastIndex, voteOnArrival) => refusalReason({
+    from: 'n1', to: 'n2', rpc: 'request_vote', request: { request_term: 3, log_index: 3, log_term: 2 },
+    receipt: { record: { term: 3, last_index: lastIndex, last_term: 2 }, state: { term: 3, vote: voteOnArrival } },
+  }, { term: 3, vote: 'n3' });
+  assert.deepEqual([reason(4, ''), reason(4, 'n3'), reason(3, '')], ['has a more recent log', 'has already voted for n3', 'has already voted for n3']);
+});
