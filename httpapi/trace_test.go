@@ -27,7 +27,6 @@ func newServerWithEveryRoute(t *testing.T, b Backend) *Server {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 1, manualMode)
 		trace, manual = c.Node("n1").Trace(), c.Node("n1").Manual()
-		synctest.Wait()
 		c.Stop("n1")
 	})
 	return newServer(t, b, withControl, withTrace(trace), func(cfg *Config) { cfg.Manual = manual })
@@ -97,6 +96,7 @@ func TestTrace_FollowerServesItsOwnRecordsInPages(t *testing.T) {
 
 func TestTrace_ReportsOverwrittenRecords(t *testing.T) {
 	s := newServerWithEveryRoute(t, newFake())
+	s.trace.Control("kill", "n2", time.Now(), true) // The trace first records that its node has stopped.
 	last := uint64(len(readTrace(t, s, "").Records))
 	for range 1024 + 7 {
 		s.trace.Control("kill", "n2", time.Now(), true)
