@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,12 +39,19 @@ func (s *Server) control(c *call) (response, error) {
 	}
 	c.notes = []any{"action", r.Action, "node", r.Node}
 	c.routine = r.Action == control.Status
-	done, err := s.script.Begin(c.r.Context(), r.Action, r.Node, func(began time.Time, success bool) {
-		if r.Action != control.Status {
+	// A node that shuts down waits for its requests, and the running script may be waiting for that node.
+	// So a request must not keep waiting for its turn.
+	ctx, cancel := context.WithCancel(c.r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.stopping, cancel)()
+	done, err := s.script.Begin(ctx, r.Action, r.Node, func(began time.Time, success bool) {
+		if control.ChangesOneNode(r.Action) {
 			s.trace.Control(r.Action, r.Node, began, success)
 		}
 	})
-	if err != nil {
+	if err != nil && s.stopping.Err() != nil {
+		return response{}, fmt.Errorf("%w: nothing happened, because node %s is shutting down; send the request to another node, or retry later", control.ErrFailed, s.nodeID)
+	} else if err != nil {
 		return response{}, err
 	}
 	select {
@@ -57,6 +65,9 @@ func (s *Server) control(c *call) (response, error) {
 		}
 		return response{body: wire.Control{Node: r.Node, Action: r.Action, State: result.State, Output: result.Output}}, nil
 	case <-s.stopping.Done():
+		if r.Action == control.Manual || r.Action == control.Automatic {
+			return response{body: wire.Control{Node: r.Node, Action: r.Action, State: control.Stopped}}, nil
+		}
 		// The script may be waiting for "cluster.sh stop", which is waiting for this node.
 		return response{}, fmt.Errorf("%w: node %s is shutting down, and the script continues without it; ask another node for the status", control.ErrFailed, s.nodeID)
 	}

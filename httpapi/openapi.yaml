@@ -682,7 +682,7 @@ paths:
       operationId: control
       tags: [faults]
       security: *admin
-      summary: Kill, pause, resume or start the process of a node, or show its state.
+      summary: Kill, pause, resume or start the process of a node, show its state, or switch the mode of the cluster.
       description: >-
         The node that receives the request runs the script that `--lab-control` names, one command at a time. The
         request is never redirected and needs no quorum. Without that flag, the path does not exist. A node that kills
@@ -1893,8 +1893,11 @@ components:
       properties:
         node: {type: string, description: The ID of a member.}
         action:
-          enum: [kill, pause, resume, start, status]
-          description: '`kill` sends SIGKILL. `pause` sends SIGSTOP, and ends after ten minutes at the latest. `status` changes nothing.'
+          enum: [kill, pause, resume, start, status, manual, automatic]
+          description: >-
+            `kill` sends SIGKILL. `pause` sends SIGSTOP, and ends after ten minutes at the latest. `status` changes nothing.
+            `manual` and `automatic` restart all nodes in that mode, unless the cluster is already in it. The receiving node
+            then responds with the state `stopped` as soon as it begins to shut down.
     Control:
       type: object
       required: [node, action, state, output]

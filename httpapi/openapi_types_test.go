@@ -201,7 +201,7 @@ func wordFaults(t testing.TB, d *document) (faults []string) {
 		"TraceRecord rpc":        constantNames(t, "../cluster/internal/trace", "RPC", ""),
 		"TraceRecord stored":     constantNames(t, "../cluster/internal/trace", "Write", "Write"),
 		"TraceRecord role":       {"follower", "candidate", "leader", "shutdown"}, // the states of hashicorp/raft
-		"TraceRecord action":     slices.DeleteFunc(slices.Clone(control.Actions), func(a string) bool { return a == control.Status }),
+		"TraceRecord action":     slices.DeleteFunc(slices.Clone(control.Actions), func(a string) bool { return !control.ChangesOneNode(a) }),
 		"LogEntry kind":          append(commands, "noop", "barrier", "configuration"),
 	}
 	for typ, schema := range d.node("components", "schemas") {

@@ -17,8 +17,8 @@ func (c *cluster) control(args []string) error {
 		return usagef(`"control" needs an action and a node ID, for example: control kill n2`)
 	}
 	action, node := args[0], args[1]
-	if !slices.Contains([]string{"kill", "pause", "resume", "start", "status"}, action) {
-		return usagef("invalid action %q: expected kill, pause, resume, start or status", action)
+	if !slices.Contains([]string{"kill", "pause", "resume", "start", "status", "manual", "automatic"}, action) {
+		return usagef("invalid action %q: expected kill, pause, resume, start, status, manual or automatic", action)
 	}
 	if len(args) == 3 && (action != "pause" || slices.ContainsFunc(splitList(args[2:]), isNodeWord)) {
 		return usagef(`too many arguments after "control %s"`, action)
@@ -43,6 +43,8 @@ func (c *cluster) control(args []string) error {
 		err = c.resume(args[1:])
 	case action == "start":
 		err = c.startAgain(node)
+	case action == "manual", action == "automatic":
+		err = c.switchMode(action)
 	}
 	if err == nil {
 		c.printf("%s", c.state(c.processesOf(nodeList{node}), node))
@@ -71,30 +73,88 @@ func (c *cluster) startAgain(node string) error {
 		c.printf("%s is already running", node)
 		return nil
 	}
+	if _, saved := c.loadSettings(node); !saved && len(procs.running()) == 0 {
+		return failf("%s was not started, because the cluster has been stopped", node) // while this command was waiting
+	}
+	if err := c.checkRelaunch(nodeList{node}, procs); err != nil {
+		return err
+	}
+	return c.relaunch(nodeList{node}, procs)
+}
+
+// switchMode restarts the whole cluster in manual or in automatic mode. Unlike restart, it keeps the program
+// and the flags of each node. It holds the lock until the new processes exist, so concurrent switches take
+// effect one after the other.
+func (c *cluster) switchMode(name string) error {
+	c.wanted[manual] = name == string(manual)
+	procs := c.processes()
+	switch {
+	case len(procs) == 0:
+		return failf("the mode was not changed, because the cluster has been stopped") // while this command was waiting
+	case c.is(manual) == c.willBe(manual):
+		c.printf("the cluster is already in %s mode", name)
+		return nil
+	}
+	// An error can reach the caller only before the caller is stopped.
+	if err := c.checkRelaunch(c.nodes, procs); err != nil {
+		return err
+	}
+	if err := c.shutDown(procs); err != nil {
+		return err
+	}
+	c.deleteFiles(filesOfLiveCluster...)
+	if err := c.saveModes(); err != nil {
+		return err
+	}
+	return c.relaunch(c.nodes, nil)
+}
+
+// useSavedSettings makes the next launch use the program and the flags of a node's last process.
+func (c *cluster) useSavedSettings(node string) {
 	c.givenFlags = nil // this process has inherited them from another node, whose flags may differ
 	if s, ok := c.loadSettings(node); ok {
 		c.binary = s.binary
-	} else if len(procs.running()) == 0 {
-		return failf("%s was not started, because the cluster has been stopped", node) // while this command was waiting
 	}
-	if !isExecutable(c.binary) {
-		return failf("%s was not started, because %s is not an executable file", node, c.binary)
+}
+
+// checkRelaunch fails if one of the nodes could not be started with its saved settings.
+func (c *cluster) checkRelaunch(nodes nodeList, procs processSet) error {
+	for _, node := range nodes {
+		c.useSavedSettings(node)
+		if !isExecutable(c.binary) {
+			return failf("%s was not started, because %s is not an executable file", node, c.binary)
+		}
+		if err := c.checkModes(c.chooseSettings(node, procs).flags); err != nil {
+			return failf("nothing happened, because of %s: %v", node, err)
+		}
 	}
-	if err := c.checkPorts(nodeList{node}); err != nil {
-		return err
-	}
-	if err := c.launch(node, procs, c.currentPartition(procs)); err != nil {
-		return err
+	return c.checkPorts(nodes.without(procs.live()...))
+}
+
+// relaunch starts nodes with their saved settings, releases the lock, and waits until the nodes respond.
+func (c *cluster) relaunch(nodes nodeList, procs processSet) error {
+	split := c.currentPartition(procs)
+	for _, node := range nodes {
+		c.useSavedSettings(node)
+		if err := c.launch(node, procs, split); err != nil {
+			return err
+		}
 	}
 	c.unlock()
-	responds := c.await(15*time.Second, func() bool { return c.exited().has(node) || c.probe(node, "/livez") })
-	switch {
-	case c.exited().has(node):
-		return failf("%s", c.whyExited(node))
-	case responds:
-		c.printf("started %s at http://%s", node, c.address(node))
-	default:
-		c.printf("started %s, but it does not respond yet; see %s", node, c.path(node+".log"))
+	silent := nodes
+	c.await(15*time.Second, func() bool {
+		silent = silent.without(c.exited()...).where(func(node string) bool { return !c.probe(node, "/livez") })
+		return len(silent) == 0
+	})
+	for _, node := range nodes {
+		switch {
+		case c.exited().has(node):
+			return failf("%s", c.whyExited(node))
+		case silent.has(node):
+			c.printf("started %s, but it does not respond yet; see %s", node, c.path(node+".log"))
+		default:
+			c.printf("started %s at http://%s", node, c.address(node))
+		}
 	}
 	return nil
 }

@@ -48,6 +48,7 @@ func (c *cluster) kill(args []string) error {
 	if err := c.killNodes(args); err != nil {
 		return err
 	}
+	c.reportNoLeader()
 	c.reportWebUI("the web UI is still available at")
 	return nil
 }
@@ -91,6 +92,7 @@ func (c *cluster) pause(args []string) error {
 	if err := c.pauseNodes(args); err != nil {
 		return err
 	}
+	c.reportNoLeader()
 	c.reportWebUI("the web UI is still available at")
 	return nil
 }
@@ -189,5 +191,6 @@ func (c *cluster) resume(args []string) error {
 	for _, node := range nodes {
 		c.printf("resumed %s", node)
 	}
+	c.settle()
 	return nil
 }

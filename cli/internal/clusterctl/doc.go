@@ -10,7 +10,8 @@
 //	NODE.pid       its process ID, followed by "stopping" once it has been asked to shut down
 //	NODE.flags     how to start it again; see flags.go
 //	.cluster.host  the name of the machine on which the nodes were started
-//	.slow          exists in slow mode
+//	.slow          exists in slow mode; see modes.go
+//	.manual        exists in manual mode
 //	.partition     the nodes on one side of a partition; see partition.go
 //	.NODE.pending  exists if the partition has changed while the node was paused
 //	.cluster.lock  exists while a command holds the lock

@@ -154,11 +154,11 @@ func (c *cluster) serveFlags(s settings) (flags flagList) {
 
 // supports reports whether the nodes' program has a flag. An older version rejects the newer flags.
 func (c *cluster) supports(flag string) bool {
-	if c.serveHelp == "" {
+	if c.serveHelp[c.binary] == "" {
 		help, _ := exec.Command(c.binary, "serve", "--help").CombinedOutput() // starting the node reports any error
-		c.serveHelp = string(help)
+		c.serveHelp[c.binary] = string(help)
 	}
-	return strings.Contains(c.serveHelp, "--"+flag)
+	return strings.Contains(c.serveHelp[c.binary], "--"+flag)
 }
 
 func isExecutable(path string) bool {
@@ -213,6 +213,7 @@ func (c *cluster) reportFastFailover() {
 	procs := c.processes()
 	on := procs.withFastFailover()
 	switch off := procs.live().without(on...); {
+	case c.is(manual): // it has no effect in this mode
 	case len(on) > 0 && len(off) > 0:
 		c.notef("fast failover is on for %s and off for %s; it works only if it is on for a majority of the nodes", on, off)
 	case len(on) > 0:

@@ -7,7 +7,7 @@ import (
 )
 
 func TestServeFlags_AddsOnlyTheLabFlagsThatAreSafe(t *testing.T) {
-	c := &cluster{serveHelp: "--fast-failover --lab-control"}
+	c := &cluster{serveHelp: map[string]string{"": "--fast-failover --lab-control"}}
 	c.executable, _ = os.Executable()
 	none, both := "--fast-failover=false", "--fast-failover=false --lab --lab-control "+c.executable
 	for flags, added := range map[string]string{

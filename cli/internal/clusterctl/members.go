@@ -55,7 +55,7 @@ func (c *cluster) replace(word string) error {
 	if others := c.foreignFiles(node, "*", "log/*", "snapshots/*", snapshotDir+"/*"); len(others) > 0 {
 		return failf("%s was not replaced, because a new node needs an empty data directory and these files are not leasehold's:\n%sMove the files, then try again.", node, c.listPaths(others))
 	}
-	if err := c.checkTimeouts(); err != nil { // before anything is deleted
+	if err := c.checkModes(c.givenFlags); err != nil { // before anything is deleted
 		return err
 	}
 	if err := c.takeOut(node); err != nil {
@@ -87,6 +87,14 @@ func (c *cluster) openMember(word string) (string, error) {
 func (c *cluster) takeOut(node string) error {
 	if len(c.processesOf(nodeList{node})) == 0 && c.inUse(node) {
 		return failf("the data of %s is in use by a process that %s did not start; stop that process first", node, c.self())
+	}
+	if c.is(manual) { // the removal needs a leader to its end, and no election would supply one
+		switch c.leader() {
+		case "":
+			return failf("nothing was deleted, because the cluster has no leader; %s", c.noLeaderAdvice())
+		case node:
+			return failf("nothing was deleted, because %s is the leader; first elect another node with: %s", node, c.command("timeout follower"))
+		}
 	}
 	if err := c.leave(node); err != nil {
 		return err

@@ -25,8 +25,8 @@ import (
 type partition struct{ first, second nodeList }
 
 const (
-	partitionDuration = 24 * time.Hour // the longest duration that a node accepts
-	faultTimeout      = 5 * time.Second
+	longestFault = 24 * time.Hour // the longest duration that a node accepts
+	faultTimeout = 5 * time.Second
 )
 
 func (p partition) exists() bool   { return len(p.first) > 0 && len(p.second) > 0 }
@@ -44,7 +44,7 @@ func (p partition) opposite(node string) nodeList {
 }
 
 func isPartitionCut(f wire.Fault) bool {
-	return f.Kind == faults.Cut && f.Duration() == partitionDuration
+	return f.Kind == faults.Cut && f.Duration() == longestFault
 }
 
 func pendingFile(node string) string { return "." + node + ".pending" }
@@ -109,25 +109,30 @@ func (c *cluster) partitionFlags(node string, flags flagList, split partition) f
 // updateFaults makes the faults of a running node match the partition. It ignores an interruption of the
 // command, which would otherwise leave only a part of the network changed.
 func (c *cluster) updateFaults(node string, split partition) error {
-	ctx, address := context.WithoutCancel(c.ctx), c.address(node)
 	if !split.exists() {
-		_, err := c.api.HealFault(ctx, address, "")
+		_, err := c.api.HealFault(context.WithoutCancel(c.ctx), c.address(node), "")
 		if err != nil && strings.Contains(reason(err), "fault injection is off") {
 			return nil
 		}
 		return err
 	}
-	before, err := c.api.Faults(ctx, address)
+	cut := faults.Fault{Kind: faults.Cut, Peers: split.opposite(node), DurationMillis: longestFault.Milliseconds()}
+	return c.replaceFaults(node, cut, func(old faults.Fault) bool { return old.Kind == faults.Cut })
+}
+
+// replaceFaults injects a fault into a node, and then heals the node's outdated faults. In that order, no
+// message slips through in between. It ignores an interruption of the command.
+func (c *cluster) replaceFaults(node string, fault faults.Fault, outdated func(faults.Fault) bool) error {
+	ctx, address := context.WithoutCancel(c.ctx), c.address(node)
+	before, err := c.faults(node)
 	if err != nil {
 		return err
 	}
-	// Add the new cut before removing the old cuts, so that no message slips through in between.
-	cut := faults.Fault{Kind: faults.Cut, Peers: split.opposite(node), DurationMillis: partitionDuration.Milliseconds()}
-	if _, err := c.api.BeginFault(ctx, address, wire.FaultRequest{Fault: cut}); err != nil {
+	if _, err := c.api.BeginFault(ctx, address, wire.FaultRequest{Fault: fault}); err != nil {
 		return err
 	}
-	for _, old := range before.Faults {
-		if old.Kind == faults.Cut {
+	for _, old := range before {
+		if outdated(old.Fault) {
 			_, _ = c.api.HealFault(ctx, address, old.ID) // it may have ended
 		}
 	}
@@ -182,14 +187,19 @@ func (c *cluster) reportPartition(split partition) {
 	}
 }
 
-// reportFaults prints the partition, and the nodes that have other faults.
+// reportFaults prints the partition, the limits, and the nodes that have other faults.
 func (c *cluster) reportFaults(procs processSet) {
 	split := c.currentPartition(procs)
 	c.reportPartition(split)
-	faulty := procs.running().where(func(node string) bool {
+	isOther := func(f wire.Fault) bool { return f.Kind != faults.EntryLimit && (!split.exists() || !isPartitionCut(f)) }
+	var faulty nodeList
+	for _, node := range procs.running() {
 		active, _ := c.faults(node)
-		return slices.ContainsFunc(active, func(f wire.Fault) bool { return !split.exists() || !isPartitionCut(f) })
-	})
+		c.reportLimits(node, active)
+		if slices.ContainsFunc(active, isOther) {
+			faulty = append(faulty, node)
+		}
+	}
 	if len(faulty) > 0 {
 		c.printf("injected faults are active on %s; list them with: %s fault list, or end them with: %s", faulty, c.program(), c.command("heal"))
 	}
@@ -228,6 +238,7 @@ func (c *cluster) partition(args []string) error {
 	if err := c.updateNodes(split); err != nil {
 		return err
 	}
+	c.settle()
 	c.printf("partitioned the network: %s", split)
 	c.printf("clients can still reach every node; the partition lasts for 24 hours, or until you run: %s", c.command("heal"))
 	return nil
@@ -249,5 +260,7 @@ func (c *cluster) heal() error {
 		return err
 	}
 	c.printf("healed the network: no partition or other injected fault remains")
+	c.settle()
+	c.reportNoLeader()
 	return nil
 }

@@ -9,15 +9,17 @@ import (
 )
 
 // awaitReady waits until the nodes are ready and there is a leader, and reports the result. A node that
-// a partition separates from the majority cannot become ready, so it only has to respond.
+// a partition separates from the majority cannot become ready, so it only has to respond. In
+// manual mode, there need not be a leader, and a node is ready once it has formed or joined the cluster.
 func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	limit := 15 * time.Second
-	if c.isSlow() {
+	isManual := c.is(manual)
+	if c.is(slow) && !isManual {
 		limit = time.Minute
 		c.notef("waiting for the nodes, which takes several seconds in slow mode")
 	}
 	procs := c.processes()
-	needLeader := nodes.where(func(node string) bool { return !split.exists() || c.hasMajority(procs, split, node) })
+	connected := nodes.where(func(node string) bool { return !split.exists() && !isManual || c.hasMajority(procs, split, node) })
 	var (
 		leader, lostData string
 		giveUp           time.Time // set once a node has exited or has lost its data
@@ -25,17 +27,20 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	decided := c.await(limit, func() bool {
 		exited := c.exited()
 		waiting := nodes.without(exited...).where(func(node string) bool {
-			if needLeader.has(node) {
-				return !c.probe(node, "/readyz")
+			switch {
+			case !connected.has(node):
+				return !c.probe(node, "/livez")
+			case isManual:
+				return !c.probe(node, "/livez") || c.statuses(nodeList{node})[node].Waiting != ""
 			}
-			return !c.probe(node, "/livez")
+			return !c.probe(node, "/readyz")
 		})
 		lostData = ""
 		for _, status := range c.statuses(waiting) {
 			lostData = cmp.Or(lostData, whyDataIsLost(status))
 		}
 		if len(exited) == 0 && lostData == "" {
-			if len(waiting) == 0 && len(needLeader) > 0 {
+			if len(waiting) == 0 && len(connected) > 0 && !isManual {
 				leader = c.leader()
 				return leader != ""
 			}
@@ -57,14 +62,19 @@ func (c *cluster) awaitReady(nodes nodeList, split partition) error {
 	case !decided:
 		c.printNodes(c.Stderr, c.processes())
 		return failf("the cluster is not ready after %.0f seconds. The nodes are still running; see their logs in %s", limit.Seconds(), c.path("n?.log"))
+	case isManual:
+		c.settle()
+		leader = c.leader()
 	case leader == "":
 		c.reportPartition(split)
 		return nil
 	}
 	c.reportFastFailover()
-	c.printf("%s leads at http://%s", leader, c.address(leader))
+	if leader != "" {
+		c.printf("%s leads at http://%s", leader, c.address(leader))
+	}
 	c.reportPartition(split)
-	c.reportSpeed()
+	c.reportModes()
 	c.reportWebUI("the web UI is at")
 	c.reportPorts()
 	return nil
@@ -106,7 +116,7 @@ func (c *cluster) failedStart() error {
 	if leader := c.leader(); leader != "" {
 		return failf("%s%s is the leader, so the cluster is available without %s.", message, leader, exited)
 	}
-	return failf("%sthere is no leader, so no lease can be granted. Check the nodes with: %s", message, c.command("status"))
+	return failf("%sthere is no leader, so no lease can be granted; %s", message, c.noLeaderAdvice())
 }
 
 func (c *cluster) whyExited(node string) string {

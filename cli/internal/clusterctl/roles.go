@@ -54,9 +54,10 @@ func (c *cluster) leader() (leader string) {
 	return leader
 }
 
-// awaitLeader is like leader, but waits for an election to finish if a majority can hold one.
+// awaitLeader is like leader, but waits for an election to finish if a majority can hold one
+// by itself.
 func (c *cluster) awaitLeader() (leader string) {
-	if leader = c.leader(); leader != "" {
+	if leader = c.leader(); leader != "" || c.is(manual) {
 		return leader
 	}
 	procs := c.processes()
@@ -65,7 +66,7 @@ func (c *cluster) awaitLeader() (leader string) {
 		return ""
 	}
 	limit := 10 * time.Second
-	if c.isSlow() {
+	if c.is(slow) {
 		limit = 30 * time.Second
 	}
 	c.await(limit, func() bool { leader = c.leader(); return leader != "" })
@@ -120,7 +121,7 @@ func (c *cluster) resolve(words []string) (nodeList, error) {
 	if chosen.has("leader") {
 		leader := c.awaitLeader()
 		if leader == "" {
-			return nil, failf("the cluster has no leader at the moment; check the nodes with: %s", c.command("status"))
+			return nil, failf("the cluster has no leader at the moment; %s", c.noLeaderAdvice())
 		}
 		chosen = append(chosen, leader)
 	}

@@ -60,17 +60,20 @@ type cluster struct {
 	ctx context.Context
 	api *client.API // only for requests to a single node
 
-	binary     string   // the program that new nodes run
-	serveHelp  string   // the help of that program's serve command, once it has been read
-	givenFlags flagList // from LEASEHOLD_SERVE_FLAGS
-	wantSlow   *bool    // set by --slow and --no-slow
+	binary     string            // the program that new nodes run
+	serveHelp  map[string]string // the help of each program's serve command, once it has been read
+	givenFlags flagList          // from LEASEHOLD_SERVE_FLAGS
+	wanted     map[mode]bool     // the modes that the command line turns on or off
 	started    map[string]*child
 }
 
 // Run runs the command with these arguments, reports any error, and returns the exit code. If ctx
 // ends, Run returns without a report.
 func Run(ctx context.Context, o Options, args []string) int {
-	c := &cluster{Options: o, ctx: ctx, givenFlags: strings.Fields(o.Getenv(flagsVariable)), started: map[string]*child{}}
+	c := &cluster{
+		Options: o, ctx: ctx, givenFlags: strings.Fields(o.Getenv(flagsVariable)),
+		serveHelp: map[string]string{}, wanted: map[mode]bool{}, started: map[string]*child{},
+	}
 	if len(args) >= 2 && args[0] == wrapperOption {
 		c.wrapper, args = args[1], args[2:]
 	}
@@ -97,10 +100,12 @@ func Run(ctx context.Context, o Options, args []string) int {
 // number of arguments.
 func (c *cluster) parse(name string, args []string) (func() error, error) {
 	plain := map[string]func() error{"wipe": c.wipe, "status": c.status, "heal": c.heal, "add": c.add}
-	withNode := map[string]func(string) error{"isolate": c.isolate, "remove": c.remove, "replace": c.replace}
+	withNode := map[string]func(string) error{
+		"isolate": c.isolate, "remove": c.remove, "replace": c.replace, "timeout": c.timeout, "compact": c.compact,
+	}
 	withList := map[string]func([]string) error{
 		"start": c.start, "restart": c.restart, "stop": c.stop, "logs": c.logs, "partition": c.partition,
-		"kill": c.kill, "pause": c.pause, "resume": c.resume, "control": c.control, wakeOption: c.wake,
+		"kill": c.kill, "pause": c.pause, "resume": c.resume, "limit": c.limit, "control": c.control, wakeOption: c.wake,
 	}
 	switch {
 	case plain[name] != nil && len(args) > 0:

@@ -15,14 +15,13 @@ import (
 	"leasehold/internal/process"
 )
 
-// parseStart sets c.wantSlow from the arguments of start or restart, and returns the other words.
+// parseStart sets c.wanted from the arguments of start or restart, and returns the other words.
 func (c *cluster) parseStart(command string, args []string) (words []string, err error) {
 	for _, word := range splitList(args) {
 		switch {
-		case word == "--slow", word == "--no-slow":
-			c.wantSlow = new(word == "--slow")
+		case c.parseMode(word):
 		case strings.HasPrefix(word, "-"):
-			return nil, usagef("unknown option %q: %q accepts --slow and --no-slow; put flags for the nodes in LEASEHOLD_SERVE_FLAGS", word, command)
+			return nil, usagef("unknown option %q: %q accepts --slow, --no-slow, --manual and --no-manual; put flags for the nodes in LEASEHOLD_SERVE_FLAGS", word, command)
 		default:
 			words = append(words, word)
 		}
@@ -30,8 +29,8 @@ func (c *cluster) parseStart(command string, args []string) (words []string, err
 	if len(words) > 1 && (command == "restart" || slices.ContainsFunc(words, isNumber)) {
 		return nil, usagef("too many arguments after %q", command)
 	}
-	if c.wantSlow != nil && len(words) > 0 && !isNumber(words[0]) {
-		return nil, usagef("slow mode applies to the whole cluster, so it cannot be changed for %s alone", nodeList(words))
+	if len(c.wanted) > 0 && len(words) > 0 && !isNumber(words[0]) {
+		return nil, usagef("a mode applies to the whole cluster, so it cannot be changed for %s alone", nodeList(words))
 	}
 	return words, nil
 }
@@ -82,8 +81,10 @@ func (c *cluster) startAll(size int) error {
 	}
 	if !found {
 		c.nodes = firstNodes(cmp.Or(size, 3))
-		if c.wantSlow == nil {
-			c.wantSlow = new(false) // a deleted cluster may have left the file .slow
+		for _, m := range modes {
+			if _, given := c.wanted[m]; !given {
+				c.wanted[m] = false // a deleted cluster may have left the mode's file
+			}
 		}
 		if err := cmp.Or(c.checkNoOrphans(), c.checkNames()); err != nil {
 			return err
@@ -98,7 +99,7 @@ To add a node:                %s
 To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start"), c.command("add"), c.startOver(size))
 	}
 	procs := c.processes()
-	if err := cmp.Or(c.checkSameSpeed(procs), c.checkSameFlags(procs)); err != nil {
+	if err := cmp.Or(c.checkSameModes(procs), c.checkSameFlags(procs)); err != nil {
 		return err
 	}
 	if len(procs) == len(c.nodes) {
@@ -129,7 +130,7 @@ func (c *cluster) restart(args []string) error {
 	if err := c.openLocked(); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkTimeouts(), c.checkBinary()); err != nil { // before anything is stopped
+	if err := cmp.Or(c.checkBinary(), c.checkModes(c.givenFlags)); err != nil { // before anything is stopped
 		return err
 	}
 	if len(words) == 0 {
@@ -190,13 +191,18 @@ func (c *cluster) startNodes(nodes nodeList) error {
 		return nil
 	}
 	// Check before writing anything, so that a rejected start leaves no files behind.
-	if err := cmp.Or(c.checkPorts(nodes), c.checkTimeouts()); err != nil {
+	if err := c.checkPorts(nodes); err != nil {
 		return err
+	}
+	for _, node := range nodes {
+		if err := c.checkModes(c.chooseSettings(node, procs).flags); err != nil {
+			return err
+		}
 	}
 	if err := c.writeSize(); err != nil {
 		return err
 	}
-	if err := c.saveSpeed(); err != nil {
+	if err := c.saveModes(); err != nil {
 		return err
 	}
 	split := c.currentPartition(procs)
@@ -208,7 +214,7 @@ func (c *cluster) startNodes(nodes nodeList) error {
 	}
 	c.unlock()
 
-	if count := len(procs.running()) + len(nodes); 2*count <= len(c.nodes) {
+	if count := len(procs.running()) + len(nodes); 2*count <= len(c.nodes) && !c.is(manual) {
 		if c.await(500*time.Millisecond, func() bool { return len(c.exited()) > 0 }) {
 			return c.failedStart()
 		}
@@ -237,10 +243,7 @@ func (c *cluster) launch(node string, procs processSet, split partition) error {
 		started.earlier = &earlier
 	}
 	s := c.chooseSettings(node, procs)
-	flags := c.serveFlags(s)
-	if c.isSlow() {
-		flags = append(flags, "--heartbeat-timeout", slowTimeout, "--election-timeout", slowTimeout)
-	}
+	flags := append(c.serveFlags(s), c.modeFlags()...)
 	flags = append(flags, c.partitionFlags(node, flags, split)...)
 	var members localcluster.Members
 	for _, id := range c.nodes {

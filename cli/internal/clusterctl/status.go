@@ -17,7 +17,7 @@ func (c *cluster) status() error {
 	procs := c.processes()
 	statuses := c.printNodes(c.Stdout, procs)
 	c.reportFaults(procs)
-	c.reportSpeed()
+	c.reportModes()
 	_, err := io.WriteString(c.Stdout, c.lostDataAdvice(statuses))
 	return err
 }

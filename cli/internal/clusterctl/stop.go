@@ -100,7 +100,7 @@ func (c *cluster) wipe() error {
 		c.deleteNode(node)
 	}
 	c.deleteFiles(filesOfLiveCluster...)
-	c.deleteFiles(".slow", "size")
+	c.deleteFiles(slow.file(), manual.file(), "size")
 	if exists(c.path("size")) {
 		return failf("cannot delete %s; check who owns the directory", c.path("size"))
 	}

@@ -30,16 +30,27 @@ const (
 	Resume = "resume"
 	Start  = "start"
 	Status = "status"
+	// These two actions restart all nodes in that mode, including the node that runs the script.
+	Manual    = "manual"
+	Automatic = "automatic"
 )
 
 // Actions lists all actions.
-var Actions = []string{Kill, Pause, Resume, Start, Status}
+var Actions = []string{Kill, Pause, Resume, Start, Status, Manual, Automatic}
 
-// Running is the state of a process that is alive and not paused.
-const Running = "running"
+// ChangesOneNode reports whether an action changes the process of exactly the node that it names.
+func ChangesOneNode(action string) bool {
+	return action == Kill || action == Pause || action == Resume || action == Start
+}
+
+// The states of a process that the caller may know without the script.
+const (
+	Running = "running" // alive and not paused
+	Stopped = "stopped" // shut down by the script
+)
 
 // States lists all states of a process.
-var States = []string{Running, "paused", "dead", "stopped"}
+var States = []string{Running, "paused", "dead", Stopped}
 
 const (
 	maxPause = 10 * time.Minute
@@ -72,9 +83,9 @@ type Result struct {
 //
 // A command is waiting, running or finished. Only a waiting command can be canceled. A running
 // command belongs to a goroutine of its own, which holds the turn until the script has exited, so
-// the caller may leave at any time. The script may also kill or pause this process:
+// the caller may leave at any time. The script may also kill, stop or pause this process:
 //
-//   - After a kill, the script continues, because it has its own session and writes to a file. A
+//   - After a kill or a stop, the script continues, because it has its own session and writes to a file. A
 //     pipe would end it with SIGPIPE.
 //   - After a pause, the time limit may have passed although the script has long since exited. The
 //     exit status therefore decides the result, not the timer.
