@@ -78,3 +78,16 @@ func TestEvents_ReplayElection(t *testing.T) {
 	p.waitFor("location.hash === '#cluster'")
 	p.waitForStatus("Replay")
 }
+
+func TestEvents_DateAnEarlierCrashBeforeTheElectionThatItCaused(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	old := c.leader()
+	c.acquire("jobs/nightly", "alice")
+	old.kill()
+	successor := c.leader()
+	c.acquire("db/primary", "bob")
+	p := open(t, successor.url+"/#events")
+	p.expectDown(old)
+	p.waitForText("#events", old.ID+", the leader, is no longer running")
+	p.waitFor(textsOf+".join().includes('Granted,New leader,Crashed,Granted')", "#events .kind")
+}

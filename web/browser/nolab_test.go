@@ -9,7 +9,7 @@ func TestUI_WorksWithoutLabMode(t *testing.T) {
 	follower := c.others(leader)[0]
 	p := open(t, leader.url)
 	p.waitForStatus("Leader: "+leader.ID, "3 of 3 nodes up")
-	p.waitForNoText("header", "Lab mode")
+	p.waitForNoText("header", "Automatic mode")
 	checkLeases(p, c, "plain-")
 
 	p.waitForText("main", "To see messages, start the nodes with")

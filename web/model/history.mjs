@@ -90,6 +90,14 @@ export const allNodes = ({ nodes, removed }) => [...(removed.size > 0 ? byID([..
 export const lifeOf = (status) => status?.life_id || status?.cluster_id || '';
 
 /**
+ * Reports whether a node is in the cluster that the history follows. A node names its cluster only after
+ * it has applied an entry. In manual mode, that can take any time, so the node is not waited for.
+ * @param {History} history
+ * @param {Status | null} status
+ */
+export const belongs = (history, status) => (lifeOf(status) ? lifeOf(status) === history.life : Boolean(status?.manual));
+
+/**
  * Adds a report to the history.
  * @param {History} history
  * @param {Report} report
@@ -251,12 +259,16 @@ function addBoot(node, id, offset) {
  * @param {History} history
  */
 function followLife(history) {
-  const lives = [...history.nodes.values()].filter((node) => node.responds).map((node) => lifeOf(node.status)).filter(Boolean);
+  const responding = [...history.nodes.values()].filter((node) => node.responds);
+  const lives = responding.map((node) => lifeOf(node.status)).filter(Boolean);
   const size = (/** @type {string} */ life) => lives.filter((other) => other === life).length;
-  const largest = lives.reduce((best, life) => (size(life) > size(best) ? life : best), history.life);
+  // A new cluster in manual mode has no name until the user holds its first election. If a majority
+  // has only the first entry, nothing has ever been committed.
+  const isNew = lives.length === 0 && responding.every(({ status }) => status?.manual && status.last_index === 1 && 2 * responding.length > (status.peers?.length ?? 0) + 1);
+  const largest = isNew ? '' : lives.reduce((best, life) => (size(life) > size(best) ? life : best), history.life);
   if (largest === history.life) return;
   if (history.life) {
-    const nodes = [...history.nodes.values()].filter((node) => node.responds && lifeOf(node.status) === largest);
+    const nodes = responding.filter((node) => lifeOf(node.status) === largest);
     Object.assign(history, newHistory(), { only: history.only });
     for (const node of nodes) Object.assign(ensureNode(history, node), { status: node.status, statusAt: node.statusAt, responds: true });
   }

@@ -156,6 +156,11 @@ function describeMilestone(milestone) {
     case 'rejoined': return { title: 'Healed', parts: ['The partition has ended.'] };
     case 'fault': case 'healed': {
       const { node, fault } = milestone.span;
+      if (fault.fault === 'entry_limit') {
+        const entries = `entries up to index ${fault.index}${fault.peers?.length ? ` to ${list(fault.peers)}` : ''}`;
+        if (milestone.kind === 'healed') return { title: 'Limit ended', parts: ['The limit of ', { name: node }, `, ${entries}, has ended.`] };
+        return { title: 'Limit', parts: [{ name: node }, ` may send only ${entries}.`] };
+      }
       const links = fault.peers?.length ? ` (links to ${list(fault.peers)})` : '';
       const subject = ['The fault ', { name: fault.fault }, ' on ', { name: node }, links];
       if (milestone.kind === 'healed') return { title: 'Healed', parts: [...subject, ' has ended.'] };
@@ -175,6 +180,6 @@ function describeOutage({ t, node, state, commanded, wasLeader }) {
     stopped: ['Stopped', 'was stopped'],
     unreachable: ['Unreachable', 'stopped responding to the web UI'],
   }[state];
-  const when = t === -Infinity ? ' No node has a record of its last message.' : commanded ? '' : ' The time is that of its last sign of life.';
+  const when = t === -Infinity ? ' No node has a record of its last message.' : commanded ? '' : ' The time shows its last sign of life.';
   return { title, parts: [{ name: node }, `${wasLeader ? ', the leader,' : ''} ${what}.${when}`], bad: true };
 }

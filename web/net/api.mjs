@@ -201,7 +201,11 @@ export class Api {
    */
   async requestLeader(path, options) {
     const leader = this.leader();
-    if (!leader) return failure(503, 'no_leader', 'The cluster has no leader at the moment. Try again after the election.');
+    if (!leader) {
+      const manual = [...this.history.nodes.values()].some(({ responds, status }) => responds && status?.manual);
+      const advice = manual ? 'In the Cluster view, click a node and choose “Time out now”.' : 'Try again after the election.';
+      return failure(503, 'no_leader', `The cluster has no leader at the moment. ${advice}`);
+    }
     return this.request(leader, `${path}${path.includes('?') ? '&' : '?'}via=page`, options);
   }
 }

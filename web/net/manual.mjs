@@ -55,19 +55,24 @@ export async function switchMode(poller, manual) {
 
   const operator = poller.operatorFor('');
   if (!operator) return { ok: false, status: 503, body: { code: 'out_of_reach', detail: 'No responding node runs with --lab-control, so the web UI cannot restart the cluster.' } };
-  const result = await api.request(operator, '/v1/control', { body: { node: operator, action: manual ? 'manual' : 'automatic' }, timeout: switchTimeout });
-  // The operator restarts too, so its response can be lost.
-  if (!result.ok && result.status !== 0) return result;
-
+  const action = manual ? 'manual' : 'automatic';
   const late = () => nodes().filter((node) => !isSwitched(node) || node.status?.role === 'starting').map(({ id }) => id);
-  for (let waited = 0; late().length > 0; waited += checkPeriod) {
-    if (waited >= switchTimeout) {
-      const detail = `Not every node is in ${manual ? 'manual' : 'automatic'} mode yet; the web UI is missing ${late().join(', ')}. Run scripts/cluster.sh status to see why.`;
-      return { ok: false, status: 504, body: { code: 'not_switched', detail } };
+  poller.restarting = true;
+  try {
+    const result = await api.request(operator, '/v1/control', { body: { node: operator, action }, timeout: switchTimeout });
+    // The operator restarts too, so its response can be lost.
+    if (!result.ok && result.status !== 0) return result;
+    for (let waited = 0; late().length > 0; waited += checkPeriod) {
+      if (waited >= switchTimeout) {
+        const detail = `Not every node is in ${action} mode yet; the web UI is missing ${late().join(', ')}. Run scripts/cluster.sh status to see why.`;
+        return { ok: false, status: 504, body: { code: 'not_switched', detail } };
+      }
+      // While all nodes are down, no peer can report that a node is back.
+      if (waited % 1000 === 0) late().forEach((id) => poller.expect(id));
+      await sleep(checkPeriod);
     }
-    // While all nodes are down, no peer can report that a node is back.
-    if (waited % 1000 === 0) late().forEach((id) => poller.expect(id));
-    await sleep(checkPeriod);
+    return done;
+  } finally {
+    poller.restarting = false;
   }
-  return done;
 }

@@ -3,7 +3,7 @@
 // Each node has one loop, so the reports about a node are in order. A node that does not respond is
 // left alone until a peer can reach it again, because the browser logs every failed request.
 
-import { lifeOf, record } from '../model/history.mjs';
+import { belongs, record } from '../model/history.mjs';
 import { versionAt } from '../model/log.mjs';
 import { isOpenedAt, leaveLocalhost, sleep } from './api.mjs';
 
@@ -26,6 +26,9 @@ export class Poller {
    * @type {number[]}
    */
   wanted = [];
+
+  /** Whether the web UI is restarting the whole cluster. That explains every silence, and no node could be asked about it. */
+  restarting = false;
 
   /** @type {Set<string>} */
   #polled = new Set();
@@ -147,7 +150,7 @@ export class Poller {
    */
   async #checkProcess(id) {
     const silent = this.#silent.get(id);
-    if (!silent || performance.now() - silent.checked < processPeriod || !this.operatorFor(id) || this.#refusedKey === this.api.key) return;
+    if (!silent || this.restarting || performance.now() - silent.checked < processPeriod || !this.operatorFor(id) || this.#refusedKey === this.api.key) return;
     silent.checked = performance.now();
     const { status } = await this.control(id, 'status');
     if (status === 403) this.#refusedKey = this.api.key;
@@ -175,7 +178,7 @@ export class Poller {
     if (only) leaveLocalhost(status.address);
     record(history, { type: 'poll', sentAt, status, only, trace });
     const node = history.nodes.get(status.id);
-    if (node && history.life && lifeOf(status) === history.life && !trace?.body.more) await this.#readLog(node, status);
+    if (node && belongs(history, status) && !trace?.body.more) await this.#readLog(node, status);
     return trace?.body.more ?? false;
   }
 
@@ -185,6 +188,7 @@ export class Poller {
     this.#silent.set(id, { polled: at, checked: this.#silent.get(id)?.checked ?? -Infinity });
     this.api.disconnect(id);
     record(this.history, { type: 'silence', id, at });
+    if (this.restarting) record(this.history, { type: 'process', id, state: 'stopped', commanded: false, sentAt: at, at });
   }
 
   /**
@@ -246,7 +250,7 @@ export class Poller {
   #readMembers() {
     const { history } = this;
     const { life } = history;
-    const members = this.#responding().filter((node) => life && lifeOf(node.status) === life);
+    const members = this.#responding().filter((node) => belongs(history, node.status));
     const known = history.memberships.length > 0;
     const source = members.find((node) => node.id === this.api.leader()) ?? (known && !history.only ? undefined : members[0]);
     if (!source) return known;

@@ -9,8 +9,11 @@ import { h, render } from './dom.mjs';
  * @property {string} title
  * @property {Child} body
  * @property {string} [confirm] The label of the button that submits the form. Without it, the dialog only informs.
+ * @property {string} [cancel] The label of the button that closes the dialog.
  * @property {boolean} [danger]
- * @property {(fields: Record<string, string>) => Promise<string | void> | string | void} [submit]
+ * @property {string} [working] Says what happens while a slow submission is in progress. Closing the dialog does not stop it.
+ * @property {(fields: Record<string, string>) => string} [command] Returns the shell command that does the same as the form.
+ * @property {(fields: Record<string, string>, closed: () => boolean) => Promise<string | void> | string | void} [submit]
  *   Returns an error message to keep the dialog open.
  */
 
@@ -23,13 +26,16 @@ import { h, render } from './dom.mjs';
 export const formField = (label, input, unit) => h('label.form-field', null, label,
   h('span.field', null, h('input', { autocomplete: 'off', spellcheck: 'false', ...input }), unit && h('span.dim', null, unit)));
 
+/** @param {HTMLFormElement} form */
+const valuesOf = (form) => Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+
 /**
  * @param {Event} event A submit event.
  * @returns {Record<string, string>}
  */
 export function fieldsOf(event) {
   event.preventDefault();
-  return Object.fromEntries([...new FormData(/** @type {HTMLFormElement} */ (event.target))].map(([name, value]) => [name, String(value)]));
+  return valuesOf(/** @type {HTMLFormElement} */ (event.target));
 }
 
 /**
@@ -37,17 +43,19 @@ export function fieldsOf(event) {
  * @param {Question} question
  * @returns {Promise<boolean>}
  */
-export function showDialog({ title, body, confirm, danger, submit }) {
+export function showDialog({ title, body, confirm, cancel = confirm ? 'Cancel' : 'Close', danger, working, command, submit }) {
   const dialog = document.body.appendChild(document.createElement('dialog'));
   dialog.setAttribute('aria-label', title);
   let busy = false;
-  const draw = (error = '') => render(dialog, h('form', { onsubmit },
+  const entered = () => valuesOf(dialog.querySelector('form') ?? document.createElement('form'));
+  const draw = (error = '') => render(dialog, h('form', { onsubmit, oninput: command && (() => draw()) },
     h('h2', null, title),
     body,
+    command && h('code.command', null, command(entered()).split(' ').map((word, i) => [i > 0 && ' ', h('span', null, word)])),
     h('p.bad', { role: 'alert' }, error),
     h('div.row.dialog-buttons', null,
-      h('button.btn', { type: 'button', onclick: () => dialog.close() }, confirm ? 'Cancel' : 'Close'),
-      confirm && h('button.btn', { class: danger ? 'danger' : 'main', 'aria-disabled': busy }, confirm))));
+      h('button.btn', { type: 'button', onclick: () => dialog.close() }, busy && working ? 'Hide' : cancel),
+      confirm && h('button.btn', { class: danger ? 'danger' : 'main', 'aria-disabled': busy }, (busy && working) || confirm))));
 
   /** @param {Event} event */
   async function onsubmit(event) {
@@ -55,13 +63,14 @@ export function showDialog({ title, body, confirm, danger, submit }) {
     if (busy) return;
     busy = true;
     draw();
-    const error = await submit?.(fields);
+    const error = await submit?.(fields, () => !dialog.open);
     busy = false;
     if (error) draw(error);
     else dialog.close('submitted');
   }
 
   draw();
+  if (command) draw(); // The fields have values only once they exist.
   dialog.showModal();
   return new Promise((resolve) => dialog.addEventListener('close', () => {
     dialog.remove();

@@ -6,6 +6,7 @@ import { count, list } from '../model/words.mjs';
 import { isOpenedAt } from '../net/api.mjs';
 import { iconButton } from './controls.mjs';
 import { h } from './dom.mjs';
+import { modeButton } from './mode.mjs';
 import { circle, drawing, icon, path, stroke, termClass } from './shapes.mjs';
 
 /** @import { App } from '../app.mjs' */
@@ -21,7 +22,7 @@ const tabs = [['cluster', 'Cluster'], ['leases', 'Leases'], ['fencing', 'Fencing
  * @param {boolean} replaying
  * @returns {{text: string, bad?: boolean}[]}
  */
-export function headline({ nodes, leader, groups, majority, faults }, replaying = false) {
+export function headline({ nodes, leader, groups, majority, faults, manual }, replaying = false) {
   // A node whose first poll is still in flight must not be counted as down.
   const awaited = !replaying && nodes.some((node) => node.presence === 'unknown' && !node.status);
   if (nodes.every((node) => node.presence === 'unknown') || (awaited && !leader)) return [{ text: 'Connecting…' }];
@@ -31,16 +32,23 @@ export function headline({ nodes, leader, groups, majority, faults }, replaying 
 
   const hasQuorum = groups.some((group) => group.filter((node) => node.voter && isUp(node)).length >= majority);
   const stale = up.filter((node) => node.staleFor).map((node) => node.id);
-  const candidate = up.filter((node) => node.role === 'candidate' && !node.staleFor).sort((a, b) => b.term - a.term)[0];
+  const candidates = up.filter((node) => node.role === 'candidate' && !node.staleFor).sort((a, b) => b.term - a.term);
+  const [candidate] = candidates;
   const cutOff = groups.slice(0, -1).flat().map((node) => node.id);
-  const others = faults.filter(({ fault }) => fault.fault !== 'cut' || cutOff.length === 0);
+  const limits = faults.filter(({ fault }) => fault.fault === 'entry_limit');
+  const limited = nodes.map(({ id }) => id).filter((id) => limits.some(({ node }) => node === id));
+  const others = faults.filter((span) => !limits.includes(span) && (span.fault.fault !== 'cut' || cutOff.length === 0));
+  const candidacy = candidate && (manual && candidates.length > 1
+    ? `${candidates.length} candidates`
+    : `${candidate.id} is a candidate in term ${candidate.term}`);
   return [
     leader
       ? { text: `${leader.staleFor ? 'Last known leader' : 'Leader'}: ${leader.id}` }
       : { text: !hasQuorum ? 'No quorum' : stale.length > 0 ? 'No known leader' : 'No leader', bad: true },
-    leader ? { text: `term ${leader.term}` } : candidate && { text: `${candidate.id} is a candidate in term ${candidate.term}` },
+    leader ? { text: `term ${leader.term}` } : candidacy && { text: candidacy },
     !awaited && { text: stale.length > 0 ? `no recent report from ${stale.length > 2 ? count(stale.length, 'node') : list(stale)}` : `${up.length} of ${count(nodes.length, 'node')} up` },
     cutOff.length > 0 && { text: groups.length > 2 ? `split into ${groups.length} groups` : `${list(cutOff)} cut off`, bad: true },
+    limited.length > 0 && { text: limited.length > 2 ? `limits on ${limited.length} nodes` : `limit on ${list(limited)}` },
     others.length > 0 && { text: count(others.length, 'fault'), bad: true },
   ].flatMap((part) => part || []);
 }
@@ -59,14 +67,14 @@ export function header(app, cluster) {
       replaying
         ? h('span.chip', { key: 'replay' }, icon('replay'), 'Replay')
         : h('span.dot', { key: 'dot', class: cluster.leader ? termClass(cluster.leader.term) : 'red' }),
-      h('span.headline', null, parts.map(({ text, bad }, i) => [
+      h('span.headline', { class: parts.map(({ text }) => text).join(' · ').length > (replaying ? 56 : 64) && 'long' }, parts.map(({ text, bad }, i) => [
         i > 0 && h('span.separator', null, ' · '),
         i === 0 || bad ? h('b', { class: bad && 'bad' }, text) : h('span', null, text),
       ]))),
     h('nav', { 'aria-label': 'Views' }, tabs.map(([view, name]) =>
       h('a', { href: formatRoute(view), 'aria-current': view === app.route.view ? 'page' : null }, name))),
     h('div.row.tail', null,
-      app.cluster.lab && h('span.chip.lab', { title: 'The nodes run with --lab, so they accept faults and record their messages.' }, icon('lab'), 'Lab mode'),
+      app.cluster.lab && modeButton(app),
       (app.api.locked || app.api.key) && iconButton('key', 'Change the API key', () => app.askForKey(), { key: 'key' }),
       h('a.btn.square', { href: '#reference', 'aria-label': 'Help', title: 'Help' }, icon('help')),
       iconButton('theme', 'Switch theme', switchTheme)));

@@ -27,6 +27,7 @@ export function referenceView({ cluster: { heartbeatTimeout } }) {
     { title: 'Leader', term: 3, note: 'sends heartbeats' },
     { title: 'Follower', term: 3, note: fills, timer: 0.4 },
     { title: 'Follower', term: 3, note: 'may time out now', timer: 1 },
+    { title: 'Follower', term: 3, note: 'manual mode: no timer' },
     { title: 'Pre-candidate', term: 3, note: 'ring counts pre-votes', votes: 1, needed: 3 },
     { title: 'Candidate', term: 4, note: 'ring counts votes', votes: 2, needed: 3 },
     { title: 'Unreachable', term: 3, note: 'cause unknown' },

@@ -13,7 +13,7 @@ import { at, circle, cross, crown, fittedText, path, stroke, text } from '../sha
  * @property {number} term
  * @property {string} title The role, or the reason why the node is silent.
  * @property {string} note
- * @property {number} [timer] How full the ring of a follower is. It may time out at 1.
+ * @property {number} [timer] How full the ring of a follower is. It may time out at 1. Without a timer, it has no ring.
  * @property {number} [votes]
  * @property {number} [needed]
  */
@@ -30,7 +30,7 @@ export const capitalize = (word) => word[0].toUpperCase() + word.slice(1);
  */
 export function figureOf(node, cluster) {
   const figure = reportedFigure(node, cluster);
-  return node.staleFor ? { ...figure, note: `as of ${Math.floor(node.staleFor / 1000)} s ago`, timer: 0 } : figure;
+  return node.staleFor ? { ...figure, note: `as of ${Math.floor(node.staleFor / 1000)} s ago`, timer: undefined } : figure;
 }
 
 /**
@@ -56,22 +56,27 @@ function reportedFigure(node, cluster) {
   }
   if (role === 'leader') return { id, term, title: 'Leader', note: cluster.leader && cluster.leader.term > term ? 'of an old term' : '' };
   if (role !== 'follower') return { id, term, title: role === 'stopped' ? 'Stopping' : 'Starting', note: '' };
+  const title = node.voter ? 'Follower' : 'Non-voter';
+  if (node.manual) return { id, term, title, note: node.leader ? `follows ${clip(node.leader, 12)}` : voteNote(node) };
   const timer = node.sinceContact / node.heartbeatTimeout || 0;
-  return { id, term, title: node.voter ? 'Follower' : 'Non-voter', note: followerNote(node, timer >= 1 && cluster.groups.length < 2), timer };
+  return { id, term, title, note: followerNote(node, timer >= 1 && cluster.groups.length < 2), timer };
 }
 
 /**
  * @param {NodeView} node
  * @param {boolean} warns Whether to use the longer text for an expired timer. The box of a group has no room for it.
  */
-function followerNote({ id, vote, leader, sinceContact }, warns) {
+function followerNote(node, warns) {
+  const { leader, sinceContact } = node;
   if (Number.isNaN(sinceContact)) return '';
   // Two digits are enough, and they flicker less.
   const since = duration(sinceContact < 10 ? Math.round(sinceContact) : Math.round(sinceContact / 10) * 10);
   if (warns) return `no heartbeat for ${since}`;
-  if (leader) return `heard ${since} ago`;
-  return vote && vote !== id ? `voted for ${clip(vote, 12)}` : 'knows no leader';
+  return leader ? `heard ${since} ago` : voteNote(node);
 }
+
+/** @param {NodeView} node */
+const voteNote = ({ id, vote }) => (vote && vote !== id ? `voted for ${clip(vote, 12)}` : 'knows no leader');
 
 /**
  * Draws a node around the origin.
@@ -79,7 +84,7 @@ function followerNote({ id, vote, leader, sinceContact }, warns) {
  * @param {number} radius
  * @returns {Child}
  */
-export function drawFigure({ id, term, title, timer = 0, votes = 0, needed = 1 }, radius) {
+export function drawFigure({ id, term, title, timer, votes = 0, needed = 1 }, radius) {
   const ring = radius + 8;
   /** @type {(from: number, length: number, classes: string, width?: number) => Child} */
   const arc = (from, length, classes, width = 5) =>
@@ -101,6 +106,7 @@ export function drawFigure({ id, term, title, timer = 0, votes = 0, needed = 1 }
       return [circle(0, 0, ring + 9, 'fill-solid', { opacity: 0.14 }), circle(0, 0, ring + 1, 'fill-solid'),
         name('fill-on', 'fill-on'), badge(crown('fill-card'), 'fill-ink')];
     case 'Follower': case 'Non-voter':
+      if (timer === undefined) return [circle(0, 0, radius + 4, 'fill-tint'), name('', 'fill-deep')];
       return [arc(0, 100, 'stroke-line'), timer > 0 && arc(0, Math.min(100, 100 * timer), `round ${timer >= 1 ? 'stroke-bad' : 'stroke-solid'}`),
         circle(0, 0, radius, 'fill-tint'), name('', 'fill-deep')];
     case 'Candidate':

@@ -1,12 +1,14 @@
-// The menu of a node: crash, pause, isolate or promote it, and undo that.
+// The menu of a node: crash, pause, isolate or promote it, drive it in manual mode, and undo that.
 
 import { failureText } from '../../model/words.mjs';
 import { cut, heal } from '../../net/faults.mjs';
+import { compact, timeOut } from '../../net/manual.mjs';
 import { userText } from '../controls.mjs';
 import { copy } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { icon } from '../shapes.mjs';
 import { figureOf } from './figure.mjs';
+import { askToCut, askToLimit, limitsText, linkedPeers, scriptCommand } from './links.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { NodeView } from '../../model/cluster.mjs' */
@@ -14,16 +16,20 @@ import { figureOf } from './figure.mjs';
 /** @import { Icon } from '../shapes.mjs' */
 
 /**
- * An item has a request to send or a command to copy. With neither, it is disabled.
+ * An item has a request to send, a dialog to open, or else a command to copy. With none of them, it is disabled.
  * @typedef {object} Item
  * @property {Icon} icon
  * @property {string} name
  * @property {string} detail
  * @property {() => Promise<Result<unknown>>} [send]
- * @property {string} [command]
+ * @property {() => unknown} [open]
+ * @property {string} [command] The shell command that does the same.
  */
 
-export const menuWidth = 252;
+export const menuWidth = 280;
+
+// The Nodes card begins at most this far below the top of the view.
+const tallestGuide = 190;
 
 /**
  * @param {App} app
@@ -38,8 +44,8 @@ function itemsOf(app, node) {
     // The last running node could crash itself, but then the web UI could neither confirm nor undo that.
     const operator = poller.operatorFor(id);
     if (operator && operator !== id) return { icon: symbol, name, detail, send: () => poller.control(id, action) };
-    const fromScript = /^n\d$/.test(id) && node.address.startsWith('127.0.0.1:');
-    if (fromScript) return { icon: symbol, name, detail: 'Click to copy the command', command: `scripts/cluster.sh ${action} ${id}` };
+    const command = scriptCommand(node, action);
+    if (command) return { icon: symbol, name, detail: 'Click to copy the command', command };
     return { icon: symbol, name, detail: operator ? 'Requires another running node' : 'Requires --lab-control' };
   };
   const crash = control('crash', 'Crash', 'Kill the process (SIGKILL)', 'kill');
@@ -49,7 +55,7 @@ function itemsOf(app, node) {
   if (presence === 'paused') return [resume, crash];
   if (presence !== 'up' && presence !== 'indirect') return [restart, resume];
 
-  const faults = cluster.faults.filter(({ node: owner, fault }) => owner === id || fault.peers?.includes(id));
+  const faults = cluster.faults.filter(({ node: owner, fault }) => fault.fault !== 'entry_limit' && (owner === id || fault.peers?.includes(id)));
   const others = faults.filter(({ fault }) => fault.fault !== 'cut').map(({ fault }) => fault.fault);
   /** @type {Item} */
   let links = { icon: 'isolate', name: 'Isolate', detail: 'Cut its links to all other nodes', send: () => cut(api, id) };
@@ -59,6 +65,10 @@ function itemsOf(app, node) {
 
   /** @type {Item[]} */
   const items = [crash, control('pause', 'Pause', 'Freeze the process (SIGSTOP)', 'pause'), links];
+  if (node.status?.lab && linkedPeers(cluster, node).length > 0) {
+    items.push({ icon: 'split', name: 'Cut link to…', detail: 'Choose the other nodes', open: () => askToCut(app, node) });
+  }
+  if (cluster.manual) return [...node.manual ? manualItems(app, node) : [], ...items];
   if (cluster.leader && cluster.leader.id !== id && node.voter && !cluster.blocked(cluster.leader.id, id)) {
     const send = () => api.requestLeader('/v1/transfer', { body: { to: id } });
     items.push({ icon: 'crown', name: 'Make leader', detail: `Transfer leadership from ${cluster.leader.id}`, send });
@@ -68,10 +78,40 @@ function itemsOf(app, node) {
 
 /**
  * @param {App} app
+ * @param {NodeView} node
+ * @returns {Item[]}
+ */
+function manualItems(app, node) {
+  const { api, cluster } = app;
+  const { id, status } = node;
+  /** @type {Item[]} */
+  const items = [];
+  if (node.voter && node.role !== 'leader') {
+    items.push({ icon: 'timer', name: 'Time out now', detail: `Start an election for term ${node.term + 1}`, send: () => timeOut(api, id), command: scriptCommand(node, 'timeout') });
+  }
+  if (cluster.nodes.length > 1) items.push({ icon: 'limit', name: 'Send entries up to…', detail: 'Hold back the later entries', open: () => askToLimit(app, node) });
+  const limits = cluster.faults.filter((span) => span.node === id && span.fault.fault === 'entry_limit');
+  if (limits.length > 0) items.push({ icon: 'go', name: 'Send all entries', detail: `Now ${limitsText(cluster, node)}`, send: () => heal(api, limits) });
+  const snapshot = /** @type {const} */ ({ icon: 'compact', name: 'Take a snapshot' });
+  if (!status || status.applied_index <= (status.snapshot_index ?? 0)) return [...items, { ...snapshot, detail: 'It has applied no new entry' }];
+  const send = async () => {
+    const result = await compact(api, id);
+    if (result.ok) app.notify(`${id} has replaced its entries up to index ${result.body.snapshot_index} with a snapshot.`);
+    return result;
+  };
+  return [...items, { ...snapshot, detail: 'Discard its applied entries', send, command: scriptCommand(node, 'compact') }];
+}
+
+/** @param {Item} item */
+const isEnabled = ({ send, open, command }) => Boolean(send || open || command);
+
+/**
+ * @param {App} app
  * @param {Item} item
  */
-async function perform(app, { send, command }) {
-  if (command && await copy(command)) app.notify(`Copied: ${command}`);
+async function perform(app, { send, open, command }) {
+  open?.();
+  if (!send && command && await copy(command)) app.notify(`Copied: ${command}`);
   const result = await send?.();
   if (result && !result.ok) app.notify(failureText(result.body), { bad: true });
 }
@@ -85,25 +125,29 @@ async function perform(app, { send, command }) {
 export function nodeMenu(app, node, corner, close) {
   /** @param {KeyboardEvent} event */
   function onkeydown(event) {
-    const items = [.../** @type {HTMLElement} */ (event.currentTarget).querySelectorAll('button')];
-    const position = items.findIndex((item) => item === event.target);
+    const buttons = [.../** @type {HTMLElement} */ (event.currentTarget).querySelectorAll('button')];
+    const position = buttons.findIndex((button) => button === event.target);
     const next = new Map([['ArrowDown', position + 1], ['ArrowUp', Math.max(0, position) - 1], ['Home', 0], ['End', -1]]).get(event.key);
-    if (next !== undefined) items.at(next % items.length)?.focus();
+    if (next !== undefined) buttons.at(next % buttons.length)?.focus();
     else if (event.key === 'Escape' || event.key === 'Tab') close(true);
     else if (!event.key.startsWith('Arrow')) return;
     event.preventDefault();
   }
   const choose = (/** @type {Item} */ item) => {
-    if (!item.send && !item.command) return;
+    if (!isEnabled(item)) return;
     close(true);
     perform(app, item);
   };
+  const items = itemsOf(app, node);
+  // A long menu moves up, so that it ends inside the window. The heights are those of style/cluster.css.
+  const height = items.reduce((sum, item) => sum + (item.command ? 62 : 48), 52);
+  const top = app.layout.narrow ? corner.y : Math.min(corner.y, app.layout.height - tallestGuide - height);
   return [
     h('div.backdrop', { key: 'backdrop', onclick: () => close(false) }),
-    h('div.menu', { key: node.id, style: { left: `${corner.x}px`, top: `${corner.y}px` }, tabindex: -1, onkeydown },
+    h('div.menu', { key: node.id, style: { left: `${corner.x}px`, top: `${top}px` }, tabindex: -1, onkeydown },
       h('p', null, h('b', null, userText(node.id)), h('span.dim', null, ` · ${figureOf(node, app.cluster).title} · ${node.address}`)),
-      h('div', { role: 'menu', tabindex: -1, 'aria-label': `Actions for ${node.id}` }, itemsOf(app, node).map((item) => h('button', {
-        key: item.name, type: 'button', role: 'menuitem', class: item.icon === 'crash' && 'bad', 'aria-disabled': !item.send && !item.command, onclick: () => choose(item),
+      h('div', { role: 'menu', tabindex: -1, 'aria-label': `Actions for ${node.id}` }, items.map((item) => h('button', {
+        key: item.name, type: 'button', role: 'menuitem', class: item.icon === 'crash' && 'bad', 'aria-disabled': !isEnabled(item), onclick: () => choose(item),
       }, icon(item.icon), h('span', null, h('b', null, item.name), h('small', null, item.detail), item.command && h('code', null, item.command)))))),
   ];
 }

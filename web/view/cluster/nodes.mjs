@@ -80,10 +80,11 @@ function drawNode({ cluster, arrangement: { places, radius, boxes }, narrow, fir
  * @param {Box} box
  * @param {Box | undefined} next
  */
-function groupBox({ nodes, groups, majority }, i, box, next) {
+function groupBox({ nodes, groups, majority, manual }, i, box, next) {
   const votes = groups[i].filter((node) => node.voter && isUp(node)).length;
+  const leaderless = manual && !groups[i].some((node) => isUp(node) && node.role === 'leader');
   const [title, detail] = votes >= majority
-    ? ['Majority', `${votes} of ${nodes.filter((node) => node.voter).length}, can commit`]
+    ? ['Majority', `${votes} of ${nodes.filter((node) => node.voter).length}, can ${leaderless ? 'elect' : 'commit'}`]
     : ['Minority', 'no quorum'];
   const roomy = textWidth(`${title}: ${detail}`, 13) < box.width;
   const tooth = (box.height / 32).toFixed(2);
@@ -208,7 +209,10 @@ function captions({ arrangement: { places, radius, boxes }, width, narrow, first
  * Explains the symbols that matter in the current state of the cluster.
  * @param {Diagram} diagram
  */
-function legend({ cluster: { nodes, term, lab }, first }) {
+function legend({ cluster, first, choose }) {
+  const { nodes, term, lab, manual } = cluster;
+  const advice = choose && manualAdvice(cluster);
+  if (advice) return h('div.legend.advice', null, h('p', null, advice));
   const hasRole = (/** @type {string} */ role) => nodes.some((node) => isUp(node) && node.role === role);
   /** @type {Glyph[]} */
   let glyphs = first ? ['heartbeat'] : ['heartbeat', 'append', 'stored'];
@@ -222,5 +226,19 @@ function legend({ cluster: { nodes, term, lab }, first }) {
   const ring = [circle(8, 8, 6.5, 'no-fill stroke-line', stroke(2.5)), path('M8 1.5A6.5 6.5 0 0 1 14.5 8', 'no-fill round stroke-solid', stroke(2.5))];
   return h('div.legend', { class: termClass(term) },
     lab ? glyphs.map(sample) : nodes.length > 0 && h('span', null, 'To see messages, start the nodes with', h('code', null, '--lab')),
-    h('span', null, drawing(16, 16, ring), 'Time since heartbeat'));
+    manual ? h('span', null, 'No election timers') : h('span', null, drawing(16, 16, ring), 'Time since heartbeat'));
+}
+
+/**
+ * Says how a cluster in manual mode can get a leader with a majority. It returns '' if it has one, or if that is not known.
+ * @param {Cluster} cluster
+ */
+export function manualAdvice({ manual, nodes, groups, majority }) {
+  if (!manual || !nodes.some(isUp) || nodes.some((node) => node.presence === 'unknown' || node.staleFor || (isUp(node) && node.role === 'starting'))) return '';
+  const quorum = groups.map((group) => group.filter(isUp)).find((group) => group.filter((node) => node.voter).length >= majority);
+  if (!quorum) return 'No node can win a majority. Click a node to restart, resume or reconnect it.';
+  if (quorum.some((node) => node.role === 'leader')) return '';
+  if (quorum.some((node) => node.role === 'candidate')) return 'If no candidate wins, click a node and choose “Time out now”.';
+  if (groups.length > 1) return 'The majority has no leader. Click one of its nodes and choose “Time out now”.';
+  return 'No election starts by itself. Click a node and choose “Time out now”.';
 }

@@ -7,7 +7,7 @@ import { button, cardHead, userText } from '../controls.mjs';
 import { fieldsOf } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { acquire, acquireFields, askToAcquire } from './actions.mjs';
-import { dash, expiry, holderOf, noLeaderNote } from './parts.mjs';
+import { dash, expiry, holderOf, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Cluster } from '../../model/cluster.mjs' */
@@ -52,7 +52,7 @@ export function leaseCard(app, options) {
       h('div.row.last', null, column('Queue'),
         live && button('Acquire', () => askToAcquire(app, select), { icon: 'plus', class: 'small push' }))),
     rows.map((lease) => row(lease, clock, options)),
-    rows.length === 0 && h('p.lease-note', null, emptyNote(summary, live)),
+    rows.length === 0 && h('p.lease-note', null, live && !summary && cluster.manual && !app.history.life ? unappliedNote : emptyNote(summary, live)),
     rows.length > 0 && rows.length < maxRows && !cluster.leader && h('p.foot', null, noLeaderNote));
 }
 

@@ -11,6 +11,8 @@ import { h } from '../dom.mjs';
 
 export const noLeaderNote = 'No lease can expire without a leader. The next leader restarts every TTL from the beginning.';
 
+export const unappliedNote = 'A node that has just started knows no leases until a leader tells it which entries are committed.';
+
 export const dash = h('span.dim', null, '–');
 
 /**
@@ -20,7 +22,7 @@ export const dash = h('span.dim', null, '–');
 export const inSentence = (text) => `\u2068${clip(text, 60)}\u2069`;
 
 /** @param {number} ms */
-export const ttlText = (ms) => (ms < 10_000 || ms >= 1_000_000 ? duration(ms).replace(' 0 min', '') : `${Math.round(ms / 1000)} s`);
+export const ttlText = (ms) => (ms < 10_000 || ms >= 1_000_000 ? duration(ms) : `${Math.round(ms / 1000)} s`);
 
 /**
  * Rounds up to whole seconds, so that a lease shows 0 s only when its time is up.

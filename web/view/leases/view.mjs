@@ -11,7 +11,7 @@ import { at, crown, drawing, termClass } from '../shapes.mjs';
 import { VirtualTable } from '../table.mjs';
 import { askToAcquire } from './actions.mjs';
 import { leaseDetails } from './details.mjs';
-import { age, dash, expiry, holderOf, noLeaderNote } from './parts.mjs';
+import { age, dash, expiry, holderOf, noLeaderNote, unappliedNote } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Category, Column, Listing, Query } from '../../model/leaselist.mjs' */
@@ -232,6 +232,7 @@ export class LeasesView {
   #emptyNote({ counts }) {
     const note = (/** @type {string} */ title, /** @type {string} */ text) => [h('b', null, title), h('p', null, text)];
     if (!isValidPrefix(this.#prefix)) return note('No name can start like that', nameRule);
+    if (this.app.cluster.manual && !this.app.history.life) return note('No lease is known yet', unappliedNote);
     if (!this.app.leases.ready) return note('Loading the leases…', this.app.events.node ? '' : 'The web UI is waiting for a node to respond.');
     if (counts.all > 0) return note('No lease is in this state', 'Select the first count above to see the others.');
     if (this.#prefix) return note('No lease has this prefix', 'The filter matches the beginning of a name, and is case-sensitive.');

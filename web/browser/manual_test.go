@@ -1,0 +1,107 @@
+package browser_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+func waitForLastIndex(t *testing.T, n *node, want uint64) {
+	t.Helper()
+	eventually(t, func() error {
+		s, err := n.status()
+		if err == nil && s.LastIndex != want {
+			return fmt.Errorf("the log of %s ends at index %d, want %d", n.ID, s.LastIndex, want)
+		}
+		return err
+	})
+}
+
+func TestManualMode_IsDrivenByHand(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	n1, n2, n3 := c.nodes[0], c.nodes[1], c.nodes[2]
+	token := c.acquire("jobs/nightly", "alice")
+	for _, n := range c.nodes {
+		waitForLastIndex(t, n, token)
+	}
+	p := open(t, n1.url)
+	p.expectDown(c.nodes...)
+	p.waitForStatus("3 of 3 nodes up")
+
+	p.clickIn("header", "Automatic mode")
+	p.waitForText("dialog", "restarts all nodes")
+	p.submitDialog("Switch to manual mode", nil)
+	p.waitFor("!document.querySelector('dialog')")
+	p.waitForStatus("No leader", "3 of 3 nodes up")
+	p.waitForText(".map .legend", "No election starts by itself")
+
+	// The restarted nodes have applied nothing, but a new page still shows their logs.
+	p.navigate(n2.url)
+	p.waitForText(".log-row[data-node=n3]", "acquire")
+	p.waitForText(".list", "knows no leases until a leader")
+
+	// A limit that is set before the election holds back the first entries of the term.
+	p.act(n2, "Send entries up to…")
+	for _, peer := range []*node{n1, n3} {
+		p.click(peer.ID)
+	}
+	p.click("Set limit")
+	p.waitForText("dialog", "Select at least one node.")
+	p.click(n3.ID)
+	p.waitForText("dialog code", fmt.Sprintf("scripts/cluster.sh limit n2 %d n3", token))
+	p.checkAccessibility("the dialog for a limit")
+	p.click("Set limit")
+	p.waitForStatus("limit on n2")
+
+	p.clickOn(".node[data-node=n2]")
+	p.waitForText(".menu", "scripts/cluster.sh timeout n2")
+	p.press(kb.Escape)
+	p.act(n2, "Time out now")
+	p.waitForStatus("Leader: n2")
+	waitForLastIndex(t, n1, token+2)
+	p.waitForText(".map", "follows n2")
+	waitForLastIndex(t, n3, token)
+	p.act(n2, "Send all entries")
+	waitForLastIndex(t, n3, token+2)
+
+	p.clickOn(".node[data-node=n1]")
+	p.waitForText(".menu", "scripts/cluster.sh compact n1")
+	if items := p.texts(".menu button b"); slices.Contains(items, "Make leader") {
+		t.Errorf("the menu offers a transfer, which manual mode refuses: %q", items)
+	}
+	p.press(kb.Escape)
+	p.act(n1, "Take a snapshot")
+	p.waitForText(".toast", "n1 has replaced its entries up to index")
+	if log := n1.raftLog(); len(log) > 0 && log[0].Index <= token {
+		t.Errorf("after the snapshot, the log of n1 begins at index %d", log[0].Index)
+	}
+
+	p.act(n2, "Cut link to…")
+	p.click(n3.ID)
+	p.waitForText("dialog code", "leasehold fault cut --peers n3 --for 24h --server "+n2.Address)
+	p.click("Cut")
+	p.waitForStatus("1 fault")
+	waitForLastIndex(t, n1, c.acquire("db/primary", "bob"))
+	waitForLastIndex(t, n3, token+2)
+
+	p.resize(375, 800)
+	p.checkWidth("manual mode on a phone")
+	p.clickIn("header", "Manual mode")
+	p.submitDialog("Switch to automatic mode", nil)
+	p.waitForText("header .mode", "Automatic")
+	p.waitForStatus("Leader: ", "3 of 3 nodes up")
+	p.waitForNoText("header .status", "fault")
+	p.waitForText(".list", "alice")
+}
+
+func TestModeSwitch_WithoutProcessControlShowsTheCommand(t *testing.T) {
+	c := startCluster(t, 1, "--lab")
+	p := open(t, c.nodes[0].url)
+	p.clickIn("header", "Automatic mode")
+	p.waitForText("dialog", "Restart them with --lab-manual")
+	if buttons := p.texts("dialog button"); !slices.Equal(buttons, []string{"Close"}) {
+		t.Errorf("the dialog has the buttons %q, want only Close", buttons)
+	}
+}

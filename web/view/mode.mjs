@@ -1,0 +1,57 @@
+// Shows whether the cluster is in manual mode, and switches it into and out of that mode.
+
+import { failureText } from '../model/words.mjs';
+import { switchMode } from '../net/manual.mjs';
+import { showDialog } from './dialogs.mjs';
+import { h } from './dom.mjs';
+import { icon } from './shapes.mjs';
+
+/** @import { App } from '../app.mjs' */
+
+/** @param {boolean} manual */
+const nameOf = (manual) => (manual ? 'manual mode' : 'automatic mode');
+
+/**
+ * Offers to switch the mode, and resolves to whether the cluster has been switched.
+ * @param {App} app
+ * @param {boolean} manual
+ * @param {string} reason
+ * @param {string} [cancel]
+ */
+export function offerMode(app, manual, reason, cancel) {
+  const able = Boolean(app.poller.operatorFor(''));
+  return showDialog({
+    title: `Switch to ${nameOf(manual)}?`,
+    body: [
+      h('p', null, reason),
+      h('p', null, 'The switch restarts all nodes, including crashed and paused ones, and ends all faults. The nodes keep their logs and leases. ',
+        manual ? 'Afterwards, there is no leader until a node is timed out.' : 'Afterwards, they elect a leader.'),
+      !able && h('p', null, `The web UI cannot restart nodes without --lab-control. Restart them ${manual ? 'with' : 'without'} --lab-manual. For a local cluster, run:`),
+      h('code.command', null, `scripts/cluster.sh restart ${manual ? '--manual' : '--no-manual'}`),
+    ],
+    confirm: able ? `Switch to ${nameOf(manual)}` : undefined,
+    working: 'Restarting the nodes…',
+    cancel,
+    async submit(_, closed) {
+      const result = await switchMode(app.poller, manual);
+      if (result.ok) return '';
+      if (closed()) app.notify(failureText(result.body), { bad: true });
+      return failureText(result.body);
+    },
+  });
+}
+
+/**
+ * The badge in the header of a cluster in lab mode. It is also the button that switches the mode.
+ * @param {App} app
+ */
+export function modeButton(app) {
+  const { manual } = app.cluster;
+  const reason = manual
+    ? 'In automatic mode, election timers fire by themselves again, and a leader without a majority steps down.'
+    : 'In manual mode, no election timer fires by itself. You decide which node starts an election, how many entries a leader sends, and when a node takes a snapshot.';
+  const title = `The nodes run with --lab, so they accept faults and record their messages. Click to switch to ${nameOf(!manual)}.`;
+  const onclick = () => (app.run ? app.notify('End the scenario before you switch the mode.') : offerMode(app, !manual, reason));
+  return h('button.btn.mode', { key: 'mode', type: 'button', class: manual && 'main', title, 'aria-haspopup': 'dialog', onclick },
+    icon(manual ? 'hand' : 'timer'), manual ? 'Manual' : 'Automatic', h('span.wide', null, ' mode'));
+}
