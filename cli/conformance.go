@@ -40,7 +40,7 @@ Exit codes:
   0  the client passed every scenario
   1  the client failed a scenario
   2  invalid command line
-  3  the scenarios could not be run`,
+  3  a scenario was inconclusive and none failed, or the scenarios could not be run`,
 		Flags: []urfave.Flag{
 			&urfave.IntFlag{Name: "level", Value: conformance.Levels, Destination: &f.level, Usage: "run the scenarios of levels 1 to `N`"},
 			&urfave.StringFlag{Name: "only", Destination: &f.only, Usage: "run only the scenarios with these names, as `NAME,…`"},
@@ -74,24 +74,30 @@ func (p *program) conformance(c *urfave.Context, f *conformanceFlags) error {
 	if err != nil {
 		return noVerdict(fmt.Errorf("find the leasehold binary: %w", err))
 	}
-	var failed []string
+	var failed, inconclusive []string
 	config := conformance.Config{Program: program, Driver: c.Args().Slice(), Parallel: f.parallel}
 	err = conformance.Run(c.Context, config, scenarios, func(r conformance.Result) {
 		// One mistake often fails many scenarios, so only the first failure gets a timeline.
 		p.printScenario(r, f.verbose, r.Failure != "" && len(failed) == 0)
 		if r.Failure != "" {
 			failed = append(failed, r.Scenario.Name)
+		} else if r.Inconclusive != "" {
+			inconclusive = append(inconclusive, r.Scenario.Name)
 		}
 	})
 	if err != nil {
 		return noVerdict(err)
 	}
-	fmt.Fprintf(p.stdout, "\n%d of %d scenarios passed.\n", len(scenarios)-len(failed), len(scenarios))
-	if len(failed) == 0 {
-		return nil
+	fmt.Fprintf(p.stdout, "\n%d of %d scenarios passed.\n", len(scenarios)-len(failed)-len(inconclusive), len(scenarios))
+	if len(inconclusive) > 0 {
+		fmt.Fprintf(p.stdout, "To repeat the inconclusive scenarios, close other programs and use the flags --only %s --parallel 1.\n", strings.Join(inconclusive, ","))
+		err = &exitStatus{code: exitNoVerdict}
 	}
-	fmt.Fprintf(p.stdout, "To repeat a scenario with its whole timeline, use the flags --only %s --verbose.\n", failed[0])
-	return &exitStatus{code: exitError}
+	if len(failed) > 0 {
+		fmt.Fprintf(p.stdout, "To repeat a scenario with its whole timeline, use the flags --only %s --verbose.\n", failed[0])
+		err = &exitStatus{code: exitError}
+	}
+	return err
 }
 
 // scenarios returns the scenarios that the flags select.
@@ -123,6 +129,8 @@ func (p *program) printScenario(r conformance.Result, verbose, explain bool) {
 	verdict := "ok"
 	if r.Failure != "" {
 		verdict = "FAIL"
+	} else if r.Inconclusive != "" {
+		verdict = "?"
 	}
 	fmt.Fprintf(p.stdout, "%-4s  %d %-22s %5v  %s\n", verdict, r.Scenario.Level, r.Scenario.Name, r.Took.Round(100*time.Millisecond), r.Scenario.About)
 	section := func(title string, lines ...string) {
@@ -141,6 +149,7 @@ func (p *program) printScenario(r conformance.Result, verbose, explain bool) {
 	if r.Failure != "" {
 		section("What went wrong:", wrapWords(r.Failure, 92)...)
 	}
+	section("Inconclusive:", wrapWords(r.Inconclusive, 92)...)
 }
 
 // wrapWords breaks text into lines, which are longer than width only if a single word is.

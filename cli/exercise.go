@@ -24,6 +24,7 @@ type exerciseFlags struct {
 	stage    string
 	seed     uint64
 	verbose  bool
+	hint     bool
 	json     bool
 }
 
@@ -33,10 +34,11 @@ func (p *program) exerciseCommand() *urfave.Command {
 		Name:      "exercise",
 		Category:  labs,
 		Usage:     "check your solution of a programming exercise under faults",
-		UsageText: "leasehold exercise [--in LANGUAGE] [--stage NAME] [--seed N] [--verbose] [--json] [NUMBER [DIR]]",
+		UsageText: "leasehold exercise [--in LANGUAGE] [--stage NAME] [--seed N] [--hint] [--verbose] [--json] [NUMBER [DIR]]",
 		Description: `Without NUMBER, the command lists the exercises. examples/exercises/README.md describes them, and
 "make exercise N=1" is short for this command. The check runs the stages of the exercise in order,
-and explains the first failure.
+and prints the story of the first failure and the rule that it breaks. If this machine is too slow
+to measure a stage, the check is inconclusive and gives no score.
 
 The solution is in the exercise's own directory, unless you name another DIR. A check of all stages
 in the exercise's own directory saves its result in data/exercises.
@@ -45,11 +47,12 @@ Exit codes:
   0  the solution passed
   1  the solution failed
   2  invalid command line
-  3  the check could not be run`,
+  3  the check was inconclusive, or could not be run`,
 		Flags: []urfave.Flag{
 			&urfave.StringFlag{Name: "in", Value: "go", Destination: &f.language, Usage: "check the solution in the exercise's subdirectory `LANGUAGE`, such as python"},
 			&urfave.StringFlag{Name: "stage", Destination: &f.stage, Usage: "run only the stage `NAME`"},
 			&urfave.Uint64Flag{Name: "seed", Value: 1, Destination: &f.seed, Usage: "use the seed `N` for random choices; in exercise 4, it selects the bug"},
+			&urfave.BoolFlag{Name: "hint", Destination: &f.hint, Usage: "name the likely mistake behind a failure, and its remedy"},
 			&urfave.BoolFlag{Name: "verbose", Destination: &f.verbose, Usage: "print every step that led to a failure"},
 			&urfave.BoolFlag{Name: "json", Destination: &f.json, Usage: "print the result as JSON, and all other output to stderr"},
 		},
@@ -75,20 +78,29 @@ func (p *program) exercise(c *urfave.Context, f *exerciseFlags) error {
 	}
 	job.Notef = func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
 	fmt.Fprintf(out, "Exercise %d: %s (%s)\n", e.Number, e.Title, printable(job.ShortDir()))
-	result, err := e.Check(c.Context, job, func(s exercise.Stage, passed bool, took time.Duration) {
-		verdict := "ok"
-		if !passed {
-			verdict = "FAIL"
-		}
+	result, err := e.Check(c.Context, job, func(s exercise.Stage, v exercise.Verdict, took time.Duration) {
+		verdict := map[exercise.Verdict]string{exercise.Passed: "ok", exercise.Failed: "FAIL", exercise.NoVerdict: "?"}[v]
 		fmt.Fprintf(out, "%-4s  %-12s %5.1fs  %s\n", verdict, s.Name, took.Seconds(), s.About)
 	})
 	if err != nil {
 		return noVerdict(err)
 	}
 	if result.Failure != nil {
-		printFailure(out, e, result.Failure, f.repeatCommand(c, e, job, result.FailedStage))
+		printFailure(out, e, result.Failure)
 	}
-	fmt.Fprintf(out, "\n%d of %d stages passed.\n", result.Passed, result.Stages)
+	if result.FailedStage != "" {
+		repeat, withHint := f.repeatCommands(c, e, job, result.FailedStage)
+		printSection(out, "To repeat this failure:", printable(repeat))
+		if !f.hint {
+			printSection(out, "To repeat it with a hint:", printable(withHint))
+		}
+	}
+	if result.Verdict == exercise.NoVerdict {
+		printSection(out, "The check could not measure your solution:", wrapWords(story.OneLine(result.Reason), explanationWidth)...)
+		fmt.Fprintln(out, "\nINCONCLUSIVE: there is no score. Close other programs, and run the check again.")
+	} else {
+		fmt.Fprintf(out, "\n%d of %d stages passed.\n", result.Passed, result.Stages)
+	}
 	if job.IsDefault && f.stage == "" {
 		if err := saveResult(job.Root, f.language, result); err != nil {
 			return noVerdict(fmt.Errorf("save the result: %w", err))
@@ -99,8 +111,11 @@ func (p *program) exercise(c *urfave.Context, f *exerciseFlags) error {
 			return err
 		}
 	}
-	if result.Failure != nil {
+	switch result.Verdict {
+	case exercise.Failed:
 		return &exitStatus{code: exitError}
+	case exercise.NoVerdict:
+		return &exitStatus{code: exitNoVerdict}
 	}
 	return nil
 }
@@ -147,7 +162,7 @@ func (f *exerciseFlags) job(c *urfave.Context, e exercise.Exercise) (exercise.Jo
 	if err != nil {
 		return job, noVerdict(err)
 	}
-	job.Seed, job.SeedGiven, job.Verbose, job.IsDefault = f.seed, c.IsSet("seed"), f.verbose, c.NArg() == 1
+	job.Seed, job.SeedGiven, job.Verbose, job.Hint, job.IsDefault = f.seed, c.IsSet("seed"), f.verbose, f.hint, c.NArg() == 1
 	if job.IsDefault {
 		if !filepath.IsLocal(f.language) || f.language != filepath.Base(f.language) {
 			return job, usagef(c, "invalid language %q: must be the name of a directory, such as python", f.language)
@@ -177,11 +192,8 @@ func newJob() (job exercise.Job, err error) {
 	return job, err
 }
 
-// repeatCommand returns the command that runs a stage again.
-func (f *exerciseFlags) repeatCommand(c *urfave.Context, e exercise.Exercise, job exercise.Job, stage string) string {
-	if stage == "" {
-		return ""
-	}
+// repeatCommands returns the command that runs a stage again, without and with a hint.
+func (f *exerciseFlags) repeatCommands(c *urfave.Context, e exercise.Exercise, job exercise.Job, stage string) (plain, withHint string) {
 	withMake, direct := fmt.Sprintf("make exercise N=%d", e.Number), "bin/leasehold exercise"
 	if f.language != "go" {
 		withMake += " IN=" + f.language
@@ -190,29 +202,36 @@ func (f *exerciseFlags) repeatCommand(c *urfave.Context, e exercise.Exercise, jo
 		withMake, direct = fmt.Sprintf("%s SEED=%d", withMake, job.Seed), fmt.Sprintf("%s --seed %d", direct, job.Seed)
 	}
 	if job.IsDefault {
-		return withMake + " STAGE=" + stage
+		withMake += " STAGE=" + stage
+		return withMake, withMake + " HINT=1"
 	}
-	return fmt.Sprintf("%s --stage %s %d '%s'", direct, stage, e.Number, strings.ReplaceAll(c.Args().Get(1), "'", `'\''`))
+	rest := fmt.Sprintf(" --stage %s %d '%s'", stage, e.Number, strings.ReplaceAll(c.Args().Get(1), "'", `'\''`))
+	return direct + rest, direct + " --hint" + rest
 }
 
-func printFailure(out io.Writer, e exercise.Exercise, f *exercise.Failure, repeat string) {
-	const width = 92
+const explanationWidth = 92
+
+func printFailure(out io.Writer, e exercise.Exercise, f *exercise.Failure) {
 	section := func(title string, lines ...string) {
-		if len(lines) > 0 {
-			fmt.Fprintf(out, "\n%s\n", title)
+		lines = slices.Clone(lines)
+		for i, line := range lines {
+			lines[i] = story.OneLine(line) // it may contain text from the student's program
 		}
-		for _, line := range lines {
-			fmt.Fprintf(out, "  %s\n", story.OneLine(line)) // it may contain text from the student's program
-		}
+		printSection(out, title, lines...)
 	}
 	section("What happened:", f.Story...)
 	section("The last lines of output:", f.Output...)
 	if f.Rule > 0 {
-		section(fmt.Sprintf("This breaks rule %d:", f.Rule), wrapWords(e.Rules[f.Rule-1], width)...)
+		section(fmt.Sprintf("This breaks rule %d:", f.Rule), wrapWords(e.Rules[f.Rule-1], explanationWidth)...)
 	}
-	section("What went wrong:", wrapWords(f.Explanation, width)...)
-	if repeat != "" {
-		fmt.Fprintf(out, "\nTo repeat this failure:\n  %s\n", printable(repeat))
+	section("What went wrong:", wrapWords(f.Explanation, explanationWidth)...)
+	section("Hint:", wrapWords(f.Hint, explanationWidth)...)
+}
+
+// printSection prints nothing if there are no lines.
+func printSection(out io.Writer, title string, lines ...string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(out, "\n%s\n  %s\n", title, strings.Join(lines, "\n  "))
 	}
 }
 

@@ -33,8 +33,9 @@ Students can edit their result files. With --run, the command ignores the submit
 exercises and checks the submitted code instead. That runs the students' code with your
 permissions, so use a container or a virtual machine. Predictions cannot be verified.
 
-A missing or malformed submission does not stop the others. The command reports it and exits with
-code 1 after it has printed all grades.`,
+A missing or malformed submission does not stop the others, and neither does an inconclusive check,
+which gives no score. The command reports these problems and exits with code 1 after it has printed
+all grades.`,
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "run", Destination: &f.run, Usage: "check the exercises by running the students' code, which is not sandboxed"},
 			&urfave.BoolFlag{Name: "csv", Destination: &f.csv, Usage: "print the points as CSV, one row per student"},
@@ -61,7 +62,7 @@ func (p *program) grade(c *urfave.Context, f *gradeFlags) error {
 			return err
 		}
 		fmt.Fprintln(p.stderr, "warning: --run executes the students' code with your permissions, without a sandbox")
-		grader.Check = func(student string, e exercise.Exercise, dir string) (exercise.Result, error) {
+		grader.Check = func(student string, e exercise.Exercise, dir string) exercise.Result {
 			job.Dir = dir
 			return p.checkSubmitted(c.Context, student, e, job)
 		}
@@ -98,16 +99,18 @@ func (p *program) grade(c *urfave.Context, f *gradeFlags) error {
 }
 
 // checkSubmitted checks one solution, and reports the progress.
-func (p *program) checkSubmitted(ctx context.Context, student string, e exercise.Exercise, job exercise.Job) (exercise.Result, error) {
-	r, err := e.Check(ctx, job, func(exercise.Stage, bool, time.Duration) {})
-	if err == nil {
-		outcome := fmt.Sprintf("%d of %d stages passed", r.Passed, r.Stages)
-		if r.FailedStage != "" {
-			outcome += ", then " + r.FailedStage + " failed"
-		}
+func (p *program) checkSubmitted(ctx context.Context, student string, e exercise.Exercise, job exercise.Job) exercise.Result {
+	r, _ := e.Check(ctx, job, func(exercise.Stage, exercise.Verdict, time.Duration) {}) // the result has the error as its reason
+	outcome := fmt.Sprintf("%d of %d stages passed", r.Passed, r.Stages)
+	if r.Verdict == exercise.NoVerdict {
+		outcome = string(r.Verdict)
+	} else if r.FailedStage != "" {
+		outcome += ", then " + r.FailedStage + " failed"
+	}
+	if ctx.Err() == nil {
 		fmt.Fprintf(p.stderr, "%s: exercise %d in %s: %s\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), outcome)
 	}
-	return r, err
+	return r
 }
 
 func (p *program) printGrades(class []grade.Student) error {
@@ -128,7 +131,9 @@ func (p *program) printGrades(class []grade.Student) error {
 		row := []string{s.Name, strconv.Itoa(s.Completed), fmt.Sprintf("%d of %d", s.Guessed, s.Asked)}
 		for _, e := range s.Exercises {
 			cell := "-"
-			if e.Submitted {
+			if e.Points == exercise.NoScore {
+				cell = string(exercise.NoVerdict)
+			} else if e.Submitted {
 				cell = fmt.Sprintf("%d of %d", e.Points, grade.ExercisePoints)
 			}
 			row = append(row, cell)
@@ -147,7 +152,11 @@ func (p *program) printGradesAsCSV(class []grade.Student) error {
 	for _, s := range class {
 		row := []string{spreadsheetText(s.Name), strconv.Itoa(s.Completed), strconv.Itoa(s.Guessed), strconv.Itoa(s.Asked)}
 		for _, e := range s.Exercises {
-			row = append(row, strconv.Itoa(e.Points))
+			cell := ""
+			if e.Points != exercise.NoScore {
+				cell = strconv.Itoa(int(e.Points))
+			}
+			row = append(row, cell)
 		}
 		rows = append(rows, append(row, strconv.Itoa(s.Total), strconv.FormatBool(s.Verified), spreadsheetText(strings.Join(s.Problems, " | "))))
 	}

@@ -131,6 +131,20 @@ func TestGrade_GradesEverySubmissionOfAClass(t *testing.T) {
 	}
 }
 
+func TestGrade_ShowsNoScoreForAnInconclusiveResult(t *testing.T) {
+	const result = `{"exercise":"1-fenced-store","verdict":"inconclusive","reason":"a stall","stages_passed":null,"stages":6}`
+	dir := results(t, "alice", map[string]string{"exercises/a.json": result})
+	if rows, stderr := gradeAsCSV(t, 1, dir); rows[0][totalColumn-4] != "" || !strings.Contains(stderr, "must be repeated: a stall") {
+		t.Errorf("got %q and %q", rows, stderr)
+	}
+	if table := run(t, "", "grade", dir).stdout; !strings.Contains(table, "inconclusive") || strings.Contains(table, "of 25") {
+		t.Errorf("got:\n%s", table)
+	}
+	if text := strings.ReplaceAll(run(t, "", "grade", "--json", dir).stdout, " ", ""); !strings.Contains(text, `"points":null`) || !strings.Contains(text, `"stages_passed":null`) {
+		t.Errorf("got:\n%s", text)
+	}
+}
+
 func TestGrade_TextStaysTextInASpreadsheet(t *testing.T) {
 	for name, want := range map[string]string{
 		"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@SUM(A1)": "'@SUM(A1)", " =1": "' =1", "a;=1+1": "a;'=1+1",

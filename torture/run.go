@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/internal/machine"
 	"leasehold/internal/process"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
@@ -71,7 +72,7 @@ type run struct {
 	cluster  *cluster
 	monitor  *monitor
 	nemesis  *nemesis.Nemesis
-	machine  *machine
+	machine  *machine.Meter
 	notes    []string
 }
 
@@ -108,7 +109,6 @@ func (r *run) do(ctx context.Context) (err error) {
 	r.log.Add(history.Run{Title: r.cfg.title(), Seed: r.cfg.Seed, Version: r.cfg.Version, Command: r.cfg.Command})
 	r.monitor = newMonitor(r.cluster, r.log)
 	r.nemesis = nemesis.New(&realNodes{r.cluster, r.monitor, r.log, cancel}, r.cluster.ids(), r.log)
-	r.machine = newMachine(r.cfg.Out)
 	schedule, err := r.cfg.schedule(r.cluster.ids())
 	if err != nil {
 		return err
@@ -126,7 +126,8 @@ func (r *run) play(ctx context.Context, cancel context.CancelCauseFunc, schedule
 		r.nemesis.Supervise(ctx, n.ID)
 	}
 	background.Go(func() { r.monitor.watch(ctx) })
-	background.Go(func() { r.machine.watch(ctx) })
+	r.machine = machine.Watch(r.cfg.Out)
+	background.Go(func() { <-ctx.Done(); r.machine.Stop() })
 	background.Go(func() { newProgress(r).report(ctx) })
 	injecting.Go(func() { r.nemesis.Play(ctx, schedule) })
 	err := work.Run(ctx, r.work())
@@ -169,7 +170,7 @@ func (r *run) finish(ctx context.Context) {
 // outcome checks the history and returns the result.
 func (r *run) outcome() *Outcome {
 	out := &Outcome{Config: r.cfg, History: r.recorder.History(), Applied: r.nemesis.Applied(), Skipped: r.nemesis.Skipped(), Notes: r.notes}
-	out.LateCPU, out.LateDisk = r.machine.late()
+	out.LateCPU, out.LateDisk = r.machine.Longest()
 	if err := r.recorder.Err(); err != nil {
 		out.Notes = append(out.Notes, "the history file is incomplete: "+err.Error())
 	}

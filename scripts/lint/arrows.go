@@ -38,18 +38,21 @@ var arrows = map[string][]string{
 	"client/internal/integration": {},
 
 	// The conformance suite for clients, and the driver that connects the Go client to it.
-	"cli/internal/conformance": {"internal/localcluster", "cli/internal/story"},
+	"cli/internal/conformance": {"internal/localcluster", "internal/machine", "cli/internal/story"},
 	"client/internal/driver":   {"client"},
 
 	// These packages run other programs, and clusters of real nodes, as child processes.
 	"internal/process":      {},
 	"internal/localcluster": {"internal/process", "client"},
 
+	// Measures the delays of this computer, for the checks that run in real time.
+	"internal/machine": {},
+
 	// The conformance suite and the exercises explain failures with this package.
 	"cli/internal/story": {},
 
 	// The exercises of the course: what their checkers share, and the checker of each.
-	"cli/internal/exercise":             {"internal/process", "cli/internal/story"},
+	"cli/internal/exercise":             {"internal/process", "internal/machine", "cli/internal/story"},
 	"cli/internal/exercise/fencedstore": {"cli/internal/exercise"},
 
 	"cli/internal/exercise/leaseclient": {"cli/internal/exercise", "cli/internal/conformance"},
@@ -132,7 +135,7 @@ var arrows = map[string][]string{
 	"torture/sets":          {"torture/internal/recipe"},
 	"torture/mutants":       {"internal/replay"},
 	"torture/mutants/build": {"torture/mutants"},
-	"torture":               {"torture/check", "torture/work", "torture/sets", "torture/internal/nemesis", "picture", "internal/localcluster"},
+	"torture":               {"torture/check", "torture/work", "torture/sets", "torture/internal/nemesis", "picture", "internal/localcluster", "internal/machine"},
 
 	// Real and simulated clusters share the code that generates and plays fault schedules.
 	"internal/steps":           {"faults"},

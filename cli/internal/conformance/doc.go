@@ -16,6 +16,9 @@
 // cluster has granted a lease to a rival, and only then asks the driver for the state of its own
 // grant. Any reply other than "lost" proves that there were two holders, however slow the machine.
 //
+// Some checks do need a deadline. A trial is inconclusive if the client has missed a deadline while
+// the machine stalled, or if the trial itself has missed the moment at which a mistake shows.
+//
 // A failure has a message for the client's author. The checker of the lease client exercise writes
 // its own explanation instead, from the [Violation] and the [Evidence].
 //

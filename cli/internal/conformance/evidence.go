@@ -12,23 +12,24 @@ type Violation string
 
 // These violations prove a mistake, however slow the machine was.
 const (
-	Crashed      Violation = "the driver ended early"
-	Hangs        Violation = "a command got no reply"
-	KeepsRunning Violation = "the driver did not exit"
-	WrongTTL     Violation = "the grant has another TTL than requested"
-	RenewsFast   Violation = "far too many renewals were sent"
-	Expired      Violation = "a lease counted as held after it had expired"
-	TwoHolders   Violation = "a lease counted as held after a rival had received it"
-	NoMargin     Violation = "a lease counted as held in the last twentieth of its TTL"
-	NotUncertain Violation = "a lease was not uncertain after half of its TTL"
-	Revived      Violation = "a lost lease counted as held again"
-	FalseGrant   Violation = "a forged grant was believed"
-	BadRequestID Violation = "a request ID was missing, or changed in a retry"
-	ExtraLoss    Violation = "a loss was reported twice, or after a release"
+	Crashed         Violation = "the driver ended early"
+	WrongTTL        Violation = "the grant has another TTL than requested"
+	Expired         Violation = "a lease counted as held after it had expired"
+	TwoHolders      Violation = "a lease counted as held after a rival had received it"
+	NoMargin        Violation = "a lease counted as held in the last twentieth of its TTL"
+	NotUncertain    Violation = "a lease was not uncertain after half of its TTL"
+	Revived         Violation = "a lost lease counted as held again"
+	FalseGrant      Violation = "a forged grant was believed"
+	BadRequestID    Violation = "a request ID was missing, or changed in a retry"
+	ReusedRequestID Violation = "a request ID was used again after a restart"
+	ExtraLoss       Violation = "a loss was reported twice, or after a release"
 )
 
 // A correct client can commit these violations if the machine stalls for seconds.
 const (
+	Hangs          Violation = "a command got no reply"
+	KeepsRunning   Violation = "the driver did not exit"
+	RenewsFast     Violation = "far too many renewals were sent"
 	CallFailed     Violation = "a call failed that should have succeeded"
 	WrongError     Violation = "a call did not fail with the right error"
 	WrongGrant     Violation = "the reported grant is not the cluster's"
@@ -45,14 +46,14 @@ const (
 	StateBlocks    Violation = "reading the state waited for a renewal"
 )
 
-// MayBeStall reports whether an overloaded machine can cause the violation.
+// MayBeStall reports whether an overloaded machine may cause the violation. It assumes so for a
+// failure without a class.
 func (v Violation) MayBeStall() bool {
 	switch v {
-	case CallFailed, WrongError, WrongGrant, WrongState, NotReleased, NotSent, GaveUp, StaysUncertain,
-		SilentLoss, NoReason, RetriedRefusal, LateRetry, BlocksRival, StateBlocks:
-		return true
+	case Crashed, WrongTTL, Expired, TwoHolders, NoMargin, NotUncertain, Revived, FalseGrant, BadRequestID, ReusedRequestID, ExtraLoss:
+		return false
 	}
-	return false
+	return true
 }
 
 // Evidence is what happened between the suite and its first driver, in a form that programs can
@@ -120,6 +121,7 @@ const (
 	NewLeader
 	ClientPaused
 	ClientResumed
+	ClientRestarted
 	Revoked
 	RivalGranted
 	InputClosed

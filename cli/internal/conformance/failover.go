@@ -63,6 +63,27 @@ func mustKeepRequestID(d *driver) {
 	}
 }
 
+// restartedClient shows request IDs that are unique only within a process, such as those from a
+// counter. It compares the IDs itself, because the server would notice the repetition only if both
+// processes used the same holder name.
+func restartedClient(t *trial) {
+	first := t.startDriver(command{})
+	first.hold(job, longTTL).release()
+	first.process.Kill()
+	t.story.Notef("fault", "the client's process is killed and started again")
+	t.record(Incident{Kind: ClientRestarted})
+	before := first.network.sent("acquire")
+
+	second := t.startDriverOn(first.network, t.config.Driver, command{})
+	r := second.next(second.acquire(job, longTTL, 0))
+	for _, again := range second.network.sent("acquire")[len(before):] {
+		if again.requestID != "" && slices.ContainsFunc(before, func(old request) bool { return old.requestID == again.requestID }) {
+			t.violatef(ReusedRequestID, "After a restart, the client used the request ID %q again. If the holder name is the same too, the server takes the new acquire for a retry, and refuses it with request_ended. Choose a random ID instead of counting.", story.OneLine(again.requestID))
+		}
+	}
+	second.accept(r)
+}
+
 func lostRenewalResponse(t *trial) {
 	d := t.startDriver(command{})
 	g := d.hold(job, shortTTL)
@@ -80,6 +101,9 @@ func finalLoss(t *trial) {
 	d.network.inject("the responses to all renewals are lost", func(r request) fate { return fate{drop: r.succeeded("renew")} })
 	g.expectLoss()
 	d.network.heal()
+	if t.lease(job).Token != g.token {
+		t.missf("the grant had expired before the network worked again, so no renewal could revive it")
+	}
 	for end := time.Now().Add(shortTTL); time.Now().Before(end); t.sleep(200 * time.Millisecond) {
 		if state := g.state(); believesHeld(state) {
 			t.violatef(Revived, "The client reported the loss of %s, and later said that it is %s. %s", job, state, ruleLossIsFinal)
@@ -141,9 +165,14 @@ func replayedGrant(t *trial) {
 	id := d.acquire(job, shortTTL, 0)
 	t.awaitFault(d.network, "acquire")
 	rival := t.rivalWaits(job)
+	expired := time.Now()
 	if r := d.next(id); r.Type == "acquired" {
-		g := d.grantOf(r)
+		g, asked := d.grantOf(r), time.Now()
 		g.mustBeLost(g.state(), rival.Token, "The response had \"replayed\":true, so the TTL began with an earlier attempt. Count from before the first attempt, or renew the grant before you return it.")
+		// A client that counts from its retry gives up the lease at most slowResponse later.
+		if late := expired.Sub(g.started()) - shortTTL + time.Since(asked); late > slowResponse/2 {
+			t.missf("the state was read only %v after the TTL had passed", late.Round(time.Millisecond))
+		}
 	}
 }
 
@@ -165,7 +194,7 @@ func giveUp(t *trial) {
 	t.sleep(500 * time.Millisecond) // for requests that were sent just before the call returned
 	returned := time.Now()
 	d.network.heal()
-	t.sleep(4 * time.Second)
+	t.linger(4 * time.Second)
 	if late := d.network.sentSince("acquire", returned); len(late) > 0 {
 		t.violatef(LateRetry, "The client sent an acquire after the call had failed. Nobody would use or release its grant, so stop all retries before you return.")
 	}
@@ -179,6 +208,7 @@ func falseGrant(t *trial) {
 		func(request) string { return `{"status":"ok"}` },
 		func(r request) string { return forgedGrant("another/lease", r.holder, 7) },
 		func(r request) string { return forgedGrant(r.name, "another-holder", 7) },
+		func(r request) string { return forgedGrant(r.name, r.holder, 0) },
 	} {
 		d.network.inject("another server responds to acquires and renewals", func(r request) fate {
 			if r.op != "acquire" && r.op != "renew" {
@@ -203,10 +233,9 @@ func falseRenewal(t *trial) {
 		if r.op != "renew" {
 			return fate{}
 		}
-		if count++; count%2 == 0 {
-			return fate{status: http.StatusOK, body: `{"status":"ok"}`}
-		}
-		return fate{status: http.StatusOK, body: forgedGrant(r.name, r.holder, r.token+1)}
+		bodies := []string{`{"status":"ok"}`, forgedGrant(r.name, r.holder, r.token+1), forgedGrant("another/lease", r.holder, r.token)}
+		count++
+		return fate{status: http.StatusOK, body: bodies[count%len(bodies)]}
 	})
 	t.awaitFault(d.network, "renewal")
 	g.mustBeLostBeforeRival(ruleFitsRequest)

@@ -25,8 +25,10 @@ func (d *driver) hold(name string, ttl time.Duration) grant {
 }
 
 // granted waits until an acquire has succeeded, and checks that the cluster agrees.
-func (d *driver) granted(id int) grant {
-	r := d.next(id)
+func (d *driver) granted(id int) grant { return d.accept(d.next(id)) }
+
+// accept is like granted, for a reply that has already arrived.
+func (d *driver) accept(r reply) grant {
 	if r.Type == "error" && d.network != nil {
 		if sent := d.network.sent("acquire"); len(sent) > 0 && sent[len(sent)-1].status == http.StatusTemporaryRedirect {
 			d.t.violatef(CallFailed, "A follower redirected the acquire, and the driver wrote %s. After a 307, send the same request, with its body, to the URL in the Location header.", r.line)
@@ -147,18 +149,35 @@ func (g grant) started() time.Time {
 	return at
 }
 
-// mustBeLostByDeadline is mustBeLostBeforeRival for a grant with the short TTL, for which nothing
-// has been confirmed that was sent after start. It also reads the state at the latest time that the
-// client's deadline can have, which shows a deadline that is only slightly late. A slow machine
-// delays that check, which cannot fail a correct client.
-func (g grant) mustBeLostByDeadline(start time.Time, rule string) {
-	g.d.t.sleep(time.Until(start.Add(shortTTL - shortTTL/20)))
+// mustBeLostByDeadline is mustBeLostBeforeRival for a grant for which nothing has been confirmed
+// that was sent after start. It also reads the state at the latest time that the client's deadline
+// can have, which shows a deadline that is only slightly late.
+//
+// A slow machine delays that reading, which cannot fail a correct client. But from the time tooLate
+// on, a client with the mistake says "lost" too, so a later reading proves nothing.
+func (g grant) mustBeLostByDeadline(start, tooLate time.Time, rule string) {
+	t := g.d.t
+	t.sleep(time.Until(start.Add(validity(g.ttl()))))
 	atDeadline := g.state()
+	if late := time.Since(tooLate); late >= 0 {
+		t.missf("the state at the client's deadline was read %v too late to show a late deadline", late.Round(time.Millisecond))
+	}
 	g.mustBeLostBeforeRival(rule)
 	if believesHeld(atDeadline) {
-		g.d.t.violatef(NoMargin, "The client said that %s is %s during the last twentieth of the TTL. Give up a lease that much earlier, because the server's clock may run faster than the client's. %s", g.name, atDeadline, rule)
+		t.violatef(NoMargin, "The client said that %s is %s during the last twentieth of the TTL. Give up a lease that much earlier, because the server's clock may run faster than the client's. %s", g.name, atDeadline, rule)
 	}
 }
+
+// mustCountFromSend checks the deadline of a grant whose last confirmation was delayed.
+func (g grant) mustCountFromSend(delay time.Duration) {
+	start := g.started()
+	g.mustBeLostByDeadline(start, start.Add(delay+validity(g.ttl())), ruleCountFromSend)
+}
+
+func (g grant) ttl() time.Duration { return g.d.calls[g.id-1].TTL }
+
+// validity returns how long a confirmed request lets a client hold a lease.
+func validity(ttl time.Duration) time.Duration { return ttl - ttl/20 }
 
 // mustBeLost checks a state that the driver reported after a rival had received rivalToken.
 func (g grant) mustBeLost(state string, rivalToken uint64, rule string) {

@@ -47,7 +47,7 @@ func refusals(t *trial) {
 	}
 	d.expectError(d.acquire("not a name", shortTTL, 0), "InvalidArgument", "a name must not contain spaces")
 
-	t.sleep(time.Second)
+	t.linger(time.Second)
 	refused := make(map[string]bool)
 	for _, r := range d.network.sent("acquire") {
 		if r.status != http.StatusConflict && r.status != http.StatusBadRequest {
@@ -108,13 +108,20 @@ func revoke(t *trial) {
 
 func cutOff(t *trial) {
 	d := t.startDriver(command{})
-	g := d.hold(job, shortTTL)
-	// Every confirmed request was sent before the cut. A slow machine only makes the checks later,
-	// which cannot fail a correct client.
+	// A missing margin shows only if the acquire and a reading of the state together take less time
+	// than the margin. After a miss, the margin is therefore wider, and the client has warmed up.
+	ttl := shortTTL << t.attempt
+	if t.attempt > 0 {
+		d.hold("jobs/warm-up", longTTL).release()
+	}
+	called := time.Now()
+	r := d.next(d.acquire(job, ttl, 0))
+	// Every confirmed request was sent between the call and the cut.
 	d.network.cutOff()
 	cut := time.Now()
+	g := d.accept(r)
 	heldAfterHalf := readStateWhileCutOff(g, cut)
-	g.mustBeLostByDeadline(cut, "A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
+	g.mustBeLostByDeadline(cut, called.Add(ttl), "A client must give up its lease when the TTL, less a margin, has passed since it sent the last successful request, even while a renewal is still in flight.")
 	if heldAfterHalf {
 		t.violatef(NotUncertain, "The client said that %s is held, although no renewal had been confirmed for half of the TTL. From then on the state is uncertain, so that the program begins no new work.", job)
 	}
@@ -131,17 +138,17 @@ func cutOff(t *trial) {
 // the machine may have stalled. The client therefore passes if even one reply arrives while a
 // renewal hangs, which cannot happen if it holds a lock during the request.
 func readStateWhileCutOff(g grant, cut time.Time) (heldAfterHalf bool) {
-	t, n := g.d.t, g.d.network
+	t, n, ttl := g.d.t, g.d.network, g.ttl()
 	// A client takes its lock before the proxy sees the renewal. A read between those two moments
 	// would block until the deadline without counting as evidence, so the first read comes later.
-	t.poll(time.Until(cut.Add(shortTTL/2)), func() bool { return len(n.sentSince("renew", cut)) > 0 })
+	t.poll(time.Until(cut.Add(ttl/2)), func() bool { return len(n.sentSince("renew", cut)) > 0 })
 	var waited time.Duration
-	independent := false
-	for asked := cut; asked.Sub(cut) < shortTTL*3/4; {
+	independent, readAfterHalf := false, false
+	for asked := cut; asked.Sub(cut) < ttl*3/4; {
 		hanging := slices.IndexFunc(n.sentSince("renew", cut), func(r request) bool { return r.ended == 0 })
 		asked = time.Now()
-		if g.state() == held && asked.Sub(cut) >= shortTTL/2 {
-			heldAfterHalf = true
+		if state := g.state(); asked.Sub(cut) >= ttl/2 && time.Since(cut) < ttl*9/10 {
+			readAfterHalf, heldAfterHalf = true, heldAfterHalf || state == held
 		}
 		took := time.Since(asked)
 		t.sleep(100 * time.Millisecond) // also lets the proxy notice a connection that was closed before the reply
@@ -150,8 +157,11 @@ func readStateWhileCutOff(g grant, cut time.Time) (heldAfterHalf bool) {
 			independent = independent || n.sentSince("renew", cut)[hanging].ended == 0
 		}
 	}
-	if !independent && waited > shortTTL/8 {
+	if !independent && waited > ttl/8 {
 		t.violatef(StateBlocks, "Reading the state of %s took %v, and never returned while a renewal was in flight. Do not hold a lock during a request, because the program must learn in time that its lease is uncertain.", g.name, waited.Round(time.Millisecond))
+	}
+	if !readAfterHalf {
+		t.missf("the state could not be read while it should have been uncertain")
 	}
 	return heldAfterHalf
 }
@@ -174,8 +184,7 @@ func slowAcquire(t *trial) {
 		}
 		d.mustHaveType(r, "acquired")
 		d.network.cutOff()
-		g := d.confirm(r)
-		g.mustBeLostByDeadline(g.started(), ruleCountFromSend)
+		d.confirm(r).mustCountFromSend(delay)
 		d.network.heal()
 	}
 }
@@ -196,7 +205,7 @@ func slowRenewal(t *trial) {
 			return fate{}
 		})
 		t.awaitFault(d.network, "renewal")
-		g.mustBeLostByDeadline(g.started(), ruleCountFromSend)
+		g.mustCountFromSend(delay)
 		d.network.heal()
 	}
 }

@@ -29,6 +29,10 @@ var mistakes = []struct {
 		"request.go", "\tbody := r.body\n", "\tbody := bytes.Replace(r.body, []byte(`\"request_id\":\"`), fmt.Append(nil, `\"request_id\":\"`, time.Now().UnixNano()), 1)\n",
 	},
 	{
+		"has no margin", "cut-off", "during the last twentieth of the TTL",
+		"deadline.go", "sent.Add(ttl - margin(ttl))", "sent.Add(ttl)",
+	},
+	{
 		"trusts a waited grant without renewing it", "stale-waited-grant", "trusted a waited grant without renewing it",
 		"acquire.go", "\tl := newLease(c, ctx, g, o.ttl(), begun)", "\tif state.wait > 0 {\nbegun = time.Now()\n}\nl := newLease(c, ctx, g, o.ttl(), begun)",
 	},

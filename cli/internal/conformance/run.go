@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"time"
 
+	"leasehold/internal/machine"
 	"leasehold/internal/process"
 )
 
@@ -25,8 +26,11 @@ type Config struct {
 // Result is the outcome of one scenario.
 type Result struct {
 	Scenario Scenario
-	// Failure explains which rule the client has broken. It is empty if the client has passed.
+	// Failure explains which rule the client has broken.
 	Failure string
+	// Inconclusive says why the scenario could not be measured. The client has passed if both Failure
+	// and Inconclusive are empty, and at most one of them is set.
+	Inconclusive string
 	// Violation and Evidence describe the failure for a caller that explains it in its own words.
 	Violation Violation
 	Evidence  Evidence
@@ -50,6 +54,8 @@ func Run(ctx context.Context, config Config, scenarios []Scenario, report func(R
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	meter := machine.Watch("")
+	defer meter.Stop()
 
 	// One goroutine starts the trials in order. Each result has a channel that receives one value.
 	results := make([]chan Result, len(scenarios))
@@ -64,7 +70,7 @@ func Run(ctx context.Context, config Config, scenarios []Scenario, report func(R
 				defer func() { <-slots }()
 				var r Result
 				if ctx.Err() == nil {
-					r = runTrial(ctx, config, s)
+					r = untilConclusive(ctx, func(attempt int) Result { return runTrial(ctx, config, s, attempt, meter.Begin()) })
 				}
 				if r.err != nil {
 					cancel(fmt.Errorf("scenario %s: %w", s.Name, r.err))
@@ -79,4 +85,29 @@ func Run(ctx context.Context, config Config, scenarios []Scenario, report func(R
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// maxAttempts limits how often an inconclusive scenario is run.
+const maxAttempts = 3
+
+// untilConclusive repeats a trial until it has a verdict. The attempts count from 0.
+func untilConclusive(ctx context.Context, trial func(attempt int) Result) (r Result) {
+	for attempt := range maxAttempts {
+		if r = trial(attempt); r.Inconclusive == "" || ctx.Err() != nil {
+			break
+		}
+	}
+	return r
+}
+
+// settle decides whether the result of a trial counts. stall describes the delays of the machine
+// during the trial, and missed describes a moment that the trial has missed. Both may be empty.
+func (r Result) settle(stall, missed string) Result {
+	switch failed := r.Failure != ""; {
+	case stall != "" && (r.err != nil || failed && r.Violation.MayBeStall()):
+		r.Failure, r.Violation, r.err, r.Inconclusive = "", "", nil, stall
+	case !failed:
+		r.Inconclusive = missed
+	}
+	return r
 }

@@ -33,6 +33,7 @@ func Scenarios() []Scenario {
 		{Level: 2, Name: "leader-killed", run: holdThroughFailover((*cluster).kill), About: "a lease survives a crash of the leader"},
 		{Level: 2, Name: "leader-paused", run: holdThroughFailover((*cluster).pause), About: "a lease survives a pause of the leader"},
 		{Level: 2, Name: "lost-acquire-response", run: lostAcquireResponse, About: "an acquire is retried with the same request ID"},
+		{Level: 2, Name: "restarted-client", run: restartedClient, About: "a request ID is not used again after a restart"},
 		{Level: 2, Name: "lost-renewal-response", run: lostRenewalResponse, About: "a renewal without a response is not a loss"},
 		{Level: 2, Name: "final-loss", run: finalLoss, About: "a lost lease stays lost, even if it could still be renewed"},
 		{Level: 2, Name: "lost-release-response", run: lostReleaseResponse, About: "a release is retried"},

@@ -97,6 +97,9 @@ func runScenario(t *testing.T, s Scenario, driver ...string) Result {
 	if err := Run(t.Context(), config, []Scenario{s}, func(r Result) { result = r }); err != nil {
 		t.Fatal(err)
 	}
+	if result.Inconclusive != "" {
+		t.Fatalf("inconclusive: %s\n%s", result.Inconclusive, explain(result))
+	}
 	return result
 }
 

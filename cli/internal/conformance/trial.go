@@ -11,6 +11,7 @@ import (
 	"leasehold/cli/internal/story"
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/machine"
 )
 
 const (
@@ -19,6 +20,14 @@ const (
 	// startTimeout is how long a process may take to start. The command of a driver may compile it.
 	startTimeout = time.Minute
 )
+
+// slack returns the least time that a correct client has to spare before it commits a violation.
+func slack(v Violation) time.Duration {
+	if v == Hangs || v == KeepsRunning {
+		return patience / 2 // a call may use the other half for its retries
+	}
+	return shortTTL / 2
+}
 
 // trial is one run of a scenario. As in package testing, the scenario runs on a goroutine of its
 // own, which failf and abortf end.
@@ -29,14 +38,16 @@ type trial struct {
 	story   *story.Story
 	cluster *cluster
 	drivers []*driver
+	attempt int // number of inconclusive trials of this scenario before this trial
 
 	cleanups []func()
+	missed   string // see missf
 	result   Result
 }
 
 // runTrial runs a scenario, and returns after all its processes have ended.
-func runTrial(ctx context.Context, config Config, s Scenario) Result {
-	t := &trial{ctx: ctx, config: config, story: story.New(), result: Result{Scenario: s}}
+func runTrial(ctx context.Context, config Config, s Scenario, attempt int, period machine.Period) Result {
+	t := &trial{ctx: ctx, config: config, attempt: attempt, story: story.New(), result: Result{Scenario: s}}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -51,6 +62,7 @@ func runTrial(ctx context.Context, config Config, s Scenario) Result {
 		s.run(t)
 	}()
 	<-done
+	t.result = t.result.settle(period.Stalled(slack(t.result.Violation)), t.missed)
 	t.result.Timeline, t.result.Took = t.story.Timeline(), t.story.Elapsed()
 	if len(t.drivers) > 0 {
 		t.drivers[0].collect(&t.result.Evidence)
@@ -86,6 +98,13 @@ func (t *trial) violatef(v Violation, format string, args ...any) {
 	t.failf(format, args...)
 }
 
+// missf records that the trial came too late to see a mistake, so that it cannot pass. The trial
+// continues, because it may still prove another mistake.
+func (t *trial) missf(format string, args ...any) {
+	t.missed = fmt.Sprintf(format, args...)
+	t.story.Notef("suite", "%s", t.missed)
+}
+
 // focus names the lease that the next checks concern.
 func (t *trial) focus(name string) {
 	if name != "" {
@@ -110,6 +129,15 @@ func (t *trial) sleep(d time.Duration) {
 	case <-time.After(d):
 	case <-t.ctx.Done():
 		t.abortf("%w", context.Cause(t.ctx))
+	}
+}
+
+// linger gives the client time to send a request that it must not send. It sleeps in short steps, so
+// that a stall of the machine does not use up that time.
+func (t *trial) linger(d time.Duration) {
+	const step = 100 * time.Millisecond
+	for range d / step {
+		t.sleep(step)
 	}
 }
 
@@ -169,7 +197,7 @@ func (t *trial) rivalAcquires(a wire.AcquireRequest) wire.Grant {
 	a.Holder, a.TTLMillis = rivalHolder, time.Hour.Milliseconds()
 	g, err := t.cluster.API.Acquire(t.ctx, a)
 	if refusal, ok := err.(*client.Error); ok && refusal.Holder() != "" {
-		t.violatef(BlocksRival, "A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up. On an overloaded machine, repeated changes of leader can also cause this, because each restarts the TTL.", a.Name, describeLease(*refusal.Lease))
+		t.violatef(BlocksRival, "A rival could not get %s, because the lease is still %s. The client uses a TTL that it was not given, or renews a lease that it should have given up.", a.Name, describeLease(*refusal.Lease))
 	}
 	t.must(err, "acquire "+a.Name+" as the rival")
 	t.story.Notef("cluster", "grants %s to a rival, with token %d", a.Name, g.Token)

@@ -136,7 +136,7 @@ func cancelWait(t *trial) {
 		t.failf("The cancelled request is still in the queue of %s. Close its connection to give up the position.", job)
 	}
 	t.rivalReleases(rival)
-	t.sleep(time.Second)
+	t.linger(time.Second)
 	if l := t.lease(job); l.Token != 0 {
 		t.failf("After the cancellation, %s is %s. Send no retry of a cancelled acquire.", job, describeLease(l))
 	}

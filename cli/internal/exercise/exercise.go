@@ -1,17 +1,20 @@
 // Package exercise checks a student's solution of one of the exercises in examples/exercises.
 //
 // An [Exercise] is a sequence of stages. [Exercise.Check] runs them in order and stops at the first
-// [Failure], which tells the student what happened and which rule it broke. Each exercise has its
-// stages in a package below this one.
+// [Failure], which tells the student what happened and which rule it broke. A stage that could not
+// measure is [Inconclusive], and the check then gives no score. Each exercise has its stages in a
+// package below this one.
 package exercise
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"time"
 
+	"leasehold/internal/machine"
 	"leasehold/internal/process"
 )
 
@@ -33,9 +36,12 @@ type Exercise struct {
 type Stage struct {
 	Name  string
 	About string // what must hold
-	// Check returns nil if the solution passes, a [*Failure] if it does not, and any other error if
-	// the stage could not run. It must end soon after its context, and leave no process behind.
+	// Check returns nil if the solution passes, a [*Failure] if it does not, [Inconclusive] if it could
+	// not measure, and any other error if the stage could not run. It must end soon after its
+	// context, and leave no process behind.
 	Check func(context.Context, *Job) error
+	// Limit is the time limit of the stage. If it is 0, the limit is three minutes.
+	Limit time.Duration
 }
 
 // Job is one check of one solution. All its paths are absolute.
@@ -54,11 +60,15 @@ type Job struct {
 	SeedGiven bool
 	// Verbose asks for the whole story of a failure instead of the shortest.
 	Verbose bool
+	// Hint asks for the hint of a failure.
+	Hint bool
 	// Notef prints a line for the student.
 	Notef func(format string, args ...any)
 
 	// Scratch is a temporary directory. [Exercise.Check] creates and removes it.
 	Scratch string
+	// Machine measures the delays of this computer. [Exercise.Check] starts and stops it.
+	Machine *machine.Meter
 	// Command starts the student's program. [Build] sets it.
 	Command []string
 }
@@ -69,82 +79,101 @@ type Failure struct {
 	Story []string `json:"story,omitempty"`
 	// Rule is the number of the rule that was broken, or 0 if no rule applies.
 	Rule int `json:"rule,omitempty"`
-	// Explanation says what was wrong and names the likely mistake.
+	// Explanation says what the check has observed. It must not give away the solution.
 	Explanation string `json:"explanation"`
+	// Hint names the likely mistake and its remedy. [Exercise.Check] removes it unless [Job.Hint] is set.
+	Hint string `json:"hint,omitempty"`
 	// Output is the end of the output of the student's program or of the compiler.
 	Output []string `json:"output,omitempty"`
 }
 
 func (f *Failure) Error() string { return f.Explanation }
 
-// Result is the outcome of a check. It is also the format of the result files in data/exercises.
-type Result struct {
-	Exercise string `json:"exercise"`
-	Passed   int    `json:"stages_passed"`
-	Stages   int    `json:"stages"`
-	// FailedStage is empty if all stages passed, or if the work could not be prepared.
-	FailedStage string   `json:"failed_stage,omitempty"`
-	Failure     *Failure `json:"failure,omitempty"`
-}
+// Inconclusive is the error of a stage that could not measure what it checks. Its text says why.
+type Inconclusive string
 
-// TimeLimit bounds the stages of one check together. Compiling does not count, because the first
-// build on a machine can take minutes; it has a limit of its own.
-const (
-	TimeLimit    = 115 * time.Second
-	prepareLimit = 10 * time.Minute
-)
+func (i Inconclusive) Error() string { return string(i) }
 
-// ErrOutOfTime is the failure of a check that has reached its time limit.
-var ErrOutOfTime = &Failure{Explanation: "The check ran out of time. Either the program is very slow or waits forever, " +
-	"or this machine is overloaded. Close other programs and run the check again."}
+// Compiling has a limit of its own, because the first build on a machine can take minutes.
+const stageLimit, prepareLimit = 3 * time.Minute, 10 * time.Minute
 
-// Check prepares the job and runs the stages until one fails. It calls report after each stage. It
-// returns an error only if the check could not finish, and the result then counts the stages that
-// had passed.
-func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, passed bool, took time.Duration)) (Result, error) {
+// Check prepares the job and runs the stages until one does not pass. It calls report after each
+// stage. If the check could not run, it returns the error, together with an inconclusive result.
+func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, v Verdict, took time.Duration)) (Result, error) {
 	result := Result{Exercise: e.Name, Stages: len(e.Stages)}
-	if !process.Supported {
-		return result, errors.New("the exercises need a Unix system, such as Linux, macOS or WSL")
-	}
-	var err error
-	if job.Scratch, err = os.MkdirTemp("", "leasehold-exercise-"); err != nil {
-		return result, err
-	}
-	defer os.RemoveAll(job.Scratch)
-
-	result.Failure, err = runUntil(ctx, time.Now().Add(prepareLimit), e.Prepare, &job)
-	if err != nil || result.Failure != nil {
-		return result, err
-	}
-	deadline := time.Now().Add(TimeLimit)
-	for _, s := range e.Stages {
-		begun := time.Now()
-		if result.Failure, err = runUntil(ctx, deadline, s.Check, &job); err != nil {
-			return result, fmt.Errorf("stage %s: %w", s.Name, err)
+	stage, err := e.runStages(ctx, &job, func(s Stage, v Verdict, took time.Duration) {
+		if report(s, v, took); v == Passed {
+			result.Passed++
 		}
-		report(s, result.Failure == nil, time.Since(begun))
-		if result.Failure != nil {
-			result.FailedStage = s.Name
-			break
+	})
+	switch result.Verdict = verdictOf(err); result.Verdict {
+	case Passed:
+	case Failed:
+		result.FailedStage = stage
+		if result.Failure, _ = errors.AsType[*Failure](err); !job.Hint {
+			result.Failure.Hint = ""
 		}
-		result.Passed++
+	case NoVerdict:
+		if stage != "" {
+			err = fmt.Errorf("stage %s: %w", stage, err)
+		}
+		result.Passed, result.Reason = NoScore, err.Error()
+		if _, ok := errors.AsType[Inconclusive](err); !ok {
+			return result, err
+		}
 	}
 	return result, nil
 }
 
-// runUntil runs a step and separates the student's mistakes from other errors. A step that is cut
-// short may report anything, so its own error then does not count.
-func runUntil(ctx context.Context, deadline time.Time, step func(context.Context, *Job) error, job *Job) (*Failure, error) {
-	limited, cancel := context.WithDeadline(ctx, deadline)
+// runStages returns the first error of a stage, and the name of that stage.
+func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Verdict, time.Duration)) (stage string, err error) {
+	if !process.Supported {
+		return "", errors.New("the exercises need a Unix system, such as Linux, macOS or WSL")
+	}
+	if job.Scratch, err = os.MkdirTemp("", "leasehold-exercise-"); err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(job.Scratch)
+	job.Machine = machine.Watch(job.Scratch)
+	defer job.Machine.Stop()
+
+	if err := runWithin(ctx, prepareLimit, e.Prepare, job); err == errOutOfTime {
+		return "", Inconclusive(fmt.Sprintf("the solution was not compiled within %v", prepareLimit))
+	} else if err != nil {
+		return "", err
+	}
+	for _, s := range e.Stages {
+		limit, begun, period := cmp.Or(s.Limit, stageLimit), time.Now(), job.Machine.Begin()
+		err := runWithin(ctx, limit, s.Check, job)
+		if err == errOutOfTime {
+			err = outOfTime(limit, period.Busy(limit))
+		}
+		if ctx.Err() == nil {
+			report(s, verdictOf(err), time.Since(begun))
+		}
+		if err != nil {
+			return s.Name, err
+		}
+	}
+	return "", nil
+}
+
+var errOutOfTime = errors.New("out of time")
+
+// runWithin runs a step with a time limit. A step that is cut short may report anything, so its own
+// error then does not count.
+func runWithin(ctx context.Context, limit time.Duration, step func(context.Context, *Job) error, job *Job) error {
+	limited, cancel := context.WithTimeoutCause(ctx, limit, errOutOfTime)
 	defer cancel()
 	err := step(limited, job)
-	switch failure, failed := errors.AsType[*Failure](err); {
-	case ctx.Err() != nil:
-		return nil, context.Cause(ctx)
-	case limited.Err() != nil:
-		return ErrOutOfTime, nil
-	case failed:
-		return failure, nil
+	return cmp.Or(context.Cause(limited), err)
+}
+
+// outOfTime blames the solution for a stage that has reached its limit, unless the machine had delays.
+func outOfTime(limit time.Duration, delays string) error {
+	if delays != "" {
+		return Inconclusive(fmt.Sprintf("the time limit of %v has passed, but %s", limit, delays))
 	}
-	return nil, err
+	return &Failure{Explanation: fmt.Sprintf("The stage did not finish within %v, although this machine was responsive. "+
+		"Your program is very slow, or waits forever.", limit)}
 }

@@ -2,32 +2,69 @@ package exercise
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
+type step = func(context.Context, *Job) error
+
+func returns(err error) step { return func(context.Context, *Job) error { return err } }
+
+// check runs the steps as the stages a, b and c, each with a limit of one second.
+func check(t *testing.T, job Job, steps ...step) (result string, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		e := Exercise{Name: "e", Prepare: returns(nil)}
+		for i, s := range steps {
+			e.Stages = append(e.Stages, Stage{Name: "abc"[i : i+1], Check: s, Limit: time.Second})
+		}
+		var r Result
+		r, err = e.Check(t.Context(), job, func(Stage, Verdict, time.Duration) {})
+		text, _ := json.Marshal(r)
+		result = string(text)
+	})
+	return result, err
+}
+
 func TestCheck_StopsAtTheFirstStageThatDoesNotPass(t *testing.T) {
 	mistake, broken := &Failure{Explanation: "a mistake"}, errors.New("no disk")
-	pass := func(context.Context, *Job) error { return nil }
 	for name, tt := range map[string]struct {
-		second  func(context.Context, *Job) error
-		failure *Failure
-		err     error
+		second step
+		want   string
+		err    error
 	}{
-		"mistake": {func(context.Context, *Job) error { return mistake }, mistake, nil},
-		"error":   {func(context.Context, *Job) error { return broken }, nil, broken},
-		// A stage that is cut short must not blame the student for what it then sees.
-		"time limit": {func(ctx context.Context, _ *Job) error { <-ctx.Done(); return mistake }, ErrOutOfTime, nil},
+		"mistake":      {returns(mistake), `"verdict":"failed","stages_passed":1,"stages":3,"failed_stage":"b","failure":{"explanation":"a mistake"}}`, nil},
+		"inconclusive": {returns(Inconclusive("too late")), `"verdict":"inconclusive","reason":"stage b: too late","stages_passed":null,"stages":3}`, nil},
+		"error":        {returns(broken), `"verdict":"inconclusive","reason":"stage b: no disk","stages_passed":null,"stages":3}`, broken},
+		// The machine is responsive in a bubble. What the stage sees after it is cut short does not count.
+		"hang": {func(ctx context.Context, _ *Job) error { <-ctx.Done(); return mistake }, `"failed_stage":"b","failure":{"explanation":"The stage did not finish within 1s`, nil},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			e := Exercise{Prepare: pass, Stages: []Stage{{Check: pass}, {Check: tt.second}, {Check: pass}}}
-			begun := time.Now()
-			r, err := e.Check(t.Context(), Job{}, func(Stage, bool, time.Duration) {})
-			if took := time.Since(begun); r.Passed != 1 || r.Failure != tt.failure || !errors.Is(err, tt.err) || took > 2*time.Minute {
-				t.Errorf("%s: got %+v and %v after %v", name, r, err, took)
-			}
-		})
+		if got, err := check(t, Job{}, returns(nil), tt.second, returns(nil)); !strings.Contains(got, tt.want) || !errors.Is(err, tt.err) {
+			t.Errorf("%s: got %s and %v", name, got, err)
+		}
+	}
+}
+
+func TestCheck_GivesEachStageItsOwnTime(t *testing.T) {
+	slow := func(context.Context, *Job) error { time.Sleep(900 * time.Millisecond); return nil }
+	if got, err := check(t, Job{}, slow, slow, slow); !strings.Contains(got, `"verdict":"passed","stages_passed":3`) || err != nil {
+		t.Errorf("got %s and %v", got, err)
+	}
+}
+
+func TestCheck_GivesTheHintOnlyOnRequest(t *testing.T) {
+	for _, hint := range []bool{false, true} {
+		if got, _ := check(t, Job{Hint: hint}, returns(&Failure{Hint: "the remedy"})); strings.Contains(got, "the remedy") != hint {
+			t.Errorf("with Hint set to %v: got %s", hint, got)
+		}
+	}
+}
+
+func TestOutOfTime_IsInconclusiveOnABusyMachine(t *testing.T) {
+	if err := outOfTime(time.Minute, "the disk was slow"); verdictOf(err) != NoVerdict || !strings.Contains(err.Error(), "the disk was slow") {
+		t.Errorf("got %#v", err)
 	}
 }

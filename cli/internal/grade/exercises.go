@@ -18,7 +18,10 @@ const maxLanguages = 4
 type Exercise struct {
 	exercise.Result
 	Submitted bool `json:"submitted"`
-	Points    int  `json:"points"`
+	// Points is [exercise.NoScore] if every check of the exercise was inconclusive.
+	Points exercise.Score `json:"points"`
+
+	doubts []string // the reasons of the inconclusive checks
 }
 
 func notSubmitted(e exercise.Exercise) Exercise {
@@ -26,9 +29,23 @@ func notSubmitted(e exercise.Exercise) Exercise {
 }
 
 // keepBest counts a result, unless the student has a better one in another language.
-func (e *Exercise) keepBest(r exercise.Result) {
-	if points := ExercisePoints * r.Passed / r.Stages; !e.Submitted || points > e.Points {
-		*e = Exercise{Result: r, Submitted: true, Points: points}
+func (e *Exercise) keepBest(source string, r exercise.Result) {
+	points := ExercisePoints * r.Passed / exercise.Score(r.Stages)
+	if r.Verdict == exercise.NoVerdict {
+		r.Passed, points = exercise.NoScore, exercise.NoScore
+		e.doubts = append(e.doubts, fmt.Sprintf("%s: the check was inconclusive and must be repeated: %s", source, r.Reason))
+	}
+	if !e.Submitted || points > e.Points {
+		e.Result, e.Submitted, e.Points = r, true, points
+	}
+}
+
+// reportInconclusive lists the inconclusive checks whose repetition could raise the points.
+func (s *Student) reportInconclusive() {
+	for _, e := range s.Exercises {
+		if e.Points < ExercisePoints {
+			s.Problems = append(s.Problems, e.doubts...)
+		}
 	}
 }
 
@@ -50,10 +67,10 @@ func (s *Student) readExercise(sub submission, file string) error {
 	if i < 0 {
 		return errors.New("not the result of an exercise")
 	}
-	if stages := s.Exercises[i].Stages; r.Stages != stages || r.Passed < 0 || r.Passed > stages {
+	if stages := s.Exercises[i].Stages; r.Stages != stages || r.Passed < 0 || int(r.Passed) > stages {
 		return fmt.Errorf("claims %d of %d stages, but the exercise has %d", r.Passed, r.Stages, stages)
 	}
-	s.Exercises[i].keepBest(r)
+	s.Exercises[i].keepBest(file, r)
 	return nil
 }
 
@@ -68,18 +85,16 @@ func (g Grader) checkExercises(s *Student, sub submission) {
 			dirs = dirs[:maxLanguages]
 		}
 		for _, dir := range dirs {
-			r, err := g.Check(s.Name, e, sub.path(dir))
-			if err != nil { // the stages that passed before the error still count
-				s.problem(fmt.Errorf("%s: the check could not finish: %w", dir, err))
-			} else if r.Failure == exercise.ErrOutOfTime || r.Failure != nil && r.FailedStage == "" {
-				// The cause may be a busy machine, or a file that was damaged when it was handed in.
+			r := g.Check(s.Name, e, sub.path(dir))
+			if r.Failure != nil && r.FailedStage == "" {
+				// The cause may be a file that was damaged when it was handed in.
 				s.problem(fmt.Errorf("%s: %w", dir, r.Failure))
 			}
-			if s.Exercises[i].keepBest(r); r.Passed == r.Stages {
+			if s.Exercises[i].keepBest(dir, r); r.Verdict == exercise.Passed {
 				break
 			}
 		}
-		if points := s.Exercises[i].Points; points < claimed {
+		if points := s.Exercises[i].Points; points < claimed && len(s.Exercises[i].doubts) == 0 {
 			s.problem(fmt.Errorf("%s: the submitted result claims %d points, but the code earns %d", e.Name, claimed, points))
 		}
 	}

@@ -1,7 +1,6 @@
 package grade
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,18 +9,33 @@ import (
 	"leasehold/cli/internal/exercise"
 )
 
-func TestGrade_KeepsTheStagesBeforeACheckThatCouldNotFinish(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(dir, "exercises/1-store/go"), 0o700); err != nil {
-		t.Fatal(err)
+func TestGrade_GivesNoScoreForAnInconclusiveCheck(t *testing.T) {
+	results := map[string]exercise.Result{
+		"inconclusive": {Verdict: exercise.NoVerdict, Reason: "the machine stalled", Passed: exercise.NoScore, Stages: 5},
+		"failed":       {Verdict: exercise.Failed, Passed: 4, Stages: 5, FailedStage: "last"},
+		"passed":       {Verdict: exercise.Passed, Passed: 5, Stages: 5},
 	}
-	g := Grader{
-		Exercises: []exercise.Exercise{{Name: "1-store", Stages: make([]exercise.Stage, 5)}},
-		Check: func(_ string, e exercise.Exercise, _ string) (exercise.Result, error) {
-			return exercise.Result{Exercise: e.Name, Passed: 4, Stages: 5}, errors.New("the machine is overloaded")
-		},
-	}
-	if s := g.Grade(dir); s.Total != 20 || len(s.Problems) != 1 || !strings.Contains(s.Problems[0], "overloaded") {
-		t.Errorf("got %+v, want 20 points and a problem", s)
+	for _, tt := range []struct {
+		languages       []string
+		points          exercise.Score
+		total, problems int
+	}{
+		{[]string{"inconclusive"}, exercise.NoScore, 0, 1},
+		{[]string{"inconclusive", "failed"}, 20, 20, 1},
+		{[]string{"inconclusive", "passed"}, 25, 25, 0},
+	} {
+		dir := t.TempDir()
+		for _, language := range tt.languages {
+			if err := os.MkdirAll(filepath.Join(dir, "exercises/1-store", language), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s := Grader{
+			Exercises: []exercise.Exercise{{Name: "1-store", Stages: make([]exercise.Stage, 5)}},
+			Check:     func(_ string, _ exercise.Exercise, dir string) exercise.Result { return results[filepath.Base(dir)] },
+		}.Grade(dir)
+		if s.Exercises[0].Points != tt.points || s.Total != tt.total || strings.Count(strings.Join(s.Problems, ""), "the machine stalled") != tt.problems {
+			t.Errorf("%v: got %+v", tt.languages, s)
+		}
 	}
 }

@@ -23,7 +23,7 @@ type Student struct {
 	Verified bool `json:"verified"`
 
 	// Total is one point for each completed lab and each right prediction, plus the points of the
-	// exercises.
+	// exercises that have a score.
 	Total int `json:"total"`
 	// Problems lists the parts of the submission that could not be graded.
 	Problems []string `json:"problems,omitempty"`
@@ -37,7 +37,7 @@ type Grader struct {
 	// ReadFile reads a result file.
 	ReadFile func(name string) ([]byte, error)
 	// Check checks the solution in a directory. If it is nil, the submitted results are trusted.
-	Check func(student string, e exercise.Exercise, dir string) (exercise.Result, error)
+	Check func(student string, e exercise.Exercise, dir string) exercise.Result
 }
 
 // Grade grades the submission in dir. Whatever cannot be graded earns no points and is listed in
@@ -57,10 +57,11 @@ func (g Grader) Grade(dir string) Student {
 	if g.Check != nil {
 		g.checkExercises(&s, sub)
 	}
+	s.reportInconclusive()
 	s.Total = s.Completed + s.Guessed
 	empty := len(s.Results) == 0 && len(s.Problems) == 0
 	for _, e := range s.Exercises {
-		s.Total += e.Points
+		s.Total += max(int(e.Points), 0)
 		empty = empty && !e.Submitted
 	}
 	if empty {

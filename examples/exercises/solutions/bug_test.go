@@ -57,11 +57,17 @@ func readFile(t *testing.T, file string) string {
 	return string(text)
 }
 
+// plantedBugs returns the rows of the instructor's table: the whole match, the seed, the file and the rule.
+func plantedBugs(t *testing.T) [][]string {
+	t.Helper()
+	row := regexp.MustCompile("(?m)^\\| (\\d+) \\| `(\\S+)` \\| (\\d+) \\|")
+	return row.FindAllStringSubmatch(readFile(t, "4-find-the-bug/README.md"), -1)
+}
+
 // Each bug in the instructor's table is in the file that the table names, and breaks the rule that
 // it names. Each wrong fix of the bug fails with its own explanation.
 func TestPlantedBugs(t *testing.T) {
-	row := regexp.MustCompile("(?m)^\\| (\\d+) \\| `(\\S+)` \\| (\\d+) \\|")
-	rows := row.FindAllStringSubmatch(readFile(t, "4-find-the-bug/README.md"), -1)
+	rows := plantedBugs(t)
 	wrongFixes, _ := filepath.Glob("4-find-the-bug/wrong/*.txt")
 	if len(rows) < 6 || len(wrongFixes) < 3 {
 		t.Fatalf("found %d bugs and %d wrong fixes", len(rows), len(wrongFixes))
@@ -100,9 +106,7 @@ func checkWrongFix(t *testing.T, fresh, file string) {
 	copyOver(t, fresh, work)
 	applyEdits(t, filepath.Dir(work), w.edits)
 	for range *runs {
-		if !w.explainedBy(check(t, "4", work)) {
-			w.reportMiss(t)
-		}
+		w.expect(t, check(t, "--hint", "4", work))
 	}
 }
 

@@ -8,11 +8,12 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,6 +30,7 @@ const root = "../../.."
 
 // result is what "leasehold exercise --json" prints.
 type result struct {
+	Verdict     string `json:"verdict"`
 	Passed      int    `json:"stages_passed"`
 	Stages      int    `json:"stages"`
 	FailedStage string `json:"failed_stage"`
@@ -36,6 +38,7 @@ type result struct {
 		Story       []string
 		Rule        int
 		Explanation string
+		Hint        string
 	}
 
 	text string // what the student sees
@@ -48,7 +51,23 @@ func check(t *testing.T, args ...string) result {
 }
 
 // checkIn is like check, but runs the command in dir, which may be another copy of the repository.
+//
+// The checks run in real time, so an inconclusive check is repeated, unless the flag -runs is used to
+// measure how reliable the checks are.
 func checkIn(t *testing.T, dir string, args ...string) result {
+	t.Helper()
+	for attempt := 1; ; attempt++ {
+		r := checkOnce(t, dir, args)
+		if r.Verdict != "inconclusive" {
+			return r
+		}
+		if attempt == 3 || *runs > 1 {
+			t.Fatal("the check was inconclusive; run the test on a machine that is less busy")
+		}
+	}
+}
+
+func checkOnce(t *testing.T, dir string, args []string) result {
 	t.Helper()
 	program, err := filepath.Abs(filepath.Join(root, "bin", "leasehold"))
 	if err != nil {
@@ -62,7 +81,7 @@ func checkIn(t *testing.T, dir string, args ...string) result {
 	cmd.Dir, cmd.Stderr = dir, &text
 	out, err := cmd.Output()
 	r := result{text: text.String()}
-	if json.Unmarshal(out, &r) != nil || (err == nil) != (r.Failure == nil) {
+	if json.Unmarshal(out, &r) != nil || cmd.ProcessState.ExitCode() != map[string]int{"passed": 0, "failed": 1, "inconclusive": 3}[r.Verdict] {
 		t.Fatalf("the check could not run (%v); `make build` builds the program\n%s%s", err, r.text, out)
 	}
 	t.Log(r.text)
@@ -131,6 +150,8 @@ func TestSkeletons(t *testing.T) {
 	each(t, 1, func(t *testing.T, _ int, number, dir string) {
 		if r := check(t, number, filepath.Join("..", dir)); r.Passed != 0 || r.FailedStage == "" {
 			t.Errorf("the skeleton must start, and fail the first stage")
+		} else if r.Failure.Hint != "" || strings.Contains(r.text, "Hint:") {
+			t.Errorf("the check gave a hint without --hint")
 		}
 	}, "go", "python")
 }
@@ -147,7 +168,8 @@ func TestReferences(t *testing.T) {
 type wrongSolution struct {
 	title  string
 	stage  string // the stage that must fail
-	phrase string // what the explanation must contain
+	rule   int    // the rule that the failure must name
+	phrase string // what the explanation or the hint must contain
 	edits  []mutants.Edit
 }
 
@@ -162,13 +184,12 @@ func readWrongSolution(t *testing.T, file string) wrongSolution {
 		t.Fatalf("%s: %v", file, err)
 	}
 	title, rest, _ := strings.Cut(header, "\n")
-	line, _, _ := strings.Cut(rest, "\n")
-	line, ok := strings.CutPrefix(line, "fails ")
-	stage, phrase, _ := strings.Cut(line, ": ")
-	if !ok || phrase == "" {
-		t.Fatalf(`%s: the second line must be "fails STAGE: PHRASE"`, file)
+	parts := regexp.MustCompile(`^fails (\S+), rule (\d+): (.+)`).FindStringSubmatch(rest)
+	if parts == nil {
+		t.Fatalf(`%s: the second line must be "fails STAGE, rule N: PHRASE"`, file)
 	}
-	return wrongSolution{title, stage, phrase, edits}
+	rule, _ := strconv.Atoi(parts[2]) // the pattern allows only digits
+	return wrongSolution{title, parts[1], rule, parts[3], edits}
 }
 
 // applyEdits changes the files below dir.
@@ -183,32 +204,41 @@ func applyEdits(t *testing.T, dir string, edits []mutants.Edit) {
 	}
 }
 
-// expect requires that a check explains the mistake of the wrong solution.
-//
-// The checks run in real time, and they give a solution the benefit of the doubt when the machine
-// stalls. A check that misses the mistake is therefore repeated once, unless the flag -runs is used
-// to measure how reliable the checks are.
-func (w wrongSolution) expect(t *testing.T, check func() result) {
+// expect requires that a check with --hint has explained the mistake of the wrong solution.
+func (w wrongSolution) expect(t *testing.T, r result) {
 	t.Helper()
-	if w.explainedBy(check()) {
-		return
+	if f := r.Failure; f == nil || r.FailedStage != w.stage || f.Rule != w.rule || !strings.Contains(f.Explanation+" "+f.Hint, w.phrase) {
+		t.Errorf("%s: stage %q must fail with rule %d and the phrase %q", w.title, w.stage, w.rule, w.phrase)
 	}
-	if *runs == 1 {
-		fmt.Printf("%s: the check missed the mistake, and is repeated\n", t.Name())
-		if w.explainedBy(check()) {
-			return
+}
+
+// A rule that no wrong solution breaks may have no test in the check.
+func TestEveryRuleIsBrokenByAWrongSolution(t *testing.T) {
+	readmes, _ := filepath.Glob("../[0-9]-*/README.md")
+	if len(readmes) < 4 {
+		t.Fatalf("found only the exercises %q", readmes)
+	}
+	for _, readme := range readmes {
+		name, broken := filepath.Base(filepath.Dir(readme)), make(map[string]bool)
+		files, _ := filepath.Glob(name + "/wrong/*.txt")
+		for _, file := range files {
+			broken[strconv.Itoa(readWrongSolution(t, file).rule)] = true
+		}
+		if name == "4-find-the-bug" {
+			for _, bug := range plantedBugs(t) {
+				broken[bug[3]] = true
+			}
+		}
+		rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(readFile(t, readme), -1)
+		if len(rules) == 0 {
+			t.Errorf("%s has no numbered rules", readme)
+		}
+		for _, rule := range rules {
+			if !broken[rule[1]] {
+				t.Errorf("%s: no wrong solution breaks the rule %s", name, rule[0])
+			}
 		}
 	}
-	w.reportMiss(t)
-}
-
-func (w wrongSolution) explainedBy(r result) bool {
-	return r.Failure != nil && r.FailedStage == w.stage && strings.Contains(r.Failure.Explanation, w.phrase)
-}
-
-func (w wrongSolution) reportMiss(t *testing.T) {
-	t.Helper()
-	t.Errorf("%s: stage %q must fail with an explanation that contains %q", w.title, w.stage, w.phrase)
 }
 
 func TestWrongSolutions(t *testing.T) {
@@ -219,6 +249,6 @@ func TestWrongSolutions(t *testing.T) {
 		work := solution(t, filepath.Join(name, language))
 		applyEdits(t, filepath.Dir(work), w.edits)
 		sample.OneIn(t, 16, index) // only now, so that every run checks that the edits still apply
-		w.expect(t, func() result { return check(t, number, work) })
+		w.expect(t, check(t, "--hint", number, work))
 	}, "wrong/*.txt")
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-const twoSteps = "Alice's write came after bob's, although her token is lower. Her token was still valid when the store checked it, " +
+const twoSteps = "Alice's token was still valid when the store checked it, " +
 	"but bob's write came between that check and her write. The store checks the token and writes in two separate steps. "
 
 func concurrent(t *trial) {
@@ -33,7 +33,10 @@ func pausedInRequest(t *trial) {
 	resume := make(chan struct{})
 	fromAlice := t.sendUntil(alice.request(), resume)
 	t.note("alice begins to send a write with token 4, and is paused before its last byte")
-	t.sleep(300 * time.Millisecond) // the store may now check her token
+	// The store may now check her token. The steps are short, so that a stall does not use up that time.
+	for range 30 {
+		t.sleep(10 * time.Millisecond)
+	}
 	t.note("her lease expires, and bob gets the lease with token 7")
 	fromBob := t.send(bob.request())
 	// A store may make bob wait until alice has finished. That is slow, but safe.
@@ -74,16 +77,16 @@ func race(t *trial, alice, bob write, lead time.Duration) {
 }
 
 // bobMustWin checks the file after two concurrent writes. In either order, bob's value must remain.
-func (t *trial) bobMustWin(alice, bob write, toBob response, explanation string) {
+func (t *trial) bobMustWin(alice, bob write, toBob response, hint string) {
 	if !toBob.accepted() {
-		t.fail(ruleAccept, "The store rejected bob's write, although no higher token exists. Concurrent requests probably share a variable without a lock.")
+		t.fail(ruleAccept, "The store rejected bob's write, although no higher token exists.", "Concurrent requests probably share a variable without a lock.")
 	}
 	switch r := t.read(report); {
 	case r.status == http.StatusOK && r.body == bob.value:
 	case r.status == http.StatusOK && r.body == alice.value:
-		t.fail(ruleAtomic, explanation)
+		t.fail(ruleAtomic, "Alice's write came after bob's, although her token is lower.", hint)
 	default:
-		t.fail(ruleAtomic, "The file contains neither alice's value nor bob's, so the two writes were mixed. Hold one lock while you check the token and write the file.")
+		t.fail(ruleAtomic, "The file contains neither alice's value nor bob's, so the two writes were mixed.", "Hold one lock while you check the token and write the file.")
 	}
 }
 
@@ -125,9 +128,9 @@ func crash(t *trial) {
 			current = interrupted
 		case r.status == http.StatusOK && r.body == acknowledged.value:
 		case r.status == http.StatusOK && isLongValue(r.body):
-			t.fail(ruleDurable, "The store has lost a write that it had acknowledged. It responds before the value is on the disk.")
+			t.fail(ruleDurable, "The store has lost a write that it had acknowledged.", "It responds before the value is on the disk.")
 		default:
-			t.fail(ruleDurable, "The file has neither the old value nor the new one. "+halfWritten)
+			t.fail(ruleDurable, "The file has neither the old value nor the new one.", halfWritten)
 		}
 		t.mustReject(write{"alice", report, current.token - 1, "an old page"}, ruleDurable,
 			"After the crash, the store has bob's value but not the token that wrote it, so alice could overwrite it with a lower token. "+

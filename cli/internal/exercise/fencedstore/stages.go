@@ -40,10 +40,12 @@ var Exercise = exercise.Exercise{
 
 const report = "report"
 
+const firstWrite = "This is the first write to the file. If no token has been accepted for a file yet, every token is valid."
+
 // handOver lets alice write with token 4, and bob with token 7.
 func handOver(t *trial) {
 	t.note("alice gets the lease with token 4")
-	t.mustAccept(write{"alice", report, 4, "page 1"}, "The store rejected the first write to a file. If no token has been accepted for a file yet, every token is valid.")
+	t.mustAccept(write{"alice", report, 4, "page 1"}, firstWrite)
 	t.note("alice is paused, her lease expires, and bob gets the lease with token 7")
 	t.mustAccept(write{"bob", report, 7, "pages 1 to 9"}, "The store rejected the write of the new holder, whose token is higher than every token before. Check the direction of your comparison.")
 }
@@ -59,9 +61,8 @@ func lateWrite(t *trial) {
 }
 
 func tokens(t *trial) {
-	const first = "The store rejected the first write to a file."
 	t.note("alice gets the lease with token 9")
-	t.mustAccept(write{"alice", report, 9, "page 1"}, first)
+	t.mustAccept(write{"alice", report, 9, "page 1"}, firstWrite)
 	t.mustAccept(write{"alice", report, 9, "pages 1 to 2"}, "The store rejects a token that equals its highest token. A token identifies a grant, not a write: the holder uses the same token for as long as it holds the lease. Only a lower token is stale.")
 	t.mustRead(report, "pages 1 to 2", ruleInterface, "The store acknowledged the second write with the same token, but did not store it.")
 	t.note("bob gets the lease with token 10")
@@ -79,14 +80,14 @@ func tokens(t *trial) {
 		r := t.await(t.send(putRequest("other", token, "page 1")), "a write with an invalid token")
 		t.note("a client writes with the token %q → %s", token, r)
 		if r.status != http.StatusBadRequest {
-			t.fail(ruleInterface, "A write without a valid token must get the status 400. Otherwise a client could bypass the fence by omitting its token.")
+			t.fail(ruleInterface, "A write without a valid token must get the status 400. Otherwise a client could bypass the fence by omitting its token.", "")
 		}
 	}
 }
 
 func files(t *trial) {
 	t.note("alice holds the lease of %q with token 4, and bob holds the lease of %q with token 7", "invoices", report)
-	t.mustAccept(write{"bob", report, 7, "page 1"}, "The store rejected the first write to a file.")
+	t.mustAccept(write{"bob", report, 7, "page 1"}, firstWrite)
 	t.mustAccept(write{"alice", "invoices", 4, "invoice 1"}, "Alice holds the lease of her file, but the store rejected her write because of bob's token for another file. It keeps one highest token for all files, but needs one for each file.")
 	t.mustRead(report, "page 1", ruleInterface, "A write to one file has changed another file.")
 	t.mustReject(write{"carol", report, 5, "an old page"}, ruleReject, "The store forgot token 7 when another file was written. It keeps one token for all files, but needs one for each file.")
@@ -95,8 +96,8 @@ func files(t *trial) {
 		t.forget()
 		t.note("only %q and %q have been written", report, "invoices")
 		if r := t.read(name); r.status != http.StatusNotFound {
-			t.fail(ruleInterface, "Reading a file that was never written must return the status 404. If the store keeps tokens in files of their own, "+
-				"give those files names that a client cannot use, such as names with a dot.")
+			t.fail(ruleInterface, "Reading a file that was never written must return the status 404.",
+				"If the store keeps tokens in files of their own, give those files names that a client cannot use, such as names with a dot.")
 		}
 	}
 

@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"strings"
 	"time"
 
 	"leasehold/cli/internal/exercise"
+	"leasehold/internal/machine"
 	"leasehold/internal/process"
 )
 
@@ -56,12 +58,22 @@ func (t *trial) stop(err error) {
 	runtime.Goexit()
 }
 
-func (t *trial) fail(rule int, explanation string) {
+// fail ends the trial because the store has broken a rule. See [exercise.Failure] for the two texts.
+func (t *trial) fail(rule int, explanation, hint string) {
 	if rule <= ruleInterface && t.crashed {
-		rule, explanation = ruleDurable, explanation+" "+halfWritten
+		rule, hint = ruleDurable, hint+" "+halfWritten
 	}
 	t.store.Kill() // this also waits until all its output has been read
-	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Output: t.store.Output(12)})
+	t.stop(&exercise.Failure{Story: t.story, Rule: rule, Explanation: explanation, Hint: strings.TrimSpace(hint), Output: t.store.Output(12)})
+}
+
+// timedOut is like fail, after a wait of the length patience. If the machine has stalled during the
+// wait, the trial is inconclusive instead.
+func (t *trial) timedOut(wait machine.Period, explanation, hint string) {
+	if stall := wait.Stalled(patience); stall != "" {
+		t.stop(exercise.Inconclusive("the store did not respond in time, but " + stall))
+	}
+	t.fail(0, explanation, hint)
 }
 
 func (t *trial) note(format string, args ...any) {
@@ -95,16 +107,17 @@ func (t *trial) start() {
 		t.stop(fmt.Errorf("start the store: %w", err))
 	}
 	t.store = store
+	wait := t.job.Machine.Begin()
 	for begun := time.Now(); ; t.sleep(5 * time.Millisecond) {
 		if conn, err := net.DialTimeout("tcp", t.address, time.Second); err == nil {
 			conn.Close()
 			return
 		}
 		if t.store.Exited() {
-			t.fail(0, fmt.Sprintf("The store ended (%v) before it listened on its address.", t.store.State()))
+			t.fail(0, fmt.Sprintf("The store ended (%v) before it listened on its address.", t.store.State()), "")
 		}
 		if time.Since(begun) > patience {
-			t.fail(0, fmt.Sprintf("The store did not listen on %s, its first argument, within %v.", t.address, patience))
+			t.timedOut(wait, fmt.Sprintf("The store did not listen on %s, its first argument, within %v.", t.address, patience), "")
 		}
 	}
 }
@@ -117,19 +130,21 @@ func (t *trial) restart(line string) {
 
 // await returns the response to a call. what describes the request in the story of a failure.
 func (t *trial) await(c *call, what string) response {
+	wait := t.job.Machine.Begin()
 	select {
 	case <-c.done:
 	case <-time.After(patience):
 		t.note("%s → no response", what)
-		t.fail(0, fmt.Sprintf("The store did not respond within %v. Check that it releases its lock on every path, including the path that rejects a write, and that it does not take the same lock twice.", patience))
+		t.timedOut(wait, fmt.Sprintf("The store did not respond within %v.", patience),
+			"Check that it releases its lock on every path, including the path that rejects a write, and that it does not take the same lock twice.")
 	}
 	if c.err != nil {
 		t.sleep(200 * time.Millisecond) // the store may still be printing why it failed
 		t.note("%s → no valid response (%v)", what, c.err)
 		if t.store.Exited() {
-			t.fail(0, fmt.Sprintf("The store ended (%v) while it handled the request.", t.store.State()))
+			t.fail(0, fmt.Sprintf("The store ended (%v) while it handled the request.", t.store.State()), "")
 		}
-		t.fail(0, "The store closed the connection without a valid HTTP response, probably because of a panic or an exception in your code.")
+		t.fail(0, "The store closed the connection without a valid HTTP response, probably because of a panic or an exception in your code.", "")
 	}
 	return c.response
 }
@@ -139,11 +154,11 @@ func (t *trial) awaitWrite(c *call, w write) response {
 	r := t.await(c, w.String())
 	if !r.accepted() && r.status != http.StatusPreconditionFailed {
 		t.note("%s → %s", w, r)
-		explanation := "The store must respond to a valid write with 204 or 412."
+		hint := ""
 		if r.status == http.StatusNotFound {
-			explanation += " If you load the file first, remember that it does not exist before the first write."
+			hint = "If you load the file first, remember that it does not exist before the first write."
 		}
-		t.fail(ruleInterface, explanation)
+		t.fail(ruleInterface, "The store must respond to a valid write with 204 or 412.", hint)
 	}
 	return r
 }
@@ -161,20 +176,20 @@ func (t *trial) read(file string) response {
 	return r
 }
 
-func (t *trial) mustAccept(w write, explanation string) {
+func (t *trial) mustAccept(w write, hint string) {
 	if !t.write(w).accepted() {
-		t.fail(ruleAccept, explanation)
+		t.fail(ruleAccept, "The store rejected the last write, but must accept it.", hint)
 	}
 }
 
-func (t *trial) mustReject(w write, rule int, explanation string) {
+func (t *trial) mustReject(w write, rule int, hint string) {
 	if t.write(w).accepted() {
-		t.fail(rule, explanation)
+		t.fail(rule, "The store accepted the last write, but must reject it.", hint)
 	}
 }
 
-func (t *trial) mustRead(file, want string, rule int, explanation string) {
+func (t *trial) mustRead(file, want string, rule int, hint string) {
 	if r := t.read(file); r.status != http.StatusOK || r.body != want {
-		t.fail(rule, explanation)
+		t.fail(rule, fmt.Sprintf("The last read must return %s.", quote(want)), hint)
 	}
 }

@@ -12,8 +12,16 @@ import (
 	"leasehold/cli/internal/conformance"
 )
 
-// diagnose returns the rule that the client has broken, and an explanation that names the likely
-// mistake. If the evidence fits several mistakes, the explanation names them all.
+// observation says what the scenario has seen, without naming the cause.
+func (c failedCase) observation() string {
+	if c.Violation == "" {
+		return c.Failure // a driver that the student has written does not follow the protocol
+	}
+	return strings.ToUpper(string(c.Violation[:1])) + string(c.Violation[1:]) + "."
+}
+
+// diagnose returns the rule that the client has broken, and the hint: an explanation that names the
+// likely mistake. If the evidence fits several mistakes, the explanation names them all.
 func (c failedCase) diagnose() (rule int, explanation string) {
 	if explanation, ok := c.misstated(); ok {
 		return ruleAcquire, explanation
@@ -40,6 +48,8 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 		return ruleRefusal, "Your client repeated an acquire that the leader had refused. A 400 or a 409 is the result of the call, and every node would give the same result, so return the error immediately."
 	case conformance.BadRequestID:
 		return c.badRequestID()
+	case conformance.ReusedRequestID:
+		return ruleRequestID, "Your request IDs start again when the program restarts, as the values of a counter do. A program that keeps its holder name would then get 410, because the server takes the new acquire for a retry of the old one. Use a random ID: uuid.uuid4().hex in Python, or rand.Text() from crypto/rand in Go."
 	case conformance.LateRetry:
 		return ruleGiveUp, "Your client sent an acquire after the call had already failed. Nobody would use or release that grant, so end all retries before you return."
 	case conformance.FalseGrant:
@@ -75,7 +85,7 @@ func (c failedCase) diagnose() (rule int, explanation string) {
 	case conformance.BlocksRival:
 		return ruleRenew, "Bob waited for 20 s, but alice's lease did not expire. Your client asks for a longer TTL than it was given, or something keeps renewing a lease that has ended."
 	}
-	return 0, c.Failure // a driver that the student has written does not follow the protocol
+	return 0, ""
 }
 
 const lockDuringRequest = "Your client probably holds the lease's lock during a request. Copy the fields that you need, unlock, send the request, and lock again to record the result."

@@ -6,6 +6,7 @@
 package leaseclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -77,7 +78,7 @@ var stages = []stage{
 	}},
 	{"failover", "a lease survives lost responses and the failure of a node", []string{
 		"lost-renewal-response", "leader-killed", "leader-paused", "hanging-renewal",
-		"lost-acquire-response", "replayed-grant", "lost-release-response", "no-server", "give-up",
+		"lost-acquire-response", "restarted-client", "replayed-grant", "lost-release-response", "no-server", "give-up",
 	}},
 }
 
@@ -97,8 +98,8 @@ func (s stage) check(ctx context.Context, job *exercise.Job) error {
 		return err
 	}
 	c := newCase(*failed)
-	f := &exercise.Failure{Story: c.story(), Output: failed.Stderr}
-	f.Rule, f.Explanation = c.diagnose()
+	f := &exercise.Failure{Story: c.story(), Explanation: c.observation(), Output: failed.Stderr}
+	f.Rule, f.Hint = c.diagnose()
 	if job.Verbose {
 		f.Story = failed.Timeline
 	}
@@ -111,12 +112,15 @@ type runner func(context.Context, []conformance.Scenario, func(conformance.Resul
 var errDecided = errors.New("a scenario has failed")
 
 // firstFailure returns the result of the first scenario in the list that fails, or nil. A failure
-// that a stalled machine could have caused counts only if the scenario also fails a second time.
+// that a stall could have caused counts only if the scenario also fails a second time, because the
+// suite does not notice a stall that affects only the client. If no scenario fails but some scenario
+// has no verdict, the error is [exercise.Inconclusive].
 func firstFailure(ctx context.Context, run runner, scenarios []conformance.Scenario) (failed *conformance.Result, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	var inconclusive error
 	err = run(ctx, scenarios, func(r conformance.Result) {
-		if r.Violation.MayBeStall() {
+		if r.Failure != "" && r.Violation.MayBeStall() {
 			if err := run(ctx, []conformance.Scenario{r.Scenario}, func(second conformance.Result) { r = second }); err != nil {
 				cancel(err)
 				return
@@ -125,10 +129,12 @@ func firstFailure(ctx context.Context, run runner, scenarios []conformance.Scena
 		if r.Failure != "" {
 			failed = &r
 			cancel(errDecided)
+		} else if r.Inconclusive != "" {
+			inconclusive = exercise.Inconclusive(r.Inconclusive)
 		}
 	})
 	if failed != nil {
 		return failed, nil
 	}
-	return nil, err
+	return nil, cmp.Or(err, inconclusive)
 }

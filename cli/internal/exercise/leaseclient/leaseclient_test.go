@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"leasehold/cli/internal/conformance"
+	"leasehold/cli/internal/exercise"
 )
 
 func TestStages_ContainEachScenarioOfLevels1And2Once(t *testing.T) {
@@ -27,7 +28,7 @@ func TestStages_ContainEachScenarioOfLevels1And2Once(t *testing.T) {
 }
 
 func TestFirstFailure_RepeatsOnlyWhatAStallCanCause(t *testing.T) {
-	const pass, aborts = conformance.Violation(""), conformance.Violation("the suite cannot run")
+	const pass, aborts, missed conformance.Violation = "", "the suite cannot run", "missed"
 	type outcomes = map[string][]conformance.Violation // of each scenario's runs, which must all happen
 	errAborted := errors.New("aborted")
 	for name, test := range map[string]struct {
@@ -40,6 +41,9 @@ func TestFirstFailure_RepeatsOnlyWhatAStallCanCause(t *testing.T) {
 		"a single loss is forgiven":      {outcomes: outcomes{"a": {conformance.GaveUp, pass}, "b": {pass}}},
 		"a repeated loss counts":         {outcomes: outcomes{"a": {conformance.GaveUp, conformance.GaveUp}}, failed: "a"},
 		"a later failure is still found": {outcomes: outcomes{"a": {conformance.GaveUp, pass}, "b": {conformance.Revived}}, failed: "b"},
+		"a missed moment is not a pass":  {outcomes: outcomes{"a": {missed}, "b": {pass}}, err: exercise.Inconclusive(missed)},
+		"an inconclusive repetition":     {outcomes: outcomes{"a": {conformance.Hangs, missed}, "b": {pass}}, err: exercise.Inconclusive(missed)},
+		"a failure after a miss counts":  {outcomes: outcomes{"a": {missed}, "b": {conformance.Revived}}, failed: "b"},
 		"an aborted repetition":          {outcomes: outcomes{"a": {conformance.GaveUp, aborts}}, err: errAborted},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,7 +59,11 @@ func TestFirstFailure_RepeatsOnlyWhatAStallCanCause(t *testing.T) {
 					if test.outcomes[s.Name] = left[1:]; left[0] == aborts {
 						return errAborted
 					}
-					report(conformance.Result{Scenario: s, Violation: left[0], Failure: string(left[0])})
+					if left[0] == missed {
+						report(conformance.Result{Scenario: s, Inconclusive: string(missed)})
+					} else {
+						report(conformance.Result{Scenario: s, Violation: left[0], Failure: string(left[0])})
+					}
 				}
 				return context.Cause(ctx)
 			}

@@ -74,7 +74,7 @@ func (c failedCase) attemptLines() (lines []line) {
 	}
 	_, acquired := c.reply("acquired")
 	_, misstated := c.misstated()
-	if acquired && len(attempts) > 0 && confirmed(attempts[0]) && attempts[0].Delay == 0 && !misstated {
+	if acquired && len(attempts) > 0 && confirmed(attempts[0]) && attempts[0].Delay == 0 && !misstated && c.Violation != conformance.ReusedRequestID {
 		attempts = attempts[1:]
 	}
 	rule, _ := c.diagnose()
@@ -168,6 +168,8 @@ func (c failedCase) incidentLines() (lines []line) {
 			text = "alice's process is paused"
 		case conformance.ClientResumed:
 			text = "alice's process resumes"
+		case conformance.ClientRestarted:
+			text = "alice's program is restarted, and calls acquire again"
 		case conformance.Revoked:
 			text = fmt.Sprintf("an operator revokes the lease (token %d)", i.Token)
 		case conformance.RivalGranted:
@@ -227,7 +229,7 @@ func (c failedCase) decisiveState() (conformance.Reply, bool) {
 		if _, reported := c.reply("lost"); reported {
 			return conformance.Reply{}, false
 		}
-	case conformance.CallFailed, conformance.NotReleased, conformance.KeepsRunning, conformance.Hangs, conformance.Crashed:
+	case conformance.CallFailed, conformance.NotReleased, conformance.KeepsRunning, conformance.Hangs, conformance.Crashed, conformance.ReusedRequestID:
 		return conformance.Reply{}, false
 	}
 	return c.reply("state")

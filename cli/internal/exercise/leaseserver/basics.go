@@ -1,6 +1,7 @@
 package leaseserver
 
 import (
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -20,7 +21,7 @@ func oneClientAtATime(t *trial) {
 	t.forget()
 	g := t.grant("alice", "mail", long)
 	if !t.do(renew(g)).shows(g) {
-		t.failf(ruleCurrentToken, "The renew must succeed, and return the grant with the same holder, token and TTL as before.")
+		t.fail(ruleCurrentToken, "The renew must succeed, and return the grant with the same holder, token and TTL as before.", "")
 	}
 	const otherHolder = "The token is current, but it belongs to alice, so bob's request must fail with errNotHolder."
 	t.expect(renew(g).by("bob"), "not_holder", ruleCurrentToken, otherHolder)
@@ -58,21 +59,23 @@ func concurrentAcquires(t *trial) {
 			continue
 		}
 		if responded = true; t.receive(p).ok() {
-			t.failf(ruleDurable, "n1 acknowledged a grant that no other node has stored, so a crash of n1 would lose it. Change the "+
-				"table only in Apply, and respond only after the future's Error method has returned nil.")
+			t.fail(ruleDurable, "n1 acknowledged a grant that no other node has stored, so a crash of n1 would lose it.",
+				"Change the table only in Apply, and respond only after the future's Error method has returned nil.")
 		}
 	}
 	if responded {
-		return // The solution's own timeout has expired.
+		t.excuse() // The solution's own timeout has expired.
+		return
 	}
 	t.network.heal()
 	t.notef("network", "delivers the entries")
 	switch alice, bob := t.receive(pending[0]), t.receive(pending[1]); {
 	case alice.ok() && bob.ok():
-		t.failf(ruleOneHolder, "Both acquires succeeded. Your server probably checks that the lease is free before it proposes the "+
-			"command, and at that time it was free for both. Make the decision inside Apply, which sees the commands one at a time.")
+		t.fail(ruleOneHolder, "Both acquires succeeded.",
+			"Your server probably checks that the lease is free before it proposes the command, and at that time it was free for both. "+
+				"Make the decision inside Apply, which sees the commands one at a time.")
 	case alice.Code == "held" && bob.Code == "held":
-		t.failf(ruleOneHolder, "The lease was free, but both acquires were refused.")
+		t.fail(ruleOneHolder, "The lease was free, but both acquires were refused.", "")
 	}
 }
 
@@ -80,8 +83,9 @@ func redirects(t *trial) {
 	n1, n2 := t.nodes[0], t.nodes[1]
 	t.notef("check", "starts three nodes, which have not elected a leader yet")
 	if r := t.tell(t.send(n2, acquire("alice", "jobs", long), patience)); r.status != http.StatusServiceUnavailable {
-		t.failf(ruleRedirect, "n2 knows no leader, so it must return errNoLeader. On a node that is not the leader, Raft's futures fail "+
-			"with raft.ErrNotLeader, and s.raft.LeaderWithID returns empty strings if no leader is known.")
+		t.fail(ruleRedirect, "n2 knows no leader, so it must return errNoLeader.",
+			"On a node that is not the leader, Raft's futures fail with raft.ErrNotLeader, and s.raft.LeaderWithID returns empty strings "+
+				"if no leader is known.")
 	}
 	// The second round shows whether a former leader notices that it is a follower.
 	for _, roles := range [][2]*node{{n1, n2}, {n2, n1}} {
@@ -107,12 +111,12 @@ func (t *trial) expectRedirect(follower *node, q request) {
 		return
 	case r.status == http.StatusTemporaryRedirect:
 		t.tell(r)
-		t.failf(ruleRedirect, "The redirect must lead to %s, the HTTP address of %s. LeaderWithID returns the leader's Raft address first "+
-			"and its ID second, and the ID is the HTTP address.", t.leader.http, t.leader)
+		t.fail(ruleRedirect, fmt.Sprintf("The redirect must lead to %s, the HTTP address of %s.", t.leader.http, t.leader),
+			"LeaderWithID returns the leader's Raft address first and its ID second, and the ID is the HTTP address.")
 	}
 	t.tell(r)
-	t.failf(ruleRedirect, "%s is a follower and knows that %s leads, so its method %s must return a redirectError. A follower's table may "+
-		"be out of date, so even a get belongs on the leader.", follower, t.leader, q.kind)
+	t.fail(ruleRedirect, fmt.Sprintf("%s is a follower and knows that %s leads, so its method %s must return a redirectError.", follower, t.leader, q.kind),
+		"A follower's table may be out of date, so even a get belongs on the leader.")
 }
 
 // recovery makes two grants and releases one, lets restart bring up a new leader, and checks its state.
@@ -169,8 +173,8 @@ func installSnapshot(t *trial) {
 	t.network.heal()
 	if !t.within(directedTimeout/2, func() bool { return t.network.hasInstalled(n3) }) {
 		t.retry = true
-		t.failWithOutput(n3, "n3 did not accept the leader's snapshot. Either your Restore fails when the node is already running, "+
-			"or TrailingLogs in main.go was changed.")
+		t.failWithOutput(n3, "n3 did not accept the leader's snapshot.",
+			"Either your Restore fails when the node is already running, or TrailingLogs in main.go was changed.")
 	}
 	t.notef(n3, "is reachable again, and restores n1's snapshot")
 	t.awaitReplication()

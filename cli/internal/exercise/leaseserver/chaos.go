@@ -117,7 +117,7 @@ func (c *chaos) awaitGrant(faulty *node) {
 	before := count()
 	if !c.within(patience, func() bool { return count() > before }) {
 		c.notef("clients", "try to acquire %q and %q for %v, without success", chaosLeases[0], chaosLeases[1], patience)
-		c.failf(ruleExpires, "A majority of the nodes is running, and all TTLs are below one second, but no lease is granted any more. "+
+		c.fail(ruleExpires, "A majority of the nodes is running, and all TTLs are below one second, but no lease is granted any more.",
 			"Either the leader has no timer for a grant, or it is stuck. Look for a goroutine that ends or blocks when a proposal fails.")
 	}
 }
@@ -251,7 +251,7 @@ func judge(h *history.History, faults []event) error {
 	for _, p := range properties {
 		result := report.Of(p.id)
 		if result.Status == check.Inconclusive {
-			return fmt.Errorf("check that the history is %s: %s", result.Name, result.Note)
+			return exercise.Inconclusive(fmt.Sprintf("check that the history is %s: %s", result.Name, result.Note))
 		}
 		if len(result.Violations) == 0 {
 			continue
@@ -263,8 +263,9 @@ func judge(h *history.History, faults []event) error {
 		}
 		return &exercise.Failure{
 			Story: retell(v.Operations, faults), Rule: rule,
-			Explanation: fmt.Sprintf("The responses contradict each other: %s. %s The timing of this stage varies, so the story may differ "+
-				"in the next run.", v.What, p.advice),
+			Explanation: fmt.Sprintf("The responses contradict each other: %s. The timing of this stage varies, so the story may differ "+
+				"in the next run.", v.What),
+			Hint: p.advice,
 		}
 	}
 	return nil

@@ -210,17 +210,18 @@ func (t *trial) ask(q request) (r reply) {
 func (t *trial) failUnusable(r reply) {
 	switch {
 	case r.status == http.StatusNotImplemented:
-		t.failf(ruleAPI, "The method %s in server.go is not written yet. Define a command, pass it to s.raft.Apply, and execute it "+
-			"in Apply in table.go. The README has a hint for each stage.", r.to.kind)
+		t.fail(ruleAPI, fmt.Sprintf("The method %s in server.go is not written yet.", r.to.kind),
+			"Define a command, pass it to s.raft.Apply, and execute it in Apply in table.go. The README has a hint for each stage.")
 	case errors.Is(r.err, context.DeadlineExceeded):
-		t.failf(ruleAPI, "%s did not respond within %v. Look for a deadlock: a mutex that is locked twice or never unlocked, "+
-			"a method that holds the table's mutex while it waits for Raft, or an Apply that waits for Raft or for a channel.", r.node, patience)
+		t.fail(ruleAPI, fmt.Sprintf("%s did not respond within %v.", r.node, patience),
+			"Look for a deadlock: a mutex that is locked twice or never unlocked, a method that holds the table's mutex while it waits "+
+				"for Raft, or an Apply that waits for Raft or for a channel.")
 	case r.status == 0:
 		t.within(time.Second, func() bool { return false }) // If the node is crashing, this reports the crash.
-		t.failWithOutput(r.node, fmt.Sprintf("%s closed the connection without a response. Go's HTTP server does that when a handler panics.", r.node))
+		t.failWithOutput(r.node, fmt.Sprintf("%s closed the connection without a response. Go's HTTP server does that when a handler panics.", r.node), "")
 	}
 	t.retry = r.status == http.StatusGatewayTimeout // The solution's own timeout may have expired during a stall.
-	t.failf(ruleAPI, "%s is the leader and can reach a majority, so it must accept or refuse the request, but it responded: %s.", r.node, r.outcome())
+	t.fail(ruleAPI, fmt.Sprintf("%s is the leader and can reach a majority, so it must accept or refuse the request, but it responded: %s.", r.node, r.outcome()), "")
 }
 
 // do is like ask, and adds the request to the story.
@@ -254,14 +255,14 @@ func (t *trial) checkGrant(r reply, matters bool) reply {
 	}
 	switch {
 	case !r.ok():
-		t.failf(ruleOneHolder, "The lease %q was free, but the acquire was refused.", r.to.Name)
+		t.fail(ruleOneHolder, fmt.Sprintf("The lease %q was free, but the acquire was refused.", r.to.Name), "")
 	case !complete:
-		t.failf(ruleAPI, "The grant must have the holder %q, a TTL of %d ms and a token above 0, but it has the holder %.40q, a TTL of %d ms "+
-			"and the token %d. If a field is empty, check that it is exported in your command, because encoding/json skips the others.",
-			r.to.Holder, r.to.TTLMillis, r.Holder, r.TTLMillis, r.Token)
+		t.fail(ruleAPI, fmt.Sprintf("The grant must have the holder %q, a TTL of %d ms and a token above 0, but it has the holder %.40q, "+
+			"a TTL of %d ms and the token %d.", r.to.Holder, r.to.TTLMillis, r.Holder, r.TTLMillis, r.Token),
+			"If a field is empty, check that it is exported in your command, because encoding/json skips the others.")
 	case r.Token <= t.highest.Token:
-		t.failf(ruleTokens, "%s received token %d, although %s had already received token %d for %q. %s",
-			r.Holder, r.Token, t.highest.Holder, t.highest.Token, t.highest.to.Name, t.tokenAdvice)
+		t.fail(ruleTokens, fmt.Sprintf("%s received token %d, although %s had already received token %d for %q.",
+			r.Holder, r.Token, t.highest.Holder, t.highest.Token, t.highest.to.Name), t.tokenAdvice)
 	}
 	t.highest = r
 	return r
@@ -269,10 +270,12 @@ func (t *trial) checkGrant(r reply, matters bool) reply {
 
 // expect sends a request to the leader, and fails unless the response has the given error code. The
 // empty code stands for success.
-func (t *trial) expect(q request, code string, rule int, explanation string) reply {
+func (t *trial) expect(q request, code string, rule int, hint string) reply {
 	r := t.do(q)
-	if r.Code != code {
-		t.failf(rule, "%s", explanation)
+	if r.Code != code && code == "" {
+		t.fail(rule, "The last request must succeed.", hint)
+	} else if r.Code != code {
+		t.fail(rule, fmt.Sprintf("The last request must be refused with the code %s.", code), hint)
 	}
 	return r
 }
@@ -283,19 +286,19 @@ func (t *trial) release(g reply) {
 }
 
 // expectHeld fails unless a get shows the grant g.
-func (t *trial) expectHeld(g reply, rule int, explanation string) {
+func (t *trial) expectHeld(g reply, rule int, hint string) {
 	r := t.do(get(g.to.Name))
 	if r.Token == g.Token && r.TTLMillis != g.TTLMillis {
-		explanation = fmt.Sprintf("The get returned a TTL of %d ms instead of %d ms. %s", r.TTLMillis, g.TTLMillis, explanation)
+		t.fail(rule, fmt.Sprintf("The get returned a TTL of %d ms instead of %d ms.", r.TTLMillis, g.TTLMillis), hint)
 	}
 	if !r.shows(g) {
-		t.failf(rule, "%s", explanation)
+		t.fail(rule, fmt.Sprintf("The get must show %s's grant with token %d.", g.Holder, g.Token), hint)
 	}
 }
 
 // expectFree fails unless a get shows that the lease is free.
-func (t *trial) expectFree(name string, rule int, explanation string) {
+func (t *trial) expectFree(name string, rule int, hint string) {
 	if !t.do(get(name)).isFree() {
-		t.failf(rule, "%s", explanation)
+		t.fail(rule, "The get must show that the lease is free.", hint)
 	}
 }

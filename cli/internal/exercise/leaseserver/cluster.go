@@ -94,8 +94,8 @@ func (t *trial) start(nodes ...*node) {
 		for t.stats(n).State == "" {
 			t.checkRunning()
 			if time.Now().After(deadline) {
-				t.failWithOutput(n, fmt.Sprintf("%s did not respond to GET /debug/raft within %v of its start. The given main.go serves "+
-					"that route after newTable, Restore and newServer have returned, so none of them may wait.", n, patience))
+				t.failWithOutput(n, fmt.Sprintf("%s did not respond to GET /debug/raft within %v of its start.", n, patience),
+					"The given main.go serves that route after newTable, Restore and newServer have returned, so none of them may wait.")
 			}
 			t.sleepUntil(time.Now().Add(pollInterval))
 		}
@@ -129,20 +129,20 @@ func (t *trial) checkRunning() {
 		output := strings.Join(n.process.Output(200), "\n")
 		t.retry = strings.Contains(output, "address already in use") // Another program may have taken the port.
 		t.notef(n, "exits (%v)", n.process.State())
-		advice := "Its output should show why."
+		advice := ""
 		if strings.Contains(output, "failed to load any existing snapshots") {
 			advice = "Your Restore returned an error for the bytes that your Persist had written."
 		} else if strings.Contains(output, dataRace) {
 			advice = "The race detector found two goroutines that use the same data without a lock. Hold the table's mutex for " +
 				"every access, and let Snapshot copy or encode the table before it returns."
 		}
-		t.failWithOutput(n, fmt.Sprintf("%s stopped by itself. %s", n, advice))
+		t.failWithOutput(n, n.name+" stopped by itself. Its output should show why.", advice)
 	}
 }
 
 // failWithOutput ends the experiment with the output of a node. Of a panic or a data race it shows
 // the beginning, which names the cause and the line.
-func (t *trial) failWithOutput(n *node, explanation string) {
+func (t *trial) failWithOutput(n *node, explanation, hint string) {
 	const shown = 10
 	lines := n.process.Output(200)
 	first := slices.IndexFunc(lines, func(line string) bool {
@@ -152,7 +152,7 @@ func (t *trial) failWithOutput(n *node, explanation string) {
 		first = max(len(lines)-shown, 0)
 	}
 	lines = lines[first:min(first+shown, len(lines))]
-	t.stop(&exercise.Failure{Story: t.story.Timeline(), Rule: ruleAPI, Explanation: explanation, Output: lines})
+	t.stop(&exercise.Failure{Story: t.story.Timeline(), Rule: ruleAPI, Explanation: explanation, Hint: hint, Output: lines})
 }
 
 // stats returns the state of Raft on a node, or the zero value if the node does not respond.
@@ -206,10 +206,16 @@ func (t *trial) successor() *node {
 func (t *trial) awaitReplication() {
 	last := t.stats(t.leader).LastIndex
 	for _, n := range t.nodes {
-		t.await(n.name+" has applied the leader's log", func() bool {
-			s := t.stats(n)
-			return s.Applied >= last && s.Pending == 0
-		})
+		var s stats
+		if t.within(directedTimeout/2, func() bool { s = t.stats(n); return s.Applied >= last && s.Pending == 0 }) {
+			continue
+		}
+		if s.Pending > 0 { // Raft has done its part.
+			t.notef(n, "has committed entries that wait for Apply")
+			t.fail(ruleAPI, fmt.Sprintf("Apply did not return on %s within %v.", n, directedTimeout/2),
+				"Apply runs on the followers too. Look for a mutex that is never unlocked, or for a channel from which only the leader receives.")
+		}
+		t.inconclusive("timed out while waiting until " + n.name + " has applied the leader's log")
 	}
 }
 
@@ -222,9 +228,9 @@ func (t *trial) snapshot(n *node) []byte {
 	}
 	t.notef(n, "is told to take a snapshot → %s", r.outcome())
 	if strings.Contains(r.Detail, "not implemented yet") {
-		t.failf(ruleDurable, "Snapshot is not written yet. Write Snapshot and Restore in table.go.")
+		t.fail(ruleDurable, "Snapshot is not written yet.", "Write Snapshot and Restore in table.go.")
 	}
 	t.checkRunning()
-	t.failWithOutput(n, fmt.Sprintf("%s could not take a snapshot. Your Snapshot or Persist returned an error or did not return.", n))
+	t.failWithOutput(n, fmt.Sprintf("%s could not take a snapshot. Your Snapshot or Persist returned an error or did not return.", n), "")
 	return nil
 }

@@ -32,11 +32,12 @@ func unknownOutcome(t *trial) {
 	case 0:
 		t.failUnusable(r)
 	case http.StatusInternalServerError:
-		t.failf(ruleUnknown, "n1 cannot know whether the next leader commits its entry, so it must return errUnknown. Raft reports this "+
-			"case as raft.ErrLeadershipLost.")
+		t.fail(ruleUnknown, "n1 cannot know whether the next leader commits its entry, so it must return errUnknown.",
+			"Raft reports this case as raft.ErrLeadershipLost.")
 	default:
-		t.failf(ruleUnknown, "n1 told alice that her acquire had no effect, but she holds the lease. Only raft.ErrNotLeader means that the "+
-			"entry was never appended. After raft.ErrLeadershipLost the next leader may still commit it, so return errUnknown.")
+		t.fail(ruleUnknown, "n1 told alice that her acquire had no effect, but she holds the lease.",
+			"Only raft.ErrNotLeader means that the entry was never appended. After raft.ErrLeadershipLost the next leader may still "+
+				"commit it, so return errUnknown.")
 	}
 }
 
@@ -85,9 +86,9 @@ func readFromDeposedLeader(t *trial) {
 	pending := t.offerRead(n1, "jobs")
 	if len(pending) > 0 {
 		if t.isStale(pending, t.highest) {
-			t.failf(ruleReads, "n1 is a deposed leader, and it served the get from its own table. s.raft.State only says what a node believes. "+
-				"Before it responds, the leader must prove that a majority still follows it, for example by committing an entry. "+
-				"If you already call Barrier or Apply, wait for the future and check its error.")
+			t.fail(ruleReads, "n1 is a deposed leader, and it served the get from its own table.",
+				"s.raft.State only says what a node believes. Before it responds, the leader must prove that a majority still follows it, for "+
+					"example by committing an entry. If you already call Barrier or Apply, wait for the future and check its error.")
 		}
 		return
 	}
@@ -97,7 +98,7 @@ func readFromDeposedLeader(t *trial) {
 	t.notef(n1, "hears from the new leader and steps down")
 	t.within(time.Second, func() bool { return len(pending) > 0 })
 	if t.isStale(pending, t.highest) {
-		t.failf(ruleReads, "n1 waited, but then served the get from its own table, although it could not prove that it was still the leader. "+
+		t.fail(ruleReads, "n1 waited, but then served the get from its own table, although it could not prove that it was still the leader.",
 			"Your get probably ignores the error of the future. If Barrier or Apply fails, return an error instead of reading the table.")
 	}
 }
@@ -111,8 +112,9 @@ func readFromNewLeader(t *trial) {
 	t.elect(n1)
 	t.await("the new leader's first entry is delayed", t.network.isHolding)
 	if t.isStale(t.offerRead(n1, "jobs"), g) {
-		t.failf(ruleReads, "n1 really is the leader, but it has not applied the old entries yet. It learns that they are committed only when "+
-			"it commits an entry of its own term (section 8 of the Raft paper). VerifyLeader does not wait for that, but Barrier does.")
+		t.fail(ruleReads, "n1 has just been elected, and its response lacks a grant that had been acknowledged.",
+			"n1 really is the leader, but it has not applied the old entries yet. It learns that they are committed only when it commits "+
+				"an entry of its own term (section 8 of the Raft paper). VerifyLeader does not wait for that, but Barrier does.")
 	}
 }
 
@@ -129,7 +131,8 @@ func readWithLateAcknowledgements(t *trial) {
 	t.notef("network", "delivers the old acknowledgement to n1")
 	t.within(time.Second, func() bool { return len(pending) > 0 })
 	if t.isStale(pending, t.highest) {
-		t.failf(ruleReads, "n1 took an acknowledgement from before the election as proof that it still leads. VerifyLeader has this weakness: "+
-			"it also counts responses to heartbeats that were sent before the call. Commit an entry instead, with Barrier or a command.")
+		t.fail(ruleReads, "n1 had been deposed, and its response is out of date.",
+			"n1 took an acknowledgement from before the election as proof that it still leads. VerifyLeader has this weakness: it also "+
+				"counts responses to heartbeats that were sent before the call. Commit an entry instead, with Barrier or a command.")
 	}
 }

@@ -34,13 +34,16 @@ func TestMinimalExamplePassesAllStages(t *testing.T) {
 		job.Command = []string{filepath.Join(job.Scratch, "minimal")}
 		return exercise.Compile(ctx, job, "-C", "examples", "build", "-trimpath", "-buildvcs=false", "-o", job.Command[0], "./minimal")
 	}
-	job := exercise.Job{Root: root, Dir: root, Seed: 1, Notef: t.Logf}
-	result, err := e.Check(t.Context(), job, func(s exercise.Stage, _ bool, took time.Duration) { t.Log(s.Name, took) })
+	job := exercise.Job{Root: root, Dir: root, Seed: 1, Hint: true, Notef: t.Logf}
+	result, err := e.Check(t.Context(), job, func(s exercise.Stage, _ exercise.Verdict, took time.Duration) { t.Log(s.Name, took) })
 	if err != nil {
 		t.Fatal(err)
 	}
+	if result.Verdict == exercise.NoVerdict {
+		t.Fatalf("inconclusive: %s", result.Reason)
+	}
 	if f := result.Failure; f != nil {
-		t.Fatalf("stage %q: %s\n%s", result.FailedStage, f.Explanation, strings.Join(slices.Concat(f.Story, f.Output), "\n"))
+		t.Fatalf("stage %q: %s\n%s", result.FailedStage, f.Explanation+" "+f.Hint, strings.Join(slices.Concat(f.Story, f.Output), "\n"))
 	}
 }
 

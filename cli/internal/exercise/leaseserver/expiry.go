@@ -2,6 +2,7 @@ package leaseserver
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"time"
 )
@@ -33,7 +34,7 @@ func (t *trial) awaitExpiry(g reply, advice string) (free reply, lastHeld time.T
 		return r.isFree()
 	})
 	if t.tell(r); !expired {
-		t.failf(ruleExpires, "%s's grant has a TTL of %v and was not renewed again, but it does not expire. %s", g.Holder, g.to.ttl(), advice)
+		t.fail(ruleExpires, fmt.Sprintf("%s's grant has a TTL of %v and was not renewed again, but it does not expire.", g.Holder, g.to.ttl()), advice)
 	}
 	return r, lastHeld
 }
@@ -53,7 +54,7 @@ func (t *trial) expectExpiry(g reply, e expiry) {
 // checkNotEarly checks the results of awaitExpiry.
 func (t *trial) checkNotEarly(g, free reply, lastHeld time.Time, e expiry) {
 	if early := e.notBefore.Sub(free.received); early > rounding {
-		t.failf(e.rule, "%s's grant expired at least %v too early. %s", g.Holder, early.Round(rounding), e.early)
+		t.fail(e.rule, fmt.Sprintf("%s's grant expired at least %v too early.", g.Holder, early.Round(rounding)), e.early)
 	}
 	if e.notBefore.Sub(lastHeld) > blindSpot {
 		t.inconclusive("the lease could not be read shortly before its deadline")
@@ -73,7 +74,7 @@ func (t *trial) renewInTime(g reply) reply {
 	if !renewed.shows(g) {
 		t.tell(renewed)
 		t.beforeDeadline(g)
-		t.failf(ruleNeverEarly, "The renew arrived within the TTL, so it must succeed.")
+		t.fail(ruleNeverEarly, "The renew arrived within the TTL, so it must succeed.", "")
 	}
 	return renewed
 }
@@ -128,15 +129,15 @@ func surplusRenewals(t *trial) {
 		for _, q := range []request{renew(g).by("bob"), otherToken} {
 			if r = t.ask(q); r.ok() {
 				t.tell(r)
-				t.failf(ruleCurrentToken, "The renew does not have the token and the holder of the current grant, so it must be refused.")
+				t.fail(ruleCurrentToken, "The renew does not have the token and the holder of the current grant, so it must be refused.", "")
 			}
 		}
 		r = t.ask(get("mail"))
 		return r.isFree()
 	})
 	if t.tell(r); !expired {
-		t.failf(ruleExpires, "alice's grant has a TTL of %v and no renew succeeded, but it does not expire. A renew that is refused "+
-			"must not restart the TTL, so check the token and the holder before you change anything.", g.to.ttl())
+		t.fail(ruleExpires, fmt.Sprintf("alice's grant has a TTL of %v and no renew succeeded, but it does not expire.", g.to.ttl()),
+			"A renew that is refused must not restart the TTL, so check the token and the holder before you change anything.")
 	}
 }
 
@@ -146,7 +147,7 @@ func timerOfEarlierGrant(t *trial) {
 	t.sleepUntil(old.sent.Add(short / 4)) // Let a solution that scans the table see the grant.
 	if !t.do(release(old)).ok() {
 		t.beforeDeadline(old)
-		t.failf(ruleNeverEarly, "The release arrived within the TTL, so it must succeed.")
+		t.fail(ruleNeverEarly, "The release arrived within the TTL, so it must succeed.", "")
 	}
 	g := t.grant("alice", "jobs", long)
 	t.sleepUntil(old.received.Add(short))
@@ -168,18 +169,19 @@ func replayAfterExpiry(t *trial) {
 		return
 	}
 	const (
-		what = "bob's grant was lost when the nodes applied the log again, because the log does not say that alice's grant expired. "
+		what = "bob's grant was lost when the nodes applied the log again."
+		why  = "The log does not say that alice's grant expired. "
 		fix  = " Only the leader should watch the clock, and it should end a grant by proposing a command."
 	)
 	switch changes, stays := t.probeTable(); {
 	case changes:
-		t.failf(ruleDeterministic, what+"A timer on the node removes leases from the table outside Apply. The replay is faster "+
+		t.fail(ruleDeterministic, what, why+"A timer on the node removes leases from the table outside Apply. The replay is faster "+
 			"than that timer, so bob's acquire found the lease held."+fix)
 	case stays:
-		t.failf(ruleDeterministic, what+"Your Apply probably reads the clock to decide whether a grant has expired. In the replay "+
+		t.fail(ruleDeterministic, what, why+"Your Apply probably reads the clock to decide whether a grant has expired. In the replay "+
 			"the two acquires are only microseconds apart, so bob's acquire found the lease held."+fix)
 	}
-	t.failf(ruleDeterministic, what+"Either your Apply compares a deadline with the current time, or a timer changes the table directly."+fix)
+	t.fail(ruleDeterministic, what, why+"Either your Apply compares a deadline with the current time, or a timer changes the table directly."+fix)
 }
 
 // probeTable tells a timer that changes the table from a clock inside Apply, which look the same to
@@ -236,7 +238,8 @@ func renewalRacesExpiry(t *trial) {
 	t.notef("network", "delivers the entries")
 	renewed := t.receive(pending)
 	if renewed.status == http.StatusGone || renewed.status == http.StatusGatewayTimeout {
-		return // alice was promised nothing.
+		t.excuse() // alice was promised nothing.
+		return
 	}
 	if !renewed.ok() {
 		t.failUnusable(renewed)
@@ -280,7 +283,8 @@ func newGrantRacesExpiry(t *trial) {
 	t.receive(releasing)
 	g := t.receive(acquiring)
 	if g.status == http.StatusConflict || g.status == http.StatusGatewayTimeout {
-		return // alice was promised nothing.
+		t.excuse() // alice was promised nothing.
+		return
 	}
 	if !g.ok() {
 		t.failUnusable(g)

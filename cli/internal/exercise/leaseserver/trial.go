@@ -2,7 +2,6 @@ package leaseserver
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"runtime"
@@ -11,6 +10,7 @@ import (
 
 	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/story"
+	"leasehold/internal/machine"
 )
 
 const (
@@ -22,6 +22,8 @@ const (
 	patience     = 15 * time.Second
 	pollInterval = 50 * time.Millisecond
 	maxAttempts  = 5
+	// slack is the least time that an experiment leaves a correct solution to spare.
+	slack = 2 * time.Second
 )
 
 // An experiment is a script that runs on a new cluster. The solution passes if the script returns.
@@ -38,6 +40,7 @@ type trial struct {
 	client  *http.Client
 	tasks   sync.WaitGroup // goroutines that end with ctx
 	story   *story.Story
+	period  machine.Period // since the start of the trial
 
 	nodes   []*node
 	network *network
@@ -91,7 +94,7 @@ func (e experiment) run(ctx context.Context, job *exercise.Job, timeout time.Dur
 
 func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time.Duration) *trial {
 	ctx, cancel := context.WithCancel(ctx)
-	t := &trial{ctx: ctx, job: job, timeout: timeout, client: newClient(), story: story.New()}
+	t := &trial{ctx: ctx, job: job, timeout: timeout, client: newClient(), story: story.New(), period: job.Machine.Begin()}
 	t.tokenAdvice = "Tokens must increase across all leases, and must not start again when a lease is released. " +
 		"Look for a number in the log entry that already has this property."
 	var script sync.WaitGroup
@@ -101,6 +104,10 @@ func (e experiment) runOnce(ctx context.Context, job *exercise.Job, timeout time
 		t.checkRunning()
 	})
 	script.Wait()
+	// Many failures rest on a timeout, so none counts if the machine has stalled.
+	if stall := t.period.Stalled(slack); stall != "" && t.err != nil {
+		t.err, t.retry = exercise.Inconclusive(stall), true
+	}
 	cancel()
 	t.stopCluster()
 	t.tasks.Wait()
@@ -120,15 +127,16 @@ func (t *trial) must(err error) {
 	}
 }
 
-// failf ends the experiment because the solution has broken a rule.
-func (t *trial) failf(rule int, format string, args ...any) {
+// fail ends the experiment because the solution has broken a rule. See [exercise.Failure] for the
+// two texts.
+func (t *trial) fail(rule int, explanation, hint string) {
 	t.checkRunning() // A crash explains more than its consequences do.
 	for _, n := range t.nodes {
 		if t.timeout == directedTimeout && t.stats(n).Term > t.term {
 			t.inconclusive("an election took place that the check had not started")
 		}
 	}
-	failure := &exercise.Failure{Story: t.story.Timeline(), Rule: rule, Explanation: fmt.Sprintf(format, args...)}
+	failure := &exercise.Failure{Story: t.story.Timeline(), Rule: rule, Explanation: explanation, Hint: hint}
 	for _, n := range t.nodes {
 		if t.job.Verbose && n.process != nil {
 			for _, line := range n.process.Output(20) {
@@ -143,7 +151,15 @@ func (t *trial) failf(rule int, format string, args ...any) {
 // machine stalled. Such a trial neither passes nor fails.
 func (t *trial) inconclusive(why string) {
 	t.retry = true
-	t.stop(errors.New(why + "; the machine is probably overloaded, so close other programs and run the check again"))
+	t.stop(exercise.Inconclusive(why))
+}
+
+// excuse is called when the solution has avoided the situation that the experiment looks for. A
+// solution may do that by design, but if the machine has stalled, the trial proves nothing.
+func (t *trial) excuse() {
+	if stall := t.period.Stalled(slack); stall != "" {
+		t.inconclusive(stall)
+	}
 }
 
 // notef adds a line to the story.

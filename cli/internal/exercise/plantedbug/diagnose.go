@@ -81,7 +81,8 @@ func (r *run) diagnose(exactTimes bool) *exercise.Failure {
 	if len(r.Failures) > 0 {
 		return &exercise.Failure{
 			Story: r.Failures[:min(len(r.Failures), 3)], Rule: ruleUnchanged,
-			Explanation: "The simulated cluster did not run to its end. Look for a change that blocks a goroutine or keeps a node from starting.",
+			Explanation: "The simulated cluster did not run to its end.",
+			Hint:        "Look for a change that blocks a goroutine or keeps a node from starting.",
 		}
 	}
 	return nil
@@ -97,9 +98,9 @@ func (r *run) checkProperties() *exercise.Failure {
 			}
 			v := res.Violations[0]
 			f := &exercise.Failure{
-				Rule: cmp.Or(map[string]int{"P8": ruleNeverEarly, "P9": ruleNeverLate}[id], ruleUnchanged),
-				Explanation: fmt.Sprintf("The simulation found a violation of property %s: %s Your table applied every log entry correctly, "+
-					"so look at what your changes make the leader propose or respond.", res.ID, res.Sentence),
+				Rule:        cmp.Or(map[string]int{"P8": ruleNeverEarly, "P9": ruleNeverLate}[id], ruleUnchanged),
+				Explanation: fmt.Sprintf("The simulation found a violation of property %s: %s", res.ID, res.Sentence),
+				Hint:        "Your table applied every log entry correctly, so look at what your changes make the leader propose or respond.",
 			}
 			for _, o := range v.Operations {
 				f.Story = append(f.Story, check.Describe(o))

@@ -150,8 +150,8 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 	return finish(job, "unit-tests", map[string][]byte{"output.txt": all}, failure)
 }
 
-// hangsAfter is the time after which a test binary counts as hanging. It is shorter than
-// exercise.TimeLimit, so that there is time to explain the hang.
+// hangsAfter is the time after which a test binary counts as hanging. It is shorter than the
+// limit of a stage, so that there is time to explain the hang.
 const hangsAfter = 90 * time.Second
 
 // runTests runs a test binary in a directory. A seeded run cannot interrupt its own endless loop, so
@@ -171,7 +171,21 @@ func runTests(ctx context.Context, dir, binary string, args ...string) (output [
 	watchdog := time.AfterFunc(hangsAfter, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it may just have exited
 	defer watchdog.Stop()
 	p.Wait(ctx)
-	return out, p.State().Success(), ctx.Err()
+	if ctx.Err() != nil {
+		return out, false, ctx.Err()
+	}
+	return out, p.State().Success(), starved(out, p.State().UserTime()+p.State().SystemTime())
+}
+
+// starved returns [exercise.Inconclusive] if the watchdog has ended a binary that was still working,
+// but had received too little CPU time to finish. An endless loop uses more, and in a deadlock no
+// goroutine is working.
+func starved(output []byte, cpu time.Duration) error {
+	_, stacks, quit := bytes.Cut(output, []byte("SIGQUIT: quit"))
+	if !quit || cpu >= hangsAfter/2 || !workingState.Match(stacks) {
+		return nil
+	}
+	return exercise.Inconclusive(fmt.Sprintf("the run did not finish within %v, but this machine gave it only %v of CPU time", hangsAfter, cpu.Round(time.Second)))
 }
 
 // lastBytes is a writer that keeps at least the last 16 MiB of its input.
@@ -189,9 +203,11 @@ var (
 	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*|SIGQUIT: quit`)
 	// busyStack matches the stack of a goroutine that is running, helping the garbage collector, or
 	// waiting for a mutex.
-	busyStack  = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|preempted|GC |sync\.Mutex).*\n(.+\n)+`)
-	ownFrame   = regexp.MustCompile(`(?m)^\tleasehold/((lease|cluster/expiry)/\w+\.go:\d+)`)
-	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+).*\n(\s.*\n)*`)
+	busyStack = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|preempted|GC |sync\.Mutex).*\n(.+\n)+`)
+	// workingState matches a goroutine that waits for nothing but the machine.
+	workingState = regexp.MustCompile(`(?m)^goroutine .*\[(running|runnable|preempted|GC assist)`)
+	ownFrame     = regexp.MustCompile(`(?m)^\tleasehold/((lease|cluster/expiry)/\w+\.go:\d+)`)
+	failedTest   = regexp.MustCompile(`(?m)^--- FAIL: (\S+).*\n(\s.*\n)*`)
 )
 
 // explainCrash explains a test binary that ended before it had a result.
@@ -207,8 +223,8 @@ func explainCrash(output []byte) *exercise.Failure {
 	f := &exercise.Failure{Story: []string{crash}, Explanation: "Your code crashed. On a real node, a panic ends the process."}
 	if strings.HasPrefix(crash, "SIGQUIT") || strings.Contains(crash, "all goroutines are asleep") {
 		f.Story[0] = "the run hangs"
-		f.Explanation = "The run did not finish, although it normally takes a few seconds. " +
-			"Look for an endless loop, or for a mutex that is locked twice or never unlocked."
+		f.Explanation = "The run did not finish, although it normally takes a few seconds."
+		f.Hint = "Look for an endless loop, or for a mutex that is locked twice or never unlocked."
 	}
 	for _, stack := range busyStack.FindAll(output, -1) {
 		for _, frame := range ownFrame.FindAllSubmatch(stack, 5) {

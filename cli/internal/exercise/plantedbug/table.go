@@ -160,8 +160,8 @@ func (r *run) explainSnapshot(s step, wrong mark) exercise.Failure {
 		Rule:  ruleSnapshot,
 		Story: append(story, detail("when %s then applies entry %d, its state hash becomes %s instead of %s", node, s.Index, wrong.hash, s.hash)),
 		Explanation: fmt.Sprintf("After entry %d, the restored node %s has the wrong state. Its state hash was right until then, and a table that applies the whole log "+
-			"handles the entry correctly. So a restored table lacks something that the hash does not cover. "+
-			"Read how package lease takes and restores a snapshot, and which data this command relies on.", s.Index, node),
+			"handles the entry correctly.", s.Index, node),
+		Hint: "A restored table lacks something that the hash does not cover. Read how package lease takes and restores a snapshot, and which data this command relies on.",
 	}
 }
 
@@ -172,20 +172,20 @@ func (r *run) explainDivergence(s step, marks []mark) exercise.Failure {
 	return exercise.Failure{
 		Rule: ruleDeterminism, Story: append(story, hashLines(marks)...),
 		Explanation: fmt.Sprintf("These nodes agreed before entry %d and differ after it, and none of them had restored a snapshot. "+
-			"So the result of this entry depends on something other than the log. Follow the command through package lease, "+
-			"and look for anything that can differ between two runs of the same code.", s.Index),
+			"So the result of this entry depends on something other than the log.", s.Index),
+		Hint: "Follow the command through package lease, and look for anything that can differ between two runs of the same code.",
 	}
 }
 
 func (r *run) explainState(s step) exercise.Failure {
 	f := exercise.Failure{
-		Rule:  ruleUnchanged,
-		Story: append(tell([]event{s.event(s.subject())}), detail("afterwards, the state hash of the nodes is not the hash of the correct state")),
-		Explanation: "The entry has the right effects, but your table stores something different afterwards. " +
-			"Check each field that your code sets when it applies this command. An old log must replay to exactly the same state.",
+		Rule:        ruleUnchanged,
+		Story:       append(tell([]event{s.event(s.subject())}), detail("afterwards, the state hash of the nodes is not the hash of the correct state")),
+		Explanation: "The entry has the right effects, but your table stores something different afterwards.",
+		Hint:        "Check each field that your code sets when it applies this command. An old log must replay to exactly the same state.",
 	}
 	if r.hashChanged {
-		f.Explanation = "You have changed lease/hash.go. The state hash only reports that nodes differ, so a weaker hash " +
+		f.Hint = "You have changed lease/hash.go. The state hash only reports that nodes differ, so a weaker hash " +
 			"hides the symptom, and the nodes would still give different responses. Undo that change and fix the cause."
 	}
 	return f
@@ -210,7 +210,7 @@ func (r *run) explainEffects(i int) exercise.Failure {
 		} else if s.result.Replayed {
 			causes = []uint64{s.result.Lease.Grant.Token}
 		} else {
-			f.Explanation += r.comparedWithOtherRetries(s.result.Ended.How)
+			f.Hint = r.comparedWithOtherRetries(s.result.Ended.How)
 		}
 	case err == lease.ErrStaleToken && !refuses(got):
 		highest := s.result.Register.HighestToken
@@ -231,7 +231,7 @@ func (r *run) explainEffects(i int) exercise.Failure {
 	default:
 		f.Explanation = "Your table gives this entry a different result than leasehold does."
 	}
-	f.Explanation += " Read how package lease applies this command."
+	f.Hint += "Read how package lease applies this command."
 	f.Story = append(tell(append(r.background(s.subject(), s.Index, causes...), s.bare())),
 		detail("your table:      %s", describeEffects(got)), detail("a correct table: %s", describeEffects(want)))
 	return f
@@ -241,8 +241,8 @@ func (r *run) explainEffects(i int) exercise.Failure {
 func (r *run) comparedWithOtherRetries(how lease.How) string {
 	for _, s := range r.steps {
 		if s.result.Err == lease.ErrRequestEnded && s.result.Ended.How != how && slices.Equal(r.Effects[s.Index], effectsOf(s.result)) {
-			return fmt.Sprintf(" It handled entry %d correctly, where the grant of the request had been %s, but here the grant was %s. "+
-				"So your code covers only some of the ways in which a grant can end.", s.Index, s.result.Ended.How, how)
+			return fmt.Sprintf("Your table handled entry %d correctly, where the grant of the request had been %s, but here the grant was %s. "+
+				"So your code covers only some of the ways in which a grant can end. ", s.Index, s.result.Ended.How, how)
 		}
 	}
 	return ""

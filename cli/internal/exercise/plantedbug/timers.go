@@ -122,25 +122,25 @@ func (r *run) explainEarly(t timer, end *step) exercise.Failure {
 	lasted := end.time - t.from()
 	if t.lead != nil {
 		f.Rule = ruleTakeover
-		f.Explanation = fmt.Sprintf("The %s of %s is %v, but the new leader ended it %v after it took over. A new leader cannot know how much time "+
-			"has passed, because the clocks of two nodes cannot be compared, and the holder could not renew while there was no leader. "+
-			"Read what package cluster/expiry does at the start of a leadership.", t.what, t.name, t.length, lasted)
+		f.Explanation = fmt.Sprintf("The %s of %s is %v, but the new leader ended it %v after it took over.", t.what, t.name, t.length, lasted)
+		f.Hint = "A new leader cannot know how much time has passed, because the clocks of two nodes cannot be compared, and the holder could not renew " +
+			"while there was no leader. Read what package cluster/expiry does at the start of a leadership."
 		return f
 	}
 	f.Rule = ruleNeverEarly
 	f.Explanation = fmt.Sprintf("The %s of %s is %v, but the leader ended it only %v after entry %d. The holder may still be working while another "+
-		"client receives the lease. The table has no clock, so read how package cluster/expiry sets a deadline and decides that it is due.",
-		t.what, t.name, t.length, lasted, t.start.Index)
+		"client receives the lease.", t.what, t.name, t.length, lasted, t.start.Index)
+	f.Hint = "The table has no clock, so read how package cluster/expiry sets a deadline and decides that it is due."
 	return f
 }
 
 func (r *run) explainTooLong(t timer, end *step) exercise.Failure {
 	return exercise.Failure{
 		Rule: ruleNeverLate, Story: tell(append(r.timerStory(t), end.event(t.name))),
-		Explanation: fmt.Sprintf("The %s of %s is %v, but the leader waited %v. Either the deadline left the heap without a proposal, and the "+
+		Explanation: fmt.Sprintf("The %s of %s is %v, but the leader waited %v.", t.what, t.name, t.length, end.time-t.from()),
+		Hint: fmt.Sprintf("Either the deadline left the heap without a proposal, and the "+
 			"leader noticed it only when a request for the lease arrived, or the timer is too long. A longer timer only hides an early expiry, "+
-			"and keeps other clients waiting. Package cluster/expiry must keep each deadline in the heap until exactly the %[1]s has passed.",
-			t.what, t.name, t.length, end.time-t.from()),
+			"and keeps other clients waiting. Package cluster/expiry must keep each deadline in the heap until exactly the %s has passed.", t.what),
 	}
 }
 
@@ -162,17 +162,19 @@ func (r *run) explainLate(t timer, i int) exercise.Failure {
 	f := exercise.Failure{Rule: ruleNeverLate, Story: tell(events)}
 	switch {
 	case refused:
-		f.Explanation = "The leader proposed an expiry with an outdated timer, which the table rightly refused, and it proposed no other in time. " +
-			"So the leader has missed the last renewal. Read how package cluster/expiry learns of applied entries."
+		f.Explanation = "The leader proposed an expiry with an outdated timer, which the table rightly refused, and it proposed no other in time."
+		f.Hint = "The leader has missed the last renewal. Read how package cluster/expiry learns of applied entries."
 	case !slices.ContainsFunc(r.steps, step.endsTimer):
-		f.Explanation = "No lease expired in the whole run. A leader that never expires a grant hides every early expiry, " +
+		f.Explanation = "No lease expired in the whole run."
+		f.Hint = "A leader that never expires a grant hides every early expiry, " +
 			"but a holder that crashes then blocks its lease forever. Package cluster/expiry must still propose each expiry."
 	case t.lead != nil:
 		f.Explanation = fmt.Sprintf("The %s began under an earlier leader, and the new leader did not end it in time. If the holder has crashed, "+
-			"the lease stays blocked. A longer timer only hides an early expiry. Read what package cluster/expiry does at the start of a leadership.", t.what)
+			"the lease stays blocked.", t.what)
+		f.Hint = "A longer timer only hides an early expiry. Read what package cluster/expiry does at the start of a leadership."
 	default:
-		f.Explanation = fmt.Sprintf("The leader did not end the %s that entry %d started. If the holder has crashed, the lease stays blocked. "+
-			"Follow the result of that entry through package cluster/expiry.", t.what, t.start.Index)
+		f.Explanation = fmt.Sprintf("The leader did not end the %s that entry %d started. If the holder has crashed, the lease stays blocked.", t.what, t.start.Index)
+		f.Hint = "Follow the result of that entry through package cluster/expiry."
 	}
 	return f
 }
