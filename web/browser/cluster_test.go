@@ -54,6 +54,15 @@ func startCluster(t testing.TB, size int, flags ...string) *cluster {
 // in lab mode, and the web UI can kill, pause and restart them.
 func startScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
+	c := newScriptCluster(t, size, flags...)
+	c.script("start", fmt.Sprint(size))
+	c.waitUntilReady()
+	return c
+}
+
+// newScriptCluster prepares a cluster for scripts/cluster.sh without starting it.
+func newScriptCluster(t testing.TB, size int, flags ...string) *cluster {
+	t.Helper()
 	c := newCluster(t, size)
 	c.scriptEnv = append(os.Environ(),
 		"LEASEHOLD="+program,
@@ -61,8 +70,6 @@ func startScriptCluster(t testing.TB, size int, flags ...string) *cluster {
 		fmt.Sprint("LEASEHOLD_BASE_PORT=", c.basePort),
 		"LEASEHOLD_SERVE_FLAGS="+strings.Join(flags, " "))
 	t.Cleanup(func() { c.script("stop") }) // also stops paused and restarted nodes
-	c.script("start", fmt.Sprint(size))
-	c.waitUntilReady()
 	return c
 }
 
@@ -230,11 +237,16 @@ func (n *node) logFile() string {
 }
 
 type status struct {
-	Role        string
-	Term        uint64
-	CommitIndex uint64 `json:"commit_index"`
-	LastIndex   uint64 `json:"last_index"`
-	Faults      []struct{ Fault string }
+	Role          string
+	Term          uint64
+	CommitIndex   uint64 `json:"commit_index"`
+	LastIndex     uint64 `json:"last_index"`
+	SnapshotIndex uint64 `json:"snapshot_index"`
+	Faults        []struct {
+		Fault string
+		Index uint64
+		Peers []string
+	}
 }
 
 // status reads /v1/status. It gives up quickly, because a paused node never responds.

@@ -1,8 +1,11 @@
 // Groups the vote requests of a recording into ballots, and explains each node's response.
 
+import { isUp } from './cluster.mjs';
+import { voteMessages } from './messages.mjs';
 import { isVote } from './steps.mjs';
 
 /** @import { Cluster, NodeView } from './cluster.mjs' */
+/** @import { History } from './history.mjs' */
 /** @import { Message } from './messages.mjs' */
 
 /**
@@ -80,8 +83,21 @@ export function currentBallot(ballots, { t, nodes }) {
     const wanted = node?.role === 'candidate' ? node.term : node?.role === 'pre-candidate' ? node.term + 1 : NaN;
     return ballot.began <= t && ballot.term === wanted;
   });
-  if (nodes.some((node) => node.role === 'leader' && open.some((ballot) => ballot.term <= node.term))) return undefined;
+  if (nodes.some((node) => isUp(node) && node.role === 'leader' && open.some((ballot) => ballot.term <= node.term))) return undefined;
   return open.findLast((ballot) => !ballot.preVote) ?? open.at(-1);
+}
+
+/**
+ * Returns the current ballot outside of a replay. Only in manual mode does an election last long enough to be read.
+ * @param {History} history
+ * @param {Cluster} cluster
+ */
+export function standingBallot(history, cluster) {
+  if (!cluster.manual) return undefined;
+  const candidates = cluster.nodes.filter((node) => node.role === 'candidate' && node.presence === 'up' && !node.staleFor).sort((a, b) => a.term - b.term);
+  // A candidate that is cut off from everyone has sent nothing yet.
+  return currentBallot(candidates.map(({ id, term }) =>
+    ({ candidate: id, preVote: false, term, began: -Infinity, messages: roundsOf(voteMessages(history, id, term))[0]?.messages ?? [] })), cluster);
 }
 
 /**
@@ -128,15 +144,16 @@ export function verdictOf({ candidate, preVote, messages }, node, t, clusterThen
   const pending = (/** @type {string} */ text) => /** @type {Verdict} */ ({ result: '', text, detail: '' });
   if (node.id === candidate) {
     if (!preVote && node.vote !== candidate) return pending('Saving its own vote to disk.');
-    const { log_index: index = 0, log_term: term = 0 } = messages[0].request;
-    return { result: 'granted', text: preVote ? 'Asks the others' : 'Voted for itself', detail: `last entry: index ${index}, term ${term}` };
+    const request = messages.at(0)?.request;
+    const detail = request ? `last entry: index ${request.log_index ?? 0}, term ${request.log_term ?? 0}` : '';
+    return { result: 'granted', text: preVote ? 'Asks the others' : 'Voted for itself', detail };
   }
   const message = messages.find(({ to }) => to === node.id);
   if (!node.voter) return pending('Not a voter.');
   if (node.presence !== 'up' && !(message && message.returned > message.sent)) {
     return pending(node.lastIndex > 0 ? 'No response. Its last known log is shown.' : 'No response.');
   }
-  if (!message || t < message.sent) return pending('Not asked yet.');
+  if (!message || t < message.sent) return pending(clusterThen(t).blocked(candidate, node.id) ? 'Not asked yet: the link is cut.' : 'Not asked yet.');
   if (Number.isNaN(message.arrived)) return pending('The request has not arrived.');
   if (t < message.arrived) return pending('The request is in flight.');
   if (Number.isNaN(message.returned)) return pending('The candidate recorded no response.');

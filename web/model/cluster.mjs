@@ -2,10 +2,12 @@
 
 import { allNodes, lifeOf } from './history.mjs';
 import { outageAt } from './outages.mjs';
+import { snapshotAt } from './snapshots.mjs';
 import { initialState, stateAt, stepIndex } from './steps.mjs';
 
 /** @import { FaultSpan, History, NodeHistory } from './history.mjs' */
 /** @import { Silence } from './outages.mjs' */
+/** @import { Snapshot } from './snapshots.mjs' */
 /** @import { RaftState } from './steps.mjs' */
 /** @import { Fault, Status } from './wire.mjs' */
 
@@ -26,6 +28,8 @@ import { initialState, stateAt, stepIndex } from './steps.mjs';
  * @property {number} heartbeatTimeout The timeout that the node had at that time, or NaN.
  * @property {number} staleFor The age of the Raft state of a node that is up, if its report is overdue, and otherwise 0.
  *   A stale state must not be combined with the states of other nodes.
+ * @property {boolean} late Whether the time of the view is after the node's latest report, however briefly.
+ * @property {Snapshot | null} snapshot
  * @property {Status | null} status The latest status, whatever the time of the view.
  */
 
@@ -105,7 +109,8 @@ export function clusterAt(history, t) {
  */
 function nodeAt(history, node, t) {
   const { manual = false, heartbeatTimeout = NaN } = node.boots.findLast(({ offset }) => offset <= t) ?? node.boots[0] ?? {};
-  const facts = { id: node.id, address: node.address, status: node.status, manual, heartbeatTimeout, sinceContact: NaN, staleFor: 0 };
+  const { id, address, status } = node;
+  const facts = { id, address, status, manual, heartbeatTimeout, sinceContact: NaN, staleFor: 0, late: false, snapshot: snapshotAt(node, t) };
   if (node.responds && lifeOf(node.status) && lifeOf(node.status) !== history.life) return { ...facts, ...initialState, presence: 'foreign' };
   if (history.only ? history.only !== node.id : node.boots.length === 0) return { ...facts, ...hearsay(history, node, t) };
 
@@ -122,7 +127,7 @@ function nodeAt(history, node, t) {
   const restarting = node.boots.some((later) => later.offset > boot.offset && later.offset <= t);
   const state = restarting ? { ...step.state, role: initialState.role } : step.state;
   const staleFor = !outage && !restarting && ms - boot.knownUntil > overdue ? ms - boot.knownUntil : 0;
-  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor };
+  return { ...facts, ...state, presence: outage?.state ?? 'up', sinceContact: inGap ? NaN : observed - step.contact, staleFor, late: ms > boot.knownUntil };
 }
 
 /**

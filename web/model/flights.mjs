@@ -1,6 +1,7 @@
 // Determines which messages are in flight at a time, and how far they have come.
 
 import { currentBallot } from './ballot.mjs';
+import { isRejection } from './progress.mjs';
 import { isHeartbeat, positionOf, showsResponse } from './recording.mjs';
 import { isVote, stepsBetween } from './steps.mjs';
 
@@ -76,9 +77,13 @@ export function liveFlights(history, { t, nodes, blocked }) {
     if (!boot) continue;
     const sampled = new Set();
     for (const { ms, record, response } of stepsBetween(boot, t - 2 * flightTime - appendSample, t)) {
-      if (record?.type !== 'sent' || (record.rpc === 'append_entries' && !record.entries)) continue;
+      if (record?.type !== 'sent') continue;
+      const isEmpty = record.rpc === 'heartbeat' || (record.rpc === 'append_entries' && !record.entries);
+      const isIdle = isEmpty && !isRejection(response?.record);
+      // In manual mode, the empty requests are the only heartbeats.
+      if (isIdle && record.rpc === 'append_entries' && !boot.manual) continue;
       const to = record.peer ?? '';
-      const sample = `${to} ${record.rpc} ${Math.floor(ms / (record.rpc === 'heartbeat' ? heartbeatSample : appendSample))}`;
+      const sample = `${to} ${isIdle || record.rpc} ${Math.floor(ms / (isIdle ? heartbeatSample : appendSample))}`;
       if (sampled.has(sample)) continue;
       sampled.add(sample);
       const progress = (t - boot.offset - ms) / flightTime;
@@ -87,7 +92,7 @@ export function liveFlights(history, { t, nodes, blocked }) {
       const silent = nodes.find(({ id }) => id === to)?.presence !== 'up';
       if (progress < 1) {
         flights.push({ from, to, ...requestSymbol(record), term: record.term, progress, lost: !answer && (silent || blocked(from, to)) });
-      } else if (progress < 2 && answer && record.rpc !== 'heartbeat') {
+      } else if (progress < 2 && answer && !isIdle) {
         const symbol = responseSymbol(record, Boolean(answer.success));
         flights.push({ from: to, to: from, ...symbol, term: record.term, progress: progress - 1, lost: false });
       }

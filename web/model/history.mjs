@@ -4,12 +4,14 @@
 //
 // All times are milliseconds on the browser's monotonic clock, unless a comment says otherwise.
 
-import { addCompacted, addEntries, addStored, forgetEntries } from './log.mjs';
+import { addEntries, addStored, forgetEntries } from './log.mjs';
 import { addOutage, addRunning, precision, settleOutages } from './outages.mjs';
+import { addCompaction } from './snapshots.mjs';
 import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './steps.mjs';
 
 /** @import { Log } from './log.mjs' */
 /** @import { Outage, Silence } from './outages.mjs' */
+/** @import { Compaction } from './snapshots.mjs' */
 /** @import { Boot } from './steps.mjs' */
 /** @import { Address, Fault, LogEntry, Member, Status, Trace } from './wire.mjs' */
 
@@ -23,6 +25,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @property {Boot[]} boots Oldest first.
  * @property {Outage[]} outages Oldest first.
  * @property {Log} log
+ * @property {Compaction[]} compactions Oldest first.
  */
 
 /**
@@ -51,7 +54,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  *   | {type: 'process', id: string, state: string, commanded: boolean, sentAt: number, at: number}
  *   | {type: 'members', members: Member[], at: number}
  *   | {type: 'log', id: string, entries: LogEntry[], commit: number, at: number}
- *   | {type: 'compacted', id: string, indexes: number[], at: number}
+ *   | {type: 'compacted', id: string, snapshot: number, replaced: number, at: number}
  *   | {type: 'tick', at: number}} Report
  */
 
@@ -109,7 +112,7 @@ export function record(history, report) {
   const node = history.nodes.get(report.id);
   if (!node) return;
   if (report.type === 'log') return addEntries(node.log, report.entries, report.commit, report.at);
-  if (report.type === 'compacted') return addCompacted(node.log, report.indexes, report.at);
+  if (report.type === 'compacted') return addCompaction(node, report.snapshot, report.replaced, report.at);
   const heard = Math.min(node.statusAt, report.at);
   if (report.type === 'silence') {
     node.responds = false;
@@ -155,7 +158,7 @@ export function limitTo(history, members) {
 function ensureNode(history, { id, address }) {
   let node = history.nodes.get(id);
   if (!node) {
-    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], log: new Map() };
+    node = history.removed.get(id) ?? { id, address, status: null, statusAt: -Infinity, responds: false, boots: [], outages: [], log: new Map(), compactions: [] };
     history.removed.delete(id);
     history.nodes = byID([...history.nodes.values(), node]);
   }

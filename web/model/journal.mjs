@@ -61,7 +61,7 @@ export function journal(events, milestones, gaps, origin) {
 function topicOf(line) {
   if ('event' in line) return line.event.kind === 'leader' ? 'raft' : 'leases';
   if ('gap' in line) return 'leases';
-  return line.milestone.kind === 'elected' || line.milestone.kind === 'stepped-down' ? 'raft' : 'faults';
+  return ['elected', 'stepped-down', 'snapshot'].includes(line.milestone.kind) ? 'raft' : 'faults';
 }
 
 /** @param {Part[]} parts */
@@ -141,6 +141,10 @@ function describeMilestone(milestone) {
     case 'stepped-down': {
       const why = milestone.alone ? ' could not reach a majority and became a follower.' : ' is no longer the leader.';
       return { title: 'Stepped down', parts: [{ name: milestone.node }, why] };
+    }
+    case 'snapshot': {
+      const { node, sender, index, term } = milestone;
+      return { title: 'Snapshot', parts: [{ name: node }, ` ${sender ? `installed a snapshot from ${sender}` : 'took a snapshot'} up to index ${index}, term ${term}.`] };
     }
     case 'silent': return describeOutage(milestone);
     case 'returned': {

@@ -84,7 +84,7 @@ export function burstsOf(history, from, to, resolution, all) {
     }
   }
   const stores = (/** @type {string} */ id, /** @type {number} */ index, /** @type {number} */ term, /** @type {number} */ by) =>
-    history.nodes.get(id)?.log.get(index)?.findLast((version) => version.from <= by && version.from > -Infinity && !Number.isNaN(version.term))?.term === term;
+    history.nodes.get(id)?.log.get(index)?.findLast((version) => version.from <= by && version.from > -Infinity)?.term === term;
   for (const burst of bursts) {
     const { t, leader, first, last, term } = burst;
     burst.followers = nodes.map(({ id }) => id).filter((id) => id !== leader && stores(id, first, term, Math.min(to, t + prompt)));

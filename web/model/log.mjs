@@ -7,7 +7,7 @@
  * A version is what one position of a log contained from a certain time on.
  * @typedef {object} Version
  * @property {number} from
- * @property {number} term 0 if the entry was deleted, and NaN if a snapshot has replaced it.
+ * @property {number} term 0 if the entry was deleted.
  * @property {string} kind
  * @property {boolean} traced Whether the time comes from the trace.
  * @property {boolean} confirmed Whether the entry was committed when it was read, so that it cannot change.
@@ -54,20 +54,6 @@ export function addEntries(log, entries, commit, t) {
     if (same && (same.traced || same === versions.at(-1))) continue;
     const from = versions.length === 0 ? -Infinity : t;
     log.set(entry.index, [...versions, { from, term: entry.term, kind: entry.kind, traced: false, confirmed, entry }]);
-  }
-}
-
-/**
- * Notes that the node no longer has the entries at some committed indexes. Without this, an entry
- * that conflicted with the leader's snapshot would stay, and would look committed.
- * @param {Log} log
- * @param {number[]} indexes
- * @param {number} t
- */
-export function addCompacted(log, indexes, t) {
-  for (const index of indexes) {
-    const versions = log.get(index);
-    if (versions) log.set(index, [...versions, { from: t, term: NaN, kind: '', traced: false, confirmed: true, entry: null }]);
   }
 }
 

@@ -17,6 +17,7 @@ import { isVote, stepsBetween } from './steps.mjs';
  * @property {RPC} rpc
  * @property {TraceRecord} request The request, as the sender or the receiver recorded it.
  * @property {Step | null} receipt The receiver's step, unless its trace lacks it.
+ * @property {TraceRecord | null} response
  * @property {number} term The sender's term.
  * @property {number} sent
  * @property {number} arrived NaN if the request is not known to have arrived.
@@ -49,6 +50,30 @@ export function alignMessages(history, from, to) {
   const pairs = pairRecords(history, from, to);
   settleOutages(history, from);
   return pairs.map((pair) => messageOf(pair, to)).sort((a, b) => a.sent - b.sent);
+}
+
+/**
+ * Returns a candidate's vote requests in a term. A node votes once per term, so a request and its
+ * receipt can be matched without aligning the clocks.
+ * @param {History} history
+ * @param {string} candidate
+ * @param {number} term
+ */
+export function voteMessages(history, candidate, term) {
+  /** @type {Sighting[]} */
+  const sightings = [];
+  for (const { id: node, boots } of history.nodes.values()) {
+    for (const boot of boots) {
+      for (const step of boot.steps) {
+        const { record } = step;
+        if (record?.rpc === 'request_vote' && record.request_term === term) sightings.push({ node, boot, step, record });
+      }
+    }
+  }
+  return sightings.filter(({ node, record }) => node === candidate && record.type === 'sent').map((sender) => {
+    const receiver = sightings.findLast(({ node, record }) => node === sender.record.peer && record.type === 'received' && record.peer === candidate);
+    return messageOf({ sender, receiver: receiver ?? null }, Infinity);
+  });
 }
 
 /**
@@ -132,6 +157,7 @@ function messageOf({ sender, receiver }, end) {
     rpc: request.rpc ?? 'heartbeat',
     request,
     receipt: receiver?.step ?? null,
+    response: response?.record ?? null,
     term: request.rpc === 'pre_vote' ? requestTerm - 1 : requestTerm || request.term,
     sent,
     arrived,

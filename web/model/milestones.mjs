@@ -1,5 +1,5 @@
-// Finds the turning points in the history: elections, outages and faults. The timeline marks them,
-// and the Events view lists them.
+// Finds the turning points in the history: elections, snapshots, outages and faults. The timeline marks
+// them, and the Events view lists them.
 
 import { clusterAt } from './cluster.mjs';
 import { allNodes } from './history.mjs';
@@ -20,11 +20,13 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  * @property {string[]} voters The other nodes whose votes it had when it won.
  * @property {string} predecessor The last leader that the winner knew, or ''.
  * @property {number} lostAt When that leader fell silent, was cut off or stepped down. NaN if that is unknown.
+ * @property {boolean} manual Whether the user started the election, so that the time since the loss means nothing.
  */
 
 /**
  * @typedef {Election
  *   | {kind: 'stepped-down', t: number, node: string, term: number, alone: boolean}
+ *   | {kind: 'snapshot', t: number, node: string, index: number, term: number, sender: string}
  *   | {kind: 'silent', t: number, node: string, state: Silence, commanded: boolean, wasLeader: boolean, bound?: Bound}
  *   | {kind: 'returned', t: number, node: string, state: Silence, restarted: boolean, bound?: Bound}
  *   | {kind: 'split', t: number, cutOff: string[], rest: string[], healing: boolean, bound?: Bound}
@@ -32,6 +34,7 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  *   | {kind: 'fault' | 'healed', t: number, span: FaultSpan, bound?: Bound}} Milestone
  *
  * A leader that steps down `alone` has not learned of a higher term: it has lost its majority.
+ * A snapshot has a `sender` if the node has installed it instead of taking it.
  * A split is `healing` if it is what remains of a larger one.
  */
 
@@ -48,7 +51,7 @@ const sameMoment = 400;
  */
 export function milestones(history, now) {
   const nodes = allNodes(history);
-  const all = [...nodes.flatMap(ofRoles), ...nodes.flatMap(ofOutages), ...ofFaults(history)]
+  const all = [...nodes.flatMap(ofRoles), ...nodes.flatMap(ofSnapshots), ...nodes.flatMap(ofOutages), ...ofFaults(history)]
     .filter(({ t }) => t <= now)
     .sort((a, b) => a.t - b.t);
   /** @type {Map<string, number>} When each leader was lost, since the last election. */
@@ -58,7 +61,7 @@ export function milestones(history, now) {
   for (const milestone of all) {
     if (milestone.kind === 'elected') {
       const times = [cuts, losses].flatMap((map) => map.get(milestone.predecessor) ?? []);
-      milestone.lostAt = times.length > 0 ? Math.min(...times) : NaN;
+      milestone.lostAt = times.length > 0 && !milestone.manual ? Math.min(...times) : NaN;
       cuts.clear();
       losses.clear();
     } else if (milestone.kind === 'stepped-down' || (milestone.kind === 'silent' && milestone.wasLeader && !milestone.bound)) {
@@ -98,14 +101,23 @@ function ofRoles({ id: node, boots }) {
     if (state.role === 'leader' && (before.role !== 'leader' || !boot.id)) {
       const round = stepsBetween(boot, boot.changes[i - 1].ms + boot.offset - 0.001, t).findLast((step) => step.state.round)?.state.round;
       const predecessor = leaderBefore(boot, t);
-      return [{ kind: 'elected', t, node, term: state.term, replayable: Boolean(round), voters: round?.granted ?? [], predecessor, lostAt: NaN }];
+      return [{ kind: 'elected', t, node, term: state.term, replayable: Boolean(round), voters: round?.granted ?? [], predecessor, lostAt: NaN, manual: Boolean(boot.manual) }];
     }
     if (before.role !== 'leader' || state.role === 'leader') return [];
     // Raft changes its role as soon as it sees a higher term, and stores that term later.
     const deposed = stepsBetween(boot, t - 100, t + 100).some(({ state: { term }, record }) =>
       Math.max(term, record?.rpc === 'pre_vote' ? 0 : Math.max(record?.request_term ?? 0, record?.response_term ?? 0)) > before.term);
-    return [{ kind: 'stepped-down', t, node, term: before.term, alone: !deposed && state.role === 'follower' }];
+    return [{ kind: 'stepped-down', t, node, term: before.term, alone: !deposed && !boot.manual && state.role === 'follower' }];
   }));
+}
+
+/**
+ * @param {NodeHistory} node
+ * @returns {Milestone[]}
+ */
+function ofSnapshots({ id: node, boots }) {
+  return boots.flatMap(({ snapshots, offset }) => snapshots.map(({ t_us: us, log_index: index = 0, log_term: term = 0, peer: sender = '' }) =>
+    ({ kind: 'snapshot', t: us / 1000 + offset, node, index, term, sender })));
 }
 
 /**

@@ -6,6 +6,7 @@ import { clusterAt } from './cluster.mjs';
 import { limitTo, snapshot } from './history.mjs';
 import { alignMessages } from './messages.mjs';
 import { boundOf, milestones } from './milestones.mjs';
+import { isRejection } from './progress.mjs';
 import { isVote, lastAtMost, stepsBetween } from './steps.mjs';
 
 /** @import { Ballot } from './ballot.mjs' */
@@ -35,8 +36,11 @@ const longestPrelude = 5000;
 const mostOtherRounds = 5;
 const mostMessages = 24;
 
-/** @param {Pick<Message, 'rpc' | 'request'>} message */
-export const isHeartbeat = ({ rpc, request }) => rpc === 'heartbeat' || (rpc === 'append_entries' && !request.entries);
+/**
+ * Reports whether a message carries no entries and changes nothing.
+ * @param {Message} message
+ */
+export const isHeartbeat = ({ rpc, request, response }) => (rpc === 'heartbeat' || (rpc === 'append_entries' && !request.entries)) && !isRejection(response);
 
 /**
  * Reports whether the response to a message is drawn.
@@ -66,7 +70,7 @@ export function recordElection(source, wanted) {
   const firstVote = ballots[0]?.began ?? election.t;
   const prelude = all.filter((message) => message.term < election.term && message.arrived < firstVote);
   const heartbeats = perLink(prelude.filter((message) => message.rpc === 'heartbeat').reverse(), 2);
-  const appends = perLink(all.filter((message) => message.term === election.term && message.request.entries), 2);
+  const appends = perLink(all.filter((message) => message.term === election.term && (message.request.entries || isRejection(message.response))), 2);
   const messages = [...heartbeats, ...prelude.filter(({ rpc }) => rpc === 'timeout_now'), ...ballots.flatMap((round) => round.messages), ...appends];
   return recordingOf(history, messages.sort((a, b) => a.sent - b.sent), ballots, election);
 }
@@ -89,7 +93,7 @@ function membersOf(history, { node: winner, t }, vote) {
 }
 
 /**
- * Records the next exchange of entries or votes in a direction from a time. If there is none, it
+ * Records the next exchange of entries, snapshots or votes in a direction from a time. If there is none, it
  * records the heartbeats around that time. It returns null if the traces have no messages.
  * @param {History} source
  * @param {number} t
@@ -98,7 +102,8 @@ function membersOf(history, { node: winner, t }, vote) {
 export function recordExchange(source, t, direction) {
   const times = [...source.nodes.values()].flatMap((node) => node.boots).flatMap((boot) => {
     const steps = direction > 0 ? stepsBetween(boot, t, Infinity) : stepsBetween(boot, -Infinity, t).reverse();
-    const step = steps.find(({ record }) => record?.type === 'sent' && (record.entries || isVote(record)));
+    const step = steps.find(({ record, response }) =>
+      record?.type === 'sent' && (record.entries || isVote(record) || record.rpc === 'install_snapshot' || isRejection(response?.record)));
     return step ? [step.ms + boot.offset] : [];
   });
   const nearest = direction > 0 ? Math.min(...times) : Math.max(...times);

@@ -1,6 +1,9 @@
 // Turns the trace of one process into steps. A step is a trace record together with the Raft state
 // that the node had after it, so the state at any time is one binary search away.
 
+import { leadershipAfter, mustReject } from './progress.mjs';
+
+/** @import { Leadership } from './progress.mjs' */
 /** @import { Status, Trace, TraceRecord } from './wire.mjs' */
 
 /** @typedef {'starting' | 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'stopped'} Role */
@@ -22,6 +25,7 @@
  * @property {string} leader The leader that the node knows, or ''.
  * @property {string} vote The candidate that the node voted for in this term, or ''.
  * @property {Round | null} round
+ * @property {Leadership | null} leadership
  * @property {number} commit
  * @property {number} lastIndex
  */
@@ -48,6 +52,8 @@
  * @property {number} knownUntil The time of the process up to which the trace has been read.
  * @property {Step[]} steps In order of time.
  * @property {Step[]} changes The steps at which the role or the term changed.
+ * @property {TraceRecord[]} rejected The latest received requests that failed the consistency check.
+ * @property {TraceRecord[]} snapshots The records of the latest stored snapshots.
  * @property {{from: number, to: number}[]} gaps Periods whose messages were overwritten unread.
  * @property {Map<number, Step>} pending Sent requests without a response, by seq.
  */
@@ -56,8 +62,10 @@
 // eventually gives way to a newer one with a longer round trip.
 const maxDrift = 0.0005;
 
+const maxKeptRecords = 64;
+
 /** @type {RaftState} */
-export const initialState = { role: 'starting', term: 0, leader: '', vote: '', round: null, commit: 0, lastIndex: 0 };
+export const initialState = { role: 'starting', term: 0, leader: '', vote: '', round: null, leadership: null, commit: 0, lastIndex: 0 };
 
 /**
  * @param {string} id
@@ -65,7 +73,7 @@ export const initialState = { role: 'starting', term: 0, leader: '', vote: '', r
  * @returns {Boot}
  */
 export function newBoot(id, offset) {
-  return { id, offset, roundTrip: Infinity, measured: 0, seq: 0, knownUntil: 0, steps: [], changes: [], gaps: [], pending: new Map() };
+  return { id, offset, roundTrip: Infinity, measured: 0, seq: 0, knownUntil: 0, steps: [], changes: [], rejected: [], snapshots: [], gaps: [], pending: new Map() };
 }
 
 /**
@@ -143,11 +151,13 @@ export function addTrace(boot, trace) {
     const ms = record.t_us / 1000;
     const lost = record.seq > boot.seq + 1;
     if (lost) addGap(boot, previous?.ms ?? 0, ms);
-    const state = stateAfter(previous?.state ?? initialState, record, boot.manual);
+    const state = stateAfter(previous?.state ?? initialState, record, lost, boot.manual);
     const contact = resetsTimer(previous?.state ?? state, record) ? ms : lost ? NaN : previous?.contact ?? NaN;
     const step = { ms, record, state, contact, response: null };
     addStep(boot, step);
     boot.seq = record.seq;
+    if (mustReject(record)) boot.rejected = [...boot.rejected, record].slice(-maxKeptRecords);
+    if (record.stored === 'snapshot') boot.snapshots = [...boot.snapshots, record].slice(-maxKeptRecords);
     if (record.type === 'sent') boot.pending.set(record.seq, step);
     const request = record.type === 'response' && boot.pending.get(record.request ?? 0);
     if (request) {
@@ -219,10 +229,11 @@ function resetsTimer(state, record) {
 /**
  * @param {RaftState} before
  * @param {TraceRecord} record
+ * @param {boolean} lost Whether the records before this one were overwritten unread.
  * @param {boolean} [manual]
  * @returns {RaftState}
  */
-function stateAfter(before, record, manual) {
+function stateAfter(before, record, lost, manual) {
   // Raft stores a term before it adopts the term in memory, which is what every record reports.
   const term = Math.max(before.term, record.term, record.stored_term ?? 0);
   const round = roundAfter(before.round, record, term > before.term);
@@ -234,8 +245,9 @@ function stateAfter(before, record, manual) {
     leader: knowsLeader ? record.leader ?? '' : before.leader,
     vote: record.stored === 'vote' ? record.peer ?? '' : term > before.term ? '' : before.vote,
     round,
+    leadership: leadershipAfter(before.leadership, record, lost),
     commit: record.commit_index,
-    lastIndex: appended ?? record.last_index,
+    lastIndex: appended ?? Math.max(record.last_index, record.stored === 'snapshot' ? record.log_index ?? 0 : 0),
   });
 }
 
@@ -279,7 +291,7 @@ function roundAfter(round, record, raisesTerm) {
  */
 function update(a, b) {
   const equal = a.role === b.role && a.term === b.term && a.leader === b.leader && a.vote === b.vote && a.round === b.round &&
-    a.commit === b.commit && a.lastIndex === b.lastIndex;
+    a.leadership === b.leadership && a.commit === b.commit && a.lastIndex === b.lastIndex;
   return equal ? a : b;
 }
 

@@ -5,6 +5,7 @@ import { clip, count, list } from './words.mjs';
 
 /** @import { Cluster, NodeView } from './cluster.mjs' */
 /** @import { History } from './history.mjs' */
+/** @import { Snapshot } from './snapshots.mjs' */
 /** @import { LogEntry } from './wire.mjs' */
 
 /**
@@ -12,9 +13,10 @@ import { clip, count, list } from './words.mjs';
  * @typedef {object} Cell
  * @property {number} index
  * @property {number} term 0 if the node has an entry there, but has not reported which.
+ * @property {Snapshot | null} snapshot The snapshot that has replaced the entry. The term is then 0.
  * @property {string} kind
  * @property {LogEntry | null} entry
- * @property {boolean} uncommitted Whether the index is above this node's own commit index.
+ * @property {boolean} uncommitted Whether the index is above the commit index that is shown for this node.
  * @property {boolean} conflicts Whether the newest leader has another term at this index.
  */
 
@@ -26,35 +28,71 @@ const clockCorrection = 50;
 // A name must leave room for the rest of a sentence.
 const longestName = 48;
 
+const unknown = { term: 0, kind: '', entry: null };
+
+/**
+ * @param {NodeView} node
+ * @param {number} index
+ */
+const isReplaced = ({ snapshot }, index) => index <= (snapshot?.replaced ?? 0);
+
 /**
  * @param {History[]} histories The history that is shown. Entries that it lacks are looked up in the next one.
  * @param {Cluster} cluster
  * @param {number} t The time at which the logs are read. It is Infinity for the latest reports.
  * @returns {CellFinder}
  */
-export function cellFinder(histories, { leader }, t) {
+export function cellFinder(histories, cluster, t) {
+  const { leader } = cluster;
   /**
    * @param {NodeView} node
    * @param {number} index
    */
   function find(node, index) {
     if (index > node.lastIndex) return null;
+    if (isReplaced(node, index)) return unknown;
     for (const history of histories) {
       const log = history.nodes.get(node.id)?.log;
       const version = log && (versionAt(log, index, t) ?? versionAt(log, index, t + clockCorrection));
       if (version?.term === 0) return null;
       if (version && version.term <= node.term) return version;
     }
-    return { term: 0, kind: '', entry: null };
+    return unknown;
   }
+  const ceiling = commitCeiling(cluster, find);
   return (node, index) => {
     const own = find(node, index);
     if (!own) return null;
     // A leader that has missed an election says nothing about the logs of nodes in a later term.
-    const leaders = leader && leader.term >= node.term && find(leader, index)?.term;
+    const leaders = leader && leader.term >= node.term && !leader.staleFor && !node.staleFor && find(leader, index)?.term;
     const conflicts = Boolean(own.term && leaders && leaders !== own.term);
-    return { index, term: own.term, kind: own.kind, entry: own.entry, uncommitted: index > node.commit, conflicts };
+    const snapshot = isReplaced(node, index) ? node.snapshot : null;
+    return { index, term: own.term, kind: own.kind, entry: own.entry, snapshot, uncommitted: !snapshot && index > Math.min(node.commit, ceiling), conflicts };
   };
+}
+
+/**
+ * Returns the highest commit index that may be shown beside the logs. Nodes report at different moments, so
+ * one node's commit index can be newer than the logs of the majority that has made it possible. The commit
+ * then waits for their reports. A silent node will not report, and may have stored anything.
+ * @param {Cluster} cluster
+ * @param {(node: NodeView, index: number) => {term: number} | null} entryOf
+ */
+export function commitCeiling({ nodes, majority }, entryOf) {
+  const voters = nodes.filter((node) => node.voter);
+  if (!voters.some((node) => node.presence === 'up' && node.late)) return Infinity;
+  const newest = nodes.reduce((a, b) => (b.commit > a.commit ? b : a));
+  const ends = voters.map((node) => {
+    if (node.presence !== 'up') return Infinity;
+    const differs = (/** @type {number} */ index) => {
+      const [own, committed] = [entryOf(node, index)?.term, entryOf(newest, index)?.term];
+      return own && committed && own !== committed;
+    };
+    let end = Math.min(node.lastIndex, newest.commit);
+    while (end > node.commit && differs(end)) end--;
+    return end;
+  });
+  return ends.sort((a, b) => b - a)[majority - 1];
 }
 
 /**

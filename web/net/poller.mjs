@@ -16,6 +16,7 @@ const pollTimeout = 1500;
 const retryPeriod = 2000;
 const membersPeriod = 1000;
 const processPeriod = 5000;
+const compactionPeriod = 1000;
 const tailLength = 32;
 // The rings of a node fit into nine pages.
 const mostPages = 12;
@@ -47,6 +48,9 @@ export class Poller {
    * @type {Map<string, string>}
    */
   #fruitless = new Map();
+
+  /** @type {Map<string, number>} When the beginning of each node's log was last read. */
+  #beginningRead = new Map();
 
   /**
    * @param {History} history
@@ -178,7 +182,10 @@ export class Poller {
     if (only) leaveLocalhost(status.address);
     record(history, { type: 'poll', sentAt, status, only, trace });
     const node = history.nodes.get(status.id);
-    if (node && belongs(history, status) && !trace?.body.more) await this.#readLog(node, status);
+    if (node && belongs(history, status) && !trace?.body.more) {
+      await this.#readBeginning(node, status);
+      if (!this.#silent.has(node.id)) await this.#readLog(node, status);
+    }
     return trace?.body.more ?? false;
   }
 
@@ -219,29 +226,55 @@ export class Poller {
   }
 
   /**
+   * Finds out which entries a snapshot has replaced. Raft deletes them some time after it has stored the snapshot.
+   * @param {NodeHistory} node
+   * @param {Status} status
+   */
+  async #readBeginning(node, { snapshot_index: snapshot = 0 }) {
+    const isRecent = performance.now() - (this.#beginningRead.get(node.id) ?? -Infinity) < compactionPeriod;
+    if (isRecent || snapshot <= (node.compactions.at(-1)?.replaced ?? 0)) return;
+    this.#beginningRead.set(node.id, performance.now());
+    const entries = await this.#readEntries(node.id, 1, 1);
+    if (!entries) return;
+    const replaced = Math.min(snapshot, (entries[0]?.index ?? Infinity) - 1);
+    record(this.history, { type: 'compacted', id: node.id, snapshot, replaced, at: performance.now() });
+  }
+
+  /**
+   * Returns entries of a node's log, or null if the request fails.
+   * @param {string} id
+   * @param {number} from
+   * @param {number} limit
+   */
+  async #readEntries(id, from, limit) {
+    /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
+    const result = await this.api.request(id, `/v1/log?from=${from}&limit=${limit}`, { timeout: pollTimeout });
+    if (result.status === 0 && this.api.canReach(id)) this.#lose(id);
+    return result.ok && result.node === id ? result.body.entries : null;
+  }
+
+  /**
    * Reads the entries on the screen that are not known for certain.
    * @param {NodeHistory} node
    * @param {Status} status
    */
-  async #readLog(node, { last_index: last, commit_index: commit, term }) {
+  async #readLog(node, { last_index: last, commit_index: commit, snapshot_index: snapshot = 0, term }) {
     const tail = Array.from({ length: Math.min(last, tailLength) }, (_, i) => last - i);
     // An entry that was uncommitted when it was read may have been replaced since.
-    const isCurrent = (/** @type {number} */ index) => versionAt(node.log, index, Infinity)?.confirmed;
+    const replaced = node.compactions.at(-1)?.replaced ?? 0;
+    const isCurrent = (/** @type {number} */ index) => index <= replaced || versionAt(node.log, index, Infinity)?.confirmed;
     const missing = [...new Set([...tail, ...this.wanted])].filter((index) => index <= last && !isCurrent(index)).sort((a, b) => a - b);
     const attempt = `${this.history.life} ${term} ${commit} ${missing}`;
     if (missing.length === 0 || this.#fruitless.get(node.id) === attempt) return;
     for (let rest = missing; rest.length > 0;) {
       const run = rest.filter((index) => index < rest[0] + tailLength);
       rest = rest.slice(run.length);
-      const path = `/v1/log?from=${run[0]}&limit=${run[run.length - 1] - run[0] + 1}`;
-      /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
-      const result = await this.api.request(node.id, path, { timeout: pollTimeout });
-      if (result.status === 0 && this.api.canReach(node.id)) this.#lose(node.id);
-      if (!result.ok || result.node !== node.id) return;
-      const { entries } = result.body;
+      const entries = await this.#readEntries(node.id, run[0], run[run.length - 1] - run[0] + 1);
+      if (!entries) return;
       record(this.history, { type: 'log', id: node.id, entries, commit, at: performance.now() });
-      const indexes = run.filter((index) => index <= commit && index < (entries[0]?.index ?? Infinity));
-      record(this.history, { type: 'compacted', id: node.id, indexes, at: performance.now() });
+      // A follower that has installed a snapshot may keep older entries, so its log can have a hole.
+      const absent = run.findLast((index) => index <= snapshot && index < (entries[0]?.index ?? Infinity)) ?? 0;
+      record(this.history, { type: 'compacted', id: node.id, snapshot, replaced: absent, at: performance.now() });
     }
     this.#fruitless.set(node.id, attempt);
   }

@@ -71,7 +71,7 @@ test('an entry that a snapshot has replaced does not look committed', async (t) 
   const { history, advance } = start(t, [n1]);
   const termOfEntry = (cluster) => cellFinder([history], cluster, cluster.t)(cluster.nodes[0], 4).term;
   assert.equal(termOfEntry(await advance(500)), 2);
-  Object.assign(n1.state, { term: 3, commit_index: 20, last_index: 20 });
+  Object.assign(n1.state, { term: 3, commit_index: 20, last_index: 20, snapshot_index: 20 });
   n1.become(10_600, 'follower');
   assert.equal(termOfEntry(await advance(1000)), 0);
 });

@@ -205,6 +205,53 @@ export const pill = (x, y, width, label, size = 13) =>
  */
 export const commitMark = (x, y, height) => rect(x - 2, y - 1, 4, height + 2, 2, 'fill-ink');
 
+/**
+ * Marks the entry that a leader will send next.
+ * @param {number} x
+ * @param {number} y
+ */
+export const nextMark = (x, y) => at(x, y, path('M-3.5-4.5 4 0-3.5 4.5z', 'fill-ink'));
+
+/**
+ * Marks the last entry that a leader knows a follower to have.
+ * @param {number} x
+ * @param {number} y
+ */
+export const matchMark = (x, y) => circle(x, y, 3.2, 'fill-card stroke-ink', stroke(2));
+
+/**
+ * Marks the place beyond which a leader may send no entries.
+ * @param {number} x
+ * @param {number} y
+ * @param {number} height
+ */
+export const limitMark = (x, y, height) => path(`M${round(x - 3)} ${round(y)}h3v${round(height)}h-3`, 'no-fill round stroke-bad', stroke(2.5));
+
+/**
+ * Outlines an entry that the consistency check compares.
+ * @param {{x: number, y: number, width: number, height: number}} box
+ * @param {boolean} rejected
+ */
+export const comparedMark = ({ x, y, width, height }, rejected) =>
+  rect(x - 0.5, y - 0.5, width + 1, height + 1, Math.min(5.5, height / 3), `no-fill ${rejected ? 'stroke-bad' : 'stroke-ink'}`, stroke(rejected ? 2.5 : 1.3));
+
+/**
+ * Draws a snapshot in the place of the entries that it has replaced.
+ * @param {{x: number, y: number, width: number, height: number}} box
+ * @param {{index: number, term: number}} snapshot The term is 0 if it is unknown.
+ */
+export function snapshotCell({ x, y, width, height }, { index, term }) {
+  const extent = `up to ${index}${term ? `, term ${term}` : ''}`;
+  const label = (/** @type {number} */ level, /** @type {string} */ content, /** @type {number} */ size) =>
+    fittedText(width / 2, height * level, content, 'middle semibold fill-deep', size, width - 4);
+  return at(x, y, [
+    rect(0, 0, width, height, 5, 'fill-tint'),
+    textWidth(`snapshot ${extent}`, 14) < width - 24
+      ? label(0.5, `snapshot ${extent}`, 14)
+      : [label(0.3, width < 60 ? 'snap' : 'snapshot', 12), label(0.72, textWidth(extent, 11) < width - 4 ? extent : `≤ ${index}`, 12)],
+  ], termClass(term));
+}
+
 /** @type {Record<string, string | undefined>} */
 const shortKinds = { configuration: 'config', noop: 'no-op', 'renew-many': 'renew*' };
 
@@ -227,6 +274,6 @@ export function logCell({ x, y, width, height }, { term, kind, uncommitted, high
       ? rect(1, 1, width - 2, height - 2, 5, 'fill-card stroke-solid', stroke(1.6, '4 3'))
       : rect(0, 0, width, height, 5, highlighted ? 'fill-solid' : 'fill-tint'),
     text(width / 2, height * (labelled ? 0.32 : 0.5), term, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45)) : 14),
-    labelled && fittedText(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 ? 13 : 12, width - 5),
+    labelled && fittedText(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 && width > 53 ? 13 : 12, width - 3),
   ], termClass(term));
 }

@@ -3,7 +3,7 @@
 import { bandsOf } from '../../model/lanes.mjs';
 import { clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
-import { rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
+import { at, icons, path, rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
 import { capitalize } from './figure.mjs';
 
 /** @import { History } from '../../model/history.mjs' */
@@ -69,14 +69,14 @@ export function roleBands(history, frame, { from, to, x }, obstacles, stranded =
     const [start, end, y] = [x(band.from), x(band.to), frame.y(node.id)];
     const blockers = obstacles.filter((obstacle) => obstacle.node === node.id && obstacle.to > start && obstacle.from < end);
     const starts = [start, ...blockers.map((obstacle) => obstacle.to)].sort((a, b) => a - b);
-    const isFree = (/** @type {number} */ at, /** @type {number} */ width) =>
-      at + width < end && !blockers.some((obstacle) => obstacle.to > at && obstacle.from < at + width);
+    const isFree = (/** @type {number} */ left, /** @type {number} */ width) =>
+      left + width < end && !blockers.some((obstacle) => obstacle.to > left && obstacle.from < left + width);
     const [label] = bandLabels(band, band.to > to - 1 && stranded.includes(node.id), frame.narrow).flatMap((content) =>
-      starts.filter((at) => isFree(at, textWidth(content, 12) + 11)).map((at) => ({ at, content })));
+      starts.filter((left) => isFree(left, textWidth(content, 12) + 11)).map((left) => ({ left, content })));
     const ink = { leader: 'fill-on', crashed: 'fill-bad', unreachable: 'fill-bad' }[/** @type {string} */ (band.state)] ?? 'fill-deep';
     return h('g', { class: termClass(band.term) },
       bandShape(band.state, start, Math.max(1, end - start - 1.5), y),
-      label && text(label.at + 8, y, label.content, `semibold ${ink}`, 12));
+      label && text(label.left + 8, y, label.content, `semibold ${ink}`, 12));
   }));
 }
 
@@ -123,6 +123,14 @@ export function entryBox(x, y, label, committed) {
   return [rect(x - width / 2, y - 9, width, 18, 4, 'fill-card stroke-solid', stroke(1.5, committed ? undefined : '3 2')), text(x, y, label, 'middle bold fill-deep', 11.5)];
 }
 
+/**
+ * Marks a snapshot in the lane of its node.
+ * @param {number} x
+ * @param {number} y
+ */
+export const snapshotBox = (x, y) =>
+  at(x - 10, y - 9, [rect(0, 0, 20, 18, 4, 'fill-card stroke-ink-3', stroke(1.2)), at(2.5, 1.5, path(icons.compact, 'no-fill round stroke-ink', stroke(1.7)), '', 0.75)], 'snapshot');
+
 /** @param {string} label */
 export const entryBoxWidth = (label) => Math.max(22, label.length * 7.2 + 7);
 
@@ -167,6 +175,10 @@ export function milestoneLabel(milestone) {
       return { texts: [...term === 2 ? [`${node} wins term 2, the first election`] : after, `${node} wins term ${term}`] };
     }
     case 'stepped-down': return { texts: [`${milestone.node} steps down`] };
+    case 'snapshot': {
+      const action = `${milestone.node} ${milestone.sender ? 'installs' : 'takes'} a snapshot`;
+      return { texts: [`${action} up to ${milestone.index}`, action, `${milestone.node}: snapshot`], before: !milestone.sender };
+    }
     case 'silent': {
       const verb = { crashed: 'crashes', paused: 'is paused', stopped: 'stops', unreachable: 'falls silent' }[milestone.state];
       return { texts: [`${milestone.node} ${verb}`], bad: true, before: true };
@@ -174,7 +186,10 @@ export function milestoneLabel(milestone) {
     case 'returned': return { texts: [`${milestone.node} ${milestone.restarted ? 'restarts' : milestone.state === 'paused' ? 'resumes' : 'returns'}`] };
     case 'split': return milestone.healing ? { texts: ['Network heals in part'] } : { texts: ['Network splits'], bad: true, before: true };
     case 'rejoined': return { texts: ['Network heals'] };
-    case 'fault': return { texts: [`${milestone.span.node}: ${milestone.span.fault.fault}`], bad: true };
-    case 'healed': return { texts: [`${milestone.span.node}: ${milestone.span.fault.fault} ends`] };
+    case 'fault': case 'healed': {
+      const { node, fault } = milestone.span;
+      const name = `${node}: ${fault.fault === 'entry_limit' ? `limit ${fault.index}` : fault.fault}`;
+      return milestone.kind === 'fault' ? { texts: [name], bad: true } : { texts: [`${name} ends`] };
+    }
   }
 }

@@ -1,27 +1,32 @@
 // The Replicated log card: one row per node, as in the figures of the Raft paper.
 
-import { compareLogs, currentBallot, verdictOf } from '../../model/ballot.mjs';
-import { clusterAt, isUp } from '../../model/cluster.mjs';
-import { describeEntry, firstConflict, nameEntry, visibleIndexes } from '../../model/table.mjs';
-import { clip, list } from '../../model/words.mjs';
-import { userText } from '../controls.mjs';
+import { isUp } from '../../model/cluster.mjs';
+import { commitCeiling, firstConflict, visibleIndexes } from '../../model/table.mjs';
+import { clip } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
 import {
-  at, commitMark, conflictMark, cross, crown, drawing, fittedText, glyph, icons, kindLabel, line, logCell, path, pill, rect, stroke, termClass, text,
-  textWidth,
+  at, commitMark, comparedMark, conflictMark, cross, crown, drawing, icons, limitMark, line, logCell, matchMark, nextMark, path, pill, rect, snapshotCell,
+  stroke, termClass, text, textWidth,
 } from '../shapes.mjs';
+import { footnote } from './footnote.mjs';
+import { appendPanel, ballotPanel } from './panel.mjs';
 
 /** @import { Ballot } from '../../model/ballot.mjs' */
 /** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
-/** @import { Recording } from '../../model/recording.mjs' */
+/** @import { History } from '../../model/history.mjs' */
+/** @import { Replication } from '../../model/replication.mjs' */
 /** @import { CellFinder } from '../../model/table.mjs' */
 /** @import { Child } from '../dom.mjs' */
+/** @import { Area } from './panel.mjs' */
 
 /**
  * @typedef {object} Logs
+ * @property {History} history
  * @property {Cluster} cluster
  * @property {CellFinder} cellOf
- * @property {Recording | null} recording
+ * @property {Ballot | undefined} ballot
+ * @property {Replication | null} replication The panel shows it unless there is a ballot.
+ * @property {boolean} detailed Whether to outline the compared entries of requests that were simply accepted.
  * @property {number} width
  * @property {number} height The height of all rows together.
  * @property {boolean} narrow
@@ -43,22 +48,25 @@ import {
  * @property {number} cellHeight
  */
 
-const ballotWidth = 372;
+/** @typedef {{x: number, y: number, width: number, height: number}} Box */
 
-/** In a narrower card, the votes replace the cells. */
-const ballotBeside = 560;
+const panelWidth = 436;
 
 /**
  * Returns the card, and the indexes that it shows.
  * @param {Logs} logs
  */
 export function logsCard(logs) {
-  const { cluster, cellOf, recording, width, narrow, cell, lease } = logs;
-  const ballot = recording && !cell ? currentBallot(recording.ballots, cluster) : undefined;
+  const { history, cluster, cellOf, ballot, width, narrow, cell, lease } = logs;
   const conflict = firstConflict(cluster, cellOf);
-  const tutorial = logs.first && !narrow && cluster.nodes.every((node) => node.lastIndex <= 3) && cluster.leader?.lastIndex === 3;
-  const grid = gridOf(logs, cell?.index ?? (conflict || lease?.token) ?? 0, ballot, tutorial);
+  const tutorial = logs.first && !narrow && !ballot && cluster.nodes.every((node) => node.lastIndex <= 3) && cluster.leader?.lastIndex === 3;
+  const replication = tutorial || ballot ? null : logs.replication;
+  const rejected = replication?.exchanges.find(({ result }) => result === 'rejected')?.previous?.index;
+  const hasPanel = Boolean(ballot || replication);
+  const grid = gridOf(logs, cell?.index ?? (rejected || conflict || lease?.token) ?? 0, hasPanel && !narrow, tutorial);
   const { indexes, rows, x, y, cellHeight } = grid;
+  const area = panelArea(grid, narrow);
+  const ceiling = commitCeiling(cluster, cellOf);
   const cuts = rows.flatMap((node, k) => (k > 0 && cluster.groups.some((group) => group[0] === node) ? [y(k) - 5] : []));
   const sample = (/** @type {string} */ name, /** @type {Child} */ shape) => h('span', null, drawing(18, 14, shape), name);
 
@@ -74,38 +82,38 @@ export function logsCard(logs) {
     h('div.log-grid', {
       tabindex: 0, role: 'application', 'aria-label': 'The logs of the nodes. The arrow keys select an entry.',
       onkeydown: (/** @type {KeyboardEvent} */ event) => moveSelection(logs, grid, event),
-    }, drawing(width, y(rows.length - 1) + cellHeight + 4, [
+    }, drawing(width, (hasPanel ? area.y : y)(rows.length - 1) + cellHeight + 4, [
       h('g', null, columnHeads(logs, grid, tutorial)),
-      h('g', null, rows.map((node, k) => logRow(logs, grid, node, k, tutorial))),
+      h('g', null, rows.map((node, k) => logRow({ ...logs, replication }, grid, k, Math.min(node.commit, ceiling), tutorial))),
       h('g', null, cuts.map((level) => line(0, level, width, level, 'stroke-bad', stroke(1.5, '6 4')))),
-      h('g.ballot', null, ballot && recording && ballotColumn(logs, grid, recording, ballot)),
+      ballot ? ballotPanel(area, history, cluster, ballot) : replication && appendPanel(area, replication),
       h('g', null, tutorial && tutorialNotes(cluster, x(indexes[3]) + 112, y(rows.length - 1) + cellHeight)),
     ])),
-    h('div.foot', null, h('p', { 'aria-live': cell ? 'polite' : null }, footnote(logs, ballot, conflict))));
+    h('div.foot', null, h('p', { 'aria-live': cell ? 'polite' : null }, footnote(logs, conflict))));
   return { card, indexes };
 }
 
 /**
  * @param {Logs} logs
  * @param {number} pinned
- * @param {Ballot | undefined} ballot
+ * @param {boolean} beside Whether a panel needs room beside the logs.
  * @param {boolean} tutorial
  * @returns {Grid}
  */
-function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
+function gridOf({ cluster, width, height, narrow }, pinned, beside, tutorial) {
   const groups = cluster.groups.toSorted((a, b) => cluster.nodes.indexOf(a[0]) - cluster.nodes.indexOf(b[0]));
   const rows = groups.flat();
   const longestID = Math.min(narrow ? 5 : 12, Math.max(2, ...rows.map(({ id }) => id.length)));
   const digits = String(Math.max(0, ...rows.map((node) => node.lastIndex))).length;
   const left = (narrow ? 23 : 31) + longestID * 9.5;
   const right = narrow ? width : width - Math.max(50, digits * 11 + 8);
-  const pitch = tutorial ? 74 : Math.max(narrow ? 54 : 62, digits * 9 + 8);
-  const room = right - left + 6 - (ballot ? (width < ballotBeside ? right - left : ballotWidth) : 0);
+  const pitch = tutorial ? 74 : Math.max(narrow || beside ? 52 : 62, digits * 9 + 8);
+  const room = right - left + 6 - (beside ? panelWidth : 0);
   let indexes = visibleIndexes(cluster, tutorial ? 4 : Math.floor(room / pitch), pinned);
   // The pinned column is set apart by an ellipsis, which may displace another column.
   const ellipsis = indexes[1] > indexes[0] + 1 ? 17 : 0;
   if (ellipsis && indexes.length * pitch + ellipsis > room) indexes = indexes.toSpliced(1, 1);
-  const step = tutorial || ballot ? pitch : Math.min(pitch * 1.2, (room - ellipsis - (narrow ? 0 : 6)) / indexes.length);
+  const step = tutorial ? pitch : Math.min(pitch * 1.2, (room - ellipsis - (narrow ? 0 : 6)) / indexes.length);
   const splits = groups.length - 1;
   const rowPitch = Math.min(tutorial ? 49 : 68, (height - Math.max(0, splits - 1) * 6) / rows.length);
   const groupOf = (/** @type {number} */ row) => groups.findIndex((group) => group.includes(rows[row]));
@@ -114,6 +122,17 @@ function gridOf({ cluster, width, height, narrow }, pinned, ballot, tutorial) {
     x: (index) => left + indexes.indexOf(index) * step + (index === indexes[0] ? 0 : ellipsis),
     y: (row) => 26 + row * rowPitch + (splits > 0 ? groupOf(row) * 6 - 3 : 0) || 0,
   };
+}
+
+/**
+ * @param {Grid} grid
+ * @param {boolean} narrow
+ * @returns {Area}
+ */
+function panelArea({ rows, left, right, y, cellHeight: rowHeight }, narrow) {
+  if (!narrow) return { rows, left: right - panelWidth + 16, right: right - 4, top: 10, y, rowHeight, narrow };
+  const shift = y(rows.length - 1) + rowHeight + 10;
+  return { rows, left: left - 20, right, top: shift + 10, y: (row) => shift + y(row), rowHeight, narrow };
 }
 
 /**
@@ -140,33 +159,86 @@ function columnHeads({ cluster, width, narrow, lease }, { indexes, x, cellWidth 
 /**
  * @param {Logs} logs
  * @param {Grid} grid
- * @param {NodeView} node
  * @param {number} row
+ * @param {number} commit
  * @param {boolean} tutorial
  */
-function logRow(logs, grid, node, row, tutorial) {
-  const { width, narrow } = logs;
+function logRow(logs, grid, row, commit, tutorial) {
+  const { width, narrow, replication } = logs;
+  const node = grid.rows[row];
   const { indexes, x, left, cellWidth, cellHeight } = grid;
   const y = grid.y(row);
   const middle = y + cellHeight / 2;
   const down = node.presence === 'crashed' || node.presence === 'unreachable';
   const badgeX = left - (narrow ? 11 : 17);
   const reported = node.lastIndex > 0;
-  return h('g.log-row', { key: node.id, 'data-node': node.id },
+  // A row is old if its report is overdue, or if the leader already knows of entries that the report lacks.
+  const overtaken = node.late && replication?.exchanges.some((one) => one.node === node.id && one.match > node.lastIndex);
+  const old = node.presence !== 'up' || node.staleFor > 0 || overtaken;
+  const replaced = indexes.filter((index) => logs.cellOf(node, index)?.snapshot);
+  const boxOf = (/** @type {number} */ first, last = first) => ({ x: x(first), y, width: x(last) - x(first) + cellWidth, height: cellHeight });
+  return h('g.log-row', { key: node.id, 'data-node': node.id, class: old && 'old' },
     text(0, middle, clip(node.id, narrow ? 5 : 12), `bold ${down ? 'fill-bad' : ''}`, 16),
     h('g', null, down ? at(badgeX, middle, cross('stroke-bad')) : isUp(node) && node.role === 'leader' && at(badgeX, middle, crown('fill-ink'), '', narrow ? 0.8 : 1)),
-    h('g', { opacity: node.presence === 'up' ? null : 0.45 },
-      indexes.map((index) => drawCell(logs, node, index, { x: x(index), y, width: cellWidth, height: cellHeight })),
-      indexes.includes(node.commit) && commitMark(x(node.commit) + cellWidth + 3, y, cellHeight),
+    h('g', { opacity: old ? 0.45 : null },
+      replaced.length > 0 && drawSnapshot(logs, node, replaced, boxOf(replaced[0], replaced.at(-1))),
+      indexes.slice(replaced.length).map((index) => drawCell(logs, node, index, boxOf(index))),
+      indexes.includes(commit) && commit >= (replaced.at(-1) ?? 0) && commitMark(x(commit) + cellWidth + 3, y, cellHeight),
       tutorial && at(x(4) + cellWidth / 2 - 9, middle - 9, path(icons.plus, 'no-fill round stroke-wire', stroke(2)), '', 0.9),
-      !narrow && !tutorial && text(width, middle, reported ? node.commit : '–', 'end bold', 16)));
+      !narrow && !tutorial && text(width, middle, reported ? commit : '–', 'commit end bold', 16)),
+    h('g.marks', null, replicationMarks(logs, grid, node, boxOf)));
+}
+
+/**
+ * Marks the compared entries in a row. In the row of a follower, it also marks the leader's indexes and its limit.
+ * @param {Logs} logs
+ * @param {Grid} grid
+ * @param {NodeView} node
+ * @param {(index: number) => Box} boxOf
+ */
+function replicationMarks({ replication, detailed, cellOf }, { indexes }, node, boxOf) {
+  if (!replication || replication.leader.staleFor) return null;
+  const own = replication.exchanges.find((one) => one.node === node.id);
+  /** @type {(name: string, index: number, cell: number, draw: (box: Box) => Child) => Child} */
+  const mark = (name, index, cell, draw) => indexes.includes(cell) && h('g', { 'data-mark': name, 'data-index': index }, draw(boxOf(cell)));
+  // A request of a stale term is rejected before any entry is compared.
+  const compared = (own ? [own] : replication.exchanges).filter(({ result, rejection }) => rejection?.cause !== 'stale' && (detailed || result === 'rejected'))
+    .sort((a, b) => Number(a.result === 'rejected') - Number(b.result === 'rejected'))
+    .map(({ previous, result }) => previous && !cellOf(node, previous.index)?.snapshot &&
+      mark('compared', previous.index, previous.index, (box) => comparedMark(box, result === 'rejected')));
+  if (!own) return compared;
+  const { next, match, limit } = own;
+  return [
+    compared,
+    mark('limit', limit, limit, ({ x, y, width, height }) => limitMark(x + width + 7.5, y + 1, height - 2)),
+    mark('match', match, match, ({ x, y, width }) => matchMark(x + width - 7, y + 8)),
+    // The next entry may be beyond the last column.
+    indexes.includes(next)
+      ? mark('next', next, next, ({ x, y }) => nextMark(x + 8.5, y + 8))
+      : mark('next', next, next - 1, ({ x, y, width }) => nextMark(x + width + 14.5, y + 8)),
+  ];
 }
 
 /**
  * @param {Logs} logs
  * @param {NodeView} node
+ * @param {number[]} indexes The visible indexes that the snapshot has replaced.
+ * @param {Box} box
+ */
+function drawSnapshot({ cell: chosen, select }, node, indexes, box) {
+  const selected = chosen?.node === node.id && indexes.includes(chosen.index);
+  return h('g.snapshot', { key: 'snapshot', onclick: () => select(selected ? null : { node: node.id, index: indexes[indexes.length - 1] }) },
+    node.snapshot && snapshotCell(box, node.snapshot), selected && selection(box));
+}
+
+/** @param {Box} box */
+const selection = ({ x, y, width, height }) => rect(x - 1.5, y - 1.5, width + 3, height + 3, 6, 'no-fill stroke-ink', stroke(2.5));
+
+/**
+ * @param {Logs} logs
+ * @param {NodeView} node
  * @param {number} index
- * @param {{x: number, y: number, width: number, height: number}} box
+ * @param {Box} box
  */
 function drawCell({ cellOf, lease, cell: chosen, select }, node, index, box) {
   const { x, y, width, height } = box;
@@ -181,7 +253,7 @@ function drawCell({ cellOf, lease, cell: chosen, select }, node, index, box) {
     ? logCell(box, { ...cell, highlighted: index === lease?.token && !cell.conflicts })
     : [rect(x, y, width, height, 5, 'fill-pick'), text(x + width / 2, y + height / 2, '?', 'middle semibold fill-ink-3', 15)],
   cell.conflicts && conflictMark(x + width - 8, y + 6),
-  selected && rect(x - 1.5, y - 1.5, width + 3, height + 3, 6, 'no-fill stroke-ink', stroke(2.5)));
+  selected && selection(box));
 }
 
 /**
@@ -197,33 +269,6 @@ function moveSelection({ cell, select }, { rows }, event) {
   const node = rows[Math.max(0, Math.min(rows.length - 1, rows.findIndex(({ id }) => id === cell?.node) + move[1]))];
   const last = Math.max(1, ...rows.map((row) => row.lastIndex));
   select({ node: node.id, index: Math.max(1, Math.min(last, cell ? cell.index + move[0] : node.lastIndex)) });
-}
-
-/**
- * Shows beside each log how its node has voted.
- * @param {Logs} logs
- * @param {Grid} grid
- * @param {Recording} recording
- * @param {Ballot} ballot
- */
-function ballotColumn({ cluster, width }, { rows, left, right, y, cellHeight }, { history }, ballot) {
-  const narrow = width < ballotBeside;
-  const x = narrow ? left : right - ballotWidth + 12;
-  const size = narrow ? 12.5 : 14.5;
-  const title = ballot.preVote ? `Pre-votes for ${ballot.candidate}` : `Votes in term ${ballot.term}`;
-  return [text(x + 13, 10, title, 'semibold fill-ink-2'), rows.map((node, k) => {
-    const { result, text: verdict, detail } = verdictOf(ballot, node, cluster.t, (t) => clusterAt(history, t));
-    const middle = y(k) + cellHeight / 2;
-    return h('g', { 'data-node': node.id }, rect(x, y(k), right - x - 4, cellHeight, 5, 'fill-sunk'), result
-      ? [
-        at(x + 22, middle, glyph(result), termClass(ballot.preVote ? ballot.term - 1 : ballot.term), 0.85),
-        text(x + 42, middle - (narrow && detail ? 8 : 0), verdict, `semibold ${result === 'refused' ? 'fill-bad' : ''}`, size),
-        narrow
-          ? text(x + 42, middle + 8, detail, 'fill-ink-2', 12)
-          : fittedText(right - 16, middle, detail, 'end fill-ink-2', 13.5, right - x - 64 - textWidth(verdict, size)),
-      ]
-      : text(x + 13, middle, verdict, 'fill-ink-3', size - 1));
-  })];
 }
 
 /**
@@ -244,57 +289,4 @@ function tutorialNotes({ leader }, x, bottom) {
     text(x, y(i), `Entry ${i + 1}`, 'fill-ink-3', 14),
     text(x + 64, y(i), [h('tspan.bold.fill-ink', null, name), ` ${rest}`], 'fill-ink-2', 15),
   ]);
-}
-
-/**
- * @param {Logs} logs
- * @param {Ballot | undefined} ballot
- * @param {number} conflict
- * @returns {Child}
- */
-function footnote({ cluster, cellOf, lease, cell }, ballot, conflict) {
-  const { nodes, leader } = cluster;
-  const node = nodes.find(({ id }) => id === cell?.node);
-  if (cell && node) return describeCell(cellOf, node, cell.index);
-  if (ballot) {
-    const received = ballot.messages.filter(({ arrived }) => arrived <= cluster.t);
-    const ahead = received.filter((message) => compareLogs(message) > 0).map(({ to }) => to);
-    const supporters = 1 + received.filter((message) => compareLogs(message) <= 0).length;
-    const qualifies = supporters >= cluster.majority ? `${ballot.candidate}’s log qualifies.` : '';
-    const outcome = ahead.length > 0 ? `${ballot.candidate} is behind ${list(ahead)}.` : qualifies;
-    return [h('b', null, 'Election restriction (§5.4.1):'), ` a node votes only for a candidate whose log is at least as up to date as its own. ${outcome}`];
-  }
-  const theirs = leader && conflict && cellOf(leader, conflict);
-  if (theirs) {
-    const cells = nodes.flatMap((one) => ({ id: one.id, own: cellOf(one, conflict) })).filter(({ own }) => own?.conflicts);
-    const own = cells[0].own ?? theirs;
-    const holders = cells.filter((other) => other.own?.term === own.term).map(({ id }) => id);
-    // Until the leader's entry is committed, another election can still let either entry win.
-    const [did, will] = theirs.uncommitted ? ['appended', 'may'] : ['committed', 'will'];
-    return [h('b', null, `Conflict at index ${conflict}:`), ` ${list(holders)} ${holders.length > 1 ? 'hold' : 'holds'} `, userText(nameEntry(own)),
-      ` (term ${own.term}). The ${kindLabel(theirs.kind)} that ${leader.id} ${did} (term ${theirs.term}) ${will} replace it.`];
-  }
-  if (cluster.groups.length > 1) return 'Only a group with a majority of the voters can commit. Entries that a minority stores remain uncommitted.';
-  const granting = lease && nodes.map((one) => cellOf(one, lease.token)).find((one) => one?.entry && !one.uncommitted);
-  if (lease && granting?.entry) {
-    const what = granting.kind === 'acquire' && granting.entry.name === lease.name
-      ? [userText(clip(granting.entry.holder ?? '', 40)), ' acquired ', userText(clip(lease.name, 40)), '.']
-      : [userText(clip(lease.name, 40)), ' passed to the first client in its queue.'];
-    return [h('b', null, `Entry ${lease.token}, term ${granting.term}:`), ' ', what, ' The index of this entry is the fencing token.'];
-  }
-  return 'All nodes commit the same entries in the same order. The leader commits a new entry once a majority has stored it.';
-}
-
-/**
- * @param {CellFinder} cellOf
- * @param {NodeView} node
- * @param {number} index
- */
-function describeCell(cellOf, node, index) {
-  const cell = cellOf(node, index);
-  if (!cell) return [h('b', null, `Entry ${index} on ${node.id}:`), ' none. Its log ends before this index.'];
-  if (!cell.term) return [h('b', null, `Entry ${index} on ${node.id}:`), ' not reported. A snapshot may have replaced it.'];
-  const state = cell.conflicts ? ' It conflicts with the leader’s log.' : cell.uncommitted ? ` ${node.id} does not know it to be committed.` : '';
-  const description = cell.entry ? describeEntry(cell.entry) : `The command is “${kindLabel(cell.kind)}”.`;
-  return [h('b', null, `Entry ${index} on ${node.id}, term ${cell.term}:`), ' ', userText(description), state];
 }

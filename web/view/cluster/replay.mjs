@@ -8,7 +8,7 @@ import { isVote } from '../../model/steps.mjs';
 import { duration } from '../../model/words.mjs';
 import { h } from '../dom.mjs';
 import { at, circle, glyph, line, path, rect, stroke, termClass, textWidth } from '../shapes.mjs';
-import { entryBox, entryBoxWidth, labelLine, milestoneLabel, roleBands } from './lanes.mjs';
+import { entryBox, entryBoxWidth, labelLine, milestoneLabel, roleBands, snapshotBox } from './lanes.mjs';
 
 /** @import { Message } from '../../model/messages.mjs' */
 /** @import { Recording } from '../../model/recording.mjs' */
@@ -61,6 +61,7 @@ export function replayLanes(recording, frame) {
       node, x: x(replied), half: 11, classes: termClass(term),
       shape: at(0, 0, [circle(0, 0, 13, 'fill-card'), glyph(success ? 'granted' : 'refused')], '', 0.78 * scale),
     })),
+    ...recording.milestones.flatMap((mark) => (mark.kind === 'snapshot' ? [{ node: mark.node, x: x(mark.t), half: 10, classes: '', shape: snapshotBox(0, 0) }] : [])),
     ...(narrow ? [] : appendsOf(recording)).map(({ node, t, label, term }) => ({
       node, x: x(t), half: entryBoxWidth(label) / 2, classes: termClass(term), shape: entryBox(0, 0, label, true),
     })),
@@ -139,7 +140,7 @@ function phasesOf(recording) {
   const first = (/** @type {(message: Message) => boolean} */ test, /** @type {string} */ label) =>
     messages.filter(test).slice(0, 1).map(({ sent }) => ({ t: sent, texts: [label] }));
   return [
-    ...milestones.filter(({ kind }) => kind === 'silent' || kind === 'split').map((mark) => ({ ...milestoneLabel(mark), before: false, t: mark.t })),
+    ...milestones.filter(({ kind }) => kind === 'silent' || kind === 'split' || kind === 'snapshot').map((mark) => ({ ...milestoneLabel(mark), before: false, t: mark.t })),
     ...election ? [{ t: election.t, texts: [`${election.node} wins`] }] : [],
     ...ballots.toReversed().map((ballot) => {
       const { candidate, began: t } = ballot;
@@ -149,6 +150,7 @@ function phasesOf(recording) {
       return { t, texts: [`${name} ${passes(ballot, (then) => clusterAt(history, then)) ? 'succeeds' : 'fails'}`, name] };
     }),
     ...first((message) => message.rpc === 'timeout_now', 'TimeoutNow'),
+    ...first((message) => message.rpc === 'install_snapshot', 'InstallSnapshot'),
     ...first(isHeartbeat, 'Heartbeats'),
     ...append ? [{ t: election ? appendsOf(recording).at(-1)?.t ?? append.t : append.t, texts: election ? ['Appends no-op, then lead', 'Appends'] : ['AppendEntries'] }] : [],
   ];

@@ -12,7 +12,7 @@ import { button, cardHead, iconButton, segments } from '../controls.mjs';
 import { showDialog } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { circle, drawing, icon, line, pill, rect, stroke, termClass, text, textWidth } from '../shapes.mjs';
-import { entryBox, entryBoxWidth, frameOf, hatching, labelLine, laneNames, milestoneLabel, roleBands } from './lanes.mjs';
+import { entryBox, entryBoxWidth, frameOf, hatching, labelLine, laneNames, milestoneLabel, roleBands, snapshotBox } from './lanes.mjs';
 import { replayClock, replayLanes, replaySummary, replayTicks } from './replay.mjs';
 
 /** @import { App } from '../../app.mjs' */
@@ -25,7 +25,7 @@ import { replayClock, replayLanes, replaySummary, replayTicks } from './replay.m
 const spans = [[6000, '6 s'], [60_000, '60 s'], [300_000, '5 min']];
 
 /** The marks of the timeline get their labels in this order, and the latest first. */
-const importance = { elected: 0, silent: 0, split: 0, rejoined: 1, returned: 1, 'stepped-down': 2, fault: 2, healed: 3 };
+const importance = { elected: 0, silent: 0, split: 0, rejoined: 1, returned: 1, snapshot: 1, 'stepped-down': 2, fault: 2, healed: 3 };
 
 /**
  * @param {App} app
@@ -51,7 +51,7 @@ function liveControls(app) {
   const replay = () => {
     const election = lastElection(milestones(app.history, performance.now()));
     const obstacle = cluster.lab
-      ? 'The traces contain no election. Crash the leader, or make another node the leader.'
+      ? `The traces contain no election. ${cluster.manual ? 'Click a node and choose “Time out now”.' : 'Crash the leader, or make another node the leader.'}`
       : `A replay needs the messages of Raft, which nodes record only with --lab. ${labAdvice}`;
     if (!election) return showDialog({ title: 'Replay last election', body: h('p', null, obstacle) });
     player.replayElection(election);
@@ -112,8 +112,13 @@ function liveLanes({ shown: history, span, end: to }, frame) {
     .map((mark) => ({ ...milestoneLabel(mark), x: x(mark.t) + (milestoneLabel(mark).before ? -2 : 2) }));
   const bursts = burstsOf(history, from, to, (span * (narrow ? 7 : 14)) / (right - left), span <= 6000)
     .map((burst) => ({ ...burst, label: indexRange(burst.first, burst.last), x: Math.min(x(burst.t), right - 4) }));
-  const boxed = narrow ? [] : withRoom(bursts, right);
-  const obstacles = boxed.map((burst) => ({ node: burst.leader, from: burst.x - entryBoxWidth(burst.label) / 2, to: burst.x + entryBoxWidth(burst.label) / 2 }));
+  const snapshots = marks.flatMap((mark) => (mark.kind === 'snapshot' && history.nodes.has(mark.node) ? [{ node: mark.node, x: x(mark.t) }] : []));
+  const boxed = narrow ? [] : withRoom(bursts, right).filter((burst) =>
+    snapshots.every((mark) => mark.node !== burst.leader || Math.abs(mark.x - burst.x) > entryBoxWidth(burst.label) / 2 + 10));
+  const obstacles = [
+    ...boxed.map((burst) => ({ node: burst.leader, from: burst.x - entryBoxWidth(burst.label) / 2, to: burst.x + entryBoxWidth(burst.label) / 2 })),
+    ...snapshots.map((mark) => ({ node: mark.node, from: mark.x - 10, to: mark.x + 10 })),
+  ];
   const { groups, majority } = clusterAt(history, to);
   const stranded = groups.filter((group) => group.filter(isUp).length < majority).flat().map(({ id }) => id);
   return [
@@ -129,6 +134,7 @@ function liveLanes({ shown: history, span, end: to }, frame) {
         !narrow && line(burst.x, Math.min(...levels), burst.x, Math.max(...levels), 'stroke-solid', { ...stroke(1.2), opacity: 0.55 }),
         burst.followers.map((id) => circle(burst.x, y(id), narrow ? 2.5 : 3.5, burst.committed ? 'fill-solid' : 'fill-card stroke-solid', stroke(1.5))));
     })),
+    h('g', null, snapshots.map((mark) => snapshotBox(mark.x, y(mark.node)))),
     h('g', null, boxed.map((burst) => h('g', { class: termClass(burst.term) }, entryBox(burst.x, y(burst.leader), burst.label, burst.committed)))),
     h('g', null, labelLine(labels, 8, width, 'semibold', narrow ? 12 : 13)),
   ];

@@ -1,7 +1,9 @@
 // The Cluster view. It shows the moment that the player has chosen, live or in the past.
 
+import { currentBallot, standingBallot } from '../../model/ballot.mjs';
 import { clusterAt } from '../../model/cluster.mjs';
 import { liveFlights, recordedFlights } from '../../model/flights.mjs';
+import { replicationOf } from '../../model/replication.mjs';
 import { cellFinder } from '../../model/table.mjs';
 import { h } from '../dom.mjs';
 import { guideBar, welcome } from '../guide.mjs';
@@ -184,9 +186,13 @@ export class ClusterView {
     const { player } = app;
     const token = app.selectedLease && player.live && app.leases.table.tokenOf(app.selectedLease.name);
     if (app.selectedLease && token) app.selectedLease.token = token;
+    const { shown: history, recording } = player;
     const { card, indexes } = logsCard({
-      cluster, width, height, first, narrow: app.layout.narrow, recording: player.recording,
-      cellOf: cellFinder([player.shown, app.history], cluster, cluster.t),
+      history, cluster, width, height, first, narrow: app.layout.narrow,
+      ballot: recording ? currentBallot(recording.ballots, cluster) : standingBallot(history, cluster),
+      replication: replicationOf(history, cluster, recording?.messages),
+      detailed: cluster.manual || !player.live,
+      cellOf: cellFinder([history, app.history], cluster, cluster.t),
       lease: app.selectedLease,
       cell: this.#cell,
       select: (cell) => { this.#cell = cell; },

@@ -1,0 +1,157 @@
+// The sentence below the logs. It explains the most notable thing that they show, in the terms of the Raft paper.
+
+import { compareLogs } from '../../model/ballot.mjs';
+import { leaderOfTerm, oldEntryOnMajority } from '../../model/replication.mjs';
+import { describeEntry, nameEntry } from '../../model/table.mjs';
+import { clip, count, list } from '../../model/words.mjs';
+import { userText } from '../controls.mjs';
+import { h } from '../dom.mjs';
+import { kindLabel } from '../shapes.mjs';
+
+/** @import { Ballot } from '../../model/ballot.mjs' */
+/** @import { Cluster, NodeView } from '../../model/cluster.mjs' */
+/** @import { Exchange, Replication } from '../../model/replication.mjs' */
+/** @import { CellFinder } from '../../model/table.mjs' */
+/** @import { Child } from '../dom.mjs' */
+/** @import { Logs } from './logs.mjs' */
+
+/**
+ * @param {string} heading
+ * @param {Child[]} rest
+ */
+const note = (heading, ...rest) => [h('b', null, `${heading}:`), ' ', rest];
+
+/**
+ * @param {Logs} logs
+ * @param {number} conflict The first index at which a log conflicts with the leader's, or 0.
+ * @returns {Child}
+ */
+export function footnote(logs, conflict) {
+  const { cluster, cellOf, cell, ballot, replication } = logs;
+  const node = cluster.nodes.find(({ id }) => id === cell?.node);
+  if (cell && node) return cellNote(cellOf, node, cell.index);
+  if (ballot) return splitVoteNote(cluster, ballot) || ballotNote(cluster, ballot);
+  const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
+  return (replication && rejected && rejectionNote(replication, rejected)) ||
+    oldEntryNote(cluster, cellOf) ||
+    conflictNote(logs, conflict) ||
+    (cluster.groups.length > 1 && 'Only a group with a majority of the voters can commit. Entries that a minority stores remain uncommitted.') ||
+    leaseNote(logs) ||
+    (replication && repairNote(replication, cellOf)) ||
+    'All nodes commit the same entries in the same order. The leader commits a new entry once a majority has stored it.';
+}
+
+/**
+ * @param {CellFinder} cellOf
+ * @param {NodeView} node
+ * @param {number} index
+ */
+function cellNote(cellOf, node, index) {
+  const cell = cellOf(node, index);
+  const name = `Entry ${index} on ${node.id}`;
+  if (!cell) return note(name, 'none. Its log ends before this index.');
+  if (cell.snapshot) return note(name, `replaced by a snapshot (§7), which holds the state after entry ${cell.snapshot.index}. A snapshot covers only committed entries.`);
+  if (!cell.term) return note(name, 'not reported.');
+  const state = cell.conflicts ? ' It conflicts with the leader’s log.' : cell.uncommitted ? ` ${node.id} does not know it to be committed.` : '';
+  return note(`${name}, term ${cell.term}`, userText(cell.entry ? describeEntry(cell.entry) : `The command is “${kindLabel(cell.kind)}”.`), state);
+}
+
+/**
+ * Explains an election that none of its candidates can win any more.
+ * @param {Cluster} cluster
+ * @param {Ballot} ballot
+ */
+function splitVoteNote({ nodes, majority }, { term, preVote }) {
+  const voters = nodes.filter((node) => node.voter);
+  const votes = voters.flatMap((node) => (node.term === term && node.vote) || []);
+  const tally = [...new Set(votes)].map((id) => ({ id, received: votes.filter((vote) => vote === id).length }));
+  if (preVote || tally.length < 2 || tally.some(({ received }) => received + voters.length - votes.length >= majority)) return null;
+  return note('Split vote (§5.2)', `${list(tally.map(({ id, received }) => `${id} has ${count(received, 'vote')}`))}, but a majority is ${majority}. `,
+    `A node votes only once per term, so term ${term} will have no leader.`);
+}
+
+/**
+ * @param {Cluster} cluster
+ * @param {Ballot} ballot
+ */
+function ballotNote({ t, majority }, { candidate, messages }) {
+  const received = messages.filter(({ arrived }) => arrived <= t);
+  const ahead = received.filter((message) => compareLogs(message) > 0).map(({ to }) => to).sort();
+  const supporters = 1 + received.filter((message) => compareLogs(message) <= 0).length;
+  const outcome = ahead.length > 0 ? `${candidate} is behind ${list(ahead)}.` : supporters >= majority && `${candidate}’s log qualifies.`;
+  return note('Election restriction (§5.4.1)', 'a node votes only for a candidate whose log is at least as up to date as its own. ', outcome);
+}
+
+/**
+ * @param {Replication} replication
+ * @param {Exchange} exchange
+ */
+function rejectionNote({ leader, term }, { node, rejection }) {
+  if (!rejection) return null;
+  const { response, cause, reason } = rejection;
+  if (cause === 'stale') {
+    return note('Stale term (§5.1)', `${node} was in term ${response.response_term}, so it rejected the request of term ${term}. `,
+      'A leader that learns of a later term becomes a follower.');
+  }
+  return note('Consistency check (§5.3)', `${node} rejected the request that follows entry ${response.log_index} of term ${response.log_term}, because ${reason}. `,
+    cause === 'missing'
+      ? `After such a rejection, ${leader.id} lowers nextIndex until the logs match.`
+      : `After such a rejection, ${leader.id} lowers nextIndex until the logs match, and may skip a whole term in one step.`);
+}
+
+/**
+ * Explains how a follower has caught up, until a client adds the next entry.
+ * @param {Replication} replication
+ * @param {CellFinder} cellOf
+ */
+function repairNote(replication, cellOf) {
+  const { leader, exchanges } = replication;
+  const isRecent = (/** @type {{last_index: number} | null | undefined} */ response) =>
+    response && (response.last_index >= leader.lastIndex || cellOf(leader, leader.lastIndex)?.kind === 'lead');
+  const installed = exchanges.find(({ snapshot }) => isRecent(snapshot));
+  if (installed) {
+    return note('InstallSnapshot (§7)', `${leader.id} no longer had the entries that ${installed.node} needed, `,
+      `so it sent its snapshot up to index ${installed.snapshot?.log_index} instead.`);
+  }
+  const repaired = exchanges.filter(({ rejection }) => isRecent(rejection?.response));
+  return repaired.length > 0 && rejectionNote(replication, repaired.find(({ rejection }) => rejection?.cause === 'conflict') ?? repaired[0]);
+}
+
+/**
+ * @param {Cluster} cluster
+ * @param {CellFinder} cellOf
+ */
+function oldEntryNote(cluster, cellOf) {
+  const { leader, nodes } = cluster;
+  const old = oldEntryOnMajority(cluster, cellOf);
+  return old && leader && note('Entry from an earlier term (§5.4.2)',
+    `${old.holders} of ${nodes.filter((node) => node.voter).length} nodes store entry ${old.index} of term ${old.term}, but ${leader.id} may not commit it by counting copies, `,
+    `because a later leader might still overwrite it. ${leader.id} commits it once a majority stores an entry of term ${leader.term}.`);
+}
+
+/**
+ * @param {Logs} logs
+ * @param {number} index
+ */
+function conflictNote({ history, cluster: { nodes, leader }, cellOf }, index) {
+  const theirs = leader && index > 0 && cellOf(leader, index);
+  if (!theirs) return null;
+  const cells = nodes.map((node) => ({ id: node.id, own: cellOf(node, index) })).filter(({ own }) => own?.conflicts);
+  const own = cells[0].own ?? theirs;
+  const holders = cells.filter((other) => other.own?.term === own.term).map(({ id }) => id);
+  const author = leaderOfTerm(history, theirs.term);
+  // Until the leader's entry is committed, another election can still let either entry win.
+  return note(`Conflict at index ${index}`, `${list(holders)} ${holders.length > 1 ? 'hold' : 'holds'} `, userText(nameEntry(own)), ` (term ${own.term}). `,
+    `The ${kindLabel(theirs.kind)} ${author ? `that ${author} appended in` : 'of'} term ${theirs.term} `,
+    theirs.uncommitted ? 'may replace it.' : 'is committed, and will replace it.');
+}
+
+/** @param {Logs} logs */
+function leaseNote({ cluster, cellOf, lease }) {
+  const granting = lease && cluster.nodes.map((node) => cellOf(node, lease.token)).find((one) => one?.entry && !one.uncommitted);
+  if (!lease || !granting?.entry) return null;
+  const what = granting.kind === 'acquire' && granting.entry.name === lease.name
+    ? [userText(clip(granting.entry.holder ?? '', 40)), ' acquired ', userText(clip(lease.name, 40)), '.']
+    : [userText(clip(lease.name, 40)), ' passed to the first client in its queue.'];
+  return note(`Entry ${lease.token}, term ${granting.term}`, what, ' The index of this entry is the fencing token.');
+}
