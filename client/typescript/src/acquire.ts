@@ -7,8 +7,10 @@
 //   - The grant ends before the client can return it. A wait continues with a new request ID.
 //   - The call fails or is cancelled just as the grant is made. Nobody would use that grant, so
 //     the client looks the request up and releases it. It never sends the acquire again.
-//   - A reclaim replaces a grant of this same client. Before the reclaim is sent, the lease ends,
-//     or, if the grant is still in flight, its request is marked so that no lease is returned.
+//   - The cluster is unreachable, so that release fails. The client remembers the request, and the
+//     next acquire of the name releases the grant instead of waiting for it to expire.
+//   - A reclaim replaces a grant of this same client. That grant ends locally (see holdings.ts)
+//     before the reclaim is sent, whether it is a lease or still in flight.
 //   - A later process with the same holder reclaims the lease in turn. A call reclaims at most one
 //     grant, so that the two processes do not keep taking the lease from each other.
 
@@ -16,12 +18,15 @@ import { randomUUID } from "node:crypto";
 import * as api from "./api.js";
 import type { Call, Reply } from "./cluster.js";
 import type { Terms } from "./config.js";
-import { LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
+import { InvalidArgument, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } from "./errors.js";
+import type { Claim } from "./holdings.js";
 import { deadline, HeldLease } from "./lease.js";
+import { RESTORED } from "./pin.js";
 import { Renewer } from "./renewer.js";
 import { count, refusalOf, text } from "./response.js";
 import type { Session } from "./session.js";
-import { backoff, now, onAbort, sleep } from "./time.js";
+import { backoff, now, sleep } from "./time.js";
+import { describe } from "./transport.js";
 import { waitInQueue } from "./wait.js";
 
 /**
@@ -32,12 +37,12 @@ import { waitInQueue } from "./wait.js";
 const LOOKUP_PAUSES_MS = [150, 150, 500, 2000, 3000];
 const LOOKUPS_BEFORE_CLOSE = 2;
 const LOOKUP_TIMEOUT_MS = 4000;
+/** Bounds the memory for abandoned requests. The grant of a forgotten request expires by itself. */
+const MAX_ABANDONED = 1000;
 
 export class Acquirer {
-  /** The live leases, by name. */
-  readonly leases = new Map<string, HeldLease>();
-  /** The requests that may have a grant but have no lease, by ID. */
-  readonly #requests = new Map<string, "pending" | "reclaimed" | "abandoned">();
+  /** The names of the requests that may have a grant that nobody uses, by request ID. */
+  readonly #abandoned = new Map<string, string>();
   readonly #renewer: Renewer;
 
   constructor(private readonly session: Session) {
@@ -59,22 +64,27 @@ export class Acquirer {
         lock_delay_ms: terms.lockDelayMs,
       };
       let grant: api.Grant | undefined;
-      this.#requests.set(body.request_id, "pending");
+      using claim = this.session.holdings.claim(name);
       try {
         const begun = now();
-        const reply = await this.#request(call, body, terms.reclaim && round === 0, waitUntil);
+        const reclaim = terms.reclaim && round === 0;
+        const reply = await this.#request(call, claim, body, reclaim, waitUntil);
         grant = reply.value;
+        this.session.holdings.sawGrant(name, grant.token, claim);
         // A wait may span several attempts, so it counts from before the first. That is always
         // safe, but may leave too little time.
         const sentAt = waitUntil === undefined ? reply.sentAt : begun;
         const fresh =
           !grant.replayed && grant.remainingMs > 0 && now() - sentAt <= grant.ttlMs / 10;
         const confirmed = fresh ? { ...reply, sentAt } : await this.#confirm(call, reply);
-        return this.#adopt(confirmed, body.request_id, signal);
+        return this.#adopt(confirmed, claim, body, signal);
       } catch (error) {
-        this.#requests.delete(body.request_id);
         if (grant ?? call.mayHaveArrived) void this.session.track(this.#withdraw(body, grant));
         signal.throwIfAborted();
+        if ((grant ?? call.unanswered) && !settlesAcquire(error)) {
+          const message = `${name} may have been granted: ${describe(error)}`;
+          throw new OutcomeUnknown("outcome_unknown", message, { cause: error });
+        }
         if (!(error instanceof LeaseLost && now() < (waitUntil ?? 0))) throw error;
       }
       await sleep(backoff(round), signal);
@@ -84,13 +94,18 @@ export class Acquirer {
   /** Sends the acquire, and repeats it after the refusals that do not end the call. */
   async #request(
     call: Call,
+    claim: Claim,
     body: api.AcquireBody,
     reclaim: boolean,
     waitUntil: number | undefined,
   ): Promise<Reply<api.Grant>> {
     // A reclaim names the grant that it ends, so that a delayed copy cannot end a later grant. It
-    // learns the token from the refusal of an ordinary acquire that does not wait.
-    let queueUntil = reclaim ? undefined : waitUntil;
+    // learns the token from the refusal of an ordinary acquire that does not wait. Such a refusal
+    // also reveals the grant of an abandoned request.
+    const { holdings } = this.session;
+    const { name } = body;
+    const looksFirst = reclaim || [...this.#abandoned.values()].includes(name);
+    let queueUntil = looksFirst ? undefined : waitUntil;
     for (let round = 0; ; round++) {
       try {
         return await (queueUntil === undefined
@@ -101,16 +116,16 @@ export class Acquirer {
         if (!refusal || call.signal.aborted) throw error;
         const { code, lease } = refusal;
         const token = code === "held" && lease.holder === body.holder ? count(lease.token) : 0;
-        const requestId = text(lease.request_id);
-        const own = this.#requests.get(requestId);
+        const info = api.parseInfo(lease, count(lease.index));
+        if (info?.name === name) holdings.sawState(info, claim);
 
         if (token && reclaim && !body.reclaim) {
-          if (own === "pending") this.#requests.set(requestId, "reclaimed");
-          const older = this.leases.get(body.name);
-          if (older?.token === token) older.lose("reclaimed", "this client has reclaimed it");
+          const reason = "this client has reclaimed it";
+          holdings.end({ name, token, code: "reclaimed", reason }, claim);
           body = { ...body, reclaim: true, reclaim_token: token };
-        } else if (token && own === "abandoned") {
-          await this.#release({ ...call }, { ...body, token }); // left over from an earlier call
+        } else if (token && this.#abandoned.has(text(lease.request_id))) {
+          await this.#release({ ...call }, { ...body, token });
+          this.#abandoned.delete(text(lease.request_id));
         } else if (queueUntil !== waitUntil && (code === "held" || code === "cooling")) {
           queueUntil = waitUntil; // there is nothing to reclaim
         } else if (code === "wait_timeout" && now() < (waitUntil ?? 0) - 1000) {
@@ -130,41 +145,44 @@ export class Acquirer {
     const call = { ...acquire, mayHaveArrived: true }; // the acquire has taken effect
     for (let round = 0; ; round++) {
       const reply = await this.session.cluster.callNow(call, api.renew(granted.value));
-      if (reply.life !== granted.life) {
-        throw new LeaseLost("restored", "the cluster was restored from a backup");
-      }
+      if (reply.life !== granted.life) throw new LeaseLost("restored", RESTORED);
       if (now() < deadline(reply.sentAt, reply.value.ttlMs)) return reply;
       await sleep(backoff(round), call.signal);
     }
   }
 
   /** Turns a grant into a lease, unless the call has ended or the grant is known to have ended. */
-  #adopt(reply: Reply<api.Grant>, requestId: string, signal: AbortSignal): HeldLease {
-    const { name, token } = reply.value;
-    if (this.#requests.get(requestId) === "reclaimed") {
-      throw new LeaseLost("reclaimed", `this client has reclaimed ${name} in another call`);
-    }
-    // A name has one live grant, so the grant with the lower token has ended.
-    const other = this.leases.get(name);
-    const newer = "this client has received a newer grant";
-    if (other && other.token > token) throw new LeaseLost("lease_lost", `${newer} of ${name}`);
-    other?.lose("lease_lost", newer);
-    signal.throwIfAborted(); // comes last, because a loss runs the listeners of the program
+  #adopt(
+    reply: Reply<api.Grant>,
+    { ending }: Claim,
+    body: api.AcquireBody,
+    signal: AbortSignal,
+  ): HeldLease {
+    const { name, token, ttlMs } = reply.value;
+    const lost = (code: string, reason: string) =>
+      new LeaseLost(code, `${name} (token ${token}) is lost: ${reason}`);
+    signal.throwIfAborted();
+    if (ending && ending.token >= token) throw lost(ending.code, ending.reason);
+    if (reply.life !== this.session.cluster.pin.identity?.life) throw lost("restored", RESTORED);
+    if (now() >= deadline(reply.sentAt, ttlMs)) throw lost("deadline_passed", "it came too late");
 
     const lease = new HeldLease(this.session, reply);
-    lease.signal.throwIfAborted();
-    this.#requests.delete(requestId);
-    this.leases.set(lease.name, lease);
-    onAbort(lease.signal, () => this.leases.delete(lease.name));
+    lease.onUnreleased = () => this.#abandon(body);
+    this.session.holdings.add(lease);
     this.#renewer.add(lease);
     return lease;
+  }
+
+  #abandon({ request_id, name }: api.AcquireBody): void {
+    const [oldest = ""] = this.#abandoned.set(request_id, name).keys();
+    if (this.#abandoned.size > MAX_ABANDONED) this.#abandoned.delete(oldest);
   }
 
   /** Releases the grant of an abandoned request, if there is or soon will be such a grant. */
   async #withdraw(body: api.AcquireBody, grant: api.Grant | undefined): Promise<void> {
     const { cluster, closing, stopped } = this.session;
     let failure: unknown; // why the request is not settled yet
-    this.#requests.set(body.request_id, "abandoned");
+    this.#abandon(body);
     for (const [i, pause] of LOOKUP_PAUSES_MS.entries()) {
       const signal = i < LOOKUPS_BEFORE_CLOSE || failure ? stopped : closing;
       try {
@@ -176,6 +194,7 @@ export class Acquirer {
         if (state === "queued") {
           throw new OutcomeUnknown("outcome_unknown", "it is still in the queue");
         }
+        this.session.holdings.sawGrant(body.name, token);
         if (token && state !== "ended") await this.#release(call, { ...body, token });
         failure = undefined;
         if (token) break;
@@ -185,8 +204,8 @@ export class Acquirer {
         if (!(error instanceof Unavailable || error instanceof OutcomeUnknown)) break;
       }
     }
-    this.#requests.delete(body.request_id);
     if (failure) this.session.report(`withdraw an abandoned acquire of ${body.name}`, failure);
+    else this.#abandoned.delete(body.request_id);
   }
 
   async #release(call: Call, grant: api.GrantId): Promise<void> {
@@ -194,4 +213,13 @@ export class Acquirer {
       if (!(error instanceof LeaseLost)) throw error;
     });
   }
+}
+
+/**
+ * Reports whether an error is true of the whole acquire. Other errors, such as `Denied`, describe
+ * only the last request, and say nothing about an earlier attempt.
+ */
+function settlesAcquire(error: unknown): boolean {
+  const types = [NotAcquired, LeaseLost, InvalidArgument, OutcomeUnknown];
+  return types.some((type) => error instanceof type);
 }

@@ -101,24 +101,25 @@ export function get(name: string): Request<LeaseInfo> {
 export function list(
   prefix: string,
   after: string,
-): Request<{ leases: LeaseInfo[]; next: string }> {
+): Request<{ leases: LeaseInfo[]; next: string; index: number }> {
   const query = new URLSearchParams({ limit: "200", ...(prefix && { prefix }) });
   if (after) query.set("after", after);
   return {
     path: `/v1/leases?${query.toString()}`,
     parse(reply) {
       const page = fields(reply);
-      const leases = objects(page.leases)?.map((lease) => parseInfo(lease, count(page.index)));
+      const index = count(page.index);
+      const leases = objects(page.leases)?.map((lease) => parseInfo(lease, index));
       const next = text(page.next);
       const advances = next === "" || next > after;
       return advances && leases?.every((lease) => lease !== undefined)
-        ? { leases, next }
+        ? { leases, next, index }
         : undefined;
     },
   };
 }
 
-function parseInfo(lease: Fields, index: number): LeaseInfo | undefined {
+export function parseInfo(lease: Fields, index: number): LeaseInfo | undefined {
   const { state } = lease;
   if (state !== "free" && state !== "held" && state !== "cooling") return undefined;
   return {

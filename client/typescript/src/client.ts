@@ -1,10 +1,11 @@
 // The public interface. Every call runs in a Scope that ends with its signal or with the client.
 
 import { Acquirer } from "./acquire.js";
-import * as api from "./api.js";
 import * as config from "./config.js";
-import { LeaseLost, NotAcquired } from "./errors.js";
+import { LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } from "./errors.js";
 import type { HeldLease } from "./lease.js";
+import { get, list } from "./read.js";
+import { fields } from "./response.js";
 import { Session } from "./session.js";
 import { backoff, keepAlive, now, onAbort, Scope, sleep } from "./time.js";
 import type * as types from "./types.js";
@@ -16,13 +17,23 @@ const MIN_TERM_MS = 1000;
 /** One lease for each name. */
 type LeasesOf<Names> = { [I in keyof Names]: types.Lease };
 
+type Work<T> = (lease: types.Lease) => T | PromiseLike<T>;
+type WorkOnAll<Names, T> = (leases: LeasesOf<Names>, signal: AbortSignal) => T | PromiseLike<T>;
+type Lead = (lease: types.Lease, signal: AbortSignal) => unknown;
+
+/** The last arguments of a call: a function, which options may precede. */
+type WithOptions<F> = [F] | [types.AcquireOptions | undefined, F];
+
+function splitOptions<F>(args: WithOptions<F>): [types.AcquireOptions, F] {
+  const [options = {}, last] = args.length === 1 ? [undefined, args[0]] : args;
+  return [options, last];
+}
+
 /** A Client acquires and renews any number of leases in the name of one holder. */
 export class Client implements AsyncDisposable {
   readonly holder: string;
   readonly #session: Session;
   readonly #acquirer: Acquirer;
-  /** The leases that may be released only after a function of the program has settled. */
-  readonly #inUse = new WeakSet<HeldLease>();
   #closed: Promise<void> | undefined;
 
   /** Checks the options and reads `LEASEHOLD_CA`. The client connects at its first call. */
@@ -53,11 +64,10 @@ export class Client implements AsyncDisposable {
    * Acquires a lease, calls `work`, and releases the lease after `work` has settled. It rejects
    * with `LeaseLost` if the lease was lost meanwhile, unless `work` threw something else.
    */
-  async withLease<T>(
-    name: string,
-    options: types.AcquireOptions,
-    work: (lease: types.Lease) => T | PromiseLike<T>,
-  ): Promise<T> {
+  withLease<T>(name: string, work: Work<T>): Promise<T>;
+  withLease<T>(name: string, options: types.AcquireOptions | undefined, work: Work<T>): Promise<T>;
+  async withLease<T>(name: string, ...args: WithOptions<Work<T>>): Promise<T> {
+    const [options, work] = splitOptions(args);
     config.checkName(name);
     const terms = config.readTerms(options);
     config.checkFunction("work", work);
@@ -71,11 +81,20 @@ export class Client implements AsyncDisposable {
    * two callers cannot deadlock, and `waitMs` limits all the waits together. `work` receives the
    * leases in the given order, and a signal that aborts when any of them ends.
    */
+  withLeases<const Names extends readonly string[], T>(
+    names: Names,
+    work: WorkOnAll<Names, T>,
+  ): Promise<T>;
+  withLeases<const Names extends readonly string[], T>(
+    names: Names,
+    options: types.AcquireOptions | undefined,
+    work: WorkOnAll<Names, T>,
+  ): Promise<T>;
   async withLeases<const Names extends readonly string[], T>(
     names: Names,
-    options: types.AcquireOptions,
-    work: (leases: LeasesOf<Names>, signal: AbortSignal) => T | PromiseLike<T>,
+    ...args: WithOptions<WorkOnAll<Names, T>>
   ): Promise<T> {
+    const [options, work] = splitOptions(args);
     config.checkNames(names);
     const terms = config.readTerms(options);
     config.checkFunction("work", work);
@@ -87,14 +106,14 @@ export class Client implements AsyncDisposable {
    * aborts when the lease ends or `options.signal` aborts. The lease is released only after `lead`
    * has settled, so returning from `lead` steps down.
    *
-   * `elect` resolves once `options.signal` has aborted. It rejects if `lead` throws an error of its
-   * own, if the request is refused permanently, or if a campaign lasts longer than `waitMs`.
+   * `elect` resolves once `options.signal` has aborted. It rejects if the request is refused
+   * permanently, if a campaign lasts longer than `waitMs`, or if `lead` throws while its term lasts.
+   * An error that `lead` throws after a loss or a cancellation goes to `onError` instead.
    */
-  async elect(
-    name: string,
-    options: types.AcquireOptions,
-    lead: (lease: types.Lease, signal: AbortSignal) => unknown,
-  ): Promise<void> {
+  elect(name: string, lead: Lead): Promise<void>;
+  elect(name: string, options: types.AcquireOptions | undefined, lead: Lead): Promise<void>;
+  async elect(name: string, ...args: WithOptions<Lead>): Promise<void> {
+    const [options, lead] = splitOptions(args);
     config.checkName(name);
     const terms = config.readTerms(options, Infinity);
     config.checkFunction("lead", lead);
@@ -119,7 +138,7 @@ export class Client implements AsyncDisposable {
     config.checkName(name);
     config.checkOptions(options, "signal");
     return this.#run(options.signal, async (signal) => {
-      const reply = await this.#session.cluster.call(this.#session.newCall(signal), api.get(name));
+      const reply = await get(this.#session, this.#session.newCall(signal), name);
       return reply.value;
     });
   }
@@ -128,15 +147,7 @@ export class Client implements AsyncDisposable {
   list(options: types.ListOptions = {}): AsyncIterableIterator<types.LeaseInfo> {
     config.checkOptions(options, "prefix signal");
     const prefix = config.checkPrefix(options.prefix);
-    const session = this.#session;
-    return this.#iterate(options.signal, async function* (signal) {
-      let after = "";
-      do {
-        const page = await session.cluster.call(session.newCall(signal), api.list(prefix, after));
-        yield* page.value.leases;
-        after = page.value.next;
-      } while (after);
-    });
+    return this.#iterate(options.signal, (signal) => list(this.#session, prefix, signal));
   }
 
   /**
@@ -163,9 +174,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Ends all calls and releases all leases, within `timeoutMs`. Work that runs under `withLease` or
-   * `elect` loses its lease, which is released when the work has settled. If that takes too long,
-   * the lease expires instead. The work itself must therefore not wait for `close`.
+   * Ends all calls and releases all leases, within `timeoutMs`. Work that runs under `withLease`,
+   * `elect` or `await using` loses its lease, which is released when the work has ended. If that
+   * takes too long, the lease expires instead. The work itself must therefore not wait for `close`.
    */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());
@@ -178,10 +189,7 @@ export class Client implements AsyncDisposable {
   async #close(): Promise<void> {
     using _alive = keepAlive();
     this.#session.beginClose();
-    for (const lease of [...this.#acquirer.leases.values()]) {
-      if (this.#inUse.has(lease)) lease.lose("closed", "the client was closed");
-      else lease.release().catch((error: unknown) => this.#session.report("close", error));
-    }
+    for (const lease of this.#session.holdings.all()) void lease.close();
     await this.#session.finishClose();
   }
 
@@ -235,7 +243,7 @@ export class Client implements AsyncDisposable {
     names: Names,
     terms: config.Terms,
     signal: AbortSignal,
-    work: (leases: LeasesOf<Names>, ended: AbortSignal) => T | PromiseLike<T>,
+    work: WorkOnAll<Names, T>,
   ): Promise<T> {
     const given = [...names]; // the program may change its array meanwhile
     const leases = new Map<string, HeldLease>();
@@ -249,7 +257,7 @@ export class Client implements AsyncDisposable {
         const waitMs = terms.waitMs && Math.max(waitUntil - now(), 1);
         const lease = await this.#acquirer.acquire(name, { ...terms, waitMs }, acquiring.signal);
         leases.set(name, lease);
-        this.#inUse.add(lease);
+        lease.use();
         onAbort(lease.signal, () => ended.abort(lease.signal.reason));
       }
       signal.throwIfAborted();
@@ -259,6 +267,10 @@ export class Client implements AsyncDisposable {
       // Node.js functions wrap the reason of a signal in an AbortError.
       const failure: unknown = isCausedBy(error, ended.signal) ? ended.signal.reason : error;
       await releaseAll();
+      if (failure instanceof Unavailable && leases.size > 0 && leases.size < given.length) {
+        const message = `the leases that were already granted may still be held: ${failure.message}`;
+        throw new OutcomeUnknown("outcome_unknown", message, { cause: failure });
+      }
       throw failure;
     }
     for (const release of await releaseAll()) {
@@ -268,34 +280,37 @@ export class Client implements AsyncDisposable {
   }
 
   /** Runs one campaign and the term that follows. It returns if `elect` should campaign again. */
-  async #term(
-    name: string,
-    terms: config.Terms,
-    signal: AbortSignal,
-    lead: (lease: types.Lease, signal: AbortSignal) => unknown,
-  ): Promise<void> {
-    // An error of `lead` is kept apart, because it may be the LeaseLost of some other lease.
+  async #term(name: string, terms: config.Terms, signal: AbortSignal, lead: Lead): Promise<void> {
+    // The fate of the lease decides, not the form of an error: `lead` may react to its signal with
+    // any error, and may throw the LeaseLost of some other lease.
+    let held: types.Lease | undefined;
     let thrown: { error: unknown } | undefined;
+    let interrupted = false;
     try {
       await this.#hold([name], terms, signal, async ([lease], ended) => {
         using term = new Scope([signal, ended]);
+        held = lease;
         try {
           await lead(lease, term.signal);
         } catch (error) {
+          interrupted = signal.aborted;
           if (!isCausedBy(error, term.signal) && !isCausedBy(error, ended)) thrown = { error };
         }
       });
     } catch (error) {
       if (!(error instanceof LeaseLost)) throw error;
-      if (!signal.aborted) this.#session.report(`elect ${name}`, error);
+      interrupted = true;
+      // A lease reports its own loss, unless only the release has revealed it.
+      if (held?.state !== "lost" && !signal.aborted) this.#session.report(`elect ${name}`, error);
     }
-    if (thrown) throw thrown.error;
+    if (thrown && !interrupted) throw thrown.error;
+    if (thrown) this.#session.report(`lead ${name}`, thrown.error);
   }
 }
 
 /** Reports whether an error only passes on the reason why a signal has aborted. */
 function isCausedBy(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted) return false;
-  const wrapped = error instanceof Error && error.name === "AbortError";
-  return error === signal.reason || (wrapped && error.cause === signal.reason);
+  const { name, cause } = fields(error); // see `describe` for why this does not use instanceof
+  return error === signal.reason || (name === "AbortError" && cause === signal.reason);
 }

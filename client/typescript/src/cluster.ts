@@ -2,7 +2,7 @@
 
 import { type LeaseholdError, OutcomeUnknown, Unavailable } from "./errors.js";
 import { Gate } from "./gate.js";
-import { type Identity, identityOf, Pin } from "./pin.js";
+import { type Identity, identityOf, type Pin } from "./pin.js";
 import { count, fields, publicError, readJson, Refusal, text } from "./response.js";
 import { backoff, now, Scope, waitFor } from "./time.js";
 import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
@@ -37,6 +37,8 @@ export interface Call {
   until: number;
   /** Becomes true when a write has failed in such a way that it may have taken effect. */
   mayHaveArrived?: boolean;
+  /** Is like `mayHaveArrived`, but ignores redirects, which nearly always precede the queue. */
+  unanswered?: boolean;
   /** Is called after each round of failures during an outage. */
   onOutage?: ((error: unknown) => void) | undefined;
 }
@@ -44,7 +46,6 @@ export interface Call {
 type Attempt<T> = (server: string, signal: AbortSignal) => Promise<T>;
 
 export class Cluster {
-  readonly pin: Pin;
   /** The order in which to try the servers. It may include one leader that is not listed. */
   #order: readonly string[];
   readonly #gate = new Gate(MAX_CONCURRENT_CALLS);
@@ -52,9 +53,8 @@ export class Cluster {
   constructor(
     private readonly transport: Transport,
     private readonly servers: readonly string[],
-    stopped: AbortSignal,
+    readonly pin: Pin,
   ) {
-    this.pin = new Pin(transport, servers, stopped);
     this.#order = servers;
   }
 
@@ -230,7 +230,8 @@ export class Cluster {
           this.#prefer(server); // a refusal
           throw error;
         }
-        if (error.mayHaveArrived) call.mayHaveArrived = true;
+        call.mayHaveArrived ||= error.mayHaveArrived;
+        call.unanswered ||= error.mayHaveArrived && !error.redirect;
         if (!signal.aborted) this.avoid(server);
         if (redirected || !error.redirect) throw error;
         server = error.redirect;

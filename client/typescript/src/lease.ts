@@ -16,6 +16,9 @@
 //     order. The shortest TTL that was ever reported counts.
 //   - A renewal is refused because it crossed the release. The lease has ended by then, so the
 //     refusal is ignored.
+//   - The client is closed while the lease is in use. The lease is lost, and its user releases it.
+//   - The client is closed just before an `await using` block begins. The lease is released, and
+//     the end of the block throws.
 
 import * as api from "./api.js";
 import type { Call, Reply } from "./cluster.js";
@@ -23,7 +26,7 @@ import { checkValue } from "./config.js";
 import { LeaseLost, OutcomeUnknown } from "./errors.js";
 import { refusalOf } from "./response.js";
 import type { Session } from "./session.js";
-import { at, backoff, keepAlive, now, sleep } from "./time.js";
+import { at, backoff, keepAlive, now, sleep, waitFor } from "./time.js";
 import type { Lease, LeaseState } from "./types.js";
 
 /** The margin covers clocks that run at different rates, and the time that the work needs to stop. */
@@ -42,12 +45,12 @@ export class HeldLease implements Lease {
   confirmedAt = -Infinity;
   /** Is called after each confirmation, so that the renewer can schedule the next renewal. */
   onConfirmed: (() => void) | undefined;
+  /** Is called if the program has let go of the lease, but the server may still keep the grant. */
+  onUnreleased: (() => void) | undefined;
   /** Why the latest renewal has failed, if it has. */
   trouble: Error | undefined;
 
   readonly #session: Session;
-  /** The life of the cluster that made the grant. */
-  readonly #life: string;
   /** The highest log index at which the grant is known to have been made or renewed. */
   #index = 0;
   readonly #controller = new AbortController();
@@ -55,22 +58,30 @@ export class HeldLease implements Lease {
   #cancelTimer: (() => void) | undefined;
   /** Whether a method has already thrown LeaseLost to the program. */
   #lossThrown = false;
+  /** Exists while the lease is in use, and ends that use. */
+  #endUse: (() => void) | undefined;
+  /** The loss that the end of a block throws if `close` has released the lease. */
+  #takenByClose: LeaseLost | undefined;
   #release: Promise<void> | undefined;
   #lastChange: Promise<unknown> = Promise.resolve();
 
-  constructor(session: Session, { value: grant, sentAt, cluster, life }: Reply<api.Grant>) {
+  constructor(session: Session, { value: grant, sentAt, cluster }: Reply<api.Grant>) {
     this.#session = session;
     this.name = grant.name;
     this.holder = grant.holder;
     this.token = grant.token;
     this.clusterId = cluster;
-    this.#life = life;
     this.#extend(sentAt, grant.ttlMs, grant.index);
   }
 
   get state(): LeaseState {
     this.#readClock();
     return this.#end?.state ?? (now() < this.confirmedAt + this.ttlMs / 2 ? "held" : "uncertain");
+  }
+
+  get remainingMs(): number {
+    this.#readClock();
+    return this.#end ? 0 : Math.max(Math.floor(deadline(this.confirmedAt, this.ttlMs) - now()), 0);
   }
 
   get signal(): AbortSignal {
@@ -86,8 +97,7 @@ export class HeldLease implements Lease {
   }
 
   /** Records that the server has renewed the grant for a request that was sent at sentAt. */
-  confirm({ sentAt, life }: Reply<unknown>, ttlMs: number, index: number): void {
-    if (life !== this.#life) this.lose("restored", "the cluster was restored from a backup");
+  confirm(sentAt: number, ttlMs: number, index: number): void {
     if (!this.signal.aborted) this.#extend(sentAt, ttlMs, index);
   }
 
@@ -95,19 +105,55 @@ export class HeldLease implements Lease {
     this.#finish("lost", code, `is lost: ${reason.replace(/^lease is lost: /, "")}`, cause);
   }
 
+  /**
+   * Declares that work depends on the lease until `release` is called. Until then, the process stays
+   * alive, and `close` waits instead of releasing the lease.
+   */
+  use(): void {
+    if (this.#endUse ?? this.#release) return;
+    const ended = new Promise<void>((resolve) => (this.#endUse = resolve));
+    const wait = async () => {
+      using _alive = keepAlive();
+      await waitFor(ended, this.#session.stopped);
+    };
+    void this.#session.track(wait());
+  }
+
+  /** Ends the lease because the client is being closed. */
+  async close(): Promise<void> {
+    if (this.signal.aborted) return;
+    if (this.#endUse) return this.lose("closed", "the client was closed");
+    this.#takenByClose = this.#error("closed", "is lost: the client was closed");
+    await this.release().catch((error: unknown) => {
+      this.#lossThrown = false; // only onError hears of it
+      this.#session.report("close", error);
+    });
+  }
+
   release(): Promise<void> {
     // The lease ends locally first, because the server may grant it again before it responds.
     this.#readClock();
     this.#finish("released", "released", "was released");
+    this.#endUse?.();
     return (this.#release ??= this.#session.track(this.#sendRelease()));
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    // Throwing the same loss twice would hide it in a SuppressedError.
-    const known = this.#lossThrown;
-    await this.release().catch((error: unknown) => {
-      if (!known) throw error;
-    });
+  /**
+   * This is a getter because `await using` reads the property when its block begins. The language
+   * gives no other notice of that moment.
+   */
+  get [Symbol.asyncDispose](): () => Promise<void> {
+    this.use();
+    return async () => {
+      // Throwing the same loss twice would hide it in a SuppressedError.
+      const known = this.#lossThrown;
+      try {
+        await this.release();
+        if (this.#takenByClose) throw this.#takenByClose;
+      } catch (error) {
+        if (!known) throw error;
+      }
+    };
   }
 
   async setValue(value: string): Promise<void> {
@@ -136,16 +182,24 @@ export class HeldLease implements Lease {
 
   #finish(state: "lost" | "released", code: string, what: string, cause?: unknown): void {
     if (this.#end) return;
-    const error = new LeaseLost(code, `${this.name} (token ${this.token}) ${what}`, { cause });
+    const error = this.#error(code, what, cause);
     this.#end = { state, error };
     this.#cancelTimer?.();
     this.#controller.abort(error);
+    if (state === "lost" && code !== "closed") this.#session.report("hold a lease", error);
+  }
+
+  #error(code: string, what: string, cause?: unknown): LeaseLost {
+    return new LeaseLost(code, `${this.name} (token ${this.token}) ${what}`, { cause });
   }
 
   async #sendRelease(): Promise<void> {
     const session = this.#session;
     const call = session.newCall(session.stopped);
     const sent = session.track(session.cluster.call(call, api.release(this)));
+    sent.catch((error: unknown) => {
+      if (!(error instanceof LeaseLost)) this.onUnreleased?.();
+    });
     // The server may still keep a grant that the client has given up. Releasing that grant helps
     // the next holder, but the program need not wait for it.
     if (this.#end?.state === "lost") this.check();
@@ -180,7 +234,7 @@ export class HeldLease implements Lease {
           ...api.renew(this, value),
           headers,
         });
-        this.confirm(reply, reply.value.ttlMs, reply.value.index);
+        this.confirm(reply.sentAt, reply.value.ttlMs, reply.value.index);
         return this.check();
       } catch (error) {
         const refusal = refusalOf(error);

@@ -11,6 +11,7 @@ import { now, Scope } from "./time.js";
 import { Failure, type HttpResponse, type Transport } from "./transport.js";
 
 export const PROBE_TIMEOUT_MS = 2000;
+export const RESTORED = "the cluster was restored from a backup";
 
 export interface Identity {
   cluster: string;
@@ -43,6 +44,8 @@ export class Pin {
     private readonly transport: Transport,
     private readonly servers: readonly string[],
     private readonly stopped: AbortSignal,
+    /** Is called when the client moves to another life, before any response of that life is used. */
+    private readonly onRestored: () => void,
   ) {}
 
   /** Requests /livez, or joins such a request that is in flight. It rejects with a Failure. */
@@ -90,8 +93,10 @@ export class Pin {
     } else if (first.servers.length === second?.servers.length) {
       this.problem = `${first.servers.join(", ")} and ${second.servers.join(", ")} belong to different clusters`;
     } else {
+      const restored = this.identity && this.identity.life !== first.identity.life;
       this.identity = first.identity;
       this.voters = [...first.servers];
+      if (restored) this.onRestored();
     }
   }
 

@@ -8,9 +8,12 @@
 //   failed      to a short pause from now, unless a later attempt has been sent or confirmed
 //   refused     out of the schedule, because the lease is lost
 //
-// Several attempts for one lease can thus be in flight, and any of them can confirm it.
+// Several attempts for one lease can thus be in flight, and any of them can confirm it. An attempt
+// has failed if the lease needs another one, which covers silence as well as errors.
 
 import * as api from "./api.js";
+import { REPORT_INTERVAL_MS } from "./cluster.js";
+import { LeaseholdError, OutcomeUnknown } from "./errors.js";
 import type { HeldLease } from "./lease.js";
 import { count, isLoss, text } from "./response.js";
 import type { Session } from "./session.js";
@@ -30,6 +33,8 @@ interface Entry {
   /** The number of attempts since the last confirmation, and the time of the latest attempt. */
   attempts: number;
   attemptedAt: number;
+  /** The time from which another failure is reported. */
+  reportAt: number;
 }
 
 interface Slot {
@@ -50,7 +55,7 @@ export class Renewer {
 
   /** Renews a lease until it ends. */
   add(lease: HeldLease): void {
-    const entry = { lease, attempts: 0, attemptedAt: 0 };
+    const entry = { lease, attempts: 0, attemptedAt: 0, reportAt: 0 };
     this.#scheduleRegular(entry);
     lease.onConfirmed = () => this.#scheduleRegular(entry);
     onAbort(lease.signal, () => this.#unschedule(entry));
@@ -59,6 +64,7 @@ export class Renewer {
   #scheduleRegular(entry: Entry): void {
     const { lease } = entry;
     entry.attempts = 0;
+    entry.reportAt = 0;
     this.#schedule(entry, lease.confirmedAt + lease.ttlMs / 3 - slotWidth(lease));
   }
 
@@ -102,13 +108,24 @@ export class Renewer {
     if (batch.length > 0) void this.#renew(batch);
   }
 
+  /** Makes one report for the leases of a request whose previous attempt has failed. */
+  #reportFailures(batch: Entry[]): void {
+    const failed = batch.filter((entry) => entry.attempts > 0 && now() >= entry.reportAt);
+    for (const entry of failed) entry.reportAt = now() + REPORT_INTERVAL_MS;
+    const first = failed[0]?.lease;
+    const others = failed.length > 1 ? ` and ${failed.length - 1} more` : "";
+    if (first) this.session.report(`renew ${first.name}${others}`, first.trouble);
+  }
+
   async #renew(batch: Entry[]): Promise<void> {
     const { cluster, holder, closing } = this.session;
     const begun = now();
+    this.#reportFailures(batch);
+    const silence = new OutcomeUnknown("outcome_unknown", "no server has responded");
     for (const entry of batch) {
       entry.attempts++;
       entry.attemptedAt = begun;
-      entry.lease.trouble ??= new Error("no server has responded");
+      entry.lease.trouble ??= silence;
       this.#schedule(entry, begun + Math.min(entry.lease.ttlMs / 6, 1000));
     }
     const leases = batch.map((entry) => entry.lease);
@@ -119,11 +136,12 @@ export class Renewer {
       batch.forEach((entry, i) => {
         const { renewed, ttl_ms, code, detail } = reply.value.results[i] ?? {};
         if (renewed === true && count(ttl_ms)) {
-          entry.lease.confirm(reply, count(ttl_ms), reply.value.index);
+          entry.lease.confirm(reply.sentAt, count(ttl_ms), reply.value.index);
         } else if (isLoss(code)) {
           entry.lease.lose(text(code), text(detail));
         } else {
-          entry.lease.trouble = new Error(text(detail) || "the server has not renewed the lease");
+          const message = text(detail) || "the server has not renewed the lease";
+          entry.lease.trouble = new LeaseholdError(text(code) || "internal", message);
         }
       });
     } catch (error) {

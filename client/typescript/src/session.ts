@@ -1,4 +1,4 @@
-// What the parts of one client share: the cluster, the background tasks and their end.
+// What the parts of one client share: the cluster, the leases, and the background tasks.
 //
 //   open ── close() ──▶ closing ── the tasks have ended, or timeoutMs has passed ──▶ stopped
 //
@@ -6,16 +6,25 @@
 
 import { type Call, Cluster, REPORT_INTERVAL_MS } from "./cluster.js";
 import type { Config } from "./config.js";
-import { LeaseholdError } from "./errors.js";
+import { Denied, LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
+import { Holdings } from "./holdings.js";
+import { Pin, RESTORED } from "./pin.js";
 import { now, waitFor } from "./time.js";
 import { describe, Transport } from "./transport.js";
 
+/** The classes that a report shares with its cause. */
+const REPORTED_CLASSES = [LeaseLost, OutcomeUnknown, Unavailable, Denied];
+
+/** A message may quote a server, so characters that would control a terminal are escaped. */
 function warn(error: unknown): void {
-  process.emitWarning(describe(error), "LeaseholdWarning");
+  const escape = (char: string) => `\\u{${char.codePointAt(0)?.toString(16) ?? ""}}`;
+  const message = describe(error).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escape);
+  process.emitWarning(message, "LeaseholdWarning");
 }
 
 export class Session {
   readonly cluster: Cluster;
+  readonly holdings = new Holdings();
   readonly holder: string;
   readonly timeoutMs: number;
   readonly maxRequestWaitMs: number;
@@ -30,7 +39,10 @@ export class Session {
   constructor(config: Config, onError: (error: LeaseholdError) => unknown = warn) {
     this.#transport = new Transport(config.key, config.ca);
     this.#onError = onError;
-    this.cluster = new Cluster(this.#transport, config.servers, this.stopped);
+    const pin = new Pin(this.#transport, config.servers, this.stopped, () => {
+      for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
+    });
+    this.cluster = new Cluster(this.#transport, config.servers, pin);
     this.holder = config.holder;
     this.timeoutMs = config.timeoutMs;
     this.maxRequestWaitMs = config.maxRequestWaitMs;
@@ -55,7 +67,8 @@ export class Session {
   /** Passes a failure to onError. If onError fails in turn, that becomes a process warning. */
   report(what: string, cause: unknown): void {
     const code = cause instanceof LeaseholdError ? cause.code : "internal";
-    const error = new LeaseholdError(code, `${what}: ${describe(cause)}`, { cause });
+    const type = REPORTED_CLASSES.find((each) => cause instanceof each) ?? LeaseholdError;
+    const error = new type(code, this.#transport.redact(`${what}: ${describe(cause)}`), { cause });
     Promise.resolve(error).then(this.#onError).catch(warn);
   }
 

@@ -33,10 +33,15 @@ export class Failure extends Error {
   }
 }
 
-/** Describes an error of the network. The error itself is dropped, since it can contain raw data. */
+/**
+ * Describes an error. The error itself is dropped, since it can contain raw data. `instanceof` would
+ * not do here: under Jest, the errors of Node.js do not extend the `Error` that this module sees.
+ */
 export function describe(error: unknown): string {
-  if (error instanceof AggregateError) return error.errors.map(describe).join(", ");
-  return error instanceof Error ? error.message : "cancelled";
+  const { errors, message } = Object(error) as Partial<Record<string, unknown>>;
+  if (Array.isArray(errors) && errors.length > 0) return errors.map(describe).join(", ");
+  if (typeof message === "string") return message;
+  return typeof error === "string" ? error : "no reason was given";
 }
 
 export class Transport {

@@ -25,8 +25,8 @@ export interface ClientOptions {
    */
   maxRequestWaitMs?: number | undefined;
   /**
-   * Receives failures that no call can throw, such as an outage during a wait or a release that
-   * reached no server. The default emits a process warning.
+   * Receives failures that no call can throw, such as a failed renewal, a loss, an outage during a
+   * wait or a release that reached no server. The default emits a process warning.
    */
   onError?: ((error: LeaseholdError) => void) | undefined;
 }
@@ -79,6 +79,11 @@ export interface Lease extends AsyncDisposable {
   readonly clusterId: string;
   /** The state at this moment, according to the clock. */
   readonly state: LeaseState;
+  /**
+   * The whole milliseconds until the lease is lost unless it is renewed, or 0 once it has ended.
+   * It suits `AbortSignal.timeout`, but note that some libraries take a timeout of 0 as no limit.
+   */
+  readonly remainingMs: number;
   /**
    * Aborts when the lease is lost or released, with a `LeaseLost` as its reason. Reading this
    * property reads the clock. A signal that is kept in a variable learns that the deadline has

@@ -1,9 +1,10 @@
 // Follows the events of the cluster. The events of one log entry share an index, and a stream can
 // resume only after an index. An entry is therefore delivered only when it is complete.
 
-import * as api from "./api.js";
 import { ATTEMPT_TIMEOUT_MS, REPORT_INTERVAL_MS } from "./cluster.js";
 import { Compacted, Unavailable } from "./errors.js";
+import { RESTORED } from "./pin.js";
+import { get } from "./read.js";
 import { count, type Fields, fields, parseJson, text } from "./response.js";
 import type { Session } from "./session.js";
 import { at, backoff, now, Scope, sleep } from "./time.js";
@@ -44,12 +45,13 @@ export async function* watch(
       openStream(session, server, `/v1/events?${query.toString()}`, connection.signal),
     );
     if ((cursor.life ??= stream.life) !== stream.life) {
-      throw new Compacted("compacted", "the cluster was restored from a backup");
+      throw new Compacted("compacted", RESTORED);
     }
 
     try {
       for await (const entry of readEntries(stream, cursor)) {
         [round, reportAt] = [0, now() + REPORT_INTERVAL_MS];
+        for (const event of entry) session.holdings.sawEvent(event);
         for (const event of entry) {
           signal.throwIfAborted();
           yield event;
@@ -72,8 +74,7 @@ export async function* observe(
   name: string,
   signal: AbortSignal,
 ): AsyncGenerator<LeaseInfo, never> {
-  const read = () =>
-    session.cluster.call(session.newEndlessCall(signal, `observe ${name}`), api.get(name));
+  const read = () => get(session, session.newEndlessCall(signal, `observe ${name}`), name);
   let last = "";
   const isNew = ({ state, token, value }: LeaseInfo) => {
     const previous = last;

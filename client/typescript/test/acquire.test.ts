@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LeaseLost, NotAcquired, OutcomeUnknown } from "../src/index.js";
+import { Denied, LeaseLost, NotAcquired, OutcomeUnknown } from "../src/index.js";
 import { always, inTurn, problem, type Sent, World } from "./fake.js";
 
 function held(lease: object) {
@@ -182,7 +182,7 @@ test("a grant that this client has reclaimed is not returned when it arrives lat
   const late = world.client.acquire("job");
   await world.advance(10);
   const request_id = world.of("acquire")[0]?.body.request_id;
-  world.rule = inTurn("acquire", held({ holder: "me", token: 2, request_id }));
+  world.rule = inTurn("acquire", held({ holder: "me", token: 4, request_id }));
   const newer = await world.settle(world.client.acquire("job", { reclaim: true }));
   await world.settle(newer.release()); // from now on, anyone can get the lease
   await assert.rejects(world.settle(late), { name: "LeaseLost", code: "reclaimed" });
@@ -209,3 +209,51 @@ test("a client that is closed at the loss of an older lease adopts no new lease"
   await world.settle(world.client.close());
   assert.equal(world.of("release").length, 1);
 });
+
+test("a refusal after a grant or a lost response leaves the outcome unknown", async (t) => {
+  const world = new World(t);
+  const acquire = () => world.settle(world.client.acquire("job", { waitMs: 5000 }));
+  const denied = problem(401, "unauthenticated");
+  world.rule = inTurn("acquire", "reset", denied);
+  await assert.rejects(acquire(), OutcomeUnknown);
+  world.rule = (r) => (r.op === "acquire" ? { ...world.success(r), delayMs: 2000 } : denied);
+  await assert.rejects(acquire(), OutcomeUnknown);
+
+  const redirect = { ...problem(307, "not_leader"), headers: { location: "http://b:1/" } };
+  world.rule = inTurn("acquire", redirect, denied);
+  await assert.rejects(world.settle(world.client.acquire("other", { waitMs: 5000 })), Denied);
+});
+
+const leftovers = {
+  "an acquire that was not confirmed": (world: World) => {
+    world.rule = (r) =>
+      world.now > 0 ? "refuse" : { ...world.success(r), delayMs: r.op === "acquire" ? 2000 : 0 };
+    return assert.rejects(world.client.acquire("job"), OutcomeUnknown);
+  },
+  "a release that reached no server": (world: World) => {
+    world.rule = always("release", "refuse");
+    return world.client.withLease("job", () => undefined);
+  },
+};
+
+for (const [what, leave] of Object.entries(leftovers)) {
+  for (const waitMs of [0, 60_000]) {
+    test(`long after ${what}, its grant does not block a wait of ${waitMs} ms`, async (t) => {
+      const world = new World(t);
+      await world.settle(leave(world));
+      await world.advance(120_000);
+      const own = held({
+        holder: "me",
+        token: 4,
+        request_id: world.of("acquire")[0]?.body.request_id,
+      });
+      let released = false;
+      world.rule = ({ op, body }) => {
+        released ||= op === "release" && body.token === 4;
+        if (op !== "acquire" || released) return undefined;
+        return body.wait_ms ? "silence" : own;
+      };
+      (await world.settle(world.client.acquire("job", { waitMs }))).check();
+    });
+  }
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
-import { LeaseLost, NotAcquired } from "../src/index.js";
+import { type Client, type Lease, LeaseLost, NotAcquired, OutcomeUnknown } from "../src/index.js";
 import { always, inTurn, problem, World } from "./fake.js";
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -47,7 +47,7 @@ test("withLease rejects with the loss, unless the work threw something else", as
 test("withLeases acquires in sorted order, and releases after a refusal", async (t) => {
   const world = new World(t);
   const names = (op: string) => world.of(op).map(({ body }) => body.name);
-  const result = world.client.withLeases(["b", "a"], {}, ([b, a]) => b.name + a.name);
+  const result = world.client.withLeases(["b", "a"], ([b, a]) => b.name + a.name);
   assert.equal(await world.settle(result), "ba");
   world.rule = inTurn("acquire", undefined, problem(409, "held"));
   const refused = world.client.withLeases(["d", "c"], {}, () => assert.fail());
@@ -88,14 +88,14 @@ test("elect campaigns again after a loss, and resolves after its signal", async 
   assert.deepEqual(ends, ["lost", "held"]);
   assert.deepEqual(
     world.reports.map(({ code }) => code),
-    ["deadline_passed"],
+    ["unavailable", "unavailable", "deadline_passed"],
   );
 });
 
 test("elect pauses between short terms, and ends with an error of lead", async (t) => {
   const world = new World(t);
   const failure = new LeaseLost("lease_lost", "some other lease is lost");
-  const elect = world.client.elect("job", {}, () => {
+  const elect = world.client.elect("job", () => {
     if (world.now > 10_000) throw failure;
   });
   await assert.rejects(world.settle(elect), failure);
@@ -103,20 +103,80 @@ test("elect pauses between short terms, and ends with an error of lead", async (
   assert.equal(world.of("release").length, world.of("acquire").length);
 });
 
-test("close stops running work before it releases the lease", async (t) => {
-  const world = new World(t);
-  const work = world.client.withLease("job", {}, async (lease) => {
-    await once(lease.signal, "abort");
-    await pause(2000);
+for (const [what, rule] of [
+  ["its signal has reported a loss", always("renew-many", "silence")],
+  ["a loss that only the release reveals", always("release", problem(410, "lease_lost"))],
+  ["a cancellation", () => undefined],
+] as const) {
+  test(`elect reports any error that lead throws after ${what}`, async (t) => {
+    const world = new World(t);
+    const cancel = new AbortController();
+    const failure = new RangeError("the error of some library");
+    let terms = 0;
+    world.rule = rule;
+    const elect = world.client.elect("job", { signal: cancel.signal }, async () => {
+      if (++terms === 2 || what === "a cancellation") cancel.abort();
+      if (terms === 2) return;
+      await pause(20_000);
+      throw failure;
+    });
+    await world.settle(elect);
+    const lost = what !== "a cancellation";
+    assert.equal(terms, lost ? 2 : 1);
+    assert.equal(world.reports.filter(({ cause }) => cause === failure).length, 1);
+    assert.equal(world.reports.filter((each) => each instanceof LeaseLost).length, Number(lost));
   });
-  const lost = assert.rejects(work, { name: "LeaseLost", code: "closed" });
-  await world.advance(0);
+}
+
+test("withLeases is not Unavailable after it has acquired one of its leases", async (t) => {
+  const world = new World(t);
+  world.rule = ({ op, body }) => (body.name === "b" || op === "release" ? "refuse" : undefined);
+  const result = world.client.withLeases(["a", "b"], () => assert.fail());
+  await assert.rejects(world.settle(result), OutcomeUnknown);
+});
+
+/** The forms of a scoped lease, which have the same guarantees. */
+const scopes: Record<
+  string,
+  (client: Client, work: (lease: Lease) => unknown) => Promise<unknown>
+> = {
+  withLease: (client, work) => client.withLease("job", work),
+  async "await using"(client, work) {
+    await using lease = await client.acquire("job");
+    await work(lease);
+  },
+};
+
+for (const [form, hold] of Object.entries(scopes)) {
+  for (const [workMs, releases] of [
+    [2000, [2000]],
+    [20_000, []], // longer than timeoutMs, so the lease expires
+  ] as const) {
+    test(`close releases no lease while ${form} works for ${workMs} ms`, async (t) => {
+      const world = new World(t);
+      const work = hold(world.client, async (lease) => {
+        await once(lease.signal, "abort");
+        await pause(workMs);
+      });
+      const lost = assert.rejects(work, { name: "LeaseLost", code: "closed" });
+      await world.advance(0);
+      await world.settle(world.client.close());
+      assert.equal(world.now, Math.min(workMs, 10_000));
+      await world.settle(lost);
+      assert.deepEqual(
+        world.of("release").map(({ at }) => at),
+        releases,
+      );
+    });
+  }
+}
+
+test("a block that begins after close has released its lease ends with LeaseLost", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
   await world.settle(world.client.close());
-  await lost;
-  assert.deepEqual(
-    world.of("release").map(({ at }) => at),
-    [2000],
-  );
+  await lease.release();
+  await assert.rejects(Promise.resolve(lease[Symbol.asyncDispose]()), { code: "closed" });
 });
 
 test("close is bounded if no server responds, and later calls fail", async (t) => {

@@ -61,8 +61,9 @@ test("invalid arguments are rejected before anything is sent", async (t) => {
     await assert.rejects(client.withLeases(names as never, {}, String), InvalidArgument);
   }
   await assert.rejects(client.withLease("a", {}, undefined as never), InvalidArgument);
-  await assert.rejects(client.withLease("a", String as never, undefined as never), /options/);
-  await assert.rejects(client.elect("a", String as never, undefined as never), /options/);
+  await assert.rejects(client.withLease("a", {} as never), /work must be a function/);
+  await assert.rejects(client.withLease("a", String as never, {} as never), /options/);
+  await assert.rejects(client.elect("a", String as never, {} as never), /options/);
   assert.throws(() => client.list({ prefix: "my jobs" }), InvalidArgument);
   assert.throws(() => client.watch({ since: -1 }), InvalidArgument);
   assert.deepEqual(sent, []);

@@ -18,6 +18,7 @@ test("the state counts from before the acquire was sent", async (t) => {
     await world.advance(time - world.now);
     assert.equal(signal.aborted, state === "lost");
     assert.equal(lease.state, state);
+    assert.equal(lease.remainingMs, 9490 - time);
   }
 });
 
@@ -29,6 +30,45 @@ test("after a blocked event loop, the first look finds the loss", async (t) => {
   assert.equal(a.state, "lost");
   assert.ok(b.signal.reason instanceof LeaseLost);
   assert.throws(() => c.check(), { code: "deadline_passed" });
+});
+
+test("remainingMs is whole, grows with a renewal, and is 0 after a release", async (t) => {
+  const world = new World(t);
+  const lease = await world.settle(world.client.acquire("job"));
+  await world.advance(3300.5);
+  assert.equal(lease.remainingMs, 9489);
+  await world.settle(lease.release());
+  assert.equal(lease.remainingMs, 0);
+});
+
+for (const [what, fate, code] of [
+  ["silence", "silence", "outcome_unknown"],
+  ["a refused connection", "refuse", "unavailable"],
+  ["a removed key", problem(401, "unauthenticated"), "unauthenticated"],
+] as const) {
+  test(`renewals that meet ${what} are reported every 5 s, and each loss once`, async (t) => {
+    const world = new World(t);
+    await world.settle(Promise.all(["a", "b"].map((name) => world.client.acquire(name))));
+    await world.advance(7000);
+    assert.equal(world.reports.length, 0);
+    world.rule = always("renew-many", fate);
+    await world.advance(60_000);
+    const renewals = world.reports.filter((report) => !(report instanceof LeaseLost));
+    assert.deepEqual(
+      renewals.map((report) => `${report.message.split(":")[0] ?? ""}: ${report.code}`),
+      Array(2).fill(`renew a and 1 more: ${code}`),
+    );
+    assert.equal(world.reports.length, 4);
+  });
+}
+
+test("a warning escapes the control characters that a server has sent", async (t) => {
+  const world = new World(t, { onError: undefined });
+  const warn = t.mock.method(process, "emitWarning", () => undefined);
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = always("renew", problem(410, "lease_lost", { detail: "a\x1b[2J\nb" }));
+  await assert.rejects(world.settle(lease.setValue("new")), LeaseLost);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /is lost: a\\u\{1b\}\[2J\\u\{a\}b$/);
 });
 
 test("a confirmation that is read after the deadline does not undo the loss", async (t) => {
@@ -85,6 +125,7 @@ test("a release ends the lease before it is sent, and is sent once", async (t) =
   await world.settle(Promise.all([lease.release(), lease.release()]));
   await world.advance(20_000);
   assert.deepEqual(states, ["released"]);
+  assert.deepEqual(world.reports, []);
   await assert.rejects(lease.setValue("late"), { name: "LeaseLost", code: "released" });
 });
 

@@ -128,6 +128,7 @@ test("a strict TypeScript program with await using compiles and runs", async () 
 // a timer or a socket that would have ended by itself a little later.
 const endings = {
   "a held lease": `await client.acquire("end/held", { ttlMs: 3_600_000 });`,
+  disposal: `await (await client.acquire("end/disposed"))[Symbol.asyncDispose]();`,
   close: `await client.acquire("end/closed"); await client.close();`,
   "break in watch": `for await (const _ of client.watch({ since: 0 })) break;`,
   "break in observe": `for await (const _ of client.observe("taken")) break;`,
@@ -156,7 +157,7 @@ for (const [what, code] of Object.entries(endings)) {
   });
 }
 
-test("pending calls and withLease keep a program alive", async () => {
+test("pending calls and scoped leases keep a program alive", async () => {
   // The timers of AbortSignal.timeout do not keep a process alive.
   const output = await runWithClient(`import { once } from "node:events";
     const soon = () => ({ signal: AbortSignal.timeout(300) });
@@ -165,6 +166,10 @@ test("pending calls and withLease keep a program alive", async () => {
     await client.watch({ prefix: "quiet/", ...soon() }).next().catch(log);
     await client.elect("alive/elect", soon(), (_, signal) => once(signal, "abort"));
     await client.withLease("alive/work", {}, () => once(soon().signal, "abort"));
+    const lease = await client.acquire("alive/using");
+    const dispose = lease[Symbol.asyncDispose]; // as "await using" does
+    await once(soon().signal, "abort");
+    await dispose.call(lease);
     console.log("done");`);
   assert.equal(output, "TimeoutError\nTimeoutError\ndone");
 });

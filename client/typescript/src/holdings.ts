@@ -1,0 +1,99 @@
+// The leases of one client, and what the client knows about their end. A refused renewal is not the
+// only sign of a loss: a read, an event or the response to another acquire can show it sooner.
+//
+// A name has at most one live grant, and a token is the log index of its grant. Every such sign
+// therefore has the same form: all grants of this name up to this token have ended. The races:
+//
+//   - The sign is older than the lease. Its token is then lower, so it has no effect.
+//   - The sign overtakes the response that carries the grant. Each acquire in flight has a claim,
+//     which remembers the sign, so that the grant never becomes a lease.
+
+import type { HeldLease } from "./lease.js";
+import { onAbort } from "./time.js";
+import type { LeaseEvent, LeaseInfo } from "./types.js";
+
+/** Says that the grants of a name have ended, up to and including a token. */
+export interface Ending {
+  name: string;
+  token: number;
+  code: string;
+  reason: string;
+}
+
+/** Stands for an acquire in flight. */
+export interface Claim extends Disposable {
+  /** The ending with the highest token since the acquire began. */
+  ending?: Ending;
+}
+
+export class Holdings {
+  readonly #leases = new Map<string, HeldLease>();
+  readonly #claims = new Map<string, Set<Claim>>();
+
+  /** Returns the live leases. */
+  all(): HeldLease[] {
+    return [...this.#leases.values()];
+  }
+
+  /** Keeps a lease until it ends. */
+  add(lease: HeldLease): void {
+    this.#leases.set(lease.name, lease);
+    onAbort(lease.signal, () => this.#leases.delete(lease.name));
+  }
+
+  claim(name: string): Claim {
+    const claims = this.#claims.get(name) ?? new Set();
+    const claim: Claim = {
+      [Symbol.dispose]: () => {
+        claims.delete(claim);
+        if (claims.size === 0) this.#claims.delete(name);
+      },
+    };
+    this.#claims.set(name, claims.add(claim));
+    return claim;
+  }
+
+  /** Applies an ending to the lease of its name, and to all claims but the one that found it. */
+  end(ending: Ending, finder?: Claim): void {
+    for (const claim of this.#claims.get(ending.name) ?? []) {
+      if (claim !== finder && ending.token > (claim.ending?.token ?? 0)) claim.ending = ending;
+    }
+    const lease = this.#leases.get(ending.name);
+    if (lease && lease.token <= ending.token) lease.lose(ending.code, ending.reason);
+  }
+
+  sawGrant(name: string, token: number, finder?: Claim): void {
+    const reason = `the cluster has made a newer grant, with token ${token}`;
+    this.end({ name, token: token - 1, code: "lease_lost", reason }, finder);
+  }
+
+  sawState(info: Pick<LeaseInfo, "name" | "state" | "token" | "index">, finder?: Claim): void {
+    const { name, state, token, index } = info;
+    if (state === "held") return this.sawGrant(name, token, finder);
+    const reason = `nobody held it at index ${index}`;
+    this.end({ name, token: index, code: "lease_lost", reason }, finder);
+  }
+
+  /** A page of a list also shows that the names that it covers but omits are free. */
+  sawPage(leases: readonly LeaseInfo[], index: number, covers: (name: string) => boolean): void {
+    const listed = new Map(leases.map((info) => [info.name, info]));
+    for (const name of [...this.#leases.keys(), ...this.#claims.keys()].filter(covers)) {
+      this.sawState(listed.get(name) ?? { name, state: "free", token: 0, index });
+    }
+  }
+
+  sawEvent(event: LeaseEvent): void {
+    switch (event.kind) {
+      case "granted":
+      case "renewed":
+        return this.sawGrant(event.name, event.token);
+      case "released":
+      case "expired":
+      case "revoked":
+      case "reclaimed": {
+        const { name, token, why } = event;
+        return this.end({ name, token, code: "lease_lost", reason: why || `it was ${event.kind}` });
+      }
+    }
+  }
+}
