@@ -20,6 +20,7 @@ func TestServe_LabControl_RequiresLabLoopbackAndAnExecutableFile(t *testing.T) {
 		"--address localhost:1" + script:               "",
 		local + " --bind 127.0.0.2:1" + script:         "",
 		local + " --lab-control ../scripts/cluster.sh": "--lab-control requires --lab",
+		local + " --lab-manual":                        "--lab-manual requires --lab",
 
 		"--address 192.0.2.1:1" + script:                    "loopback only, but --address is 192.0.2.1:1",
 		"--address 192.0.2.1:1 --insecure" + script:         "loopback only, but --address is 192.0.2.1:1",
