@@ -117,7 +117,7 @@ var reported = regexp.MustCompile(`seed ([0-9]+) violates ([a-z-]+) `)
 func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
 	k.Mutant = m
 	begun := time.Now()
-	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-workers=2", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
+	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-workers=2", "-manual=0", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
 	k.Took = time.Since(begun)
 	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && found[2] == m.Breaks {
 		k.Violated = []string{found[2]}

@@ -55,11 +55,16 @@ func init() { // a plain initializer would be a cycle, since actions can trigger
 		FragileLink: (*act).fragileLink, SlowDisk: (*act).slowDisk, SlowApply: (*act).slowApply, Stall: (*act).stall,
 		BlackHole: (*act).blackHole, Corrupt: (*act).corrupt, LoseLog: (*act).loseLog,
 		Transfer: (*act).transfer, Join: (*act).join, Remove: (*act).remove, Move: (*act).move, Revive: (*act).revive, Replace: (*act).replace,
-		Burst: (*act).burst,
+		Burst: (*act).burst, Timeout: (*act).timeout, Limit: (*act).limit, Compact: (*act).compact, HoldOut: (*act).holdOut,
 	}
 }
 
 func allActions() []Action { return slices.Sorted(maps.Keys(actions)) }
+
+// automaticActions returns the actions that do not need manual mode.
+func automaticActions() []Action {
+	return slices.DeleteFunc(allActions(), func(a Action) bool { return slices.Contains(manualActions, a) })
+}
 
 // act is a step in progress.
 type act struct {

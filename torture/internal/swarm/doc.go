@@ -3,7 +3,7 @@
 //
 //	seed ──▶ [Generate] ──▶ [Plan] ──▶ [Run]: real nodes in virtual time ──▶ [Outcome]
 //	         plan.go                   world.go, machine.go
-//	                                     │ actions.go, slow.go, operator.go: what a step does
+//	                                     │ actions.go, slow.go, operator.go, manual.go: what a step does
 //	                                     │ workload.go, contenders.go: what clients do
 //	                                     ▼
 //	                           network.go, disk.go ──▶ events, which trigger steps

@@ -21,7 +21,7 @@ type campaigns struct {
 // requestsVote checks a vote request that the process sends. The caller holds world.mu.
 func (p *process) requestsVote(r *raft.RequestVoteRequest) {
 	c, w := &p.campaigns, p.world
-	if !r.LeadershipTransfer || r.Term <= c.term {
+	if !r.LeadershipTransfer || r.Term <= c.term || p.machine.manual { // Manual mode flags all its requests.
 		return
 	}
 	c.term = r.Term

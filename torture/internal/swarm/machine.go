@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leasehold/cluster"
+	"leasehold/faults/lab"
 	"leasehold/torture/internal/oracle"
 )
 
@@ -17,6 +18,7 @@ type machine struct {
 	founders    []cluster.Peer // --cluster
 	join        []string       // --join
 	fast        bool           // --fast-failover
+	manual      bool           // --lab-manual
 	directory   *directory
 	process     *process // nil while the machine is down
 	heldDown    int      // by so many steps
@@ -44,6 +46,7 @@ type process struct {
 	machine *machine
 	address string
 	oracle  *oracle.Process
+	lab     *lab.Injector // nil unless the machine is in manual mode
 
 	node      *cluster.Node // nil until Open has returned
 	dead      bool
@@ -68,7 +71,7 @@ type process struct {
 // caller has released w.mu.
 func (w *world) addMachine(address string) *machine {
 	m := &machine{id: fmt.Sprint("n", len(w.machines)+1), address: address, join: addresses, directory: newDirectory()}
-	m.fast = w.plan.FastFailover.isOn(len(w.machines))
+	m.fast, m.manual = w.plan.FastFailover.isOn(len(w.machines)), w.plan.Manual.isOn(len(w.machines))
 	w.machines = append(w.machines, m)
 	go w.start(m)
 	return m
@@ -126,6 +129,10 @@ func (w *world) start(m *machine) {
 		cfg.ID, cfg.Address, cfg.Join, cfg.FastFailover = m.id, m.address, m.join, m.fast
 		cfg.Disk, cfg.Network, cfg.Logger = disk{p, m.directory}, network{w.net.Host(m.address), p}, w.logger(p)
 		cfg.Meter, cfg.MaxWaiters = meter{p}, maxWaiters
+		if m.manual {
+			p.lab = lab.New(nil, w.plan.ClientSeed)
+			cfg.Manual, cfg.Lab, cfg.Trace = true, p.lab, true
+		}
 		// The operator drops --cluster once it no longer describes the node.
 		if slices.Contains(m.founders, cluster.Peer{ID: m.id, Address: m.address}) {
 			cfg.Founders = m.founders

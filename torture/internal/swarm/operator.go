@@ -114,7 +114,7 @@ func (a *act) moveTo(choose func() string) (from string) {
 				return
 			}
 			a.logf("  %s moves from %s to %s", m.id, m.address, to)
-			m.leftBehind = &machine{id: m.id, address: m.address, founders: m.founders, join: m.join, fast: m.fast, directory: a.copyOf(m.directory), stale: true}
+			m.leftBehind = &machine{id: m.id, address: m.address, founders: m.founders, join: m.join, fast: m.fast, manual: m.manual, directory: a.copyOf(m.directory), stale: true}
 			from, a.vacated = m.address, m.address
 			m.address, m.uncertain, m.moving, m.mayLeave = to, m.uncertain || m.moving, true, true
 		})

@@ -24,6 +24,7 @@ type Plan struct {
 	SnapshotInterval                time.Duration
 
 	FastFailover Switches `json:",omitempty"` // which nodes have cluster.Config.FastFailover set
+	Manual       Switches `json:",omitempty"` // which nodes have cluster.Config.Manual set
 
 	WriteEvery time.Duration // the pause between two writes
 	Eager      bool          // a write also follows every change of the world
@@ -90,8 +91,8 @@ func (p Plan) Setting() string {
 	if p.ContendEvery > 0 {
 		contenders = fmt.Sprint("contenders every ", p.ContendEvery.Round(time.Millisecond))
 	}
-	return fmt.Sprintf("%d initial members, %d joiners, latency %v (proxied: %v), flush %v, %s, fast failover %v, up to %d writes of %d bytes every %v (eager: %v), %s",
-		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Proxied, p.Flush.Round(time.Microsecond), snapshots, p.FastFailover,
+	return fmt.Sprintf("%d initial members, %d joiners, latency %v (proxied: %v), flush %v, %s, fast failover %v, manual mode %v, up to %d writes of %d bytes every %v (eager: %v), %s",
+		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Proxied, p.Flush.Round(time.Microsecond), snapshots, p.FastFailover, p.Manual,
 		max(p.BatchSize, 1), p.ValueSize, p.WriteEvery.Round(time.Millisecond), p.Eager, contenders)
 }
 
@@ -154,7 +155,7 @@ func Generate(seed uint64) Plan {
 
 // drawKinds draws the actions of a plan. Some actions are added where only they can have an effect.
 func (p Plan) drawKinds(r *rand.Rand) []Action {
-	kinds := subset(r, slices.Concat(allActions(), productive, productive))
+	kinds := subset(r, slices.Concat(automaticActions(), productive, productive))
 	if slices.Contains(kinds, Revive) && !slices.Contains(kinds, Move) {
 		kinds = append(kinds, Move) // Only a move leaves something to revive.
 	}

@@ -19,7 +19,7 @@ func TestGenerate_DependsOnlyOnTheSeed(t *testing.T) {
 func TestGenerate_DrawsEveryKind(t *testing.T) {
 	drawn := map[any]bool{}
 	for seed := range uint64(1000) {
-		p := Generate(seed)
+		p := Generate(seed).InManualMode(seed)
 		drawn[p.Founders], drawn[p.FastFailover.mode()] = true, true
 		for _, s := range p.Steps {
 			drawn[s.Do], drawn[s.On] = true, true

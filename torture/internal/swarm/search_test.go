@@ -23,6 +23,7 @@ var (
 	workers   = flag.Int("workers", 1, "search in this many processes")
 	keepGoing = flag.Bool("keep-going", false, "continue the search after a violation")
 	crashes   = flag.Bool("crashes", false, "add crashes of the leader to the plan of each seed")
+	manual    = flag.Uint64("manual", defaultManual, "run every `N`th seed in manual mode; 0 means none")
 	only      = flag.String("oracle", "", "consider only the violations that this oracle reports")
 	replay    = flag.Bool("replay", false, "run one plan, and print its trace")
 	shrink    = flag.Bool("shrink", false, "look for a simpler plan with the same violation")
@@ -37,6 +38,8 @@ const (
 	defaultSeeds = 100
 )
 
+const defaultManual = 8
+
 // A search of coveringSeeds or more must have seen every action and every event.
 const coveringSeeds = 1000
 
@@ -48,7 +51,10 @@ func arguments(test string, seed uint64, file string, name oracle.Name) string {
 		return args + " -plan " + file
 	}
 	if *crashes {
-		return args + " -crashes"
+		args += " -crashes"
+	}
+	if *manual != defaultManual {
+		args += fmt.Sprint(" -manual ", *manual)
 	}
 	return args
 }
@@ -60,10 +66,14 @@ func howToReplay(seed uint64, file string, name oracle.Name) string {
 
 // planOf returns the plan of a seed under the flags.
 func planOf(seed uint64) Plan {
+	p := Generate(seed)
 	if *crashes {
-		return Generate(seed).WithLeaderCrashes(seed)
+		p = p.WithLeaderCrashes(seed)
 	}
-	return Generate(seed)
+	if *manual > 0 && seed%*manual == 0 {
+		p = p.InManualMode(seed)
+	}
+	return p
 }
 
 func TestSearch(t *testing.T) {
@@ -152,14 +162,14 @@ func (s *summary) print(t *testing.T) {
 	if t.Failed() || s.seeds < coveringSeeds {
 		return
 	}
-	if s.modes[allOn].earlyElections == 0 {
+	if s.modes[allOn].earlyElections == 0 && *manual != 1 {
 		t.Error("inconclusive: fast failover never started an election")
 	}
 	if s.expiries == 0 {
 		t.Error("inconclusive: no grant expired")
 	}
 	for _, action := range allActions() {
-		if s.actions[action] == 0 {
+		if s.actions[action] == 0 && (*manual > 0 || !slices.Contains(manualActions, action)) {
 			t.Errorf("inconclusive: the action %s never took effect", action)
 		}
 	}

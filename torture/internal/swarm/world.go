@@ -74,6 +74,9 @@ type world struct {
 	highestTerm    uint64      // that a process of the first cluster has begun
 	failover       expectation // of a fast failover
 	corrupted      bool        // a step has corrupted a node
+	// lostFuture is set if a process was killed during a compaction. Raft may never resolve the future
+	// of that snapshot, and the goroutine that waits for it would end only with the process.
+	lostFuture bool
 }
 
 // addresses is a small pool, so that addresses are reused.
@@ -85,7 +88,7 @@ func Run(t *testing.T, plan Plan, verbose bool) (out Outcome) {
 	var w *world
 	defer func() {
 		// The bubble panics if goroutines remain that are blocked permanently.
-		if left := recover(); left != nil {
+		if left := recover(); left != nil && !w.lostFuture {
 			w.checker.Report(GoroutinesLeft, "%v", left)
 		}
 		out.Violations, out.Trace = w.checker.Violations(), w.trace.lines
@@ -135,6 +138,10 @@ func (w *world) play() {
 	go w.writer()
 	go w.reader()
 	go w.contenders()
+	if w.plan.Manual != nil {
+		w.locked(func() { w.live.suspended++ })
+		go w.student()
+	}
 	for _, s := range w.plan.Steps {
 		if !w.sleep(s.At - w.now()) {
 			return
