@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 // Readers paste commands into bash or into zsh, the default shell of macOS. The other tests run
 // the manual with bash, so this file rejects what an interactive zsh or stock macOS treats differently.
+// It also rejects examples that hide the errors of curl.
 
 var (
 	// shellCode matches a fenced block with its language, or a command within a sentence or a table.
@@ -116,5 +118,42 @@ func TestPages_CommandsThatCannotBePastedAreFound(t *testing.T) {
 	}
 	if problems, _ := pasteProblems("Run `curl localhost/?a=1`, not `a # b`."); len(problems) != 1 {
 		t.Errorf("inline commands: found %q, want one problem", problems)
+	}
+}
+
+var (
+	// curlCommand matches the arguments of curl, up to the end of the command.
+	curlCommand = regexp.MustCompile("\\bcurl( (?:\\\\\n|[^|;`\n])*)")
+	silent      = regexp.MustCompile(` (?:-[a-zA-Z]*s[a-zA-Z]*|--silent)\b`)
+	showError   = regexp.MustCompile(` (?:-[a-zA-Z]*S[a-zA-Z]*|--show-error)\b`)
+)
+
+// silencedCurl returns the curl commands in a text that print nothing if their node is down.
+func silencedCurl(text string) (commands []string) {
+	for _, command := range curlCommand.FindAllString(text, -1) {
+		if silent.MatchString(command) && !showError.MatchString(command) || strings.Contains(command, "2>/dev/null") {
+			commands = append(commands, command)
+		}
+	}
+	return commands
+}
+
+func TestExamples_ShowTheErrorsOfCurl(t *testing.T) {
+	for file, text := range texts(t, ".md", ".sh", ".go", ".mjs", ".html", ".yaml", ".py", ".ts") {
+		// The function ask in lib.sh polls nodes that may be down, and no reader sees its command.
+		if strings.HasSuffix(file, "_test.go") || filepath.ToSlash(file) == "../scripts/lib.sh" {
+			continue
+		}
+		for _, command := range silencedCurl(text) {
+			t.Errorf("%s: this command hides connection errors; use -sS and keep stderr: %s", file, command)
+		}
+	}
+	for command, want := range map[string]int{
+		"curl -s a": 1, "curl -L \\\n -fs a": 1, "curl --silent a": 1, "curl a 2>/dev/null": 1,
+		"curl -sSL a": 0, "curl --silent --show-error a": 0, "curl a | tr -s b": 0,
+	} {
+		if got := silencedCurl(command); len(got) != want {
+			t.Errorf("%s: found %q, want %d commands", command, got, want)
+		}
 	}
 }

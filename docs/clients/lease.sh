@@ -43,7 +43,7 @@ call() {
       now
       sent=$now left=$((($3 - now) / share--))
       ((left > 0)) || break
-      answer=$(curl -qsL --noproxy '*' -m "$((left / 1000)).$(printf %03d $((left % 1000)))" -w '\n%{http_code}' "http://${server#http://}$1" -d "$2")
+      answer=$(curl -qsSL --noproxy '*' -m "$((left / 1000)).$(printf %03d $((left % 1000)))" -w '\n%{http_code}' "http://${server#http://}$1" -d "$2" 2>&1)
       status=${answer##*$'\n'} answer=${answer%$'\n'*}
       [[ $status == 200 && $answer == $4* || $status == 4[01][09] && $answer == *'"detail":'* ]] && return
     done

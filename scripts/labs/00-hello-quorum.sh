@@ -32,7 +32,7 @@ predict "Alice sends her request to a follower instead of the leader. What does 
   "It forwards the request to the leader and returns the leader's response."
 find_leader
 follower=$(a_follower)
-showing "code leader.id leader.address" curl -s "$(url_of "$follower")/v1/acquire" -d "$request"
+showing "code leader.id leader.address" curl -sS "$(url_of "$follower")/v1/acquire" -d "$request"
 expect "the status" 307 "$status"
 believed=$((code == 0))
 say "" "The labs print only the HTTP status and the fields that matter. To see a whole JSON response, run" \
@@ -47,7 +47,7 @@ if ! protected; then
     "$follower holds it on her behalf." \
     "*Nobody holds the lease yet."
   find_leader
-  showing "name state holder" curl -sL "$(url_of "$follower")/v1/leases/jobs/report"
+  showing "name state holder" curl -sSL "$(url_of "$follower")/v1/leases/jobs/report"
   expect "the state of the lease" free "$(got state)"
   reveal "The exit code only shows that curl received a response. A script that checks nothing else starts its" \
     "work, and so does a copy of that script on another machine. Use curl -L to follow the redirect, and" \
@@ -59,7 +59,7 @@ fi
 chapter "Acquire the lease"
 before=find_leader your_turn "Acquire the lease jobs/report for alice." \
   "Repeat the curl command above with the option -L, which makes curl follow redirects." \
-  lease_is_held showing "name holder token" curl -sL "$(url_of "$follower")/v1/acquire" -d "$request"
+  lease_is_held showing "name holder token" curl -sSL "$(url_of "$follower")/v1/acquire" -d "$request"
 say "" "The leader granted the lease to $holder, with the token $token. A token is a number that identifies one" \
   "grant. Later grants have higher tokens, and lab 3 shows why that matters."
 
@@ -71,7 +71,7 @@ predict "Where does the number $token come from?" \
 copies=0
 for node in $(private_nodes); do
   if wait_until 10 has_grant "$node"; then copies=$((copies + 1)); fi
-  show "$(typed curl -s "$(url_of "$node")/v1/log?from=$token&limit=1")"
+  show "$(typed curl -sS "$(url_of "$node")/v1/log?from=$token&limit=1")"
   say "  $(pick "index term kind name holder" "$(log_entry "$node" "$token")")"
 done
 expect_above "the nodes that have the acquire as entry $token" 1 "$copies"
@@ -85,7 +85,7 @@ evidence "nodes with the entry of the grant" "$copies" 2
 chapter "The first three entries"
 say "No grant has a token below 4, because the log begins with these entries:" ""
 find_leader
-show "$(typed curl -s "$(url_of "$leader")/v1/log?from=1&limit=3")"
+show "$(typed curl -sS "$(url_of "$leader")/v1/log?from=1&limit=3")"
 kinds=()
 for index in 1 2 3; do
   entry=$(log_entry "$leader" "$index")

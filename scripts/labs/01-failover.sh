@@ -75,7 +75,7 @@ if ! protected; then
   token=$(got token)
   expect_above "alice's token" 0 "$token"
   find_leader
-  start_worker alice bash -c 'while "$@"; do sleep 0.2; done' renew curl -qsfL --noproxy 127.0.0.1 \
+  start_worker alice bash -c 'while "$@"; do sleep 0.2; done' renew curl -qsSfL --noproxy 127.0.0.1 \
     "$(url_of "$(a_follower)")/v1/renew" -d "$(json_body jobs/site alice "\"token\":$token")"
   wait_until 20 alice_said '"token"' || evidence "renewals before the crash" 0
   must scripts/cluster.sh kill "$leader"

@@ -30,7 +30,7 @@ alice_has_resumed() { ! worker_paused alice; }
 # show_counter: shows the register, and leaves it in $output.
 show_counter() {
   find_leader
-  showing "value accepted refused highest_token" curl -sL "$(url_of "$leader")/v1/registers/report"
+  showing "value accepted refused highest_token" curl -sSL "$(url_of "$leader")/v1/registers/report"
 }
 
 chapter "Two workers, one counter"

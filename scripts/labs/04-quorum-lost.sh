@@ -21,13 +21,13 @@ quick_refusals=0
 refused() {
   local begun
   begun=$(now_ms)
-  showing code curl -s "${@:2}"
+  showing code curl -sS "${@:2}"
   expect "the status of $1" 503 "$status"
   (($(now_ms) - begun >= 2000)) || quick_refusals=$((quick_refusals + 1))
 }
 
 # stale_read NODE: shows the lease as the node last knew it.
-stale_read() { showing "state holder token stale applied_index" curl -s "$(url_of "$1")/v1/leases/jobs/report?consistency=stale"; }
+stale_read() { showing "state holder token stale applied_index" curl -sS "$(url_of "$1")/v1/leases/jobs/report?consistency=stale"; }
 knows_grant() { [[ $(field "$(ask "$(url_of "$1")/v1/leases/jobs/report?consistency=stale")" token) == "$token" ]]; }
 
 renewal() { json_body jobs/report alice "\"token\":$token"; }

@@ -28,7 +28,7 @@ has_successor() { leader=$(wait_for_leader 1) && [[ $leader != "$old_leader" ]];
 # show_entries INDEX: shows that entry in the log of each node.
 show_entries() {
   local node entry
-  show "$(typed curl -s "$(url_of n1)/v1/log?from=$1&limit=1")"
+  show "$(typed curl -sS "$(url_of n1)/v1/log?from=$1&limit=1")"
   say "The lab sends the same request to every node:"
   for node in $(private_nodes); do
     entry=$(pick "index term kind holder" "$(log_entry "$node" "$1")")
@@ -42,7 +42,7 @@ acquire_request() {
 }
 
 # send_request: sends $request and prints the outcome. It runs as a worker.
-send_request() { max_time=120 showing "code holder token" curl -s "${request[@]}"; }
+send_request() { max_time=120 showing "code holder token" curl -sS "${request[@]}"; }
 
 # await_response WORKER: shows the worker's request and the response, and sets $status.
 await_response() {
@@ -73,12 +73,12 @@ if ! protected; then
   say "" "The minority reports:"
   wrong=0
   for node in $minority; do
-    showing "holder token stale" curl -s "$(url_of "$node")/v1/leases/jobs/report?consistency=stale"
+    showing "holder token stale" curl -sS "$(url_of "$node")/v1/leases/jobs/report?consistency=stale"
     [[ $(got holder) != alice ]] || wrong=$((wrong + 1))
   done
   reveal "The entries of the release and of bob's grant cannot reach this side of the partition, so the door" \
     "admits alice and rejects bob. The same read without consistency=stale fails, which is safe:" ""
-  showing code curl -s "$(url_of "$old_leader")/v1/leases/jobs/report"
+  showing code curl -sS "$(url_of "$old_leader")/v1/leases/jobs/report"
   expect "the status of the default read" 503 "$status"
   evidence "nodes that name the old holder while the new one has the lease" "$wrong"
   end_lab "A node on the minority side of a partition can only report a past state."

@@ -11,7 +11,7 @@ lose_response() {
   local url
   url=$(url_of "$leader")
   must "$binary" fault drop_reply --path /v1/acquire --count 1 --for "$all_day" --server "${url#http://}"
-  run curl -s "$url/v1/acquire" -d "$1"
+  run curl -sS "$url/v1/acquire" -d "$1"
   lost=$((code == 52)) # 0 if another node has become the leader in the meantime
 }
 

@@ -36,7 +36,7 @@ all_are_dead() {
 # write_as HOLDER TOKEN: writes to the register, and stores the verdict in $outcome.
 write_as() {
   find_leader
-  showing "verdict code highest_token" curl -sL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by $1\",\"token\":$2}"
+  showing "verdict code highest_token" curl -sSL -X PUT "$(url_of "$leader")/v1/registers/site" -d "{\"value\":\"by $1\",\"token\":$2}"
   outcome=$(got verdict)$(got code)
 }
 
@@ -58,7 +58,7 @@ must scripts/cluster.sh kill "$late"
 find_leader
 last=$(status_of "$leader" last_index)
 say "The log of $late ends at entry $last or earlier. We now write 500 registers, which adds 500 entries:"
-filter=true must curl -sL --retry 5 -o /dev/null -X PUT "$(url_of "$leader")/v1/registers/parts/[1-500]" -d '{"value":"done"}' # prints nothing
+filter=true must curl -sSL --retry 5 -o /dev/null -X PUT "$(url_of "$leader")/v1/registers/parts/[1-500]" -d '{"value":"done"}' # prints nothing
 say "Alice acquires a lease, and writes to a register with her token:"
 showing "holder token" "$binary" "${acquire_as_alice[@]}"
 hers=$(got token) now=$(got index)
@@ -69,7 +69,7 @@ write_as alice "$hers"
 expect "the verdict on alice's write" accepted "$outcome"
 wait_until 30 entry_is_discarded || not_as_expected "the logs" "that they begin after entry $((last + 1))" "a longer log"
 say "These are the oldest and the newest entry in the leader's log:"
-showing "first last" curl -s "$(url_of "$leader")/v1/log?limit=1"
+showing "first last" curl -sS "$(url_of "$leader")/v1/log?limit=1"
 
 predict "$late needs entry $((last + 1)) next, but no node has that entry any more. How does $late catch up?" \
   "It cannot catch up until an operator empties its data directory." \
@@ -79,7 +79,7 @@ your_turn "Start $late again." "scripts/cluster.sh start NODE starts a node that
   late_is_running scripts/cluster.sh start "$late"
 wait_until 60 same_state || not_as_expected "the nodes" "the same state at the same index" "different states"
 for node in n1 n2 n3; do
-  showing "id applied_index state_hash" curl -s "$(url_of "$node")/v1/status"
+  showing "id applied_index state_hash" curl -sS "$(url_of "$node")/v1/status"
 done
 run grep -h 'Installed remote snapshot' "$LEASEHOLD_CLUSTER_DIR/$late.log"
 evidence "snapshots sent to $late" "$(grep -c 'Installed' <<<"$output" || true)"
@@ -144,7 +144,7 @@ write_as bob "$his"
 bob=$outcome
 say "Alice resumes without knowing that she was replaced, and also writes:"
 write_as alice "$hers"
-showing "value refused" curl -sL "$(url_of "$leader")/v1/registers/site"
+showing "value refused" curl -sSL "$(url_of "$leader")/v1/registers/site"
 if protected; then
   expect "the verdict on bob's write" accepted "$bob"
   expect "the verdict on alice's late write" stale_token "$outcome"

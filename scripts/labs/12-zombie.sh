@@ -80,7 +80,7 @@ fi
 index=$(field "$event" index)
 find_leader
 say "" "This is the entry that $old has appended:"
-command=(curl -s "$(url_of "$leader")/v1/log?from=$index&limit=1")
+command=(curl -sS "$(url_of "$leader")/v1/log?from=$index&limit=1")
 show "$(typed "${command[@]}")"
 capture "${command[@]}"
 entry=${output#*\"entries\"}

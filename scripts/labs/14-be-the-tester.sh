@@ -89,7 +89,7 @@ if ! protected; then
   expect "the holder" bob "$(got holder)"
   say "We wait for 10 s."
   if wait_until 10 lease_is_free jobs/b; then held=0; else held=10; fi
-  showing "state holder ttl_ms" curl -sL "$(url_of "$leader")/v1/leases/jobs/b"
+  showing "state holder ttl_ms" curl -sSL "$(url_of "$leader")/v1/leases/jobs/b"
   evidence "seconds for which a lease of 1 s was held" "$held"
   reveal "The new leader does not expire leases. One injected fault has exposed a bug that thousands of" \
     "requests did not."

@@ -41,7 +41,7 @@ find_leader
 old=$leader
 lost=$(private_nodes | grep -vxF "$old" | grep -vxF "$late")
 say "Other clients write 30 registers, and then alice acquires a lease for a day:"
-filter=true must curl -sL --retry 5 -o /dev/null -X PUT "$(url_of "$old")/v1/registers/parts/[1-30]" -d '{"value":"done"}' # prints nothing
+filter=true must curl -sSL --retry 5 -o /dev/null -X PUT "$(url_of "$old")/v1/registers/parts/[1-30]" -d '{"value":"done"}' # prints nothing
 showing "holder token" "$binary" acquire --json --holder alice --ttl "$all_day" jobs/report
 expect "the holder" alice "$(got holder)"
 token=$(got token)
@@ -67,7 +67,7 @@ bob_acquires=(-d "$(json_body jobs/report bob "\"ttl_ms\":$all_day_ms")")
 
 if ! protected; then
   find_leader
-  showing "holder token" curl -sL "$(url_of "$leader")/v1/acquire" "${bob_acquires[@]}"
+  showing "holder token" curl -sSL "$(url_of "$leader")/v1/acquire" "${bob_acquires[@]}"
   expect "the holder" bob "$(got holder)"
   his=$(got token)
   reveal "$late never received alice's grant. $lost had acknowledged the grant but has lost it. Together they" \
@@ -77,15 +77,15 @@ if ! protected; then
   say "$old still has her grant on its disk. Its log is from an older term, so the new leader overwrites it."
   must scripts/cluster.sh start "$old"
   find_leader
-  showing "code" curl -sL "$(url_of "$leader")/v1/renew" -d "$(json_body jobs/report alice "\"token\":$token")"
+  showing "code" curl -sSL "$(url_of "$leader")/v1/renew" -d "$(json_body jobs/report alice "\"token\":$token")"
   evidence "grants that were acknowledged, and undone" "$([[ $(got code) == lease_lost ]] && echo 1 || echo 0)"
   expect_above "alice's token" "$his" "$token"
   end_lab "Alice had token $token, and bob got the lease after her with the lower token $his. Fencing cannot correct that."
 fi
 
-showing "code" curl -s "$(url_of "$late")/v1/acquire" "${bob_acquires[@]}"
+showing "code" curl -sS "$(url_of "$late")/v1/acquire" "${bob_acquires[@]}"
 expect "the status of bob's request" 503 "$status"
-showing "id role" curl -s "$(url_of "$lost")/v1/status"
+showing "id role" curl -sS "$(url_of "$lost")/v1/status"
 expect "the role of $lost" starting "$(got role)"
 reveal "$late never received alice's grant. $lost had acknowledged the grant but has lost it. If $lost could vote" \
   "under its old identity, these two nodes would elect a leader and grant the lease again. To prevent" \
