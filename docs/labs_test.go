@@ -26,7 +26,7 @@ func submatches(pattern *regexp.Regexp, text string) []string {
 
 func TestLabs_PageAndScriptAreTheSameExperiment(t *testing.T) {
 	scripts, err := filepath.Glob("../scripts/labs/[0-9][0-9]-*.sh")
-	if err != nil || len(scripts) < 16 {
+	if err != nil || len(scripts) < 18 {
 		t.Fatalf("found %d labs (%v)", len(scripts), err)
 	}
 	for _, file := range scripts {

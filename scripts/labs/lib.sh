@@ -43,7 +43,8 @@ labs_running=$repo/data/labs/running
 # The path is absolute, because the script's header is read after changing the directory.
 lab_script=$(readlink -f "$0")
 yes='' json='' web_ui_explained='' protection=1 verdict=failed conclusion='' guesses=() evidences=()
-workers=() # the names of the background processes, indexed by process ID
+lab_mode='' # manual.sh sets it to --manual, in which a new cluster has no leader
+workers=()  # the names of the background processes, indexed by process ID
 
 # ---- Begin and end --------------------------------------------------------------
 
@@ -216,8 +217,8 @@ lab_cluster() {
   [[ ! $LEASEHOLD_SERVE_FLAGS ]] || exports+=" LEASEHOLD_SERVE_FLAGS='$LEASEHOLD_SERVE_FLAGS'"
   say "To explore the cluster from a second terminal, change to $repo and run this export command:"
   show "$exports"
-  must scripts/cluster.sh start "$1"
-  find_leader
+  must scripts/cluster.sh start "$1" ${lab_mode:+"$lab_mode"}
+  [[ $lab_mode ]] || find_leader
   view=$(grep -o -m 1 '8001/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
   say "" "Web UI: $(url_of n1)/${view#8001/} (if n1 is down, use the port of another node)"
   [[ $web_ui_explained ]] || from_page "In the web UI"
