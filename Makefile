@@ -75,7 +75,7 @@ lab: build ## list the labs, or run one of them (N=3)
 labs: build ## run all short labs, with and without their safety mechanisms
 	@scripts/lab.sh all $(ARGS)
 
-exercise: build ## list the exercises, or check your solution (N=1 IN=python HINT=1)
+exercise: build ## list the exercises, or check yours (N=1 IN=python HINT=1)
 	@bin/leasehold exercise $(if $(IN),--in '$(IN)') $(if $(STAGE),--stage '$(STAGE)') $(if $(SEED),--seed '$(SEED)') $(if $(filter-out 0,$(HINT)),--hint) $(ARGS) $(N)
 
 # NAME must be on the command line, because WSL sets it to the name of the machine.
