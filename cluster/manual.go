@@ -35,10 +35,10 @@ func (n *Node) newShim(cfg raftfix.Config) *raftfix.Shim {
 	return shim
 }
 
-// link derives the state of a link from the faults and the probes. The newest limit applies.
+// link derives the state of a link from the faults. The newest limit applies.
 func (m *Manual) link(member raft.ServerID) raftfix.Link {
 	peer := peerOf(member, "").ID
-	link := raftfix.Link{Responds: m.node.peers.contact(peer).isReachable(), Limit: math.MaxUint64}
+	link := raftfix.Link{Limit: math.MaxUint64}
 	for a := range m.node.cfg.Lab.OnLink(peer, faults.Out) {
 		switch a.Fault.Kind {
 		case faults.Cut:
@@ -47,6 +47,8 @@ func (m *Manual) link(member raft.ServerID) raftfix.Link {
 			link.Limit = uint64(a.Fault.Index)
 		}
 	}
+	// A node that stops heals its faults, even if it could not resign in time. It sets stopping first.
+	link.Cut = link.Cut || m.stopping.Load()
 	return link
 }
 

@@ -258,6 +258,32 @@ func TestManual_ALimitHoldsBackASnapshot(t *testing.T) {
 	})
 }
 
+func TestManual_ALeaderThatHoldsBackASnapshotStillSendsHeartbeats(t *testing.T) {
+	inManualMode(t, func(t *testing.T, c byHand) {
+		c.electN1()
+		c.limit("n1", 3, "n5")
+		mustAcquire(t, c.Node("n1"), acquire("db", "alice", "1", time.Hour))
+		if _, err := c.Node("n1").Manual().Compact(ctx); err != nil {
+			t.Fatal(err)
+		}
+		c.think()
+		c.Crash("n5")
+		c.restart("n5")
+		c.expect(func(n *cluster.Node) string { return n.Status().Leader.ID }, "n5", "n1")
+		c.expect(terms, "n5", "1 2 2")
+	})
+}
+
+func TestManual_AVoteCountsHoweverSlowItIs(t *testing.T) {
+	inManualMode(t, func(t *testing.T, c byHand) {
+		for _, id := range []string{"n2", "n3", "n4", "n5"} {
+			c.inject(id, faults.Fault{Kind: faults.SlowFsync, DelayMillis: 2000})
+		}
+		c.timeout("n1")
+		c.expect(role, "n1", "leader 2")
+	})
+}
+
 func TestManual_AReplacedLeaderKeepsItsRoleButServesNothing(t *testing.T) {
 	inManualMode(t, func(t *testing.T, c byHand) {
 		c.electN1()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"reflect"
 	"slices"
 	"sync"
@@ -39,9 +40,8 @@ const (
 
 // Link is the state of the link from this node to a peer.
 type Link struct {
-	Cut      bool   // this node may send nothing
-	Responds bool   // the peer has recently responded to a probe
-	Limit    uint64 // this node may send no entry above this index
+	Cut   bool   // this node may send nothing
+	Limit uint64 // this node may send no entry above this index
 }
 
 // Manual wraps the network of a [Shim] in manual mode. It takes the place of the shim's [Tap], so the
@@ -60,17 +60,32 @@ type Manual struct {
 func NewManual(cfg Config, link func(peer raft.ServerID) Link) (*Shim, *Manual) {
 	m := &Manual{Tap: cfg.Tap, link: link}
 	cfg.Tap, cfg.ElectionTimeout = m, never
+	dial := cfg.Dial
+	cfg.Dial = func(ctx context.Context, member raft.ServerID, address raft.ServerAddress) (net.Conn, error) {
+		conn, err := dial(ctx, member, address)
+		if err != nil {
+			return nil, err
+		}
+		return patientConn{conn}, nil
+	}
 	m.shim = New(cfg)
 	return m.shim, m
 }
 
-// Configure turns off the election timers, CheckQuorum and Pre-Vote, and makes a snapshot replace all
-// entries that it covers. The long timers also end the library's periodic heartbeats. An idle leader
-// still sends empty AppendEntries requests, which are the heartbeats of the paper.
+// patientConn is a connection on which a request never times out. Otherwise a slow or paused voter could
+// grant a request that has timed out, and then refuse the repeated request (see stableStore.Get).
+type patientConn struct{ net.Conn }
+
+func (patientConn) SetDeadline(time.Time) error { return nil }
+
+// Configure turns off the election timers, CheckQuorum, Pre-Vote and periodic snapshots, and makes a
+// snapshot replace all entries that it covers. The long timers also end the library's periodic
+// heartbeats. An idle leader still sends empty AppendEntries requests, which are the heartbeats of the
+// paper.
 func (*Manual) Configure(cfg *raft.Config) {
 	cfg.HeartbeatTimeout, cfg.ElectionTimeout, cfg.LeaderLeaseTimeout = never, never, never
 	cfg.PreVoteDisabled = true
-	cfg.TrailingLogs = 0
+	cfg.SnapshotInterval, cfg.TrailingLogs = never, 0
 }
 
 // transferFlag returns the library's private flag that marks a candidate as started by TimeoutNow.
@@ -169,15 +184,15 @@ type manualNetwork struct {
 	*Manual
 }
 
-// await waits until the link to a peer is not cut and is ready for a request. A request that waits here
-// cannot arrive after its sender's role has ended, unlike the bytes that a cut connection holds back.
-func (m *Manual) await(peer raft.ServerID, sender role, ready func(Link) bool) (Link, error) {
+// await waits until the link to a peer is not cut. A request that waits here cannot arrive after its
+// sender's role has ended, unlike the bytes that a cut connection holds back.
+func (m *Manual) await(peer raft.ServerID, sender role) (Link, error) {
 	for m.shim.closing.Err() == nil {
-		link := m.link(peer) // Read the link first: a node that stops resigns before it heals its faults.
+		link := m.link(peer) // Read the link first: the role may end just before the link opens.
 		if m.shim.role() != sender {
 			break
 		}
-		if !link.Cut && ready(link) {
+		if !link.Cut {
 			return link, nil
 		}
 		m.answered.Delete(peer)
@@ -188,14 +203,11 @@ func (m *Manual) await(peer raft.ServerID, sender role, ready func(Link) bool) (
 
 // RequestVote repeats the request until it is answered. It marks the request as part of a transfer, so
 // that a voter considers it even while the voter knows a leader.
-//
-// The request waits while the voter does not respond to probes. Otherwise a paused voter could grant a
-// request that has timed out, and then refuse the repeated request (see stableStore.Get).
 func (n manualNetwork) RequestVote(id raft.ServerID, route raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse) error {
 	marked := *request // The library shares the request between its goroutines.
 	marked.LeadershipTransfer = true
 	for {
-		if _, err := n.await(id, role{raft.Candidate, request.Term}, func(l Link) bool { return l.Responds }); err != nil {
+		if _, err := n.await(id, role{raft.Candidate, request.Term}); err != nil {
 			return err
 		}
 		if n.NetworkTransport.RequestVote(id, route, &marked, response) == nil {
@@ -211,7 +223,7 @@ func (n manualNetwork) RequestVote(id raft.ServerID, route raft.ServerAddress, r
 // A peer that has not answered the previous request gets no entries. Otherwise the entries could wait in
 // a dial, and arrive after a lower limit was set.
 func (n manualNetwork) AppendEntries(id raft.ServerID, route raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) error {
-	link, err := n.await(id, role{raft.Leader, request.Term}, func(Link) bool { return true })
+	link, err := n.await(id, role{raft.Leader, request.Term})
 	if err != nil {
 		return err
 	}
@@ -231,10 +243,18 @@ func (n manualNetwork) AppendEntries(id raft.ServerID, route raft.ServerAddress,
 	return err
 }
 
-// InstallSnapshot holds back a snapshot that covers entries above the link's limit.
+// InstallSnapshot holds back a snapshot that covers entries above the link's limit. Meanwhile, it sends
+// heartbeats, because the library sends the peer nothing else during this call. A peer with a higher
+// term gets the snapshot despite the limit: it will refuse the snapshot, and so depose this leader.
 func (n manualNetwork) InstallSnapshot(id raft.ServerID, route raft.ServerAddress, request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader) error {
-	if _, err := n.await(id, role{raft.Leader, request.Term}, func(l Link) bool { return request.LastLogIndex <= l.Limit }); err != nil {
-		return err
+	for {
+		var reply raft.AppendEntriesResponse
+		if err := n.AppendEntries(id, route, &raft.AppendEntriesRequest{RPCHeader: request.RPCHeader, Term: request.Term}, &reply); err != nil {
+			return err
+		}
+		if link := n.link(id); !link.Cut && (reply.Term > request.Term || request.LastLogIndex <= link.Limit) {
+			return n.NetworkTransport.InstallSnapshot(id, route, request, response, data)
+		}
+		time.Sleep(idlePause)
 	}
-	return n.NetworkTransport.InstallSnapshot(id, route, request, response, data)
 }
