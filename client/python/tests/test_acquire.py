@@ -176,12 +176,12 @@ async def test_reclaim_names_the_token_and_ends_the_older_lease_even_if_it_fails
 
 @on_fake_clock
 async def test_grant_that_this_client_has_reclaimed_is_not_returned_when_it_arrives_late(world):
-    world.handlers["/v1/acquire"] = lambda _: asyncio.sleep(0.5)
+    world.handlers["/v1/acquire"] = lambda r: asyncio.sleep(0.5, (200, r.body | {"token": 2}))
     late = asyncio.create_task(world.acquire())
     await asyncio.sleep(0.1)
     world.script("/v1/acquire", held_by("me", token=2, request_id=world.sent("/v1/acquire")[0].body["request_id"]))
     await world.session.release([await world.acquire(reclaim=True)])  # from now on, anyone can get the lease
-    with pytest.raises(LeaseLost, match="reclaimed"):
+    with pytest.raises(LeaseLost, match="token 2"):
         await late
 
 

@@ -16,7 +16,7 @@ from conftest import PATIENCE, eventually
 import leasehold
 from leasehold.cluster import read_json
 from leasehold.config import configure
-from leasehold.engine import Threads
+from leasehold.threads import Threads
 from leasehold.transport import Loop, Transport
 
 TTL = 4  # a revoked lease is lost at its next renewal, so tests of a loss take a third of this
@@ -172,7 +172,7 @@ def test_close_on_another_thread_releases_only_after_the_block(client, name):
 
 def test_blocked_logging_or_callback_does_not_delay_the_news_of_a_loss(client, name, monkeypatch):
     unblock, told = threading.Event(), threading.Event()
-    monkeypatch.setattr(logging.getLogger("leasehold"), "warning", lambda *_: unblock.wait())
+    monkeypatch.setattr(logging.getLogger("leasehold"), "warning", lambda *_, **__: unblock.wait())
     first, second = client.acquire(name + "/1"), client.acquire(name + "/2")
     first.on_lost(lambda _: unblock.wait())
     second.on_lost(lambda _: told.set())

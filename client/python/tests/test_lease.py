@@ -7,9 +7,8 @@ import pytest
 from fake import on_fake_clock, problem, silence
 
 from leasehold import LeaseLost, OutcomeUnknown
-from leasehold.acquire import acquire_all
-from leasehold.config import Options
-from leasehold.lease import Grant, cancel_on_loss
+from leasehold.interrupt import cancel_on_loss
+from leasehold.lease import Grant
 from leasehold.tasks import now
 from leasehold.transport import Failure
 
@@ -122,7 +121,8 @@ async def test_loss_is_announced_at_the_deadline_that_a_change_of_value_has_set(
 
 @on_fake_clock
 async def test_close_does_not_release_a_grant_whose_block_never_ends(world):
-    (grant,) = await acquire_all(world.session, ["job"], Options(), block=True)
+    grant = await world.acquire()
+    world.session.blocks[grant] = 0
     await world.session.close()
     assert (grant.state(), now()) == ("lost", 10)
     assert not world.sent("/v1/release")

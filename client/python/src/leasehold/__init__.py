@@ -9,12 +9,15 @@ read the modules in this order:
 
     lease      the deadline and the states of a grant
     renewer    renewals
+    holdings   the other ways in which the client learns of a loss
     acquire    acquiring, waiting in the queue, and cleaning up after a failure
     cluster    choosing a cluster, finding its leader, and retrying
     transport  HTTP connections
     watch      reads and events
     session    releasing, changing a value, and closing
-    engine     the background thread, and fork
+    threads    the background threads
+    engine     calls from the program's threads, and fork; waiting has the caller's side
+    tenure     blocks, and how long a lease is renewed; see also interrupt and decorator
     sync, aio  the two public interfaces; front has what they share
 
 Only the names that this module exports are public.

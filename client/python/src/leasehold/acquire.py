@@ -10,11 +10,12 @@ one grant and keeps its position in the queue. It passes through these steps:
 
 A cancellation can race with the grant. Closing the connection gives up the position in the queue,
 but never a grant, which is why the lookup is needed. The cleanup never sends the acquire again.
+If an outage defeats the cleanup, the next acquire of the name releases the grant.
 
 A reclaim can race with two other grants of the same holder:
 
-* A grant of this same client. Before the reclaim is sent, that grant ends or, if its response is still
-  in flight, its request is no longer `pending`, so that the grant is never returned.
+* A grant of this same client. That grant ends locally before the reclaim is sent, even if its response is
+  still in flight (see holdings.py).
 * The grant of a later process. Only the first `Acquisition` of a call reclaims, so that the two processes
   do not keep taking the lease from each other.
 """
@@ -23,7 +24,7 @@ import asyncio
 import itertools
 import math
 import secrets
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -32,8 +33,10 @@ import httpx
 
 from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
 from .config import FOREVER, Options, millis, origin
-from .errors import LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable, field
-from .lease import RECLAIMED, RESTORED, Grant, cancel_on_loss
+from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
+from .holdings import Claim
+from .interrupt import cancel_on_loss
+from .lease import RECLAIMED, RESTORED, Grant
 from .session import Session
 from .tasks import backoff, discard, first_of, now
 from .transport import Failure
@@ -48,10 +51,12 @@ FIRST_LOOKUPS = (0.15, 0.15)
 LATER_LOOKUPS = (0.5, 2.0, 3.0)
 
 
-async def acquire_all(session: Session, names: Sequence[str], options: Options, block: bool = False) -> list[Grant]:
+async def acquire_all(
+    session: Session, names: Sequence[str], options: Options, keeper: Callable[[], object] = lambda: True
+) -> list[Grant]:
     """Acquire all leases or none. Acquiring in order of name keeps two callers from deadlocking.
 
-    block says that a `with` block will use the grants, and will release them when it ends.
+    The grants are renewed until `keeper()` returns None.
     """
     until = now() + options.wait
     grants: dict[str, Grant] = {}
@@ -59,6 +64,7 @@ async def acquire_all(session: Session, names: Sequence[str], options: Options, 
         for name in sorted(set(names)):
             with cancel_on_loss(list(grants.values())):
                 grants[name] = await acquire(session, name, options, until)
+                grants[name].keeper = keeper
         for grant in grants.values():
             grant.check()
     except BaseException as error:
@@ -66,21 +72,26 @@ async def acquire_all(session: Session, names: Sequence[str], options: Options, 
         if isinstance(error, LeaseholdError):
             await session.release(list(grants.values()))
         raise
-    if block:
-        session.lend(grants.values())
     return [grants[name] for name in names]
 
 
 async def acquire(session: Session, name: str, options: Options, until: float) -> Grant:
     """Acquire a lease, and wait in its queue until the given time."""
     report_at = now()
+    in_doubt = False  # an earlier request of this call may have made a grant
     for failures in itertools.count():
+        acquisition = Acquisition(session, name, options, until, options.reclaim and not failures)
         try:
-            return await Acquisition(session, name, options, until, options.reclaim and not failures).run()
+            with session.holdings.claim(name) as claim:
+                return await acquisition.run(claim)
         except LeaseholdError as error:
+            in_doubt = in_doubt or acquisition.may_have_grant
             # The grant ended before it could be returned, or the wait was not extended in time.
             interrupted = isinstance(error, LeaseLost | Unavailable | OutcomeUnknown) or error.code == "wait_timeout"
             if not ((interrupted and now() < until - 1) or (error.code in LIMIT_CODES and until == FOREVER)):
+                # Other errors, such as Unavailable and Denied, describe only the latest request.
+                if in_doubt and not isinstance(error, NotAcquired | LeaseLost | InvalidArgument | OutcomeUnknown):
+                    raise OutcomeUnknown(f"{name} may have been granted: {error}", code=error.code) from error
                 raise
             if now() >= report_at:
                 report_at = now() + REPORT_INTERVAL
@@ -99,6 +110,7 @@ class Acquisition:
         self._options = options
         self._until = until
         self._reclaim = reclaim
+        self.may_have_grant = False  # is set when `run` fails
         self._id = secrets.token_hex(16)
         self._body: dict[str, Any] = {
             "name": name,
@@ -117,67 +129,65 @@ class Acquisition:
             and all(body.get(key) == self._body[key] for key in ("name", "holder", "request_id"))
         )
 
-    async def run(self) -> Grant:
-        self._session.pending.add(self._id)
-        try:
-            return await self._acquire_or_clean_up()
-        finally:
-            self._session.pending.discard(self._id)
-
-    async def _acquire_or_clean_up(self) -> Grant:
+    async def run(self, claim: Claim) -> Grant:
         response = None
         try:
             response = await self._negotiate()
             granted = response.result()
-        except BaseException as error:
+        except BaseException:
             # Even an attempt that got a 503 may have left the request in the queue.
             queued = "wait_ms" in self._body and self._request.first_sent_at is not None and response is None
             if self._request.unanswered or queued:
-                self._session.abandoned.add(self._id)
+                self.may_have_grant = True
+                self._session.abandon(self._id, self._name)
                 self._session.cleanups.spawn(self._withdraw())
-                self._admit_effect(error)
             raise
         try:
-            return await self._keep(response)
+            return await self._keep(response, claim)
         except BaseException as error:
-            self._session.cleanups.spawn(self._session.release_token(self._name, granted["token"]))
-            self._admit_effect(error)
+            self.may_have_grant = not isinstance(error, LeaseLost)
+            self._session.abandon(self._id, self._name)
+            self._session.cleanups.spawn(self._session.release_token(self._name, granted["token"], self._id))
             raise
-
-    def _admit_effect(self, error: BaseException) -> None:
-        """Replace Unavailable, which would promise that the acquire has had no effect."""
-        if isinstance(error, Unavailable):
-            raise OutcomeUnknown(f"{self._name} may have been granted: {error}") from None
 
     async def _negotiate(self) -> Response:
         """Send the acquire, and send it again if a grant of this same holder is in the way.
 
         A reclaim first asks without waiting, to learn the token of the older grant. It then names that
-        token, so that a delayed copy of the request cannot end a newer grant.
+        token, so that a delayed copy of the request cannot end a newer grant. The grant of an abandoned
+        request is found in the same way.
         """
         waits = self._options.wait > 0
-        response = await self._send(queue=waits and not self._reclaim)
+        looks_first = self._reclaim or self._name in self._session.abandoned.values()
+        response = await self._send(queue=waits and not looks_first)
         lease: dict[str, Any] = field(response.body, "lease", {})
         token, request_id = field(lease, "token", 0), field(lease, "request_id", "")
         if response.code == "held" and lease.get("holder") == self._session.holder:
             if self._reclaim:
-                if (older := self._session.grants.get(self._name)) and older.token == token:
-                    older.end(RECLAIMED)
-                self._session.pending.discard(request_id)
+                if self._cluster.is_current(response):
+                    self._session.holdings.end(self._name, token, RECLAIMED)
                 self._body.update(reclaim=True, reclaim_token=token)
                 return await self._send(queue=waits)
             if request_id in self._session.abandoned:
-                await self._session.release_token(self._name, token)
+                await self._session.release_token(self._name, token, request_id)
                 return await self._send(queue=waits)
-        if response.code in ("held", "cooling") and waits and self._reclaim:
+        if response.code in ("held", "cooling") and waits and looks_first:
             return await self._send(queue=True)
         return response
 
     async def _send(self, queue: bool) -> Response:
-        if not self._options.wait:
-            return await self._cluster.call(self._request)
-        attempt = partial(self._cluster.attempt, self._request, exchange=self._wait_at if queue else None)
-        return await self._cluster.retry(self._request, attempt, max(self._until, now()) + self._session.config.timeout)
+        if self._options.wait:
+            attempt = partial(self._cluster.attempt, self._request, exchange=self._wait_at if queue else None)
+            deadline = max(self._until, now()) + self._session.config.timeout
+            response = await self._cluster.retry(self._request, attempt, deadline)
+        else:
+            response = await self._cluster.call(self._request)
+        if self._cluster.is_current(response):
+            if response.status == 200:
+                self._session.holdings.saw_grant(self._name, response.body["token"])
+            elif lease := field(response.body, "lease", dict[str, Any]()):
+                self._session.holdings.saw_lease(lease, field(lease, "index", 0))
+        return response
 
     async def _wait_at(self, url: httpx.URL, request: Request) -> Response:
         """Wait in the queue at one server, for as long as that server passes its health checks.
@@ -226,7 +236,7 @@ class Acquisition:
             for connection in connections:
                 discard(connection)
 
-    async def _keep(self, response: Response) -> Grant:
+    async def _keep(self, response: Response, claim: Claim) -> Grant:
         """Turn a successful response into a grant with a deadline that is safe and useful.
 
         The TTL of a waited or replayed grant began at an unknown time. Counting from before the first
@@ -245,33 +255,33 @@ class Acquisition:
         grant = Grant(self._name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
         if not life == response.life == self._cluster.identity.life:
             grant.end(RESTORED)
-        if self._id not in self._session.pending:
-            grant.end(RECLAIMED)
+        if claim.end and claim.token >= grant.token:
+            grant.end(claim.end)
+        grant.request_id = self._id
         self._session.keep(grant)
         return grant
 
     async def _withdraw(self) -> None:
         """Release the grant of a failed acquire, if the lookups find one."""
         failure = None  # why the request is not settled yet
-        try:
-            for number, pause in enumerate(FIRST_LOOKUPS + LATER_LOOKUPS):
-                if number < len(FIRST_LOOKUPS) or isinstance(failure, Unavailable | OutcomeUnknown):
-                    await asyncio.sleep(pause)
-                else:
-                    with suppress(TimeoutError):
-                        async with asyncio.timeout(pause):
-                            await self._session.closing.wait()
-                            break
-                try:
-                    if await self._release_if_granted():
-                        return
-                    failure = None
-                except LeaseholdError as error:
-                    failure = error
-            if failure:
-                self._session.warn(f"a failed acquire may have left {self._name} held until its TTL ends: {failure}")
-        finally:
-            self._session.abandoned.discard(self._id)
+        for number, pause in enumerate(FIRST_LOOKUPS + LATER_LOOKUPS):
+            if number < len(FIRST_LOOKUPS) or isinstance(failure, Unavailable | OutcomeUnknown):
+                await asyncio.sleep(pause)
+            else:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(pause):
+                        await self._session.closing.wait()
+                        break
+            try:
+                if await self._release_if_granted():
+                    return
+                failure = None
+            except LeaseholdError as error:
+                failure = error
+        if failure:
+            self._session.warn(f"a failed acquire may have left {self._name} held until its TTL ends: {failure}")
+        else:
+            self._session.abandoned.pop(self._id, None)
 
     async def _release_if_granted(self) -> bool:
         """Look the request up, and report whether it is settled. A request makes at most one grant."""
@@ -283,7 +293,11 @@ class Acquisition:
             if known.get("state") == "queued":
                 raise OutcomeUnknown("the request is still in the queue")
             if field(known, "token", 0):
-                if known.get("state") != "ended":
-                    await self._session.release_token(self._name, known["token"])
+                if self._cluster.is_current(response):
+                    self._session.holdings.saw_grant(self._name, known["token"])
+                if known.get("state") == "ended":
+                    self._session.abandoned.pop(self._id, None)
+                else:
+                    await self._session.release_token(self._name, known["token"], self._id)
                 return True
         return False

@@ -1,34 +1,44 @@
 """The asyncio interface. Each method runs a coroutine on the background thread and awaits it."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
-from contextlib import asynccontextmanager, suppress
+import time
+from collections.abc import AsyncIterable, Awaitable, Callable, Coroutine, Iterable, Iterator
+from contextlib import suppress
 from functools import partial
-from typing import Generic, Self, TypeVar, Unpack
+from typing import Any, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 from . import config, watch
-from .acquire import acquire_all
-from .config import FOREVER, AcquireOptions, Duration, Options
-from .engine import Call, Engine, Feed, Producer, Threads, Work
-from .errors import Closed, LeaseLost, NotAcquired
-from .front import BaseClient, BaseLease, Campaign, begin_release
-from .lease import State, cancel_on_loss, interruption, post
-from .session import Session
+from .config import FOREVER, AcquireOptions, Duration
+from .decorator import decorate
+from .engine import Call, Engine, Feed, Producer
+from .errors import LeaseLost, NotAcquired
+from .front import BaseBlock, BaseClient, BaseLease, Campaign
+from .lease import State, post
+from .tenure import Tenure
+from .waiting import join_async, receive_async, run_async
 from .watch import Event, LeaseInfo
 
 T = TypeVar("T")
+R = TypeVar("R")
+P = ParamSpec("P")
+Steps = TypeVar("Steps", bound=AsyncIterable[Any] | Iterator[Any])
 
 
 class AsyncLease(BaseLease):
-    """A lease that the client renews until it is released or lost, even while the event loop is blocked."""
+    """A lease that the client renews until it is released or lost, or the program drops it.
+
+    Renewals continue while the event loop is blocked. `async with lease:` works like `AsyncClient.lease`.
+    """
 
     async def wait_lost(self, timeout: Duration | None = None) -> bool:
         """Sleep until the lease is lost or released, and return True. Return False after the timeout."""
-        limit = None if timeout is None or timeout == FOREVER else config.seconds("timeout", timeout)
+        until = time.monotonic() + self._time_limit(timeout)
         ended = asyncio.Event()
-        with self._grant.listening(partial(post, asyncio.get_running_loop(), ended.set)), suppress(TimeoutError):
-            async with asyncio.timeout(limit):
-                await ended.wait()
+        with self._grant.listening(partial(post, asyncio.get_running_loop(), ended.set)):
+            while True:
+                await receive_async(ended, min(until - time.monotonic(), self._grant.next_look()))
+                if self._grant.ended() or time.monotonic() >= until:
+                    break
         return self._grant.ended() is not None
 
     def on_lost(self, callback: Callable[[LeaseLost], object]) -> None:
@@ -37,24 +47,61 @@ class AsyncLease(BaseLease):
 
     async def set_value(self, value: str) -> None:
         """Publish another value with the lease. After OutcomeUnknown, call this again."""
-        config.text("value", value, 4096)
-        self.check()
-        await _run(self._engine, lambda session: session.set_value(self._grant, value))
+        await run_async(self._tenure.engine, self._change(value))
 
     async def release(self) -> None:
         """Release the lease, after the work has ended. Raise LeaseLost if it was lost before that.
 
         If no server can be reached, this is only logged, since the TTL then ends the grant.
         """
-        await _release(self._engine, [self])
+        await self._tenure.release_async()
         if self.state is State.LOST:
             self.check()
+
+    async def __aenter__(self) -> Self:
+        self._tenure.enter_async()
+        return self
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self._tenure.keeper = None  # comes first, because a signal handler may raise an exception during any call
+        await self._tenure.exit_async(error)
+
+
+class AsyncBlock(BaseBlock[T]):
+    """A context manager that holds leases during its block, and a decorator that holds them during a function.
+
+    An ordinary function becomes a coroutine function, so that waiting for the leases never blocks the event loop.
+    """
+
+    async def __aenter__(self) -> T:
+        tenure = self._take_tenure()
+        try:
+            await tenure.acquire_async(self._order)
+            leases = self._leases()
+            tenure.enter_async()
+            return leases
+        except BaseException:
+            tenure.keeper = None
+            tenure.start_release()
+            raise
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self._tenure.keeper = None  # comes first, because a signal handler may raise an exception during any call
+        await self._tenure.exit_async(error)
+
+    @overload
+    def __call__(self, function: Callable[P, Awaitable[R]]) -> Callable[P, Coroutine[Any, Any, R]]: ...
+    @overload
+    def __call__(self, function: Callable[P, Steps]) -> Callable[P, Steps]: ...
+    def __call__(self, function: Callable[..., Any]) -> Any:
+        return decorate(self._order, function, awaited=True)
 
 
 class AsyncStream(Generic[T]):
     """An iterator that reads from the cluster, starting with the first `anext`. It is a context manager too."""
 
-    def __init__(self, engine: Engine, producer: Producer[T]) -> None:
+    def __init__(self, engine: Engine, producer: Producer[T], wait: float = FOREVER) -> None:
+        self._wait = wait
         self._feed = Feed(engine, producer)
         self._feed.is_open()  # raises Closed
 
@@ -65,7 +112,7 @@ class AsyncStream(Generic[T]):
         while self._feed.is_open():
             with suppress(IndexError):
                 return self._feed.items.popleft()
-            await _run(self._feed.engine, self._feed.fill)
+            await run_async(self._feed.engine, Call(self._feed.fill, wait=self._wait))
         raise StopAsyncIteration
 
     async def aclose(self) -> None:
@@ -85,35 +132,20 @@ class AsyncStream(Generic[T]):
 class AsyncClient(BaseClient):
     """A client for asyncio. Cancelling a call that waits for a lease leaves the queue."""
 
-    @asynccontextmanager
-    async def lease(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncIterator[AsyncLease]:
-        """Hold a lease during an `async with` block. A loss cancels the block and raises LeaseLost."""
-        async with self.lease_all([name], **options) as (lease,):
-            yield lease
+    def lease(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncBlock[AsyncLease]:
+        """Hold a lease during an `async with` block or a decorated function. A loss cancels it and raises LeaseLost."""
+        return AsyncBlock(self._order([name], options), lambda tenures: AsyncLease(tenures[0]))
 
-    @asynccontextmanager
-    async def lease_all(
-        self, names: Iterable[str], **options: Unpack[AcquireOptions]
-    ) -> AsyncIterator[tuple[AsyncLease, ...]]:
-        """Hold all the leases or none during an `async with` block. `wait` limits the total wait.
+    def lease_all(self, names: Iterable[str], **options: Unpack[AcquireOptions]) -> AsyncBlock[tuple[AsyncLease, ...]]:
+        """Like `lease`, but hold all the leases or none. `wait` limits the total wait.
 
         The leases are acquired in order of name, which prevents deadlocks, and returned in the order given.
         """
-        leases = await self._acquire(names, options, block=True)
-        grants = [lease._grant for lease in leases]
-        try:
-            for grant in grants:  # the event loop may have been blocked since the grant
-                grant.check()
-            with cancel_on_loss(grants):
-                yield leases
-        finally:
-            await _release(self._engine, leases)
-        if error := interruption(grants):
-            raise error
+        return AsyncBlock(self._order(names, options), lambda tenures: tuple(map(AsyncLease, tenures)))
 
     async def acquire(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncLease:
-        """Acquire a lease that the caller must release. Raise NotAcquired if it is taken."""
-        return (await self._acquire([name], options))[0]
+        """Acquire a lease that the caller must keep and release. Raise NotAcquired if it is taken."""
+        return AsyncLease(await Tenure(self._engine).acquire_async(self._order([name], options)))
 
     async def try_acquire(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncLease | None:
         """Like `acquire`, but return None if the lease is taken."""
@@ -122,36 +154,38 @@ class AsyncClient(BaseClient):
         except NotAcquired:
             return None
 
-    async def _acquire(
-        self, names: Iterable[str], options: AcquireOptions, block: bool = False
-    ) -> tuple[AsyncLease, ...]:
-        work = partial(acquire_all, names=config.lease_names(names), options=Options(**options), block=block)
-        grants, threads = await _run(self._engine, work, Session.start_release)
-        return tuple(AsyncLease(self._engine, threads, grant) for grant in grants)
-
     async def elect(
         self, name: str, lead: Callable[[AsyncLease], Awaitable[object]], **options: Unpack[AcquireOptions]
     ) -> None:
         """Wait for the lease, await `lead(lease)`, release the lease, and repeat until cancelled.
 
         `lead` is cancelled when the lease is lost, and may return to step down. The lease is renewed until
-        `lead` has ended. Any exception of `lead` except the loss of this lease ends the election. Here `wait`
+        `lead` has ended. An exception of `lead` ends the election, unless the lease was lost. Here `wait`
         limits each campaign, and its default is FOREVER.
         """
-        campaign = Campaign(lead)
+        config.function("lead", lead, "coroutine function")
+        campaign = Campaign()
         options.setdefault("wait", FOREVER)
+
+        async def term() -> None:
+            async with self.lease(name, **options) as lease:
+                campaign.begin_term(lease)
+                await lead(lease)
+
+        # Each term has a task of its own, so that only the caller can change this task's count of cancellations.
         task = asyncio.current_task()
         assert task is not None
         earlier_requests = task.cancelling()
         while True:
             try:
-                async with self.lease(name, **options) as lease:
-                    campaign.begin_term(lease)
-                    await lead(lease)
-            except LeaseLost as error:
+                await asyncio.create_task(term())
+            except asyncio.CancelledError as error:
+                if task.cancelling() > earlier_requests or not campaign.survives(error):
+                    raise
+            except Exception as error:
                 if not campaign.survives(error):
                     raise
-            if task.cancelling() > earlier_requests:  # lead has caught the cancellation and returned
+            if task.cancelling() > earlier_requests:  # lead has caught the cancellation
                 raise asyncio.CancelledError
             options["reclaim"] = False  # any later grant of this holder belongs to a later process
             await asyncio.sleep(campaign.pause())
@@ -159,12 +193,12 @@ class AsyncClient(BaseClient):
     async def get(self, name: str) -> LeaseInfo:
         """Read a lease."""
         config.lease_name(name)
-        return (await _run(self._engine, lambda session: watch.get(session.cluster, name)))[0]
+        return await run_async(self._engine, Call(lambda session: watch.get(session.cluster, name)))
 
     def list(self, prefix: str = "") -> AsyncStream[LeaseInfo]:
         """Iterate over the leases that are held or cooling, in order of name."""
         config.text("prefix", prefix, 255)
-        return AsyncStream(self._engine, lambda cluster, put: watch.list_leases(cluster, prefix, put))
+        return AsyncStream(self._engine, lambda cluster, put: watch.list_leases(cluster, prefix, put), wait=0)
 
     def observe(self, name: str) -> AsyncStream[LeaseInfo]:
         """Yield the current holder and value, and then each change. Very short-lived states may be skipped."""
@@ -183,33 +217,10 @@ class AsyncClient(BaseClient):
         A block that is still running loses its lease, and releases it as it ends. This waits up to `timeout` for that.
         """
         if threads := self._engine.close():
-            await asyncio.wrap_future(threads.stopped)
-            threads.loop_thread.join()  # the thread has nothing left to do
+            await join_async(threads)
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
-
-
-async def _run(engine: Engine, work: Work[T], undo: Callable[[Session, T], object] | None = None) -> tuple[T, Threads]:
-    """Run work on the loop thread. If the caller is cancelled, cancel the work and wait for its end."""
-    done = asyncio.Event()
-    call = Call(work, partial(post, asyncio.get_running_loop(), done.set), undo)
-    engine.submit(call)
-    try:
-        await done.wait()
-    except BaseException as error:
-        call.cancel()
-        if isinstance(error, asyncio.CancelledError):  # after GeneratorExit, a coroutine must not wait
-            await done.wait()
-        raise
-    assert call.threads is not None
-    return call.result(), call.threads
-
-
-async def _release(engine: Engine, leases: Sequence[AsyncLease]) -> None:
-    if grants := begin_release(leases):
-        with suppress(Closed):
-            await _run(engine, lambda session: session.release(grants))

@@ -28,6 +28,7 @@ import httpx
 
 from .config import Config, origin, parse_server
 from .errors import OutcomeUnknown, Unavailable, field, refusal
+from .holdings import Holdings
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import Failure, Incoming, Transport
 
@@ -119,13 +120,13 @@ class Cluster:
         transport: Transport,
         tasks: Tasks,
         warn: Callable[[str], None],
-        on_restore: Callable[[], None],
+        holdings: Holdings,
     ) -> None:
         self.config = config
         self.identity = Identity("", "")  # empty until a cluster is pinned
         self.tasks = tasks
         self.warn = warn
-        self._on_restore = on_restore
+        self.holdings = holdings
         self._transport = transport
         self._order = list(config.servers)  # the last known leader first, servers that have failed last
         self._foreign: set[str] = set()  # servers that were last seen in another cluster or life
@@ -138,6 +139,10 @@ class Cluster:
     def servers(self) -> list[str]:
         """Return the servers in the order in which to try them."""
         return list(self._order)
+
+    def is_current(self, response: Response) -> bool:
+        """Report whether a response is from the pinned life, so that its tokens and log indexes are comparable."""
+        return response.life == self.identity.life
 
     async def call(self, request: Request, attempt: Callable[[str], Awaitable[Response]] | None = None) -> Response:
         """Wait for a turn, and then send a request until the cluster reports a success or a refusal."""
@@ -325,7 +330,7 @@ class Cluster:
             self._foreign = {server for server, identity in votes.items() if identity != self.identity}
             self._order.sort(key=lambda server: votes.get(server) != self.identity)
             if pinned.cluster and pinned != self.identity:
-                self._on_restore()
+                self.holdings.saw_restore()
 
     def next_probe(self, server: str) -> asyncio.Task[bool]:
         """Return a task that reports whether the server responds to its next health check.

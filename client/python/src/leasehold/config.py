@@ -1,9 +1,12 @@
 """Validation of the configuration and of arguments, so that mistakes fail before anything is sent."""
 
+import functools
+import inspect
 import math
 import os
 import re
 import ssl
+import threading
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
@@ -48,7 +51,11 @@ class Options:
         value: str = "",
         lock_delay: Duration = 0,
         reclaim: bool = False,
+        **unknown: object,
     ) -> None:
+        if unknown:
+            known = ", ".join(AcquireOptions.__annotations__)
+            raise TypeError(f"unknown option {next(iter(unknown))!r}: the options of a lease are {known}")
         self.ttl_ms = millis(seconds("ttl", ttl, least=0.025))  # the margin would consume a shorter TTL
         self.wait = FOREVER if wait == FOREVER else seconds("wait", wait)
         self.value = text("value", value, 4096)
@@ -206,7 +213,30 @@ def log_index(since: int | None) -> int | None:
     return since
 
 
-def function(what: str, value: Any) -> None:
-    """Validate a callback."""
+def event(cancel: threading.Event | None) -> threading.Event | None:
+    """Validate the `cancel` argument of a synchronous call."""
+    if cancel is not None and not hasattr(cancel, "is_set"):
+        raise InvalidArgument(f"cancel must be a threading.Event, not {type(cancel).__name__}")
+    return cancel
+
+
+def function(what: str, value: Any, *kinds: str) -> None:
+    """Validate a callback, which must be an ordinary function or have one of the other kinds."""
     if not callable(value):
         raise InvalidArgument(f"{what} must be a function, not {type(value).__name__}")
+    if (kind := body_kind(value)) not in ("function", *kinds):
+        raise InvalidArgument(f"{what} must not be a {kind}, because its body would never run")
+
+
+def body_kind(value: Any) -> str:
+    """Return the kind of a function, of a method, of a partial or of an object with `__call__`."""
+    while isinstance(value, functools.partial):
+        value = value.func
+    for candidate in (value, type(value).__call__):
+        if inspect.iscoroutinefunction(candidate):
+            return "coroutine function"
+        if inspect.isgeneratorfunction(candidate):
+            return "generator function"
+        if inspect.isasyncgenfunction(candidate):
+            return "generator function for asyncio"
+    return "function"

@@ -1,129 +1,45 @@
-"""The background threads of a client, and the bridge from the program's threads to them.
-
-The *loop thread* runs the session, so renewals continue while the program blocks its own thread or
-event loop. Logging and the program's callbacks may block, and neither may delay the news of a loss. So
-one worker logs, and another starts a thread for each callback. All are daemon threads, and nothing is
-released at exit, because other daemon threads may still be working.
+"""The bridge from the program's threads to the loop thread.
 
     new --first call--> running --close--> closed          a fork makes the child's copy new again
 
 These races are possible:
 
-* A call races with `close`. Both are posted to the loop under one lock, so the call either starts
-  before the session closes, and is then cancelled, or fails with Closed.
+* A call races with `close`. The caller posts its call and then reads `closed`, while `close` sets that flag
+  and then posts the stop. So the call either starts first, and is then cancelled, or fails with Closed.
 * A caller gives up just as its call succeeds. `Call.cancel` then undoes the result.
 * The process forks at any moment. The child has none of the threads, and never uses or finalizes the
   parent's loop, whose sockets and selector it shares with the parent.
 """
 
 import asyncio
-import concurrent.futures
-import logging
 import os
-import queue
 import secrets
 import socket
 import threading
 import weakref
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import suppress
 from functools import partial
 from typing import Any, Generic, TypeVar
 
 from .cluster import Cluster
 from .config import Config
-from .errors import Closed
+from .errors import Closed, LeaseholdError, Unavailable
 from .lease import post
 from .session import Session
-from .tasks import first_of, now
-from .transport import Loop, Transport
+from .threads import Threads, check_native_threads
 
 T = TypeVar("T")
 Work = Callable[[Session], Coroutine[Any, Any, T]]
 
-logger = logging.getLogger("leasehold")
-
-MAX_QUEUED_MESSAGES = 1000
 FEED_BUFFER = 256
 
 
-class Worker:
-    """A thread that runs jobs in order."""
-
-    def __init__(self, name: str) -> None:
-        self.jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
-        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
-        self._thread.start()
-
-    def _run(self) -> None:
-        for job in iter(self.jobs.get, None):
-            _log_failure(job)
-
-    def stop(self) -> None:
-        self.jobs.put(None)
-        self._thread.join(1)  # a log handler may be blocked
-
-
-def _log_failure(callback: Callable[[], object]) -> None:
-    try:
-        callback()
-    except Exception:
-        logger.exception("a callback has failed")
-
-
-class Threads:
-    """A session and the threads that serve it."""
-
-    def __init__(self, config: Config, holder: str) -> None:
-        self.pid = os.getpid()
-        self.loop = Loop()
-        self.loop.set_debug(False)
-        self.session = Session(config, holder, Transport(config), self.warn)
-        self.stopped: concurrent.futures.Future[None] = concurrent.futures.Future()
-        self.stopped.set_running_or_notify_cancel()
-        self._stop = self.loop.create_future()
-        self._log, self._callbacks = Worker("leasehold-log"), Worker("leasehold-callbacks")
-        self.loop_thread = threading.Thread(target=self._run_loop, name="leasehold", daemon=True)
-        _running.add(self)
-        self.loop_thread.start()
-
-    def post(self, callback: Callable[[], object]) -> None:
-        """Run a callback on the loop thread."""
-        if os.getpid() == self.pid:
-            post(self.loop, callback)
-
-    def defer(self, callback: Callable[[], object]) -> None:
-        """Run a callback of the program on a thread of its own."""
-        thread = threading.Thread(target=_log_failure, args=[callback], name="leasehold-callback", daemon=True)
-        self._callbacks.jobs.put(thread.start)  # starting a thread blocks for a moment
-
-    def warn(self, message: str) -> None:
-        if self._log.jobs.qsize() < MAX_QUEUED_MESSAGES:
-            self._log.jobs.put(partial(logger.warning, "%s", message))
-
-    def stop(self) -> None:
-        """Begin to close the session. Calling this again has no effect."""
-        self.post(self._stop.cancel)
-
-    async def _serve(self) -> None:
-        while not self._stop.done():  # waking up lets overdue timers fire soon after a suspension
-            await first_of([self._stop], now() + 1)
-        await self.session.close()
-
-    def _run_loop(self) -> None:
-        try:
-            with asyncio.Runner(loop_factory=lambda: self.loop) as runner:
-                runner.run(self._serve())
-        finally:
-            self._callbacks.stop()
-            self._log.stop()
-            _running.discard(self)
-            self.stopped.set_result(None)
-
-
 class Engine:
-    """What both kinds of client share. Any thread may use it."""
+    """What both kinds of client share. Any thread may use it.
+
+    The client, its leases and its iterators refer to the engine. The threads stop when it is garbage collected.
+    """
 
     def __init__(self, config: Config) -> None:
         self.config = config
@@ -134,53 +50,81 @@ class Engine:
     def reset(self) -> None:
         """Create the state that belongs to one process."""
         self.holder = self.config.holder or f"{socket.gethostname()[:64]}-{os.getpid()}-{secrets.token_hex(6)}"
-        self._lock = threading.RLock()  # guards closed and _threads; a signal handler may call close
+        self._lock = threading.RLock()  # guards only the start of the threads; a signal handler may use the client
         self._threads: Threads | None = None
 
-    def submit(self, call: "Call[Any]") -> None:
+    def submit(self, call: "Call[Any]") -> Threads:
         """Start a call on the loop thread, before the session closes. Raise Closed if it is too late."""
+        if self.closed:
+            raise Closed
+        # The call learns its threads first, so that it can be cancelled if Control-C interrupts the rest.
+        threads = call.threads = self._threads or self._start()
+        threads.post(partial(call.start, threads))
+        if self.closed:
+            threads.stop()  # `close` may have run before the threads existed
+            raise Closed
+        return threads
+
+    def _start(self) -> Threads:
+        check_native_threads()
         with self._lock:
-            if self.closed:
-                raise Closed
-            # The call learns its threads first, so that it can be cancelled if Control-C interrupts the rest.
-            threads = call.threads = self._threads = self._threads or Threads(self.config, self.holder)
-            threads.post(partial(call.start, threads.session))
-            if self.closed:  # a signal handler has closed the client meanwhile, so the call may never start
-                threads.stop()  # the handler may have run before the threads existed
-                raise Closed
+            self._threads = self._threads or Threads(self.config, self.holder, self)
+            return self._threads
+
+    def closed_error(self) -> Closed:
+        return self._threads.closed_error() if self._threads else Closed()
 
     def close(self) -> Threads | None:
         """Begin to close, and return the threads for which the caller should wait."""
-        with self._lock:
-            if self._threads and not self.closed:
-                self._threads.stop()
-            self.closed = True
-            return self._threads
+        self.closed = True
+        if threads := self._threads:
+            threads.stop()
+        return threads
 
 
 class Call(Generic[T]):
     """A coroutine that runs on the loop thread for a caller on another thread.
 
-    on_done is called on the loop thread once the coroutine has really ended, so that it sends nothing
-    after the caller has returned. undo disposes of a result that the caller no longer wants.
+    undo disposes of a result that the caller no longer wants. wait is how long the call may take beyond the
+    client's timeout. overdue makes the error for a caller who gives up because the loop thread is blocked.
     """
 
     def __init__(
-        self, work: Work[T], on_done: Callable[[], object], undo: Callable[[Session, T], object] | None = None
+        self,
+        work: Work[T],
+        *,
+        undo: Callable[[Session, T], object] | None = None,
+        wait: float = 0,
+        overdue: Callable[[str], LeaseholdError] = Unavailable,
     ) -> None:
         self._work = work
-        self._on_done = on_done
         self._undo = undo
         self._task: asyncio.Task[T] | None = None
+        self.wait = wait
+        self.overdue = overdue
         self.threads: Threads | None = None
+        self.done = False  # the coroutine has really ended, so it sends nothing after the caller has returned
+        self.on_done: Callable[[], object] = lambda: None  # is called on the loop thread
 
-    def start(self, session: Session) -> None:
-        self._task = session.calls.spawn(self._work(session))
-        self._task.add_done_callback(lambda _: self._on_done())
+    def start(self, threads: Threads) -> None:
+        def finish(_: object) -> None:
+            threads.beats += 1
+            self.done = True
+            self.on_done()
 
-    def cancel(self) -> None:
-        if self.threads:
-            self.threads.post(partial(self._cancel, self.threads.session))
+        if threads.stopping:
+            self.on_done()
+            return
+        threads.beats += 1
+        self._task = threads.session.calls.spawn(self._work(threads.session))
+        self._task.add_done_callback(finish)
+
+    def cancel(self) -> bool:
+        """Cancel the call, and report whether it is still running."""
+        if self.threads is None:
+            return False
+        self.threads.post(partial(self._cancel, self.threads.session))
+        return not (self.done or self.threads.stopped)
 
     def _cancel(self, session: Session) -> None:
         def dispose(task: asyncio.Task[T]) -> None:
@@ -192,10 +136,10 @@ class Call(Generic[T]):
             self._task.add_done_callback(dispose)
 
     def result(self) -> T:
-        """Return the result, after on_done was called."""
-        assert self._task is not None
+        """Return the result of a call that is done."""
+        assert self._task is not None and self.threads is not None
         if self._task.cancelled():
-            raise Closed
+            raise self.threads.closed_error()
         return self._task.result()
 
 
@@ -229,6 +173,8 @@ class Feed(Generic[T]):
         if os.getpid() != self._pid:
             raise Closed("the iterator belongs to the parent of this forked process")
         if ended:
+            if ended.cancelled():
+                raise self.engine.closed_error()
             self._closed = True
             ended.result()
         return not ended
@@ -265,17 +211,11 @@ class Feed(Generic[T]):
 
 
 _engines: weakref.WeakSet[Engine] = weakref.WeakSet()
-_running: set[Threads] = set()
-_inherited: list[Threads] = []  # keeps the parent's objects from being finalized in a forked child
 
 
 def _after_fork() -> None:
     for engine in _engines:
         engine.reset()
-    while _running:  # a grandchild must not do this again, because the child may have reused the descriptors
-        _inherited.append(threads := _running.pop())
-        with suppress(OSError):
-            threads.session.transport.disown()
 
 
 if hasattr(os, "register_at_fork"):

@@ -1,18 +1,23 @@
 """The parts of the synchronous and the asyncio interface that never wait, and are therefore shared."""
 
-import inspect
 import os
 import ssl
-from collections.abc import Callable, Iterable, Sequence
+import threading
+import weakref
+from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any
+from typing import Generic, TypeVar
 
 from . import config
-from .config import Duration
-from .engine import Engine, Threads
-from .errors import InvalidArgument, LeaseLost
-from .lease import RELEASED, Grant, State
+from .config import FOREVER, AcquireOptions, Duration, Options
+from .engine import Call, Engine
+from .errors import LeaseLost, OutcomeUnknown
+from .lease import Grant, State
+from .session import Session
 from .tasks import backoff
+from .tenure import Order, Tenure
+
+T = TypeVar("T")
 
 MIN_TERM = 1.0  # shorter terms of an election are followed by a growing pause
 
@@ -51,6 +56,9 @@ class BaseClient:
         """The name under which this client holds leases."""
         return self._engine.holder
 
+    def _order(self, names: Iterable[str], options: AcquireOptions, cancel: threading.Event | None = None) -> Order:
+        return Order(self._engine, config.lease_names(names), Options(**options), config.event(cancel))
+
     def __repr__(self) -> str:
         return f"<{type(self).__name__} holder={self.holder!r} servers={','.join(self._engine.config.servers)}>"
 
@@ -58,10 +66,11 @@ class BaseClient:
 class BaseLease:
     """The state of a lease. Any thread may read it."""
 
-    def __init__(self, engine: Engine, threads: Threads, grant: Grant) -> None:
-        self._engine = engine
-        self._threads = threads
-        self._grant = grant
+    def __init__(self, tenure: Tenure) -> None:
+        self._tenure = tenure
+        self._threads = tenure.threads
+        (self._grant,) = tenure.grants
+        self._callbacks: list[Callback] = []
 
     @property
     def name(self) -> str:
@@ -86,64 +95,119 @@ class BaseLease:
         """The state at this moment, according to the clock."""
         return self._grant.state()
 
+    @property
+    def remaining(self) -> float:
+        """The seconds until the lease is lost unless it is renewed, or 0 if it has ended. Use it as a timeout."""
+        return self._grant.remaining
+
     def check(self) -> None:
         """Raise LeaseLost if the lease is lost or released. Call this before each step of the work."""
         self._grant.check()
 
+    def _change(self, value: str) -> Call[None]:
+        config.text("value", value, 4096)
+        self.check()
+        return Call(partial(Session.set_value, grant=self._grant, value=value), overdue=OutcomeUnknown)
+
+    def _time_limit(self, timeout: Duration | None) -> float:
+        return FOREVER if timeout is None or timeout == FOREVER else config.seconds("timeout", timeout)
+
     def _on_lost(self, callback: Callable[[LeaseLost], object], run: Callable[[Callable[[], object]], None]) -> None:
         config.function("callback", callback)
-        if inspect.iscoroutinefunction(callback):
-            raise InvalidArgument("callback must not be a coroutine function")
-        grant = self._grant
-
-        def notify() -> None:
-            if (end := grant.ended()) and end.state is State.LOST:
-                run(lambda: callback(grant.error(end)))
-
-        if (end := grant.ended()) and end.state is State.LOST:
-            callback(grant.error(end))
+        if (end := self._grant.ended()) and end.state is State.LOST:
+            callback(self._grant.error(end))
         else:
-            grant.listen(notify)
+            self._callbacks.append(Callback(self._grant, lambda error: run(partial(callback, error))))
+            self._threads.watchdog.watch(self._grant)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} token={self.token} {self.state}>"
 
 
-def begin_release(leases: Sequence[BaseLease]) -> list[Grant]:
-    """Mark leases as released, and then start their release. Return the grants that this process may release.
+class Callback:
+    """A function to call when a grant is lost.
 
-    This is not a `Call`, because it must also work while the client is closing.
+    The function often refers to the lease, and must not keep the lease renewed. So the lease owns this
+    object, and the grant refers to it weakly. If the lease is collected first, the grant takes it over.
     """
-    grants = [lease._grant for lease in leases if not lease._grant.inherited]
-    for grant in grants:
-        grant.end(RELEASED)
-    threads = leases[0]._threads
-    threads.post(partial(threads.session.start_release, grants))
-    return grants
+
+    def __init__(self, grant: Grant, function: Callable[[LeaseLost], object]) -> None:
+        self._grant = grant
+        self._functions = [function]  # is emptied by the one thread that calls the function
+        reference = weakref.ref(self)
+
+        def notify() -> None:
+            if callback := reference():
+                callback._notify()
+
+        grant.listen(notify)
+
+    def _notify(self) -> None:
+        if (end := self._grant.ended()) and end.state is State.LOST:
+            try:
+                function = self._functions.pop()
+            except IndexError:
+                return
+            function(self._grant.error(end))
+
+    def __del__(self) -> None:
+        if self._functions and not self._grant.inherited:
+            self._grant.keeper = lambda: None  # the next line may make the lease reachable again
+            self._grant.listen(self._notify)
+
+
+class BaseBlock(Generic[T]):
+    """The result of `lease` or `lease_all`. It acquires nothing until it is entered."""
+
+    def __init__(self, order: Order, present: Callable[[list[Tenure]], T]) -> None:
+        self._order = order
+        self._present = present
+        self._unused = [Tenure(order.engine)]
+
+    def _take_tenure(self) -> Tenure:
+        try:
+            self._tenure = self._unused.pop()
+        except IndexError:
+            raise RuntimeError("this block has already been entered; call lease or lease_all again") from None
+        return self._tenure
+
+    def _leases(self) -> T:
+        """Return the leases. The program's variables outlive the block, so they must not keep the grants alive."""
+        self._value = self._present([self._tenure.view(grant) for grant in self._tenure.grants])
+        return self._value
 
 
 class Campaign:
     """The rules of an election that do not depend on how the program waits."""
 
-    def __init__(self, lead: Any) -> None:
-        config.function("lead", lead)
+    def __init__(self) -> None:
         self._short_terms = 0
-        self._grant: Grant | None = None
+        self._lease: BaseLease | None = None
         self._begun = 0.0
 
     def begin_term(self, lease: BaseLease) -> None:
-        self._grant, self._begun = lease._grant, lease._grant.clock()
+        self._lease, self._begun = lease, lease._grant.clock()
 
-    def survives(self, error: LeaseLost) -> bool:
-        """Report whether the error only ends the term, rather than being about another lease."""
-        grant = self._grant
-        if grant is None:  # the lease was lost before its term began
+    def survives(self, error: BaseException) -> bool:
+        """Report whether an error ends only the term, and not the election.
+
+        Work can react to a loss with any error, so the state of the lease decides, and not the type of the error.
+        """
+        lease = self._lease
+        if lease is None:  # the term has not begun
+            return isinstance(error, LeaseLost)
+        if lease._grant.inherited:
+            return False
+        if isinstance(error, LeaseLost) and lease._grant.is_subject_of(error):
             return True
-        return not grant.inherited and (error.name, error.token) == (grant.name, grant.token)
+        if lease.state is not State.LOST:
+            return False
+        lease._threads.warn(f"lead has failed after the loss of {lease.name} (token {lease.token}): {error!r}", error)
+        return True
 
     def pause(self) -> float:
         """Return the pause before the next campaign, so that very short terms do not overload the cluster."""
-        long_term = self._grant and self._grant.clock() - self._begun >= MIN_TERM
+        long_term = self._lease and self._lease._grant.clock() - self._begun >= MIN_TERM
         self._short_terms = 0 if long_term else self._short_terms + 1
-        self._grant = None
+        self._lease = None
         return backoff(self._short_terms)

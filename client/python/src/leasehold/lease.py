@@ -10,29 +10,29 @@ counts the whole TTL from the moment at which it applied that request, which was
 
     held <--> uncertain        either of them --> lost or released
 
-Any thread may read or end a grant, and a lock orders these races:
+Any thread may read or end a grant. There is no lock, because a signal handler can raise an exception that
+leaves a lock held, and a fork can copy a held lock. Each race is decided by one atomic operation instead:
 
+* Two ends race, such as a release and a loss. Both are appended to a list, and the first one counts. A
+  released grant still becomes lost if the server then reports that the grant had ended earlier.
 * A confirmation arrives at the deadline. `confirm` looks at the clock first, so a loss is final even
-  if no thread has noticed it yet.
-* A release races with a loss. Whichever takes the lock first ends the grant. A released grant still
-  becomes lost if the server then reports that the grant had ended earlier.
-* A listener is added as the grant ends. It is called exactly once, by the thread that removes it from
-  the list. Adding and removing are atomic, so they need no lock.
-* A signal handler interrupts a reader, and waits for the background thread, which needs the lock. So
-  a reader takes the lock only to record a loss. `confirm` shortens the TTL before it moves `confirmed`,
-  so that a reader never computes a deadline that is too late.
-* The process forks while another thread holds the lock. The child never takes the lock.
+  if no thread has noticed it yet. A loss that is recorded during `confirm` is final too.
+* A reader interrupts `confirm`. That method shortens the TTL before it moves `confirmed`, so that a
+  reader never computes a deadline that is too late.
+* A listener is added as the grant ends. It is called once, by the thread that removes it from the list.
 """
 
 import asyncio
+import contextvars
 import enum
 import os
-import threading
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 from .errors import LeaseLost
+
+TICK = 1.0  # the longest sleep of anything that waits for a deadline, since timers stop while the machine is suspended
 
 
 class State(enum.StrEnum):
@@ -58,6 +58,7 @@ CLOSED = End(State.RELEASED, "its client was closed")
 INTERRUPTED = End(State.LOST, "its client was closed")  # while a block was still using it
 RECLAIMED = End(State.LOST, "this client has reclaimed the lease")
 RESTORED = End(State.LOST, "the cluster was restored from a backup", "restored")
+DROPPED = End(State.LOST, "the program has dropped its last reference to it without releasing it")
 INHERITED = End(State.LOST, "it belongs to the parent of this forked process")
 
 
@@ -75,19 +76,21 @@ class Grant:
         self.clock = clock
         self._pid = os.getpid()
 
+        self.request_id = ""
+        self.keeper: Callable[[], object] = lambda: True  # a weak reference, which tenure.py explains
+
         # Only the background thread uses these three fields.
         self.renewal_failure = ""  # why the latest renewal has failed
         self.changing = asyncio.Lock()  # held while a change of the value is in flight
         self.releasing: asyncio.Task[None] | None = None
 
         self._listeners: list[Callable[[], object]] = []
+        self._ends: list[End] = []  # only the first one counts
 
-        # The lock guards changes of the fields below. It is reentrant because a signal handler may use a lease.
-        self._lock = threading.RLock()
+        # Only the background thread changes these three fields.
         self.ttl = ttl
         self.confirmed = sent_at  # when the latest confirmed request was sent
         self.index = index  # the log index of the latest confirmation
-        self._end: End | None = None
 
     @property
     def inherited(self) -> bool:
@@ -98,16 +101,34 @@ class Grant:
         confirmed, ttl = self.confirmed, self.ttl  # each is read once, in the opposite order to `confirm`
         return confirmed + ttl - margin(ttl)
 
+    @property
+    def remaining(self) -> float:
+        return 0.0 if self.ended() else max(self.deadline - self.clock(), 0.0)
+
+    def next_look(self) -> float:
+        """Return how long a thread or task may sleep before it must call `ended`. Timers may fire slightly early."""
+        return TICK if self._ends else min(max(self.deadline - self.clock(), 0) + 0.001, TICK)
+
+    def in_use(self) -> bool:
+        """Report whether the program can still release the grant. If it cannot, the grant is not renewed."""
+        return self.keeper() is not None
+
+    def is_subject_of(self, error: LeaseLost) -> bool:
+        return (error.name, error.token) == (self.name, self.token)
+
     def ended(self) -> End | None:
         """Return how the grant has ended, if it has. This reads the clock, since a timer may be late."""
         if self.inherited:
             return INHERITED
-        if self._end is None and self.clock() >= self.deadline:
-            with self._lock:
-                if self._end is None and self.clock() >= self.deadline:
-                    cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
-                    self._set_end(End(State.LOST, f"no renewal was confirmed in time{cause}"))
-        return self._end
+        if not self._ends and self.clock() >= self.deadline:
+            cause = f" ({self.renewal_failure})" if self.renewal_failure else ""
+            self._ends.append(End(State.LOST, f"no renewal was confirmed in time{cause}"))
+        if not self._ends:
+            return None
+        for listener in self._listeners.copy():  # every reader helps, in case the first one is interrupted
+            if self._remove(listener):
+                listener()
+        return self._ends[0]
 
     def state(self) -> State:
         if end := self.ended():
@@ -116,31 +137,22 @@ class Grant:
 
     def confirm(self, sent_at: float, ttl: float, index: int) -> None:
         """Record a successful renewal. Responses may arrive in any order."""
-        with self._lock:
-            if not self.ended():
-                self.ttl = min(self.ttl, ttl)  # another process with the same holder may have changed it
-                self.confirmed = max(self.confirmed, sent_at)
-                self.index = max(self.index, index)
-                self.renewal_failure = ""
+        if not self.ended():
+            self.ttl = min(self.ttl, ttl)  # another process with the same holder may have changed it
+            self.confirmed = max(self.confirmed, sent_at)
+            self.index = max(self.index, index)
+            self.renewal_failure = ""
 
     def end(self, end: End) -> None:
         """End the grant, unless it has already ended."""
-        if not self.inherited:
-            with self._lock:
-                if not self.ended():
-                    self._set_end(end)
+        if not self.ended():
+            self._ends.append(end)
+            self.ended()
 
     def lost_before_release(self, why: str, code: str) -> None:
         """Record that the server has refused the release because the grant had already ended."""
-        with self._lock:
-            if self.state() is State.RELEASED:
-                self._end = End(State.LOST, why, code)
-
-    def _set_end(self, end: End) -> None:
-        self._end = end
-        for listener in self._listeners.copy():
-            if self._remove(listener):
-                listener()
+        if self.state() is State.RELEASED:
+            self._ends[0] = End(State.LOST, why, code)
 
     def _remove(self, listener: Callable[[], object]) -> bool:
         try:
@@ -184,39 +196,9 @@ def interruption(grants: Sequence[Grant]) -> LeaseLost | None:
 
 
 def post(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
-    """Run a callback on an event loop, from any thread. Do nothing if the loop is closed."""
-    with suppress(RuntimeError):
-        loop.call_soon_threadsafe(callback)
+    """Run a callback on an event loop, from any thread. Do nothing if the loop is closed.
 
-
-@contextmanager
-def cancel_on_loss(grants: Sequence[Grant]) -> Iterator[None]:
-    """Cancel the current task if a grant is lost during the block, and raise LeaseLost instead.
-
-    This works like `asyncio.timeout`: a task counts the requests to cancel it. If a request remains
-    after this function has withdrawn its own, it came from outside, and the cancellation passes.
+    The callback gets an empty context, because the caller's context variables could keep a lease alive.
     """
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
-    assert task is not None
-    earlier_requests = task.cancelling()
-    inside = True
-    loss: LeaseLost | None = None
-
-    def interrupt() -> None:  # runs on the task's own loop, so it cannot race with the code below
-        nonlocal loss
-        if inside and not loss and (loss := interruption(grants)):
-            task.cancel()
-
-    try:
-        with ExitStack() as stack:
-            for grant in grants:
-                stack.enter_context(grant.listening(lambda: post(loop, interrupt)))
-            yield
-    except asyncio.CancelledError:
-        if loss and task.cancelling() <= earlier_requests + 1:
-            raise loss from None
-        raise
-    finally:
-        inside = False
-        if loss:
-            task.uncancel()
+    with suppress(RuntimeError):
+        loop.call_soon_threadsafe(callback, context=contextvars.Context())

@@ -10,6 +10,7 @@ A batch is retried until it has a result or all its grants have ended. Earlier a
 while later ones are sent, and each confirms the grants from the time at which it was sent itself.
 A grant that ends while it is in a batch ignores the confirmation and is not scheduled again.
 Every confirmation must be followed by `schedule`, because it moves the deadline.
+A grant that the program has dropped leaves this cycle, and is lost at its deadline.
 """
 
 import asyncio
@@ -21,7 +22,7 @@ from typing import Any
 
 from .cluster import ATTEMPT_TIMEOUT, Cluster, Request, Response
 from .errors import LOSS_CODES, field
-from .lease import End, Grant, State, post
+from .lease import DROPPED, End, Grant, State, post
 from .tasks import backoff, discard, first_of, now
 from .transport import Failure
 
@@ -68,6 +69,10 @@ class Renewer:
     def _on_due(self, grant: Grant) -> None:
         if grant in self._renewing:  # a change of its value has confirmed it while its batch is being retried
             return
+        if not grant.in_use() and not grant.ended():
+            grant.renewal_failure = DROPPED.why
+            self._cluster.warn(f"the lease {grant.name} (token {grant.token}) is no longer renewed: {DROPPED.why}")
+            return
         self._renewing.add(grant)
         if not self._due:
             asyncio.get_running_loop().call_soon(self._send_due)  # after the other timers of this moment
@@ -96,12 +101,11 @@ class Renewer:
 
         try:
             for round_number in itertools.count():
-                batch = [grant for grant in batch if not grant.ended()]
+                batch = [grant for grant in batch if not grant.ended() and grant.in_use()]
                 if not batch or answered.done():
                     break
                 if round_number == 1:
-                    why = batch[0].renewal_failure or "no response"
-                    self._cluster.warn(f"retrying the renewal of {len(batch)} lease(s), such as {batch[0].name}: {why}")
+                    self._report(batch)
                 leader, *others = self._cluster.servers()
                 await ask([leader], min(HEDGE_AFTER, step))
                 if not answered.done():
@@ -113,6 +117,10 @@ class Renewer:
         for grant in members:
             self._renewing.discard(grant)
             self.schedule(grant)
+
+    def _report(self, failed: list[Grant]) -> None:
+        why = failed[0].renewal_failure or "no response"
+        self._cluster.warn(f"retrying the renewal of {len(failed)} lease(s), such as {failed[0].name}: {why}")
 
     async def _attempt(self, server: str, batch: list[Grant], answered: asyncio.Future[None]) -> None:
         renewals = [{"name": grant.name, "token": grant.token} for grant in batch]
@@ -126,7 +134,8 @@ class Renewer:
             for grant in batch:
                 grant.renewal_failure = f"{server}: {failure}"
             return
-        _apply(batch, response)
+        if failed := _apply(batch, response):
+            self._report(failed)
         if not answered.done():
             answered.set_result(None)
 
@@ -155,12 +164,16 @@ def _fits(batch: list[Grant], body: Any) -> bool:
     )
 
 
-def _apply(batch: list[Grant], response: Response) -> None:
+def _apply(batch: list[Grant], response: Response) -> list[Grant]:
+    """Apply the results of a batch. Return the grants that are refused for a new reason without being lost."""
+    failed = []
     for grant, result in zip(batch, response.body["results"], strict=True):
         code = field(result, "code", "")
         if field(result, "renewed", False):
             grant.confirm(response.sent_at, result["ttl_ms"] / 1000, field(response.body, "index", 0))
         elif code in LOSS_CODES:
             grant.end(End(State.LOST, field(result, "detail", code), code))
-        else:
-            grant.renewal_failure = field(result, "detail", code)
+        elif (why := field(result, "detail", code)) != grant.renewal_failure:
+            grant.renewal_failure = why
+            failed.append(grant)
+    return failed

@@ -11,21 +11,26 @@ So `close` only marks such a grant as lost, and the block releases it as it ends
 """
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from .cluster import Cluster, Request, Response
 from .config import Config
 from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
-from .lease import CLOSED, INTERRUPTED, RELEASED, RESTORED, End, Grant, State, cancel_on_loss, post
+from .holdings import Holdings
+from .interrupt import cancel_on_loss
+from .lease import CLOSED, INTERRUPTED, RELEASED, TICK, End, Grant, State, post
 from .renewer import Renewer
 from .tasks import Tasks, first_of, now
 from .transport import Failure, Transport
 
+MAX_ABANDONED = 1000  # the grant of a forgotten request expires by itself
+
 
 class Session:
-    """Only the background thread uses this class. `warn` logs a message without blocking."""
+    """Only the loop thread changes this class, except for `blocks`. `warn` logs a message without blocking."""
 
     def __init__(self, config: Config, holder: str, transport: Transport, warn: Callable[[str], None]) -> None:
         self.config = config
@@ -33,37 +38,34 @@ class Session:
         self.transport = transport
         self.warn = warn
         self.calls, self.cleanups, self.helpers = Tasks(), Tasks(), Tasks()
-        self.cluster = Cluster(config, transport, self.helpers, warn, self._on_restore)
+        self.holdings = Holdings()
+        self.grants = self.holdings.grants
+        self.cluster = Cluster(config, transport, self.helpers, warn, self.holdings)
         self.closing = asyncio.Event()
-        self.grants: dict[str, Grant] = {}  # by name; neither lost, nor is their release in flight
-        self.pending: set[str] = set()  # IDs of acquires in progress, unless this client has reclaimed their grant
-        self.abandoned: set[str] = set()  # IDs of failed acquires that are still being looked up
-        self._blocks: dict[Grant, asyncio.Future[None]] = {}  # each future is done when the block has ended
+        self.abandoned: dict[str, str] = {}  # the names of requests that may have a grant that nobody uses, by ID
+        self.blocks: dict[Grant, int] = {}  # the thread of each block, which adds itself; `start_release` removes it
+        self._block_ended = asyncio.Event()
         self._closed = False
         self._renewer = Renewer(self.cluster, holder)
 
     def keep(self, grant: Grant) -> None:
         """Renew a new grant from now on. Raise LeaseLost if it has already ended."""
         grant.check()
-        if other := self.grants.get(grant.name):  # a lease has one live token, which is the higher one
-            older, newer = sorted([grant, other], key=lambda g: g.token)
-            older.end(End(State.LOST, f"the lease was granted again, with token {newer.token}"))
-        grant.check()
         self.grants[grant.name] = grant
         self._renewer.add(grant)
         grant.listen(partial(post, asyncio.get_running_loop(), partial(self._on_end, grant)))
 
-    def lend(self, grants: Iterable[Grant]) -> None:
-        """Record that a block uses the grants until it calls `start_release`."""
-        self._blocks.update({grant: asyncio.get_running_loop().create_future() for grant in grants})
-
-    def _on_restore(self) -> None:
-        while self.grants:
-            self.grants.popitem()[1].end(RESTORED)
+    def abandon(self, request_id: str, name: str) -> None:
+        """Remember a request, so that the next acquire of its name releases its grant instead of waiting for it."""
+        self.abandoned[request_id] = name
+        if len(self.abandoned) > MAX_ABANDONED:
+            del self.abandoned[next(iter(self.abandoned))]
 
     def _on_end(self, grant: Grant) -> None:
         if (end := grant.ended()) and end.state is State.LOST:
             self._forget(grant)
+            if not grant.in_use():
+                self.blocks.pop(grant, None)
             self.warn(str(grant.error(end)))
 
     def _forget(self, grant: Grant) -> None:
@@ -117,8 +119,8 @@ class Session:
         for grant in grants:
             grant.end(RELEASED)
             self._forget(grant)
-            if block := self._blocks.pop(grant, None):
-                block.set_result(None)
+            self.blocks.pop(grant, None)
+            self._block_ended.set()
             if grant.releasing is None and not self._closed:
                 grant.releasing = self.cleanups.spawn(self._release(grant))
 
@@ -131,12 +133,12 @@ class Session:
     async def _release(self, grant: Grant) -> None:
         if (end := grant.ended()) and end.code:  # the server has already ended the grant
             return
-        refused = await self.release_token(grant.name, grant.token)
+        refused = await self.release_token(grant.name, grant.token, grant.request_id)
         # An expiry after the local deadline came after the work had ended, so it did no harm.
         if refused and not (field(refused.body, "how", "") == "expired" and now() >= grant.deadline):
             grant.lost_before_release(field(refused.body, "detail", refused.code), refused.code)
 
-    async def release_token(self, name: str, token: int) -> Response | None:
+    async def release_token(self, name: str, token: int, request_id: str) -> Response | None:
         """Release a grant, and log a failure. Return the refusal if something else has ended the grant."""
         request = Request(
             "/v1/release",
@@ -146,12 +148,18 @@ class Session:
         try:
             response = await self.cluster.call(request)
             if response.code in LOSS_CODES:
+                self.abandoned.pop(request_id, None)
                 # If an earlier attempt may have arrived, that attempt may be what ended the grant.
                 return None if request.unanswered else response
             response.result()
+            self.abandoned.pop(request_id, None)
         except LeaseholdError as error:
+            self.abandon(request_id, name)
             self.warn(f"could not release {name} (token {token}), so it will end by its TTL: {error}")
         return None
+
+    def _in_block(self, grant: Grant) -> bool:
+        return grant in self.blocks and (grant.in_use() or grant.ended() is RELEASED)
 
     async def close(self) -> None:
         """End all calls, release all grants, and close all connections."""
@@ -160,10 +168,14 @@ class Session:
         await self.calls.wait()
         grants = list(self.grants.values())
         for grant in grants:
-            grant.end(INTERRUPTED if grant in self._blocks else CLOSED)
-        self.start_release([grant for grant in grants if grant not in self._blocks])
-        if self._blocks:
-            await asyncio.wait(self._blocks.values(), timeout=self.config.timeout)
+            grant.end(INTERRUPTED if self._in_block(grant) else CLOSED)
+        self.start_release([grant for grant in grants if not self._in_block(grant)])
+        until = now() + self.config.timeout
+        while any(map(self._in_block, self.blocks.copy())) and now() < until:
+            self._block_ended.clear()
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(min(until, now() + TICK)):  # a block may also be garbage collected
+                    await self._block_ended.wait()
         begun, cleaned = now(), self.helpers.spawn(self.cleanups.wait())
         while not cleaned.done() and now() < (deadline := self.cluster.deadline(begun)):
             await first_of([cleaned], deadline + 0.1)  # the delay lets a release log its own timeout

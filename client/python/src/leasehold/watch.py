@@ -1,4 +1,4 @@
-"""Reading leases, and following events."""
+"""Reading leases, and following events. The client's own grants learn from each result before the program does."""
 
 import asyncio
 import itertools
@@ -87,15 +87,18 @@ def _lease_info(lease: Any, index: int) -> LeaseInfo:
 
 async def get(cluster: Cluster, name: str) -> LeaseInfo:
     """Read one lease."""
-    return _read(await cluster.call(_get_request(name)))
+    return _read(cluster, await cluster.call(_get_request(name)))
 
 
 def _get_request(name: str) -> Request:
     return Request(f"/v1/leases/{name}", None, lambda body: field(body, "name", "") == name and "state" in body)
 
 
-def _read(response: Response) -> LeaseInfo:
-    return _lease_info(response.result(), field(response.body, "index", 0))
+def _read(cluster: Cluster, response: Response) -> LeaseInfo:
+    lease, index = response.result(), field(response.body, "index", 0)
+    if cluster.is_current(response):
+        cluster.holdings.saw_lease(lease, index)
+    return _lease_info(lease, index)
 
 
 async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
@@ -109,10 +112,18 @@ async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInf
 
     while True:
         query = _query(prefix=prefix, after=after, limit=PAGE_SIZE)
-        page = (await cluster.call(Request(f"/v1/leases?{query}", None, fits))).result()
-        for lease in page["leases"]:
-            await deliver(_lease_info(lease, field(page, "index", 0)))
-        if not (after := field(page, "next", "")):
+        response = await cluster.call(Request(f"/v1/leases?{query}", None, fits))
+        leases, index = response.result()["leases"], field(response.body, "index", 0)
+        last = field(response.body, "next", "")
+        if cluster.is_current(response):
+            for lease in leases:
+                cluster.holdings.saw_lease(lease, index)
+            for name in cluster.holdings.names() - {field(lease, "name", "") for lease in leases}:
+                if name.startswith(prefix) and name > after and (not last or name <= last):  # the page omits it
+                    cluster.holdings.saw_vacancy(name, index)
+        for lease in leases:
+            await deliver(_lease_info(lease, index))
+        if not (after := last):
             return
 
 
@@ -125,7 +136,7 @@ async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Aw
     async def read() -> None:
         nonlocal known, index, life
         response = await cluster.retry(request, partial(cluster.attempt, request), math.inf)
-        before, known = known, _read(response)
+        before, known = known, _read(cluster, response)
         index, life = known.index, response.life
         if before is None or (known.token, known.value) != (before.token, before.value):
             await deliver(known)
@@ -227,6 +238,8 @@ class Watch:
                     if entry_bytes > MAX_ENTRY:
                         raise Failure("a log entry has too many events")
                     if not field(data, "more", False):
+                        for event in entry:
+                            self._cluster.holdings.saw_event(event.kind, event.name, event.token, event.why)
                         for event in entry:
                             if event.kind in KINDS:
                                 await self._deliver(event)

@@ -1,0 +1,174 @@
+"""The program's side of holding leases: acquiring them, using them in a block, and releasing them.
+
+    new --acquire--> held --enter--> in a block --exit--> released
+                       +-------------release----------------^
+
+Grants are renewed only while their `Keeper` exists. The loop thread has only a weak reference to it. The
+strong reference belongs to the lease that `acquire` returns, or to the `with` statement. These races are possible:
+
+* A signal handler raises an exception at any point, so that no release is sent. The keeper then
+  disappears with the objects that the exception has unwound, and the grants expire.
+* A block begins as the client closes. The block registers first and then checks its grants, while `close`
+  ends the grants first and then looks for blocks. So either the block never runs, or `close` waits for it.
+"""
+
+import threading
+import weakref
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Self
+
+from .acquire import acquire_all
+from .config import Options
+from .engine import Call, Engine
+from .errors import Closed, LeaseLost, OutcomeUnknown
+from .interrupt import cancel_on_loss
+from .lease import INTERRUPTED, RELEASED, Grant, State, interruption
+from .session import Session
+from .threads import Threads, may_wait
+from .waiting import join, run, run_async
+
+
+class Keeper:
+    """An object whose existence shows that the program can still release some grants."""
+
+
+@dataclass(frozen=True)
+class Order:
+    """The validated arguments of a call that acquires leases."""
+
+    engine: Engine
+    names: Sequence[str]
+    options: Options
+    cancel: threading.Event | None = None
+
+
+class Tenure:
+    """Grants that the program holds, and releases together."""
+
+    threads: Threads  # is known once there are grants
+
+    def __init__(self, engine: Engine) -> None:
+        self.engine = engine
+        self.grants: list[Grant] = []
+        self.keeper: Keeper | None = Keeper()
+        self._guard: cancel_on_loss | None = None
+
+    def view(self, grant: Grant) -> "Tenure":
+        """Return a tenure of one of the grants that does not keep the grant alive."""
+        view = Tenure(self.engine)
+        view.threads, view.grants = self.threads, [grant]
+        return view
+
+    def _acquisition(self, order: Order) -> Call[list[Grant]]:
+        work = partial(acquire_all, names=order.names, options=order.options, keeper=weakref.ref(self.keeper))
+        return Call(work, undo=Session.start_release, wait=order.options.wait, overdue=OutcomeUnknown)
+
+    def acquire(self, order: Order) -> Self:
+        call = self._acquisition(order)
+        grants = run(self.engine, call, order.cancel)
+        assert call.threads is not None
+        self.threads, self.grants = call.threads, grants
+        return self
+
+    async def acquire_async(self, order: Order) -> Self:
+        call = self._acquisition(order)
+        grants = await run_async(self.engine, call, order.cancel)
+        assert call.threads is not None
+        self.threads, self.grants = call.threads, grants
+        return self
+
+    def start_release(self) -> list[Grant]:
+        """End the grants, and start their release. Return the grants whose release is worth waiting for.
+
+        This is not a `Call`, because it must also work while the client is closing. After a loss, the cluster
+        is often unreachable or the loop thread is blocked, and the news of the loss must not wait for either.
+        """
+        grants = [grant for grant in self.grants if not grant.inherited]
+        for grant in grants:
+            grant.end(RELEASED)
+        if grants:
+            self.threads.post(partial(self.threads.session.start_release, grants))
+        return [grant for grant in grants if grant.state() is State.RELEASED]
+
+    def release(self) -> None:
+        try:
+            grants = self.start_release()
+        except BaseException:  # from a signal handler; a second attempt saves the next holder from waiting for the TTL
+            self.start_release()
+            raise
+        if grants and may_wait():
+            with suppress(Closed, OutcomeUnknown):
+                run(self.engine, Call(partial(Session.release, grants=grants), overdue=self._unreleased))
+
+    async def release_async(self) -> None:
+        if grants := self.start_release():
+            with suppress(Closed, OutcomeUnknown):
+                await run_async(self.engine, Call(partial(Session.release, grants=grants), overdue=self._unreleased))
+
+    def _unreleased(self, why: str) -> OutcomeUnknown:
+        self.threads.warn(f"could not release {self.grants[0].name}, so it will end by its TTL: {why}")
+        return OutcomeUnknown(why)
+
+    def check(self) -> None:
+        for grant in self.grants:
+            grant.check()
+
+    def enter(self) -> None:
+        """Begin a block. Raise LeaseLost if a grant has ended since it was acquired."""
+        blocks = self.threads.session.blocks
+        if any(grant in blocks and not grant.ended() for grant in self.grants):
+            raise RuntimeError("a with block is already using this lease, and will release it")
+        try:
+            blocks.update(dict.fromkeys(self.grants, threading.get_ident()))
+            self.check()
+        except BaseException:
+            self.start_release()
+            raise
+
+    def enter_async(self) -> None:
+        """Begin a block that a loss cancels."""
+        guard = cancel_on_loss(self.grants)
+        self.enter()
+        self._guard = guard
+        guard.__enter__()
+
+    def exit(self, error: BaseException | None) -> None:
+        """End a block, which has raised `error`. Raise LeaseLost if that describes its end better."""
+        self.release()
+        if self.engine.closed:  # the program must not exit before the release is sent
+            close(self.engine)
+        self._raise_loss(error)
+
+    async def exit_async(self, error: BaseException | None) -> None:
+        guard, self._guard = self._guard, None
+        try:
+            if guard:
+                guard.__exit__(None, error, None)
+        finally:
+            await self.release_async()
+        self._raise_loss(error)
+
+    def _raise_loss(self, error: BaseException | None) -> None:
+        if error is None and (loss := interruption(self.grants)):
+            raise loss
+        if isinstance(error, BaseExceptionGroup) and error.split(self._is_own_loss)[1] is None:
+            while isinstance(error, BaseExceptionGroup):  # the tasks of a TaskGroup have noticed the loss first
+                error = error.exceptions[0]
+            raise error
+
+    def _is_own_loss(self, error: BaseException) -> bool:
+        return isinstance(error, LeaseLost) and any(grant.is_subject_of(error) for grant in self.grants)
+
+
+def close(engine: Engine) -> None:
+    """Close a client, and wait for that unless the current thread is inside one of its blocks."""
+    if threads := engine.close():
+        here = threading.get_ident()
+        own = [grant for grant, thread in threads.session.blocks.copy().items() if thread == here and grant.in_use()]
+        for grant in own:  # the caller or its signal handler is inside these blocks, so it cannot wait for them
+            grant.end(INTERRUPTED)
+        if not own and may_wait():
+            join(threads)

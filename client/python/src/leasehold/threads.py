@@ -1,0 +1,220 @@
+"""The background threads of a client.
+
+The *loop thread* runs the session, so renewals continue while the program blocks its own thread or event
+loop. The *watchdog* does no I/O. It ends each grant at its deadline even if the loop thread is blocked,
+and starts a thread for each callback of the program. A third thread logs, because a log handler may block.
+All are daemon threads, and nothing is released at exit, because other daemon threads may still be working.
+
+    running --close--------------------------------> releasing --> stopped
+    running --the client is garbage collected------> releasing --> stopped
+    running or releasing --the loop thread fails-----------------> stopped
+
+A collected client finishes the releases that it has begun, and leaves its other grants to expire. On every
+path, all grants end locally before the watchdog stops, so no callback is missed.
+"""
+
+import asyncio
+import logging
+import os
+import queue
+import sys
+import threading
+import weakref
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+from .config import Config
+from .errors import Closed, LeaseholdError
+from .lease import DROPPED, TICK, End, Grant, State, post
+from .session import Session
+from .tasks import first_of, now
+from .transport import Loop, Transport
+
+logger = logging.getLogger("leasehold")
+
+MAX_QUEUED_MESSAGES = 1000
+MIN_PATROL_INTERVAL = 0.005  # bounds the watchdog's work while many grants expire; less than any margin
+
+
+class Background(threading.Thread):
+    """A thread of a client. It must never wait for a call."""
+
+    def __init__(self, name: str, target: Callable[[], object]) -> None:
+        super().__init__(target=target, name=name, daemon=True)
+
+
+def may_wait() -> bool:
+    """Report whether the current thread may wait for a loop thread.
+
+    The garbage collector closes a generator that was abandoned inside a block. It may do so on a background
+    thread, or while the interpreter exits, when the loop thread no longer runs.
+    """
+    return not sys.is_finalizing() and not isinstance(threading.current_thread(), Background)
+
+
+def check_native_threads() -> None:
+    """Refuse to run if threads are greenlets. The program would see the client's event loop as its own."""
+    gevent, eventlet = sys.modules.get("gevent.monkey"), sys.modules.get("eventlet.patcher")
+    if (gevent and gevent.is_module_patched("threading")) or (eventlet and eventlet.is_monkey_patched("thread")):
+        raise LeaseholdError(
+            "leasehold needs native threads to renew leases, but gevent or eventlet has patched the threading module. "
+            "Use a worker that is based on threads or processes, or run the program under `leasehold exec`."
+        )
+
+
+class Worker:
+    """A thread that runs jobs in order."""
+
+    def __init__(self, name: str) -> None:
+        self.jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
+        self._thread = Background(name, self._run)
+        self._thread.start()
+
+    def _next_job(self) -> Callable[[], object] | None:
+        return self.jobs.get()
+
+    def _run(self) -> None:
+        while job := self._next_job():
+            with suppress(Exception):  # a log handler has failed, so there is nowhere to report that
+                job()
+            del job  # it may refer to the client, which could then never be collected
+
+    def stop(self) -> None:
+        self.jobs.put(None)
+        self._thread.join(1)  # a log handler may be blocked
+
+
+class Watchdog(Worker):
+    """A worker that also looks at the deadlines of all grants, between its jobs."""
+
+    def __init__(self, grants: dict[str, Grant], clock: Callable[[], float]) -> None:
+        self._grants = grants
+        self._clock = clock
+        self._due = 0.0  # the time of the next look; only the watchdog's thread uses it
+        super().__init__("leasehold-watchdog")
+
+    def watch(self, grant: Grant) -> None:
+        """Make sure that the next look is no later than the deadline of a new grant."""
+
+        def advance() -> None:
+            self._due = min(self._due, grant.deadline)
+
+        self.jobs.put(advance)
+
+    def _next_job(self) -> Callable[[], object] | None:
+        while True:
+            if self._clock() >= self._due:
+                deadlines = [grant.deadline for grant in self._grants.copy().values() if not grant.ended()]
+                self._due = min([self._clock() + TICK, *deadlines])
+            with suppress(queue.Empty):
+                return self.jobs.get(timeout=max(self._due - self._clock(), MIN_PATROL_INTERVAL))
+
+
+class Threads:
+    """A session and the threads that serve it, for as long as `owner` exists."""
+
+    def __init__(self, config: Config, holder: str, owner: object) -> None:
+        self.pid = os.getpid()
+        self.loop = Loop()
+        self.loop.set_debug(False)
+        self.session = Session(config, holder, Transport(config), self.warn)
+        self.beats = 0  # rises at least once per tick, unless the loop thread is blocked
+        self.stopped = False
+        self._failure = ""  # why the loop thread has died
+        self._owner = weakref.ref(owner)
+        self._stop = self.loop.create_future()
+        self._log = Worker("leasehold-log")
+        self.watchdog = Watchdog(self.session.grants, self.loop.time)
+        self.loop_thread = Background("leasehold", self._run_loop)
+        _running.add(self)
+        self.loop_thread.start()
+
+    def post(self, callback: Callable[[], object]) -> None:
+        """Run a callback on the loop thread."""
+        if os.getpid() == self.pid:
+            post(self.loop, callback)
+
+    def defer(self, callback: Callable[[], object]) -> None:
+        """Run a callback of the program on a thread of its own."""
+
+        def run() -> None:
+            try:
+                callback()
+            except Exception:
+                logger.exception("a callback has failed")
+
+        def start() -> None:  # starting a thread blocks for a moment
+            try:
+                threading.Thread(target=run, name="leasehold-callback", daemon=True).start()
+            except RuntimeError as error:
+                self.warn(f"could not start a thread for a callback: {error}")
+
+        self.watchdog.jobs.put(start)
+
+    def warn(self, message: str, error: BaseException | None = None) -> None:
+        """Log a message without blocking."""
+        if self._log.jobs.qsize() < MAX_QUEUED_MESSAGES:
+            self._log.jobs.put(partial(logger.warning, "%s", message, exc_info=error))
+
+    def closed_error(self) -> Closed:
+        """Return the error for a call that the loop thread will not complete."""
+        return Closed(f"the client is closed, because {self._failure}") if self._failure else Closed()
+
+    @property
+    def stopping(self) -> bool:
+        return self._stop.done()
+
+    def stop(self) -> None:
+        """Begin to close the session. Calling this again has no effect."""
+        self.post(self._stop.cancel)
+
+    def _beat(self) -> None:
+        self.beats += 1
+        self.loop.call_later(TICK / 2, self._beat)  # this also lets overdue timers fire soon after a suspension
+
+    async def _serve(self) -> None:
+        self._beat()
+        while not self._stop.done():
+            await first_of([self._stop], now() + TICK)
+            if not self._stop.done() and self._owner() is None:
+                self._end_grants(DROPPED)
+                break
+        await self.session.close()
+
+    def _end_grants(self, end: End) -> None:
+        grants = self.session.grants
+        while grants:
+            grants.popitem()[1].end(end)
+
+    def _run_loop(self) -> None:
+        try:
+            with asyncio.Runner(loop_factory=lambda: self.loop) as runner:
+                try:
+                    runner.run(self._serve())
+                except BaseException as error:
+                    self._failure = f"its background thread has failed with {error!r}"
+                    self.stopped = True
+                    self._end_grants(End(State.LOST, "the background thread of its client has failed"))
+                    self.warn(str(self.closed_error()), error)
+                    self.session.transport.close()
+        finally:
+            self.stopped = True
+            self.watchdog.stop()
+            self._log.stop()
+            _running.discard(self)
+
+
+_running: set[Threads] = set()
+_inherited: list[Threads] = []  # keeps the parent's objects from being finalized in a forked child
+
+
+def _after_fork() -> None:
+    while _running:  # a grandchild must not do this again, because the child may have reused the descriptors
+        _inherited.append(threads := _running.pop())
+        with suppress(OSError):
+            threads.session.transport.disown()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
