@@ -11,11 +11,10 @@ import (
 
 	"leasehold/client"
 	"leasehold/internal/oserr"
-	"leasehold/supervise"
 )
 
 func (p *program) electCommand() *urfave.Command {
-	f := &runFlags{access: newAccess(), ttl: defaultTTL}
+	f := newRunFlags()
 	return &urfave.Command{
 		Name:  "elect",
 		Usage: "compete with other clients for a lease, and run a command whenever this client holds it",
@@ -64,7 +63,7 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 	var stopped error // the outcome of the command, which is returned if a signal stopped the election
 	err = cl.Elect(ctx, name, options, func(_ context.Context, l *client.Lease) error {
 		fmt.Fprintf(p.stderr, "leasehold: leading %s with token %d\n", l.Name(), l.Token())
-		result, err := supervise.Run(l, p.signals, command)
+		result, err := p.runJob(l, command, f)
 		switch {
 		case err != nil:
 			return err

@@ -19,7 +19,12 @@ type runFlags struct {
 	*access
 	holder, value        string
 	ttl, wait, lockDelay millis
+	grace                millisOrZero
 	observe              bool // elect only
+}
+
+func newRunFlags() *runFlags {
+	return &runFlags{access: newAccess(), ttl: defaultTTL, grace: millisOrZero{millis(supervise.DefaultGrace.Milliseconds())}}
 }
 
 // flags returns the flags. withoutWait describes what the command does if --wait is not given.
@@ -30,6 +35,7 @@ func (f *runFlags) flags(withoutWait string) []urfave.Flag {
 		waitFlag(&f.wait, withoutWait),
 		valueFlag(&f.value),
 		lockDelayFlag(&f.lockDelay),
+		&urfave.GenericFlag{Name: "grace", Value: &f.grace, Usage: "after the command has exited, keep the lease for up to `DURATION` while its remaining processes finish"},
 	}, f.access.flags()...)
 }
 
@@ -42,8 +48,11 @@ const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEH
 LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A signal that is sent only
 to leasehold is forwarded to COMMAND. A signal from the terminal, such as Ctrl-C, reaches
 COMMAND directly and is not sent again. A second SIGTERM or SIGINT kills all of COMMAND's
-processes. When COMMAND exits, leasehold kills any processes that COMMAND left behind, and
-then releases the lease.
+processes.
+
+When COMMAND exits, leasehold keeps the lease until COMMAND's remaining processes have
+finished. If that takes longer than --grace, they get SIGTERM, and SIGKILL 2s later, and
+leasehold prints a message. Ctrl-C or SIGTERM ends the grace period early.
 
 If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
 early enough to be gone before the lease expires. If leasehold itself is paused or killed, a
@@ -56,12 +65,12 @@ service starts for COMMAND (systemd-run, at, docker). Only a resource that check
 token can reject that work.`
 
 func (p *program) execCommand() *urfave.Command {
-	f := &runFlags{access: newAccess(), ttl: defaultTTL}
+	f := newRunFlags()
 	return &urfave.Command{
 		Name:      "exec",
 		Usage:     "run a command while holding a lease",
 		UsageText: "leasehold exec [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]",
-		Description: `Acquires the lease NAME, runs COMMAND, and renews the lease until COMMAND exits.
+		Description: `Acquires the lease NAME, runs COMMAND, and renews the lease until COMMAND has finished.
 
 ` + supervisionHelp + `
 
@@ -92,7 +101,7 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 	}
 	l, err := cl.Acquire(c.Context, name, f.options())
 	if err == nil {
-		err = p.runOnce(l, command)
+		err = p.runOnce(l, command, f)
 	}
 	if err == nil {
 		return cl.Close()
@@ -101,9 +110,18 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 	return runError(err)
 }
 
+// runJob runs a command under a lease, and reports any processes that had to be cut off.
+func (p *program) runJob(l *client.Lease, command []string, f *runFlags) (supervise.Result, error) {
+	result, err := supervise.RunWithGrace(l, p.signals, command, f.grace.duration())
+	if result.CutOff != "" {
+		fmt.Fprintf(p.stderr, "leasehold: %s\n", result.CutOff)
+	}
+	return result, err
+}
+
 // runOnce runs a command under a lease, and then releases the lease.
-func (p *program) runOnce(l *client.Lease, command []string) error {
-	result, err := supervise.Run(l, p.signals, command)
+func (p *program) runOnce(l *client.Lease, command []string, f *runFlags) error {
+	result, err := p.runJob(l, command, f)
 	if err != nil {
 		return err
 	}

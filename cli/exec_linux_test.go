@@ -35,6 +35,8 @@ func TestExec_Codes(t *testing.T) {
 		{"taken -- true", 75},
 		{"--wait 50ms taken -- true", 75},
 		{"--ttl 1ms a -- true", 2},
+		{"--grace -1s a -- true", 2},
+		{"--grace 5 a -- true", 2},
 		{"--server " + dead(t) + " --timeout 100ms a -- true", 125},
 		{"a", 2},
 		{"a true", 2},
@@ -122,7 +124,7 @@ func TestExec_SignalAtAnyMoment(t *testing.T) {
 	started, usual := 0, 30*time.Millisecond // about what it takes until the command runs
 	for round := range rounds {
 		sig := supervise.StopSignals[round%len(supervise.StopSignals)]
-		p := launch(t, s.address, "exec", "--ttl", "1h", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
+		p := launch(t, s.address, "exec", "--ttl", "1h", "--grace", "0", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
 		elapse(randomDelay(random, 2*usual))
 		p.signal(t, sig)
 		code := p.code(t)
@@ -234,18 +236,6 @@ func TestExec_SameSignalTwice(t *testing.T) {
 	if code := p.code(t); code != 128+int(syscall.SIGINT) {
 		t.Errorf("exit code %d", code)
 	}
-	s.wasReleased(t, "a")
-}
-
-// What a command leaves behind in its group does not outlive it.
-func TestExec_LeavesNothingBehind(t *testing.T) {
-	t.Parallel()
-	s := alone(t)
-	p := launch(t, s.address, "exec", "a", "--", "sh", "-c", "trap '' TERM; sleep 100 & exit 3")
-	if code := p.code(t); code != 3 {
-		t.Errorf("exit code %d", code)
-	}
-	p.allGone(t, soon())
 	s.wasReleased(t, "a")
 }
 

@@ -56,7 +56,7 @@ func startRunaway(t *testing.T, s *server, kind string, ttl time.Duration) runaw
 	t.Cleanup(func() { trace.Close() })
 	name := strings.ReplaceAll(kind, " ", "-")
 	script := `exec 9>"$0"; trap "exit 3" USR1; ` + runaways[kind] + ` & while :; do sleep 0.02; done`
-	r := runaway{launch(t, s.address, "exec", "--ttl", ttl.String(), name, "--", "sh", "-c", script, pipe), name, trace}
+	r := runaway{launch(t, s.address, "exec", "--ttl", ttl.String(), "--grace", "100ms", name, "--", "sh", "-c", script, pipe), name, trace}
 	r.line(t)
 	outside := func(pid int) bool { return groupOf(pid) != r.cmd.Process.Pid }
 	s.until(t, "the guard has left the group", func() bool { return outside(r.guard(t)) })
@@ -250,7 +250,7 @@ func TestExec_SparesWhatIsNotTheCommands(t *testing.T) {
 	const daemon = `sleep 100 & echo $!; (until [ -e "$1" ]; do sleep 0.01; done; setsid sleep 100 & echo $!) &`
 	for end, want := range map[string]int{"exit 3": 3, "kill -9 $PPID": 137} { // the guard is its parent
 		begun := filepath.Join(t.TempDir(), "begun")
-		script := daemon + ` exec "$0" exec a -- sh -c '(setsid sleep 100 &); touch "$0"; sleep 0.3; ` + end + `' "$1"`
+		script := daemon + ` exec "$0" exec --grace 0 a -- sh -c '(setsid sleep 100 &); touch "$0"; sleep 0.3; ` + end + `' "$1"`
 		p := launchCommand(t, asLeasehold(s.address), "sh", "-c", script, os.Args[0], begun)
 		for _, which := range []string{"was there before", "became an orphan"} {
 			pid, err := strconv.Atoi(p.line(t))

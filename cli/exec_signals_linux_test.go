@@ -17,7 +17,7 @@ var signalled = flag.Int("signalled", 40, "how many programs TestExec_GroupSigna
 
 // counting is a command that says which signals it gets, and ends with a USR2. Its loop
 // needs no children, which would get the signals of the group too.
-const counting = `trap 'echo INT' INT; trap 'echo TERM' TERM; trap 'echo HUP' HUP; trap 'exit 6' USR2; ` +
+const counting = `trap 'echo INT' INT; trap 'echo TERM' TERM; trap 'echo HUP' HUP; trap 'echo USR1' USR1; trap 'exit 6' USR2; ` +
 	`exec 8<>"$0"; echo up; while :; do read -t 0.05 a <&8; done`
 
 // A signal reaches the command once, whether it was for the whole group or for exec alone,
@@ -32,6 +32,8 @@ func TestExec_SignalsOnce(t *testing.T) {
 		}
 		p := launch(t, s.address, "exec", "a", "--", "bash", "-c", counting, fifo)
 		p.line(t)
+		p.signal(t, syscall.SIGUSR1)
+		p.line(t) // exec has now seen the command start
 		want := []syscall.Signal{syscall.SIGHUP, syscall.SIGTERM}
 		to := p.cmd.Process.Pid
 		if group {
@@ -85,7 +87,7 @@ func TestExec_GroupSignalAtAnyMoment(t *testing.T) {
 		if sig == syscall.SIGHUP {
 			command = "exec" // without a terminal, elect ignores HUP until its command starts
 		}
-		p := launch(t, s.address, command, "--ttl", "1h", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
+		p := launch(t, s.address, command, "--ttl", "1h", "--grace", "0", "a", "--", "sh", "-c", "echo up; sleep 100 & wait")
 		elapse(randomDelay(random, 2*usual))
 		if err := syscall.Kill(-p.cmd.Process.Pid, sig); err != nil {
 			t.Fatal(err)

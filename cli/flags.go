@@ -92,6 +92,21 @@ func (m millis) String() string {
 
 func (m millis) duration() time.Duration { return time.Duration(m) * time.Millisecond }
 
+// millisOrZero is the value of a duration flag that also accepts 0.
+type millisOrZero struct{ millis }
+
+func (m *millisOrZero) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	switch {
+	case err == nil && d < 0:
+		return errors.New("must not be negative")
+	case err == nil && d == 0:
+		m.millis = 0
+		return nil
+	}
+	return m.millis.Set(text)
+}
+
 // token is the value of a flag for a fencing token. It is always decimal, whereas the library would
 // parse 010 as 8.
 type token uint64

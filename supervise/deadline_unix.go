@@ -24,25 +24,28 @@ const (
 	guardShare = 40
 )
 
-// enforce ends the command in time if its lease is lost or about to be. It returns when to
-// look again, and whether the guard is late: it should have killed all by now.
+// enforce ends the job in time if its lease is lost or about to be, or if its grace period has
+// ended. It returns when to look again, and whether the guard should have killed all by now.
 func (j *job) enforce(now time.Time) (next time.Time, late bool) {
 	ttl, end := j.lease.TTL(), j.lease.Deadline()
 	next = now.Add(max(min(ttl/killShare, time.Second), 5*time.Millisecond))
-	if j.lost == nil && !j.ended {
+	if j.lost == nil && !j.finished {
 		if err := j.lease.Err(); err != nil {
-			j.terminate(now, err)
+			j.lose(now, err)
 		} else if risk := end.Add(-ttl / termShare); !now.Before(risk) {
-			j.terminate(now, j.renewalError())
-		} else if risk.Before(next) {
-			next = risk
+			j.lose(now, j.renewalError())
+		} else {
+			next = earlier(risk, next)
 		}
 	}
 	if j.killed.IsZero() {
-		if j.lost != nil && !now.Before(j.killAt) {
+		next = j.enforceGrace(now, next)
+		switch {
+		case j.killAt.IsZero():
+		case now.Before(j.killAt):
+			next = earlier(j.killAt, next)
+		default:
 			j.kill()
-		} else if j.lost != nil && j.killAt.Before(next) {
-			next = j.killAt
 		}
 		return next, false
 	}
@@ -51,10 +54,7 @@ func (j *job) enforce(now time.Time) (next time.Time, late bool) {
 		timeout = min(ttl/guardShare, guardTimeout)
 	}
 	end = j.killed.Add(timeout)
-	if end.Before(next) {
-		next = end
-	}
-	return next, !now.Before(end)
+	return earlier(end, next), !now.Before(end)
 }
 
 // renewalError is why a command is ended before its lease is lost.
@@ -66,15 +66,22 @@ func (j *job) renewalError() error {
 	return err
 }
 
-// terminate asks all processes of the command to end. They have a fifth of the TTL, less
-// if the deadline is nearer.
-func (j *job) terminate(now time.Time, why error) {
-	j.lost = why
+// lose terminates a job whose lease is lost or about to be lost. Its processes have a fifth of the
+// TTL, or less if the deadline is nearer.
+func (j *job) lose(now time.Time, why error) {
+	j.lost, j.lostInGrace = why, j.ended()
 	ttl := j.lease.TTL()
-	j.killAt = j.lease.Deadline().Add(-ttl / killShare)
-	if soon := now.Add(ttl/termShare - ttl/killShare); soon.Before(j.killAt) {
-		j.killAt = soon
+	j.terminate(earlier(j.lease.Deadline().Add(-ttl/killShare), now.Add(ttl/termShare-ttl/killShare)))
+}
+
+// terminate sends TERM to all processes of the job, unless it has done so before, and ensures that
+// KILL follows no later than killAt.
+func (j *job) terminate(killAt time.Time) {
+	if !j.killAt.IsZero() {
+		j.killAt = earlier(j.killAt, killAt)
+		return
 	}
+	j.killAt = killAt
 	j.order(orderAll, int64(syscall.SIGTERM))
 	j.order(orderAll, int64(syscall.SIGCONT)) // one that is stopped would not see it
 	j.resumeHelpers()

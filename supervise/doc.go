@@ -2,16 +2,17 @@
 // still alive when the lease could be granted to another holder. It implements leasehold exec and
 // leasehold elect.
 //
-// Start reading at [Run] in job_unix.go. deadline_unix.go decides when to terminate the command
-// before the lease is lost. A job is the command together with all processes that it starts. Two
-// helper processes, the monitor and the guard, watch over each job:
+// Start reading at run in job_unix.go. deadline_unix.go decides when to terminate the command
+// before the lease is lost. A job is the command together with all processes that it starts, and
+// grace_unix.go lists its states. Two helper processes, the monitor and the guard, watch over each
+// job:
 //
 //	the caller: a shell, a script, make, cron, systemd
 //	  └─ leasehold exec ────── renews the lease and sends each new deadline to the guard
 //	       └─ monitor ──────── detects signals that are sent to the whole process group; kills
 //	            │              the remaining processes if the guard is killed
-//	            └─ guard ───── kills all its descendants when the command has exited, when the
-//	                 │         latest deadline has passed, or when exec has died
+//	            └─ guard ───── kills all its descendants when exec orders it, when the latest
+//	                 │         deadline has passed, or when exec has died
 //	                 └─ the command
 //
 // Every process except the guard is in the caller's process group, as if the caller had started the
@@ -34,11 +35,12 @@
 //
 // # Termination
 //
-// Each process waits for its children. When the command has exited, the guard kills the rest of the
-// job, and exec releases the lease. Exec then terminates in the same way as the command: with the
-// same exit code, or by the same signal. A shell uses that status to decide whether Control-C
-// should also abort its script. For the same reason, all other leasehold commands clean up after a
-// signal and then terminate by that signal (see [EndBy]).
+// Each process waits for its children. When the command has exited, the rest of the job has a grace
+// period to finish, after which it is terminated. When no process is left, exec releases the lease.
+// Exec then terminates in the same way as the command: with the same exit code, or by the same
+// signal. A shell uses that status to decide whether Control-C should also abort its script. For
+// the same reason, all other leasehold commands clean up after a signal and then terminate by that
+// signal (see [EndBy]).
 //
 // The monitor and the guard exist because exec itself may be stopped or killed while the command
 // continues. A parent-death signal alone would reach only the command's first process, and would

@@ -1,7 +1,9 @@
 package supervise
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -45,6 +47,19 @@ func ownGroup() group {
 // its own it is also no parent from whose sight a shell's job could be continued: the system
 // stops a group at a Control-Z only if it has one.
 func (g *guard) leaveGroup() { _, _ = unix.Setsid() }
+
+// processes lists the live processes of the job.
+func (g *guard) processes() (live []process) {
+	for _, pid := range proctree.Descendants(os.Getpid()) {
+		if name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); err == nil && !proctree.Exiting(pid) {
+			live = append(live, process{pid, strings.TrimSuffix(string(name), "\n")})
+		}
+	}
+	return live
+}
+
+// waitForOrphans has nothing to wait for, because the guard adopts and reaps all orphans.
+func (g *guard) waitForOrphans() {}
 
 // signalGroup sends a signal to the command, and to those of its processes that are in its
 // group.

@@ -53,6 +53,16 @@ func ownGroup() group { return group{} }
 
 func (g *guard) leaveGroup() {}
 
+// waitForOrphans returns when the guard is the last process of its group.
+func (g *guard) waitForOrphans() {
+	for len(g.processes()) > 0 {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
+// awaitDelivery cannot see the signals that are pending, so only groupDelay allows for them.
+func awaitDelivery(syscall.Signal) {}
+
 // signalGroup sends a signal to the group, and to the command if it has left it.
 func (g *guard) signalGroup(sig syscall.Signal) {
 	_ = syscall.Kill(0, sig)

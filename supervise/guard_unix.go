@@ -18,7 +18,7 @@ type guard struct {
 	origin  group // of the command, and of this process until it has started that
 	command *exec.Cmd
 	reports *os.File
-	ended   chan struct{} // closed when the command has ended, which was reported
+	ended   chan struct{} // closed when the command has ended
 	empty   chan struct{} // closed when no process is left
 }
 
@@ -59,6 +59,9 @@ func Guard(signals *Signals, args []string) error {
 	}
 	g.leaveGroup()
 	g.handleOrders(orders, deadline, bootTime)
+	if closed(g.empty) {
+		message{word: reportFinished}.send(g.reports)
+	}
 	if g.killAll() {
 		message{word: reportGone}.send(g.reports)
 	}
@@ -123,30 +126,30 @@ func isText(name string) bool {
 	return err == nil && bytes.IndexByte(line, 0) < 0
 }
 
-// reap returns when this process has no more children. Then it has no descendants either:
-// each orphan would be its child.
+// reap returns when no process of the job is left.
 func (g *guard) reap() {
 	defer close(g.empty)
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, 0, nil)
 		if errors.Is(err, syscall.ECHILD) {
+			g.waitForOrphans()
 			return
 		}
 		if pid == g.command.Process.Pid && (status.Exited() || status.Signaled()) {
+			close(g.ended) // before exec can respond to the report
 			message{word: reportEnded, number: int64(status)}.send(g.reports)
-			close(g.ended)
 		}
 	}
 }
 
-// handleOrders returns when all is to be killed: the command has ended, or the last deadline
-// has passed, or there are no more orders.
+// handleOrders returns when no process is left, or when all processes must be killed because the
+// last deadline has passed or there are no more orders.
 func (g *guard) handleOrders(orders <-chan message, deadline time.Duration, now func() time.Duration) {
 	for {
 		// A timer may be late, after a pause for example. So after each wait it is the
 		// clock that decides. But if it was this process alone that was paused, a newer
-		// deadline lies in the pipe, or the command has ended long ago.
+		// deadline lies in the pipe, or the job has ended long ago.
 		left := deadline - now()
 		select {
 		case <-time.After(min(max(left, readTime), wakePeriod)):
@@ -154,7 +157,7 @@ func (g *guard) handleOrders(orders <-chan message, deadline time.Duration, now 
 				message{word: reportLate}.send(g.reports)
 				return
 			}
-		case <-g.ended:
+		case <-g.empty:
 			return
 		case order, more := <-orders:
 			if !more {
@@ -166,8 +169,21 @@ func (g *guard) handleOrders(orders <-chan message, deadline time.Duration, now 
 			case orderForward:
 				g.signalGroup(syscall.Signal(order.number))
 			case orderAll:
-				g.signalAll(syscall.Signal(order.number))
+				sig := syscall.Signal(order.number)
+				if sig == syscall.SIGTERM && closed(g.ended) {
+					message{word: reportLeft, text: describe(g.processes())}.send(g.reports)
+				}
+				g.signalAll(sig)
 			}
 		}
+	}
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }

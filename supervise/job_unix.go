@@ -37,20 +37,30 @@ type job struct {
 	deadline    time.Time      // the last one that the guard was sent
 	suspended   time.Duration  // suspendedTime when that deadline was sent
 
-	ended    bool // the command, with status
-	status   syscall.WaitStatus
-	late     bool           // the guard has killed it without an order
-	gone     bool           // no process is left, as guard or monitor has seen
-	stop     syscall.Signal // that has asked the command to end, 0 if none has
-	stopTime time.Time      // when it came
-	lost     error          // why it is being ended
-	killAt   time.Time      // and when to kill it
-	killed   time.Time      // when the guard began to kill, as far as is known
+	grace time.Duration // how long other processes may outlive the command; see grace_unix.go
+
+	// What the helpers have reported.
+	endTime  time.Time          // when the command's exit was reported, zero until then
+	status   syscall.WaitStatus // of the command
+	left     string             // names the processes that were sent TERM after the command's exit
+	finished bool               // every process has ended without a KILL
+	late     bool               // the guard has killed the job without an order
+	gone     bool               // no process is left
+
+	// What exec has decided.
+	stop        syscall.Signal // the first INT or TERM that was forwarded, or 0
+	stopTime    time.Time      // when that signal arrived
+	interrupted syscall.Signal // the signal that ended the grace period, or 0
+	lost        error          // why the lease counts as lost, or nil
+	lostInGrace bool           // the command had exited before lost was set
+	killAt      time.Time      // when KILL is due, zero until TERM is sent
+	killed      time.Time      // when the guard began to kill, as far as is known
 }
 
-// Run runs a command while a lease is held. It returns when the command and all processes that it
-// started have ended. An error means that the command was not started.
-func Run(l *client.Lease, signals *Signals, command []string) (Result, error) {
+// ended reports whether the command has exited. Other processes of the job may still be running.
+func (j *job) ended() bool { return !j.endTime.IsZero() }
+
+func run(l *client.Lease, signals *Signals, command []string, grace time.Duration) (Result, error) {
 	arriving, err := signals.jobStarts()
 	if err != nil {
 		return Result{}, err
@@ -65,8 +75,9 @@ func Run(l *client.Lease, signals *Signals, command []string) (Result, error) {
 		return Result{}, err
 	}
 	defer j.close()
+	j.grace = grace
 	result := j.wait(arriving)
-	if result.Lost != nil {
+	if result.Lost != nil || result.CutOff != "" {
 		terminal.restore()
 	}
 	return result, nil
@@ -88,9 +99,12 @@ func (j *job) wait(arriving <-chan syscall.Signal) Result {
 				reports = nil
 			}
 		case sig := <-arriving:
-			if time.Since(started) < repeatWindow {
+			switch {
+			case time.Since(started) < repeatWindow:
 				j.forward(sig) // the group may have got it before the command was there
-			} else {
+			case j.endsGrace(sig) && time.Since(j.endTime) > repeatWindow:
+				j.forward(sig) // it makes no difference who else has received it
+			default:
 				j.askMonitor(sig)
 			}
 		case <-leaseOver:
@@ -147,7 +161,13 @@ func (j *job) record(report message) {
 		j.forward(syscall.Signal(report.number))
 		return
 	case reportEnded:
-		j.ended, j.status = true, syscall.WaitStatus(report.number)
+		j.endTime, j.status = time.Now(), syscall.WaitStatus(report.number)
+		return
+	case reportLeft:
+		j.left = report.text
+		return
+	case reportFinished:
+		j.finished = true
 	default:
 		return
 	}
@@ -157,13 +177,21 @@ func (j *job) record(report message) {
 }
 
 func (j *job) result() Result {
+	if j.lostInGrace && j.finished && j.left == "" {
+		j.lost = nil // the job was complete before TERM could be sent
+	}
 	if j.lost == nil {
 		j.lost = j.lease.Err() // perhaps unnoticed
 	}
 	if j.lost == nil && j.late {
 		j.lost = j.renewalError() // this process was stopped or starved meanwhile
 	}
-	return Result{Status: StatusOf(j.status), Lost: j.lost, Gone: j.gone}
+	result := Result{Status: StatusOf(j.status), Lost: j.lost, Gone: j.gone, CutOff: j.cutOff()}
+	if result.Code == 0 && j.interrupted != 0 && result.CutOff != "" {
+		// An interrupted job has not succeeded, and Control-C must abort the caller's script.
+		result.Status = Status{Code: ExitSignal + int(j.interrupted), Signal: j.interrupted}
+	}
+	return result
 }
 
 // askMonitor asks whether a signal was for this process alone. If so, a report says it.
@@ -171,7 +199,7 @@ func (j *job) askMonitor(sig syscall.Signal) {
 	message{word: askAlone, number: int64(sig)}.offer(j.questions)
 }
 
-// forward sends a signal on to the command.
+// forward sends a signal on to the command, or ends the grace period if the command has exited.
 func (j *job) forward(sig syscall.Signal) {
 	if sig == syscall.SIGINT || sig == syscall.SIGTERM {
 		switch now := time.Now(); {
@@ -183,6 +211,10 @@ func (j *job) forward(sig syscall.Signal) {
 			j.kill()
 			return
 		}
+	}
+	if j.endsGrace(sig) {
+		j.interrupt(sig)
+		return
 	}
 	j.order(orderForward, int64(sig))
 	if slices.Contains(StopSignals, sig) {

@@ -33,9 +33,11 @@ const (
 	// Reports of the guard.
 	reportStarting = "starting" // the command may run from now on; number is the guard's process
 	reportStarted  = "started"
-	reportFailed   = "failed" // the command cannot be run: exit code and why
-	reportLate     = "late"   // the time has come, all is being killed
-	reportEnded    = "ended"  // the command has ended: its wait status
+	reportFailed   = "failed"   // the command cannot be run: exit code and why
+	reportLate     = "late"     // the time has come, all is being killed
+	reportEnded    = "ended"    // the command has ended: its wait status
+	reportLeft     = "left"     // text names the processes that outlived the command and are now sent TERM
+	reportFinished = "finished" // every process has ended without a KILL
 
 	// Reports of the monitor.
 	reportAlone = "alone" // signal number was for exec alone

@@ -4,25 +4,32 @@ package supervise
 
 import (
 	"os"
+	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 )
 
-// groupDelay is how long a signal may take from one process of a group to the next.
+// groupDelay is how long a sender may take from exec to the monitor if it signals them one after the
+// other, as systemd and timeout(1) do. A signal to the group needs no delay on Linux, where it
+// reaches the younger process first.
 const groupDelay = 20 * time.Millisecond
 
 // monitor is the helper process between exec and the guard.
 type monitor struct {
-	signals  <-chan syscall.Signal
-	received map[syscall.Signal]time.Time // when each came last
+	signals  chan os.Signal
+	received map[os.Signal]time.Time // when each came last
 }
 
 // Monitor is the main function of the monitor process, and returns the status with which that
 // process should end. args are the arguments from the job.
 func Monitor(signals *Signals, args []string) (Status, error) {
 	signals.Forward()
-	arriving, err := signals.jobStarts()
-	if err != nil {
+	// The monitor has its own channel, because it could not tell whether a signal is still on its
+	// way through the goroutine of Signals.
+	m := &monitor{make(chan os.Signal, 16), make(map[os.Signal]time.Time)}
+	notify(m.signals, slices.Concat(StopSignals, forwarded)...)
+	if _, err := signals.jobStarts(); err != nil {
 		return Status{}, err
 	}
 	pipes, command, err := helperArguments(args, 3)
@@ -45,7 +52,6 @@ func Monitor(signals *Signals, args []string) (Status, error) {
 		defer close(ended)
 		_ = guard.Wait()
 	}()
-	m := &monitor{arriving, make(map[syscall.Signal]time.Time)}
 	m.answer(receive(pipes[0]), pipes[2], ended)
 	if killRemaining(guard.Process.Pid) {
 		message{word: reportGone}.send(pipes[2])
@@ -77,16 +83,21 @@ func (m *monitor) answer(questions <-chan message, reports *os.File, ended <-cha
 	}
 }
 
-// receives reports whether this process, too, has just got a signal, or gets it now.
+// receives reports whether this process has just received sig too. On a busy machine the signal can
+// take any time to reach the channel, so receives waits for each step of the delivery.
 func (m *monitor) receives(sig syscall.Signal) bool {
-	late := time.After(groupDelay)
-	for time.Since(m.received[sig]) > repeatWindow {
-		select {
-		case other := <-m.signals:
-			m.received[other] = time.Now()
-		case <-late:
-			return false
-		}
+	if time.Since(m.received[sig]) <= repeatWindow {
+		return true
 	}
-	return true
+	asked := time.Now()
+	time.Sleep(groupDelay)
+	awaitDelivery(sig)
+	// Stop returns only after the signals that Go's handler has seen are in their channels.
+	barrier := make(chan os.Signal, 1)
+	signal.Notify(barrier, sig)
+	signal.Stop(barrier)
+	for len(m.signals) > 0 {
+		m.received[<-m.signals] = time.Now()
+	}
+	return m.received[sig].After(asked)
 }

@@ -58,7 +58,7 @@ func NewSignals(ctx context.Context) (context.Context, *Signals) {
 
 // Catch starts handling the signals of this process.
 func (s *Signals) Catch() {
-	s.notify(StopSignals...)
+	notify(s.arriving, StopSignals...)
 	if quit.Release() {
 		s.arriving <- syscall.SIGQUIT
 	}
@@ -74,10 +74,10 @@ func (s *Signals) Catch() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }
 
-func (s *Signals) notify(all ...syscall.Signal) {
+func notify(to chan<- os.Signal, all ...syscall.Signal) {
 	for _, sig := range all {
 		if !signal.Ignored(sig) { // as under nohup, or in a job that a script runs in the background
-			signal.Notify(s.arriving, sig)
+			signal.Notify(to, sig)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (s *Signals) forward(more ...syscall.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forwards = true
-	s.notify(more...)
+	notify(s.arriving, more...)
 }
 
 // jobStarts returns the signals for a job that is about to be started. It refuses if a

@@ -5,6 +5,7 @@ package supervise
 import (
 	"errors"
 	"syscall"
+	"time"
 
 	"leasehold/client"
 )
@@ -13,8 +14,9 @@ var forwarded []syscall.Signal
 
 var errNoGroups = errors.New("exec and elect require an operating system with process groups")
 
-// Run is not supported on this platform.
-func Run(*client.Lease, *Signals, []string) (Result, error) { return Result{}, errNoGroups }
+func run(*client.Lease, *Signals, []string, time.Duration) (Result, error) {
+	return Result{}, errNoGroups
+}
 
 // Monitor is not supported on this platform.
 func Monitor(*Signals, []string) (Status, error) { return Status{}, errNoGroups }

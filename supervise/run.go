@@ -6,7 +6,26 @@ import (
 	"io/fs"
 	"os/exec"
 	"syscall"
+	"time"
+
+	"leasehold/client"
 )
+
+// DefaultGrace is the grace period of [Run].
+const DefaultGrace = 5 * time.Second
+
+// Run is [RunWithGrace] with the default grace period.
+func Run(l *client.Lease, signals *Signals, command []string) (Result, error) {
+	return RunWithGrace(l, signals, command, DefaultGrace)
+}
+
+// RunWithGrace runs a command while a lease is held. It returns when the command and all processes
+// that it started have ended. Processes that outlive the command by more than grace are terminated.
+// An error means that the command was not started, which is always the case on systems other than
+// Unix.
+func RunWithGrace(l *client.Lease, signals *Signals, command []string, grace time.Duration) (Result, error) {
+	return run(l, signals, command, grace)
+}
 
 // Status describes how a process ended, using the conventions of a shell.
 type Status struct {
@@ -20,8 +39,9 @@ const ExitSignal = 128
 // Result describes how a command under a lease ended.
 type Result struct {
 	Status
-	Lost error // why the command was terminated, or nil if it ended by itself
-	Gone bool  // no process of the command is still running
+	Lost   error  // why the command was terminated, or nil if it ended by itself
+	Gone   bool   // no process of the command is still running
+	CutOff string // a message for the user if remaining processes had to be ended by signals, or ""
 }
 
 // StartError reports that a command could not be started.
