@@ -40,6 +40,8 @@ type node struct {
 	*localcluster.Node
 	cluster *cluster
 	url     string
+	bootID  string        // of the process whose trace has been read
+	trace   []traceRecord // the records that have been read so far
 }
 
 // startCluster starts nodes with the given flags, and waits until all of them are ready.
@@ -87,7 +89,7 @@ func newCluster(t testing.TB, size int, flags ...string) *cluster {
 		t.Fatal(err)
 	}
 	for _, n := range c.local.Nodes {
-		c.nodes = append(c.nodes, &node{n, c, "http://" + n.Address})
+		c.nodes = append(c.nodes, &node{Node: n, cluster: c, url: "http://" + n.Address})
 	}
 	t.Cleanup(func() {
 		c.local.Close()

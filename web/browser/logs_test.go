@@ -48,7 +48,7 @@ func (p *page) checkLogs(c *cluster, state string) {
 }
 
 // checkLogsFit reports the texts of the Replicated log card that are shortened or cover each other.
-// With the flag -screenshots, it also saves the page in both themes.
+// It also calls saveThemes.
 func (p *page) checkLogsFit(state string) {
 	p.t.Helper()
 	for _, problem := range eval[[]string](p, `(() => {
@@ -64,6 +64,12 @@ func (p *page) checkLogsFit(state string) {
 	})()`) {
 		p.t.Errorf("%s: %s", state, problem)
 	}
+	p.saveThemes(state)
+}
+
+// saveThemes saves the page in both themes, if the flag -screenshots is set.
+func (p *page) saveThemes(state string) {
+	p.t.Helper()
 	if *screenshots != "" {
 		for _, theme := range []string{"dark", "light"} {
 			p.setTheme(theme)

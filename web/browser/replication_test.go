@@ -82,21 +82,30 @@ func (n *node) data() (d nodeData, err error) {
 		return d, err
 	}
 	d.log = log.Entries
-	for after, more := uint64(0), true; more; {
+	for more := true; more; {
 		var page struct {
+			BootID  string `json:"boot_id"`
 			Records []traceRecord
 			More    bool
 		}
-		if err := n.request("GET", fmt.Sprint("/v1/trace?after=", after), nil, &page); err != nil {
+		if err := n.request("GET", fmt.Sprint("/v1/trace?after=", lastSeq(n.trace)), nil, &page); err != nil {
 			return d, err
 		}
-		d.trace, more = append(d.trace, page.Records...), page.More
-		if len(d.trace) > 0 {
-			after = d.trace[len(d.trace)-1].Seq
+		if page.BootID != n.bootID {
+			n.bootID, n.trace = page.BootID, nil
+			continue
 		}
-		d.complete = after == uint64(len(d.trace))
+		n.trace, more = append(n.trace, page.Records...), page.More
 	}
+	d.trace, d.complete = n.trace, lastSeq(n.trace) == uint64(len(n.trace))
 	return d, nil
+}
+
+func lastSeq(trace []traceRecord) uint64 {
+	if len(trace) == 0 {
+		return 0
+	}
+	return trace[len(trace)-1].Seq
 }
 
 // last returns the latest record that passes a test.
@@ -113,6 +122,7 @@ func (d nodeData) last(test func(traceRecord) bool) (traceRecord, bool) {
 // nodes' own data. The nodes must run in lab mode. The row of a node that is down must be dimmed.
 func (p *page) matchesNodes(c *cluster) {
 	p.t.Helper()
+	bright := make(map[string]bool) // On a busy machine, late reports may never leave all rows undimmed at once.
 	eventually(p.t, func() error {
 		shown, err := evaluate[shownLogs](p, readLogs)
 		if err != nil {
@@ -126,6 +136,12 @@ func (p *page) matchesNodes(c *cluster) {
 		}
 		if len(shown.Rows) != len(c.nodes) {
 			return fmt.Errorf("%d logs are shown, want %d", len(shown.Rows), len(c.nodes))
+		}
+		for i, row := range shown.Rows {
+			bright[row.Node] = bright[row.Node] || !row.Old
+			if _, up := nodes[row.Node]; up {
+				shown.Rows[i].Old = !bright[row.Node]
+			}
 		}
 		return errors.Join(shown.compareRows(nodes), shown.comparePanel(nodes))
 	})

@@ -148,54 +148,11 @@ func TestCrashScenario_ReplaysTheVotesThatTheNodesLogged(t *testing.T) {
 	checkHealthy(t, c, p)
 }
 
-func TestSplitScenario_ShowsEachNodesOwnEntries(t *testing.T) {
-	for _, size := range []int{3, 5} {
-		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
-			c := startScriptCluster(t, size, steady...)
-			p := open(t, c.nodes[0].url)
-			p.waitForStatus("Leader: ", fmt.Sprintf("%d of %[1]d nodes up", size))
-			p.startScenario("Split the network")
-			match(t, "can no longer reach", p.reachStep(1))
-			p.click("Next")
-			match(t, "appends two requests", p.reachStep(2))
-			p.click("Next")
-
-			step := match(t, `(n\d) appended entries (\d+) and \d+ before stepping down\. The new leader, (n\d),`, p.reachStep(3))
-			old, index, leader := step[1], step[2], step[3]
-			if compared := checkCells(t, p, c.nodes); compared < 5*size {
-				t.Errorf("only %d cells are drawn", compared)
-			}
-			if got, want := len(p.texts(".cell.conflict.uncommitted")), 2*(size/2); got != want {
-				t.Errorf("%d cells conflict, want %d", got, want)
-			}
-			p.waitForText(".logs .foot", "Conflict at index "+index)
-			p.checkAccessibility("a partition")
-			cell := func(id string) string { return fmt.Sprintf(`.log-row[data-node=%s] .cell[data-index="%s"]`, id, index) }
-			p.clickOn(cell(old))
-			p.waitForText(".logs .foot", "frank asks for demo/late. It conflicts")
-			p.clickOn(cell(leader))
-			p.waitForText(".logs .foot", "A no-op")
-			p.click("Heal the network")
-
-			match(t, "overwrites entries "+index, p.reachStep(4))
-			p.waitFor(`!document.querySelector('.cell.conflict')`)
-			checkCells(t, p, c.nodes)
-			p.click("Finish")
-			checkHealthy(t, c, p)
-		})
-	}
-}
-
-func TestScenarios_RestoreTheClusterWhenEndedEarly(t *testing.T) {
+func TestCrashScenario_RestoresTheClusterWhenEndedEarly(t *testing.T) {
 	c := startScriptCluster(t, 3, steady...)
 	p := open(t, c.nodes[0].url)
 	p.waitForStatus("Leader: ", "3 of 3 nodes up")
 	p.expectStatus(http.StatusServiceUnavailable, "/v1/") // the cleanup may overlap an election
-
-	p.startScenario("Split the network")
-	p.waitForStatus("cut off")
-	p.click("End scenario")
-	checkHealthy(t, c, p)
 
 	p.startScenario("Crash the leader")
 	p.reachStep(1)
@@ -203,19 +160,4 @@ func TestScenarios_RestoreTheClusterWhenEndedEarly(t *testing.T) {
 	p.waitForStatus("2 of 3 nodes up")
 	p.click("End scenario")
 	checkHealthy(t, c, p)
-}
-
-func TestSplitScenario_SparesTheGrantOfAnotherClient(t *testing.T) {
-	c := startScriptCluster(t, 3, steady...)
-	token := c.acquire("demo/other", "heidi") // the scenario uses the same names
-	p := open(t, c.nodes[0].url)
-	p.expectStatus(http.StatusServiceUnavailable, "/v1/")
-	p.waitForStatus("Leader: ", "3 of 3 nodes up")
-	p.startScenario("Split the network")
-	p.waitForStatus("cut off")
-	p.click("End scenario")
-	p.waitFor(`!document.querySelector('.guide')`)
-	if lease := c.readLease("demo/other"); lease.Token != token {
-		t.Errorf("the lease is %+v, want it still held with token %d", lease, token)
-	}
 }

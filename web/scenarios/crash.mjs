@@ -6,7 +6,7 @@ import { milestones } from '../model/milestones.mjs';
 import { halfway, recordElection } from '../model/recording.mjs';
 import { duration, failureText, list } from '../model/words.mjs';
 import { must, ScenarioError } from './guide.mjs';
-import { awaitTraces, labAdvice, nextLeader, raftObstacle, stableLeader } from './raft.mjs';
+import { awaitTraces, isWhole, labAdvice, labObstacle, nextLeader, stableLeader } from './raft.mjs';
 
 /** @import { Ballot } from '../model/ballot.mjs' */
 /** @import { Election } from '../model/milestones.mjs' */
@@ -18,9 +18,10 @@ import { awaitTraces, labAdvice, nextLeader, raftObstacle, stableLeader } from '
 export const crash = {
   name: 'Crash the leader',
   icon: 'crash',
-  teaser: 'Watch an election in slow motion',
+  teaser: 'Replay an election slowly',
   pitch: 'Kill the leader’s process, then replay the election message by message.',
   view: 'cluster',
+  manual: false,
   steps: [
     ['The leader sends heartbeats', 'Each heartbeat empties a follower’s ring. As long as heartbeats arrive, no follower starts an election.'],
     ['The leader crashes', 'Followers cannot tell a crashed leader from a slow one. They can only wait for a timeout.'],
@@ -31,7 +32,8 @@ export const crash = {
 
   obstacle(app) {
     const control = 'This scenario kills a real process, so the nodes must run with --lab-control.';
-    return raftObstacle(app) || (app.cluster.control ? '' : `${control} ${labAdvice}`);
+    const healthy = 'This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes by clicking them.';
+    return labObstacle(app) || (app.cluster.control ? '' : `${control} ${labAdvice}`) || (isWhole(app.cluster) ? '' : healthy);
   },
 
   async play(app, run) {

@@ -16,10 +16,18 @@ import { sleep } from '../net/api.mjs';
  * @property {string} teaser
  * @property {string} pitch
  * @property {ViewName} view The view in which it takes place.
+ * @property {boolean} [manual] The mode that it needs, if it needs one. A scenario in manual mode asks for predictions.
  * @property {[title: string, text: string][]} steps General descriptions. A run fills in its own facts.
  * @property {(app: App) => string} obstacle Says why the scenario cannot start now, or returns ''.
  * @property {(app: App, run: Run) => Promise<void>} play
  */
+
+/**
+ * A list beside the text of a step.
+ * @typedef {{title: string, lines: string[], code?: boolean, current?: number}} Aside
+ */
+
+/** @typedef {Partial<Pick<Run, 'choices' | 'prediction' | 'aside'>>} Extras */
 
 /** Ends a scenario with a message for the user. */
 export class ScenarioError extends Error {}
@@ -43,7 +51,18 @@ export class Run {
   /** The label of the button that continues, or '' while the scenario is working. */
   action = '';
 
+  /** @type {string[]} The labels of the buttons that continue instead, if the step asks a question. */
+  choices = [];
+
+  /** @type {{text: string, right: boolean} | undefined} What the user expected of this step. */
+  prediction;
+
+  /** @type {Aside | undefined} */
+  aside;
+
   #ended = new AbortController();
+
+  /** @type {(choice: number) => void} */
   #proceed = () => {};
 
   /** @type {(() => unknown)[]} */
@@ -65,25 +84,29 @@ export class Run {
    * @param {number} step
    * @param {string} title
    * @param {string} text
+   * @param {Extras} extras
    */
-  working(step, title, text) {
+  working(step, title, text, { prediction, aside } = {}) {
     this.signal.throwIfAborted();
-    Object.assign(this, { step, title, text, action: '' });
+    Object.assign(this, { step, title, text, action: '', choices: [], prediction, aside });
     this.redraw();
   }
 
   /**
-   * Shows a step, and waits until the user presses its button.
+   * Shows a step, and waits until the user presses its button or one of its choices. It returns the position of that choice.
    * @param {number} step
    * @param {string} title
    * @param {string} text
    * @param {string} action
+   * @param {Extras} extras
    */
-  async show(step, title, text, action = 'Next') {
-    this.working(step, title, text);
-    this.action = action;
-    await new Promise((resolve) => { this.#proceed = () => resolve(undefined); });
+  async show(step, title, text, action = 'Next', extras = {}) {
+    this.working(step, title, text, extras);
+    Object.assign(this, { action, choices: extras.choices ?? [] });
+    /** @type {number} */
+    const choice = await new Promise((resolve) => { this.#proceed = resolve; });
     this.signal.throwIfAborted();
+    return choice;
   }
 
   /**
@@ -113,19 +136,19 @@ export class Run {
     this.#cleanups.push(cleanup);
   }
 
-  next() {
-    if (!this.action) return;
-    this.action = '';
-    this.#proceed();
+  next(choice = 0) {
+    if (!this.action && this.choices.length === 0) return;
+    Object.assign(this, { action: '', choices: [] });
+    this.#proceed(choice);
   }
 
   end() {
     this.#ended.abort();
-    this.#proceed();
+    this.#proceed(0);
   }
 
   async cleanUp() {
-    Object.assign(this, { title: 'Cleaning up', text: 'The scenario is undoing what it did to the cluster.', action: '' });
+    Object.assign(this, { title: 'Cleaning up', text: 'The scenario is undoing what it did to the cluster.', action: '', choices: [], prediction: undefined, aside: undefined });
     this.redraw();
     for (const cleanup of this.#cleanups.reverse()) await cleanup();
   }

@@ -1,4 +1,4 @@
-// What the two scenarios about Raft share.
+// What the scenarios about Raft share.
 
 import { versionAt } from '../model/log.mjs';
 
@@ -9,19 +9,18 @@ import { versionAt } from '../model/log.mjs';
 export const labAdvice = 'To restart a local cluster that way, run “scripts/cluster.sh restart” without --lab=false in LEASEHOLD_SERVE_FLAGS.';
 
 /** @param {Cluster} cluster */
-const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presence === 'up') && groups.length === 1;
+export const isWhole = ({ nodes, groups }) => nodes.every((node) => node.presence === 'up') && groups.length === 1;
 
 /**
- * Says why a scenario about Raft cannot start, or returns ''.
+ * Says why the web UI cannot run any scenario about Raft on this cluster, or returns ''.
  * @param {App} app
  */
-export function raftObstacle({ cluster, history }) {
+export function labObstacle({ cluster, history }) {
   if (history.only) return `This scenario needs all nodes, but at this address the browser can reach only ${history.only}.`;
   if (!cluster.lab || cluster.nodes.some((node) => node.status && !node.status.lab)) {
-    return `This scenario injects a fault and replays real messages, so all nodes must run with --lab. ${labAdvice}`;
+    return `This scenario injects faults and shows real messages, so all nodes must run with --lab. ${labAdvice}`;
   }
   if (cluster.nodes.filter((node) => node.voter).length < 3) return 'This scenario needs at least three voting nodes, so that a majority remains.';
-  if (!isWhole(cluster)) return 'This scenario needs a healthy cluster. First restart, resume or reconnect the other nodes by clicking them.';
   return '';
 }
 

@@ -1,14 +1,18 @@
 // The bar at the top of a view: the choice of scenarios, the welcome, or the current step.
 
 import { startScenario } from '../scenarios/guide.mjs';
-import { scenarios } from '../scenarios/index.mjs';
+import { cases, scenarios } from '../scenarios/index.mjs';
 import { iconButton } from './controls.mjs';
 import { showDialog } from './dialogs.mjs';
 import { h } from './dom.mjs';
+import { offerMode } from './mode.mjs';
 import { icon } from './shapes.mjs';
 
 /** @import { App } from '../app.mjs' */
 /** @import { Run, Scenario } from '../scenarios/guide.mjs' */
+
+/** @type {Pick<Scenario, 'name' | 'icon' | 'teaser' | 'pitch'>} */
+const paper = { name: 'The paper’s cases', icon: 'hand', teaser: 'Figure 8 and four more', pitch: 'Predict a split vote, Figures 7 and 8, and more, step by step.' };
 
 const numerals = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine'];
 
@@ -17,11 +21,46 @@ const numerals = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', '
  * @param {Scenario} scenario
  */
 async function start(app, scenario) {
+  const { name, manual } = scenario;
   const obstacle = scenario.obstacle(app);
-  if (obstacle) return showDialog({ title: scenario.name, body: h('p', null, obstacle) });
+  if (obstacle) return showDialog({ title: name, body: h('p', null, obstacle) });
+  const reason = `“${name}” needs ${manual ? 'manual mode, in which no election starts by itself, so that you can take your time' : 'election timers that fire by themselves'}.`;
+  if (manual !== undefined && manual !== app.cluster.manual && !await offerMode(app, manual, reason)) return;
   app.focus('.guide .main');
   await startScenario(app, scenario);
+  if (!manual || !app.current().manual) return;
+  const stay = 'The scenario has ended, and the cluster is still in manual mode. You can start another scenario, or click a node to continue by hand.';
+  await offerMode(app, false, stay, 'Stay in manual mode');
 }
+
+/**
+ * Lets the user choose one of the paper's cases.
+ * @param {App} app
+ */
+async function chooseCase(app) {
+  let chosen = /** @type {Scenario | null} */ (null);
+  await showDialog({
+    title: paper.name,
+    body: [
+      h('p', null, 'Each case runs step by step on five real nodes. You predict each step, and then see what happened.'),
+      h('div.cases', null, cases.map((scenario) => h('button.pick', { onclick: () => { chosen = scenario; } }, pickContent(scenario, scenario.pitch),
+        h('span.dim.push', null, scenario.teaser)))),
+    ],
+  });
+  if (chosen) await start(app, chosen);
+}
+
+/**
+ * Returns the scenarios for a first visit, and the way to the paper's cases.
+ * @param {App} app
+ */
+const picksOf = (app) => [...scenarios.map((scenario) => ({ ...scenario, onclick: () => start(app, scenario) })), { ...paper, onclick: () => chooseCase(app) }];
+
+/**
+ * @param {Pick<Scenario, 'name' | 'icon'>} scenario
+ * @param {string} text
+ */
+const pickContent = (scenario, text) => [h('span.art', null, icon(scenario.icon)), h('span.pick-text', null, h('b', null, scenario.name), h('span', null, text))];
 
 /**
  * Draws the current step, or the choice of scenarios if none is running.
@@ -31,25 +70,30 @@ export function guideBar(app) {
   if (app.run) return currentStep(app.run);
   return h('section.card.picks', { key: 'picks', 'aria-label': 'Guided scenarios' },
     h('div', null, h('h2', null, 'Guided scenarios'), h('p', null, 'Run on your real nodes')),
-    scenarios.map((scenario) => h('button.pick', { type: 'button', onclick: () => start(app, scenario) },
-      h('span.art', null, icon(scenario.icon)),
-      h('span.pick-text', null, h('b', null, scenario.name), h('span', null, scenario.teaser)),
-      h('span.btn.push', null, icon('play'), h('span.wide', null, 'Start')))));
+    picksOf(app).map((pick) => h('button.pick', { type: 'button', onclick: pick.onclick }, pickContent(pick, pick.teaser), h('span.btn.square.push', null, icon('play')))));
 }
 
 /** @param {Run} run */
 function currentStep(run) {
-  const { name, steps } = run.scenario;
-  return h('section.guide', { key: 'guide', 'aria-label': name },
+  const { scenario: { name, steps, manual }, choices, prediction, aside } = run;
+  return h('section.guide', { key: 'guide', class: manual && 'scripted', 'aria-label': name },
     h('div.where', null,
       h('span.row', null, icon(run.scenario.icon), name),
-      h('p.row', null, steps.map((_, i) => h('i', { class: i < run.step && 'on' })), `${run.step} of ${steps.length}`)),
-    h('div.step-text', { role: 'status' }, h('h2', null, run.title), h('p', null, run.text)),
-    h('span.row.push', null,
-      // The button stays while the scenario works, so that it keeps the focus.
-      h('button.btn.main', { type: 'button', 'aria-disabled': !run.action, onclick: () => run.next() },
-        run.action || 'Working…', run.action && icon('go')),
-      iconButton('close', 'End scenario', () => run.end())));
+      h('p.row', null, steps.map((_, i) => h('i', { class: i < run.step && 'on' })), `${run.step} of ${steps.length}`),
+      manual && h('button.leave', { type: 'button', title: 'The cluster stays as it is, so you can continue by hand.', onclick: () => run.end() }, 'Leave scenario')),
+    h('div.step', null,
+      h('div.step-text', { role: 'status' }, h('h2', null, run.title), h('p', null, run.text)),
+      choices.length > 0 && h('div.row.options', { key: run.title, role: 'group', 'aria-label': 'Choices', tabindex: -1 },
+        // The second click of a double click on Next must not answer the next question.
+        choices.map((choice, i) => h('button.btn', { type: 'button', onclick: (/** @type {MouseEvent} */ event) => event.detail < 2 && run.next(i) }, choice))),
+      choices.length === 0 && h('div.row.proceed', null,
+        // The button stays while the scenario works, so that it keeps the focus.
+        h('button.btn.main', { type: 'button', 'aria-disabled': !run.action, onclick: () => run.next() }, run.action || 'Working…', run.action && icon('go')),
+        prediction && h('span.row.prediction', null, icon(prediction.right ? 'ok' : 'unequal'),
+          prediction.right ? 'Your prediction was right.' : `You predicted “${prediction.text}”.`),
+        !manual && iconButton('close', 'End scenario', () => run.end()))),
+    aside && h('div.aside', null, h('h3', null, aside.title),
+      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? h('code', null, line) : line)))));
 }
 
 /**
@@ -64,8 +108,8 @@ export function welcome(app) {
   return h('section.welcome', { key: 'welcome', 'aria-label': 'Welcome' },
     h('div', null,
       h('h2', null, 'Your Raft cluster is running.'),
-      h('p', null, `${processes} Break something and see how they recover. You can click any node, or start with a guided scenario.`)),
-    scenarios.map((scenario, i) => h('button', { type: 'button', class: i === 0 && 'on', onclick: () => start(app, scenario) },
+      h('p', null, `${processes} Click a node to break something, or start with a guided scenario.`)),
+    picksOf(app).map((scenario, i) => h('button', { type: 'button', class: i === 0 && 'on', onclick: scenario.onclick },
       h('span.row', null, icon(scenario.icon), h('b', null, scenario.name)),
       h('span.pitch', null, scenario.pitch),
       h('span.row', null, i === 0 ? 'Start here' : 'Start', icon('go')))));

@@ -1,12 +1,13 @@
-// The help: the steps of every scenario, every symbol, and the keys.
+// The help: the scenarios, every symbol, and the keys.
 
-import { scenarios } from '../scenarios/index.mjs';
+import { cases, scenarios } from '../scenarios/index.mjs';
 import { drawFigure, drawLabel } from './cluster/figure.mjs';
 import { cardHead } from './controls.mjs';
 import { h } from './dom.mjs';
 import { at, conflictMark, drawing, glyph, glyphNames, icon, logCell, rect, termClass } from './shapes.mjs';
 
 /** @import { App } from '../app.mjs' */
+/** @import { Scenario } from '../scenarios/guide.mjs' */
 /** @import { Figure } from './cluster/figure.mjs' */
 /** @import { Child } from './dom.mjs' */
 /** @import { Glyph } from './shapes.mjs' */
@@ -18,6 +19,11 @@ const keys = [['Space', 'play or pause'], ['← →', 'step by message'], ['Esc'
  * @param {string} caption
  */
 const sample = (picture, caption) => h('figure', null, picture, h('figcaption', null, caption));
+
+/** @param {Pick<Scenario, 'name' | 'icon' | 'steps'>} scenario */
+const stepsCard = (scenario) => h('section.card.steps', null,
+  h('div.head', null, icon(scenario.icon), h('h2', null, scenario.name)),
+  h('ol', null, scenario.steps.map(([title, text]) => h('li', null, h('div', null, h('b', null, title), h('p', null, text))))));
 
 /** @param {App} app */
 export function referenceView({ cluster: { heartbeatTimeout } }) {
@@ -41,9 +47,9 @@ export function referenceView({ cluster: { heartbeatTimeout } }) {
     logCell(box, { term, kind: term > 1 ? 'acquire' : 'configuration' }),
   ]));
   return [
-    scenarios.map((scenario) => h('section.card.steps', null,
-      h('div.head', null, icon(scenario.icon), h('h2', null, scenario.name)),
-      h('ol', null, scenario.steps.map(([title, text]) => h('li', null, h('div', null, h('b', null, title), h('p', null, text))))))),
+    scenarios.filter(({ manual }) => !manual).map(stepsCard),
+    // Their steps would give away the answers.
+    stepsCard({ icon: 'hand', name: 'Scenarios in manual mode', steps: [...scenarios, ...cases].filter(({ manual }) => manual).map(({ name, pitch }) => [name, pitch]) }),
     h('section.card.symbols', null,
       cardHead('How to read the pictures', h('span.wide', null, 'Colour identifies a term. Red means trouble. Nothing is shown by colour alone.'),
         h('span.legend.push.wide', null, keys.map(([key, action]) => h('span', null, h('kbd', null, key), action)))),

@@ -37,13 +37,15 @@ function cache() {
  * @param {App['layout']} layout
  * @param {number} nodes
  * @param {boolean} first
+ * @param {boolean} scripted Whether the guide needs room for a question.
  */
-function sizesOf({ narrow, width, height }, nodes, first) {
+function sizesOf({ narrow, width, height }, nodes, first, scripted) {
   const rows = Math.max(nodes, 3);
   if (narrow) return { map: [Math.min(width, 440), nodes > 3 ? 376 : 330], logs: [width - 24, rows * 42], time: [width - 24, 61 + rows * 27], rows: '' };
   const more = Math.max(0, nodes - 5);
   const spare = Math.min(160, height - 820) / 2;
-  const [guide, logs, list, time] = first && nodes <= 3 ? [164, 262, 156, 202] : first ? [138, 288, 156, 202] : [68, 318, 146, 252];
+  const welcoming = nodes <= 3 ? [164, 262, 156, 202] : [138, 288, 156, 202];
+  const [guide, logs, list, time] = first ? welcoming : scripted ? [142, 304, 136, 202] : [68, 318, 146, 252];
   const [logsHeight, timeHeight] = [logs + spare + more * 34, time + spare + more * 22];
   return {
     map: [520, logsHeight + 12 + list - 36],
@@ -105,7 +107,7 @@ export class ClusterView {
     const cluster = player.live && !app.cluster.lab ? app.cluster : clusterAt(player.shown, player.t);
     this.cluster = cluster;
     const first = this.#isFirstVisit();
-    const sizes = sizesOf(layout, cluster.nodes.length, first);
+    const sizes = sizesOf(layout, cluster.nodes.length, first, Boolean(app.run?.scenario.manual));
     // While messages move, the other cards are drawn less often.
     const moment = [app.revision, player.recording ? player.t : Math.floor(app.now / 150)];
     const map = this.#nodes(cluster, sizes.map, first);

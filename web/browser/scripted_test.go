@@ -1,0 +1,307 @@
+package browser_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A student plays the scenarios that run in manual mode.
+type student struct {
+	*page
+	c *cluster
+	// The term and the last index of n1 when the scenario began.
+	term, index uint64
+}
+
+func newStudent(t *testing.T, c *cluster) *student {
+	p := open(t, c.nodes[0].url) // Figure 8 kills the node that served the page.
+	p.resize(1366, 768)
+	p.setTheme("light") // Without animations, the page needs much less processor time.
+	p.expectDown(c.nodes...)
+	p.expectStatus(http.StatusGatewayTimeout, "/v1/acquire")
+	p.expectStatus(http.StatusConflict, "/v1/")
+	p.expectStatus(http.StatusServiceUnavailable, "/v1/") // the views read from a leader that cannot commit
+	p.waitForStatus("nodes up")
+	return &student{page: p, c: c}
+}
+
+func (s *student) startCase(name string) {
+	s.t.Helper()
+	s.startScenario("The paper’s cases")
+	s.click(name)
+}
+
+// begin waits for the next question, and notes the state to which the terms and indexes are relative.
+func (s *student) begin() {
+	s.t.Helper()
+	s.waitForText(".guide .aside", "After your prediction")
+	status, err := s.c.nodes[0].status()
+	if err != nil || status.Role != "leader" {
+		s.t.Fatalf("the scenario begins with n1 as %+v, error %v", status, err)
+	}
+	s.term, s.index = status.Term, status.LastIndex
+}
+
+// shifted translates the terms (@2) and the indexes (#3) of a new cluster into those of this one.
+func (s *student) shifted(text string) string {
+	return regexp.MustCompile(`[@#]\d+`).ReplaceAllStringFunc(text, func(word string) string {
+		if word[0] == '@' {
+			return fmt.Sprint(numbers(word)[0] + s.term - 2)
+		}
+		return fmt.Sprint(numbers(word)[0] + s.index - 3)
+	})
+}
+
+// step makes a prediction, compares everything that the page then states with the nodes, and continues.
+// The guide must contain the wanted texts.
+func (s *student) step(name, choice string, want ...string) {
+	s.t.Helper()
+	s.waitForText(".guide .aside", "After your prediction")
+	s.linger()
+	s.checkGuideFits(name)
+	s.saveThemes(name + "-question")
+	s.clickIn(".options", s.shifted(choice))
+	s.waitForText(".guide .aside", "What the nodes report")
+	s.linger()
+	shown := s.texts(".guide")[0]
+	if !slices.ContainsFunc(want, func(text string) bool { return strings.HasPrefix(text, "You predicted") }) {
+		want = append(want, "Your prediction was right")
+	}
+	for _, text := range want {
+		if !strings.Contains(shown, s.shifted(text)) {
+			s.t.Errorf("%s: the guide shows %q, want %q in it", name, shown, s.shifted(text))
+		}
+	}
+	for _, sentence := range s.texts(".guide .aside li") {
+		if err := s.verify(sentence); err != nil {
+			s.t.Errorf("%s: %q: %v", name, sentence, err)
+		}
+	}
+	s.checkGuideFits(name)
+	s.checkLogs(s.c, name+"-result")
+	s.clickOn(".guide .main")
+}
+
+// checkGuideFits reports a guide that pushes the other cards out of the window.
+func (s *student) checkGuideFits(state string) {
+	s.t.Helper()
+	if excess := eval[int](s.page, "document.documentElement.scrollHeight - innerHeight"); excess > 1 {
+		s.t.Errorf("%s: the page is %d px taller than its window", state, excess)
+	}
+}
+
+var (
+	aboutNodes = regexp.MustCompile(`^((?:n\d(?:, | and )?)+) (.*)\.$`)
+	nodeID     = regexp.MustCompile(`n\d`)
+	singular   = strings.NewReplacer("are followers", "is a follower", "are candidates", "is a candidate", "have ", "has ", "store ", "stores ", ": each ", ": it ")
+)
+
+// verify checks a sentence under "What the nodes report" against the data of the nodes that it names.
+func (s *student) verify(sentence string) error {
+	parts := aboutNodes.FindStringSubmatch(sentence)
+	if parts == nil { // Only the browser has seen a client's response, but a token must be that client's entry.
+		holder, token := strings.Fields(sentence)[0], numbers(sentence)[1]
+		if token > 0 && !slices.ContainsFunc(s.c.nodes[2].raftLog(), func(e logEntry) bool { return e.Index == token && e.Holder == holder }) {
+			return errors.New("n3 has no such entry")
+		}
+		return nil
+	}
+	claim := singular.Replace(parts[2])
+	for _, id := range nodeID.FindAllString(parts[1], -1) {
+		if truths := s.truths(id); !slices.Contains(truths, claim) {
+			return fmt.Errorf("the data of %s supports only %q", id, truths)
+		}
+	}
+	return nil
+}
+
+// truths returns everything that the guide may say about a node.
+func (s *student) truths(id string) (truths []string) {
+	add := func(format string, args ...any) { truths = append(truths, fmt.Sprintf(format, args...)) }
+	var d nodeData
+	eventually(s.t, func() (err error) {
+		d, err = s.c.node(id).data()
+		return err
+	})
+	add("%s term %d", map[string]string{"leader": "leads", "follower": "is a follower in", "candidate": "is a candidate in"}[d.Role], d.Term)
+	add("has no entry after entry %d", d.LastIndex)
+	add("has a snapshot up to entry %d", d.SnapshotIndex)
+	for _, e := range d.log {
+		add("stores entry %d of term %d", e.Index, e.Term)
+		add("stores entry %d of term %d, %s’s request", e.Index, e.Term, e.Holder)
+		add("has %scommitted entry %d", map[bool]string{true: "not "}[e.Index > d.CommitIndex], e.Index)
+	}
+	votes := make(map[uint64]string)
+	for _, r := range d.trace {
+		switch {
+		case r.Stored == "vote":
+			votes[r.StoredTerm] = r.Peer
+			add("voted for %s in term %d", r.Peer, r.StoredTerm)
+		case r.Stored == "snapshot" && r.Peer != "":
+			add("installed a snapshot up to entry %d of term %d", r.LogIndex, r.LogTerm)
+		case r.Type != "received":
+		case r.RPC == "request_vote" && votes[r.RequestTerm] != "":
+			add("refused %s in term %d: it has already voted for %s", r.Peer, r.RequestTerm, strings.Replace(votes[r.RequestTerm], id, "itself", 1))
+		case r.RPC == "request_vote" && (r.LastTerm > r.LogTerm || r.LastTerm == r.LogTerm && r.LastIndex > r.LogIndex):
+			add("refused %s in term %d: it has a more recent log", r.Peer, r.RequestTerm)
+		case r.RPC == "append_entries" && r.LastIndex < r.LogIndex:
+			add("rejected prev %d, term %d: its log ended at %d", r.LogIndex, r.LogTerm, r.LastIndex)
+		case r.RPC == "append_entries" && r.ComparedTerm != r.LogTerm:
+			add("rejected prev %d, term %d: its entry %[1]d had term %[3]d", r.LogIndex, r.LogTerm, r.ComparedTerm)
+		}
+	}
+	var listed struct {
+		Leases []struct {
+			Name, Holder string
+			Token        uint64
+		}
+	}
+	_ = s.c.node(id).request("GET", "/v1/leases?consistency=stale", nil, &listed) // A failure leaves the list empty.
+	for _, lease := range listed.Leases {
+		add("says that %s holds %s with token %d", lease.Holder, lease.Name, lease.Token)
+	}
+	return truths
+}
+
+// stay declines the offer to switch back to automatic mode.
+func (s *student) stay() {
+	s.t.Helper()
+	s.click("Stay in manual mode")
+}
+
+// The scenario starts from a new cluster in automatic mode, as it does for a new student.
+func TestFigure8Scenario_PlaysBothEndings(t *testing.T) {
+	c := startScriptCluster(t, 5, steady...)
+	s := newStudent(t, c)
+	s.waitForText(".welcome", "Figures 7 and 8")
+	s.checkGuideFits("welcome")
+	s.saveThemes("welcome")
+	s.startScenario("The paper’s cases")
+	s.saveThemes("cases")
+	s.click("Figure 8")
+	s.submitDialog("Switch to manual mode", nil)
+	s.begin()
+	s.waitForText(".guide .aside", s.shifted("scripts/cluster.sh limit n1 #3 n3,n4,n5"))
+	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "Entry #4 of term @2")
+	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
+	s.step("figure-8-3", "No", "n3 and n4 refused n1 in term @3: each has already voted for n5")
+	s.step("figure-8-4", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4")
+	s.waitForText(".options", "(d)")
+	s.saveThemes("figure-8-fork")
+	s.click("(d)")
+	s.step("figure-8-5d", "Yes", "n5 leads term @5")
+	s.step("figure-8-6d", "It is overwritten", "n1, n2, n3, n4 and n5 store entry #4 of term @3")
+	s.step("figure-8-7d", "Yes", "bob holds demo/db with token #8")
+
+	s.click("Play the other ending")
+	s.term, s.index = s.term+4, s.index+8 // n1 has won another term, and bob's lease has been released
+	s.step("figure-8-5e", "The no-op and", "n1, n2 and n3 have committed entry #5")
+	s.step("figure-8-6e", "No", "n2 and n3 refused n5 in term @5: each has a more recent log")
+	s.step("figure-8-7e", "No", "bob was told 409 held", "alice holds demo/db with token #4")
+	s.submitDialog("Switch to automatic mode", nil)
+	s.waitForText("header .mode", "Automatic")
+	checkHealthy(t, c, s.page)
+}
+
+func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
+	c := newScriptCluster(t, 5)
+	c.run("start 5 --manual", "timeout n3")
+	c.acquire("jobs/nightly", "carol")
+	c.run("isolate n1")
+	token := c.acquire("demo/db", "alice") // the scenarios use the same names
+	c.run("timeout n1", "timeout n1", "limit n3 2", "kill n4", "pause n5")
+	s := newStudent(t, c)
+
+	s.startCase("Split vote")
+	s.begin()
+	s.step("split-vote-1", "It steps down", "n1 voted for n2 in term @3")
+	s.step("split-vote-2", "Both in term @3", "n2, n3 and n5 are candidates in term @3")
+	s.step("split-vote-3", "Nobody", "n4 refused n2 in term @3: it has already voted for n3")
+	s.step("split-vote-4", "Yes, in term @4", "n3 leads term @4")
+	s.stay()
+
+	s.startCase("Snapshot")
+	s.begin()
+	s.step("snapshot-1", "Yes", "n1 has a snapshot up to entry #4")
+	s.step("snapshot-2", "n1 sends its snapshot", "n5 installed a snapshot up to entry #4 of term @2")
+	s.step("snapshot-3", "Yes, with the token", "n5 says that alice holds demo/db-@2 with token #4")
+	s.stay()
+
+	s.startCase("Stale candidate")
+	s.begin()
+	s.step("stale-candidate-1", "Yes", "alice was told 200 OK, with token #4")
+	s.step("stale-candidate-2", "It rises to @3", "n5 is a candidate in term @3")
+	s.step("stale-candidate-3", "Nobody", "n1, n2, n3 and n4 refused n5 in term @3: each has a more recent log")
+	s.step("stale-candidate-4", "alice, with the same token", "with token #4")
+	s.stay()
+
+	s.startCase("Figure 7")
+	s.begin()
+	s.step("figure-7-1", "Yes", "alice was told 504 outcome_unknown")
+	s.step("figure-7-2", "Three", "n3 and n4 store entry #4 of term @4")
+	s.step("figure-7-3", "It rejects", "n5 rejected prev #5, term @4: its log ended at #3")
+	s.step("figure-7-4", "They are overwritten", "n1 rejected prev #4, term @4: its entry #4 had term @2", "n2 rejected prev #5, term @4: its entry #5 had term @3")
+	s.stay()
+
+	s.playSplit("split-5")
+	if lease := c.readLease("demo/db"); lease.Token != token {
+		t.Errorf("the lease of another client is %+v, want it still held with token %d", lease, token)
+	}
+}
+
+func (s *student) playSplit(name string) {
+	s.t.Helper()
+	s.startScenario("Split the network")
+	s.begin()
+	s.step(name+"-1", "The outcome is unknown", "frank was told 504 outcome_unknown")
+	s.step(name+"-2", "Two", "n1 leads term @2", "leads term @3")
+	s.step(name+"-3", "Yes", "grace was told 200 OK, with token #6")
+	s.step(name+"-4", "It is overwritten", "grace holds demo/late with token #6")
+	s.stay()
+}
+
+func TestScriptedScenarios_OnThreeNodes(t *testing.T) {
+	c := newScriptCluster(t, 3, steady...)
+	c.run("start 3 --manual")
+	s := newStudent(t, c)
+	s.startScenario("The paper’s cases")
+	s.checkAccessibility("the choice of cases")
+	s.click("Figure 8")
+	s.waitForText("dialog", "Run “scripts/cluster.sh add” twice")
+	s.click("Close")
+
+	// A scenario that the user leaves changes nothing more.
+	s.startScenario("Split the network")
+	s.begin()
+	s.step("left", "The outcome is unknown")
+	s.checkAccessibility("a question")
+	s.resize(375, 800)
+	s.checkWidth("a question on a phone")
+	s.saveThemes("phone")
+	s.resize(1366, 768)
+	s.click("Leave scenario")
+	s.stay()
+	s.act(c.nodes[1], "Time out now")
+	s.waitForStatus("Leader: n2", "cut off")
+
+	s.playSplit("split-3")
+	s.saveThemes("picks")
+	checkHealthy(t, c, s.page)
+
+	// A scenario does not continue on a cluster that the user has changed.
+	s.startScenario("Split the network")
+	s.begin()
+	s.step("changed", "The outcome is unknown")
+	c.run("heal")
+	s.click("Two")
+	s.waitForText(".toast", "has been changed by hand")
+	s.stay()
+
+	s.startScenario("Crash the leader")
+	s.waitForText("dialog", "Switch to automatic mode?")
+}

@@ -1,0 +1,221 @@
+// Plays a scenario that is written as a script for manual mode. Each step asks for a prediction, runs its
+// commands, waits for its facts, and explains them. No timer runs on the nodes, so the user sets the pace.
+//
+// A script is written for a new cluster, in which n1 leads term 2 and every log ends at index 3. The
+// player brings the real cluster into such a state, and translates the script:
+//
+//   n1 … n5            the voters, in order
+//   @2, #4             a term and an index, shifted by as much as the real cluster is ahead
+//   demo/db            a lease, with a suffix if another client holds it
+//   MINORITY, LAST     n1 with as many nodes as a majority can spare, and the last voter
+
+import { observe } from './facts.mjs';
+import { ScenarioError } from './guide.mjs';
+import { labObstacle } from './raft.mjs';
+import { releaseLeases, Stage } from './stage.mjs';
+
+/** @import { App } from '../app.mjs' */
+/** @import { Cluster } from '../model/cluster.mjs' */
+/** @import { Run, Scenario } from './guide.mjs' */
+
+/**
+ * @typedef {object} Step
+ * @property {[question: string, situation: string]} ask
+ * @property {string[]} choices The right choice begins with an asterisk.
+ * @property {string[]} commands See Stage.perform.
+ * @property {string[]} facts See facts.mjs. They must hold together, and imply everything that the next step relies on.
+ * @property {[outcome: string, explanation: string]} tell
+ */
+
+/**
+ * @typedef {object} Script
+ * @property {Step[]} steps
+ * @property {{name: string, steps: Step[]}[]} [endings] The user chooses one after the steps. All have the same length.
+ * @property {[question: string, situation: string]} [fork] Introduces the endings.
+ * @property {boolean} [anySize] Whether three voters are enough. Otherwise the script needs exactly five nodes.
+ */
+
+/**
+ * @param {Pick<Scenario, 'name' | 'icon' | 'teaser' | 'pitch'> & Script} script
+ * @returns {Scenario}
+ */
+export const scripted = (script) => ({
+  ...script,
+  view: 'cluster',
+  manual: true,
+  steps: [...script.steps, ...script.endings?.[0].steps ?? []].map(({ ask }) => ask),
+  obstacle: (app) => labObstacle(app) || sizeObstacle(app.cluster, script) || controlObstacle(app.cluster, script),
+  play: (app, run) => new Performance(app, run).play(script),
+});
+
+/**
+ * @param {Cluster} cluster
+ * @param {Script} script
+ */
+function sizeObstacle({ nodes }, { anySize }) {
+  if (anySize || (nodes.length === 5 && nodes.every((node) => node.voter))) return '';
+  const remedy = nodes.length < 5
+    ? `Run “scripts/cluster.sh add”${nodes.length === 3 ? ' twice' : ''} while the cluster has a leader.`
+    : 'Remove the others with “scripts/cluster.sh remove NODE”.';
+  return `This scenario needs five voting nodes, as in the Raft paper, but the cluster has ${nodes.length} nodes. ${remedy}`;
+}
+
+/**
+ * @param {Cluster} cluster
+ * @param {Script} script
+ */
+function controlObstacle({ control, nodes }, { steps }) {
+  if (control) return '';
+  if (steps.some(({ commands }) => commands.some((line) => line.startsWith('kill')))) {
+    return 'This scenario kills real processes, so the nodes must run with --lab-control, as they do after “make cluster NODES=5”.';
+  }
+  return nodes.every((node) => node.presence === 'up') ? '' : 'This scenario needs all nodes. First start or resume the nodes that are down.';
+}
+
+/**
+ * Summarizes what only a command can change. Entries are left out, because another client's lease may expire at any time.
+ * @param {Cluster} cluster
+ */
+const fingerprint = ({ term, nodes, faults }) => JSON.stringify([
+  term, nodes.map(({ presence }) => presence === 'crashed' || presence === 'paused' || presence === 'stopped'), faults.map(({ node, fault }) => node + fault.id),
+]);
+
+class Performance {
+  #translate = (/** @type {string} */ text) => text;
+
+  /** The fingerprint of the cluster after the last step, or '' before the first step. */
+  #expected = '';
+
+  /**
+   * @param {App} app
+   * @param {Run} run
+   */
+  constructor(app, run) {
+    this.app = app;
+    this.run = run;
+    this.stage = new Stage(app, run);
+  }
+
+  /** @param {Script} script */
+  async play({ steps, endings = [], fork = ['', ''] }) {
+    const { app, run } = this;
+    await this.#prepare();
+    await this.#playSteps(steps, 1, endings.length > 0 ? 'Next' : 'Finish');
+    if (endings.length > 0) {
+      const [question, situation] = fork.map(this.#translate);
+      const first = endings[await this.#ask(steps.length, question, situation, endings.map(({ name }) => this.#translate(name)))];
+      await this.#playSteps(first.steps, steps.length + 1, 'Next');
+      for (const other of endings.filter((ending) => ending !== first)) {
+        const text = 'The scenario can repeat the first steps without questions, and then play the other ending.';
+        if (await this.#ask(run.step, 'Do you want to see the other ending?', text, ['Play the other ending', 'Finish']) > 0) break;
+        await this.#prepare();
+        for (const [i, step] of steps.entries()) await this.#act(step, i + 1, 'Repeating the first steps');
+        await this.#playSteps(other.steps, steps.length + 1, 'Finish');
+      }
+    }
+    // If the user leaves earlier, the cluster stays as it is, so that the user can continue by hand.
+    run.defer(() => releaseLeases(app).catch((error) => app.notify(error.message, { bad: true })));
+  }
+
+  async #prepare() {
+    const { app, run, stage } = this;
+    const [{ id }] = app.current().nodes.filter((node) => node.voter);
+    app.player.goLive();
+    app.selectedLease = null;
+    run.working(1, 'Preparing the cluster', `The scenario starts all nodes, ends all faults, and makes ${id} the leader.`);
+    await stage.restore();
+    await this.#begin();
+    this.#expected = '';
+  }
+
+  /** Establishes the state in which a script begins, and the translation for that state. */
+  async #begin() {
+    const { app, stage } = this;
+    const { nodes, majority } = app.current();
+    const voters = nodes.filter((node) => node.voter).map(({ id }) => id);
+    await stage.crown(voters[0]);
+    const taken = await releaseLeases(app);
+    const { term, lastIndex } = await stage.crown(voters[0]);
+    this.#translate = (text) => text.replace(/\bn[1-5]\b|[@#]\d+|demo\/\w+|MINORITY|LAST/g, (word) => {
+      const n = Number(word.slice(1));
+      if (word === 'MINORITY') return voters.slice(0, -majority).join();
+      if (word === 'LAST') return voters[voters.length - 1];
+      if (word.startsWith('demo/')) return taken.includes(word) ? `${word}-${term}` : word;
+      return word[0] === 'n' ? voters[n - 1] : String(word[0] === '@' ? n - 2 + term : n - 3 + lastIndex);
+    });
+  }
+
+  /**
+   * @param {Step[]} steps
+   * @param {number} first The number of the first step.
+   * @param {string} lastAction
+   */
+  async #playSteps(steps, first, lastAction) {
+    const { app, run } = this;
+    for (const [i, step] of steps.entries()) {
+      const [question, situation] = step.ask.map(this.#translate);
+      const choices = step.choices.map((choice) => this.#translate(choice.replace('*', '')));
+      const choice = await this.#ask(first + i, question, situation, choices, this.#commands(step, 'After your prediction, the scenario runs'));
+      const lines = await this.#act(step, first + i, question);
+      const [outcome, explanation] = step.tell.map(this.#translate);
+      const prediction = { text: choices[choice], right: step.choices[choice].startsWith('*') };
+      app.focus('.guide .main');
+      await run.show(first + i, outcome, explanation, i === steps.length - 1 ? lastAction : 'Next', { prediction, aside: { title: 'What the nodes report', lines } });
+    }
+  }
+
+  /**
+   * @param {number} number
+   * @param {string} question
+   * @param {string} situation
+   * @param {string[]} choices
+   * @param {Run['aside']} [aside]
+   */
+  #ask(number, question, situation, choices, aside) {
+    this.app.focus('.guide .options'); // not its first choice, or a repeated Enter would answer the question
+    return this.run.show(number, question, situation, '', { choices, aside });
+  }
+
+  /**
+   * @param {Step} step
+   * @param {string} title
+   * @param {number} [current]
+   */
+  #commands({ commands }, title, current) {
+    return { title, lines: commands.map((line) => this.stage.commandFor(this.#translate(line))), code: true, current };
+  }
+
+  /**
+   * Runs the commands of a step, and returns the sentences that describe the result.
+   * @param {Step} step
+   * @param {number} number
+   * @param {string} title
+   */
+  async #act(step, number, title) {
+    const { app, run, stage } = this;
+    const working = (/** @type {number} */ i) => {
+      const waits = step.commands[i]?.endsWith(' 504') ? 'The client is waiting for a response.' : 'The scenario is waiting for the nodes.';
+      run.working(number, title, waits, { aside: this.#commands(step, 'Running', i) });
+    };
+    working(0);
+    // Until the first command, the user or another client may have changed the cluster without harm.
+    if (!this.#expected) {
+      await stage.restore();
+      await this.#begin();
+    } else if (fingerprint(await stage.refresh()) !== this.#expected) {
+      throw new ScenarioError('The cluster has been changed by hand, so the scenario has ended. Continue by hand, or start it again.');
+    }
+    const told = [];
+    for (const [i, line] of step.commands.entries()) {
+      working(i);
+      told.push(await stage.perform(this.#translate(line)) ?? []);
+    }
+    const seen = await run.until('the result of the step. Stop other clients of the cluster, and start it again', () => {
+      const cluster = app.current();
+      const sentences = step.facts.map((fact) => observe(this.#translate(fact), app.history, cluster));
+      return sentences.every(Boolean) && sentences.flatMap((one) => one ?? []);
+    });
+    this.#expected = fingerprint(await stage.refresh());
+    return [...seen, ...told.flat()];
+  }
+}
