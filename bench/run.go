@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leasehold/client"
+	"leasehold/internal/plain"
 )
 
 // run holds the workers of one benchmark and the state that they share.
@@ -41,7 +42,7 @@ func Run(ctx context.Context, config Config, c *client.API, progress io.Writer) 
 	r := b.result()
 	if config.Work == WorkQueue {
 		if err := r.Handovers.compareWithQueue(ctx, b); err != nil {
-			fmt.Fprintf(progress, "cannot check that the grants followed the queue order: %v\n", err)
+			plain.Fprintf(progress, "cannot check that the grants followed the queue order: %v\n", err)
 		}
 	}
 	return r, err
@@ -180,7 +181,7 @@ func (b *run) report(out io.Writer, stop <-chan struct{}) {
 				phase = fmt.Sprintf("%.0fs", now.Sub(b.begin).Seconds())
 			}
 			rate := float64(done-lastDone) / now.Sub(last).Seconds()
-			fmt.Fprintf(out, "%8s  %8.0f ops/s  %d failed attempts so far\n", phase, rate, failed)
+			plain.Fprintf(out, "%8s  %8.0f ops/s  %d failed attempts so far\n", phase, rate, failed)
 			last, lastDone = now, done
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"leasehold/certs"
 	"leasehold/cli/internal/clusterctl"
 	"leasehold/client"
+	"leasehold/internal/plain"
 )
 
 // These environment variables are used when the corresponding flag is not given.
@@ -115,7 +116,7 @@ func (p *program) defaultServers() *clusterctl.Servers {
 	if p.defaults == nil {
 		p.defaults = new(clusterctl.DefaultServers(p.env))
 		if p.defaults.Warning != "" {
-			fmt.Fprintf(p.stderr, "leasehold: warning: %s\n", p.defaults.Warning)
+			plain.Fprintf(p.stderr, "leasehold: warning: %s\n", p.defaults.Warning)
 		}
 	}
 	return p.defaults

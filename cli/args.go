@@ -1,11 +1,12 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	urfave "github.com/urfave/cli/v2"
+
+	"leasehold/internal/plain"
 )
 
 // urfave/cli stops parsing flags at the first argument that is not a flag, so "release NAME --token
@@ -86,7 +87,7 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 		case len(words) == 0:
 			return nil, nil, &usageError{
 				command: path,
-				message: fmt.Sprintf("flag needs an argument: --%s", strings.TrimLeft(word, "-")),
+				message: plain.Sprintf("flag needs an argument: --%s", strings.TrimLeft(word, "-")),
 			}
 		default:
 			// The next word is the value, even when it starts with a dash.

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/certs"
+	"leasehold/internal/plain"
 )
 
 func (p *program) certCommand() *urfave.Command {
@@ -42,9 +42,9 @@ func (p *program) cert(c *urfave.Context, dir string) error {
 		return err
 	}
 	if issued.Shortened {
-		fmt.Fprintf(p.stderr, "leasehold: the certificate is valid for less than a year, because its CA expires at %s. Replace the CA before then.\n",
+		plain.Fprintf(p.stderr, "leasehold: the certificate is valid for less than a year, because its CA expires at %s. Replace the CA before then.\n",
 			issued.NotAfter.Format(time.RFC3339))
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s\n%s-key.pem\n", issued.File, strings.TrimSuffix(issued.File, ".pem"))
+	_, err = plain.Fprintf(p.stdout, "%s\n%s-key.pem\n", issued.File, strings.TrimSuffix(issued.File, ".pem"))
 	return err
 }

@@ -2,11 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cluster"
+	"leasehold/internal/plain"
 )
 
 func (p *program) clearConflictCommand() *urfave.Command {
@@ -30,9 +30,9 @@ func (p *program) clearConflict(c *urfave.Context) error {
 	switch {
 	case err != nil:
 	case id.Conflict == "":
-		_, err = fmt.Fprintf(p.stdout, "%s has no saved conflict; nothing was changed\n", id.ID)
+		_, err = plain.Fprintf(p.stdout, "%s has no saved conflict; nothing was changed\n", id.ID)
 	default:
-		_, err = fmt.Fprintf(p.stdout, "cleared the conflict of %s; the node checks again when it starts\n", id.ID)
+		_, err = plain.Fprintf(p.stdout, "cleared the conflict of %s; the node checks again when it starts\n", id.ID)
 	}
 	return err
 }

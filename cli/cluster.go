@@ -2,11 +2,11 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cli/internal/clusterctl"
+	"leasehold/internal/plain"
 )
 
 // clusterCommand passes its arguments on unparsed, because it also stands in for scripts/cluster.sh, whose
@@ -37,7 +37,7 @@ func (p *program) controlCommand() *urfave.Command {
 func (p *program) cluster(ctx context.Context, args []string) error {
 	key, err := readKey(ctx, "", "", p.env)
 	if err != nil { // an invalid key must not keep the user from stopping the nodes
-		fmt.Fprintf(p.stderr, "leasehold: ignoring the API key: %v\n", err)
+		plain.Fprintf(p.stderr, "leasehold: ignoring the API key: %v\n", err)
 		key = ""
 	}
 	code := clusterctl.Run(ctx, clusterctl.Options{

@@ -11,6 +11,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cli/internal/conformance"
+	"leasehold/internal/plain"
 )
 
 type conformanceFlags struct {
@@ -88,13 +89,13 @@ func (p *program) conformance(c *urfave.Context, f *conformanceFlags) error {
 	if err != nil {
 		return noVerdict(err)
 	}
-	fmt.Fprintf(p.stdout, "\n%d of %d scenarios passed.\n", len(scenarios)-len(failed)-len(inconclusive), len(scenarios))
+	plain.Fprintf(p.stdout, "\n%d of %d scenarios passed.\n", len(scenarios)-len(failed)-len(inconclusive), len(scenarios))
 	if len(inconclusive) > 0 {
-		fmt.Fprintf(p.stdout, "To repeat the inconclusive scenarios, close other programs and use the flags --only %s --parallel 1.\n", strings.Join(inconclusive, ","))
+		plain.Fprintf(p.stdout, "To repeat the inconclusive scenarios, close other programs and use the flags --only %s --parallel 1.\n", strings.Join(inconclusive, ","))
 		err = &exitStatus{code: exitNoVerdict}
 	}
 	if len(failed) > 0 {
-		fmt.Fprintf(p.stdout, "To repeat a scenario with its whole timeline, use the flags --only %s --verbose.\n", failed[0])
+		plain.Fprintf(p.stdout, "To repeat a scenario with its whole timeline, use the flags --only %s --verbose.\n", failed[0])
 		err = &exitStatus{code: exitError}
 	}
 	return err
@@ -132,10 +133,13 @@ func (p *program) printScenario(r conformance.Result, verbose, explain bool) {
 	} else if r.Inconclusive != "" {
 		verdict = "?"
 	}
-	fmt.Fprintf(p.stdout, "%-4s  %d %-22s %5v  %s\n", verdict, r.Scenario.Level, r.Scenario.Name, r.Took.Round(100*time.Millisecond), r.Scenario.About)
+	plain.Fprintf(p.stdout, "%-4s  %d %-22s %5v  %s\n", verdict, r.Scenario.Level, r.Scenario.Name, r.Took.Round(100*time.Millisecond), r.Scenario.About)
 	section := func(title string, lines ...string) {
 		if len(lines) > 0 {
-			fmt.Fprintf(p.stdout, "      %s\n        %s\n", title, strings.Join(lines, "\n        "))
+			plain.Fprintf(p.stdout, "      %s\n", title)
+		}
+		for _, line := range lines {
+			plain.Fprintf(p.stdout, "        %s\n", line)
 		}
 	}
 	if verbose {

@@ -8,6 +8,10 @@
 // Main catches signals, and interspersed moves flags in front of arguments. An action returns an
 // error, which exit.go turns into a message and an exit code.
 //
+// Commands print with plain.Fprintf, or as a table or JSON (print.go), and all of their output passes
+// through a plain.Writer. Text from a file or a server therefore cannot control the terminal or forge
+// a line. The command that exec and elect run writes to the process's streams directly.
+//
 // The serve command has four files: serve.go has its flags, serve_run.go starts and stops the
 // node, serve_process.go handles logging, memory limits and systemd, and serve_control.go checks
 // the flag --lab-control.

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"syscall"
 
@@ -11,6 +10,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/internal/oserr"
+	"leasehold/internal/plain"
 )
 
 func (p *program) electCommand() *urfave.Command {
@@ -54,7 +54,7 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 		return err
 	}
 	options := client.ElectOptions{AcquireOptions: f.options(), OnError: func(err error) {
-		fmt.Fprintf(p.stderr, "leasehold: %s; campaigning again\n", printable(err.Error()))
+		plain.Fprintf(p.stderr, "leasehold: %s; campaigning again\n", printable(err.Error()))
 	}}
 	defer p.warnIfUnavailable(c.Context, cl)()
 	// ctx ends on a signal, or with the reason why no further campaign may start.
@@ -62,7 +62,7 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 	defer end(nil)
 	var stopped error // the outcome of the command, which is returned if a signal stopped the election
 	err = cl.Elect(ctx, name, options, func(_ context.Context, l *client.Lease) error {
-		fmt.Fprintf(p.stderr, "leasehold: leading %s with token %d\n", l.Name(), l.Token())
+		plain.Fprintf(p.stderr, "leasehold: leading %s with token %d\n", l.Name(), l.Token())
 		result, err := p.runJob(l, command, f)
 		switch {
 		case err != nil:
@@ -113,7 +113,7 @@ func (p *program) observe(c *urfave.Context, f *runFlags) error {
 			if exitCode(err) == exitUsage || isKeyRefused(err) {
 				break
 			}
-			fmt.Fprintf(p.stderr, "leasehold: %s; retrying\n", printable(err.Error()))
+			plain.Fprintf(p.stderr, "leasehold: %s; retrying\n", printable(err.Error()))
 			continue
 		}
 		if err := p.printHolding(f, seen); oserr.Is(err, syscall.EPIPE) {
@@ -146,9 +146,9 @@ func (p *program) printHolding(f *runFlags, h client.Holding) error {
 	}
 	var err error
 	if h.Vacant() {
-		_, err = fmt.Fprintf(p.stdout, "%d  nobody\n", h.Index)
+		_, err = plain.Fprintf(p.stdout, "%d  nobody\n", h.Index)
 	} else {
-		_, err = fmt.Fprintf(p.stdout, "%d  %s  token %d  %s\n", h.Index, printable(h.Holder), h.Token, printable(h.Value))
+		_, err = plain.Fprintf(p.stdout, "%d  %s  token %d  %s\n", h.Index, printable(h.Holder), h.Token, printable(h.Value))
 	}
 	return err
 }

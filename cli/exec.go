@@ -9,6 +9,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/client"
+	"leasehold/internal/plain"
 	proc "leasehold/internal/process"
 	"leasehold/lease"
 	"leasehold/supervise"
@@ -114,7 +115,7 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 func (p *program) runJob(l *client.Lease, command []string, f *runFlags) (supervise.Result, error) {
 	result, err := supervise.RunWithGrace(l, p.signals, command, f.grace.duration())
 	if result.CutOff != "" {
-		fmt.Fprintf(p.stderr, "leasehold: %s\n", result.CutOff)
+		plain.Fprintf(p.stderr, "leasehold: %s\n", result.CutOff)
 	}
 	return result, err
 }
@@ -194,7 +195,7 @@ func (p *program) warnIfUnavailable(ctx context.Context, cl *client.Client) (end
 	go func() {
 		defer close(ended)
 		if _, err := cl.API().Cluster(ctx); errors.Is(err, client.ErrUnavailable) && ctx.Err() == nil {
-			fmt.Fprintf(p.stderr, "leasehold: %s; still trying\n", printable(err.Error()))
+			plain.Fprintf(p.stderr, "leasehold: %s; still trying\n", printable(err.Error()))
 			p.hintServers(err)
 		}
 	}()
@@ -235,7 +236,7 @@ func (p *program) helperCommands() []*urfave.Command {
 		return &urfave.Command{Name: name, Usage: "internal helper process of exec and elect", Hidden: true, Action: func(c *urfave.Context) error {
 			err := run(c.Args().Slice())
 			if errors.Is(err, supervise.ErrNotByHand) {
-				return &usageError{message: err.Error()}
+				return &usageError{message: plain.Sprintf("%v", err)}
 			}
 			return err
 		}}

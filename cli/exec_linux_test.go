@@ -253,3 +253,11 @@ func TestExec_RunsAScriptWithoutShebang(t *testing.T) {
 		}
 	}
 }
+
+func TestExec_DoesNotEscapeTheCommandsOutput(t *testing.T) {
+	t.Parallel()
+	p := launch(t, alone(t).address, "exec", "a", "--", "sh", "-c", `printf %s "$0"; printf %s "$0" >&2`, hostile)
+	if code, out := p.code(t), p.allGone(t, soon()); code != 0 || out != hostile || p.stderr.String() != hostile {
+		t.Errorf("exit code %d, stdout %q, stderr %q", code, out, p.stderr.String())
+	}
+}

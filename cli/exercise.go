@@ -17,6 +17,7 @@ import (
 
 	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/story"
+	"leasehold/internal/plain"
 )
 
 type exerciseFlags struct {
@@ -76,11 +77,11 @@ func (p *program) exercise(c *urfave.Context, f *exerciseFlags) error {
 	if err != nil {
 		return err
 	}
-	job.Notef = func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
-	fmt.Fprintf(out, "Exercise %d: %s (%s)\n", e.Number, e.Title, printable(job.ShortDir()))
+	job.Notef = func(format string, args ...any) { plain.Fprintf(out, format+"\n", args...) }
+	plain.Fprintf(out, "Exercise %d: %s (%s)\n", e.Number, e.Title, printable(job.ShortDir()))
 	result, err := e.Check(c.Context, job, func(s exercise.Stage, v exercise.Verdict, took time.Duration) {
 		verdict := map[exercise.Verdict]string{exercise.Passed: "ok", exercise.Failed: "FAIL", exercise.NoVerdict: "?"}[v]
-		fmt.Fprintf(out, "%-4s  %-12s %5.1fs  %s\n", verdict, s.Name, took.Seconds(), s.About)
+		plain.Fprintf(out, "%-4s  %-12s %5.1fs  %s\n", verdict, s.Name, took.Seconds(), s.About)
 	})
 	if err != nil {
 		return noVerdict(err)
@@ -97,9 +98,9 @@ func (p *program) exercise(c *urfave.Context, f *exerciseFlags) error {
 	}
 	if result.Verdict == exercise.NoVerdict {
 		printSection(out, "The check could not measure your solution:", wrapWords(story.OneLine(result.Reason), explanationWidth)...)
-		fmt.Fprintln(out, "\nINCONCLUSIVE: there is no score. Close other programs, and run the check again.")
+		plain.Fprintf(out, "\nINCONCLUSIVE: there is no score. Close other programs, and run the check again.\n")
 	} else {
-		fmt.Fprintf(out, "\n%d of %d stages passed.\n", result.Passed, result.Stages)
+		plain.Fprintf(out, "\n%d of %d stages passed.\n", result.Passed, result.Stages)
 	}
 	if job.IsDefault && f.stage == "" {
 		if err := saveResult(job.Root, f.language, result); err != nil {
@@ -231,7 +232,10 @@ func printFailure(out io.Writer, e exercise.Exercise, f *exercise.Failure) {
 // printSection prints nothing if there are no lines.
 func printSection(out io.Writer, title string, lines ...string) {
 	if len(lines) > 0 {
-		fmt.Fprintf(out, "\n%s\n  %s\n", title, strings.Join(lines, "\n  "))
+		plain.Fprintf(out, "\n%s\n", title)
+	}
+	for _, line := range lines {
+		plain.Fprintf(out, "  %s\n", line)
 	}
 }
 

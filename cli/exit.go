@@ -12,6 +12,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/cluster"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 	"leasehold/supervise"
 )
@@ -31,15 +32,15 @@ const (
 // usageError reports an invalid command line.
 type usageError struct {
 	command string // empty if the error is not specific to a command
-	message string
+	message plain.Lines
 }
 
-func (e *usageError) Error() string { return e.message }
+func (e *usageError) Error() string { return string(e.message) }
 
 // usagef returns a usage error for the running command.
 func usagef(c *urfave.Context, format string, args ...any) error {
 	command := strings.TrimPrefix(c.Command.HelpName, c.App.Name+" ") // "register put"
-	return &usageError{command: command, message: fmt.Sprintf(format, args...)}
+	return &usageError{command: command, message: plain.Sprintf(format, args...)}
 }
 
 // exitStatus is an error that sets the exit code. It is printed only if it has a cause.
@@ -140,11 +141,11 @@ func (p *program) report(err error) {
 		if usage.command != "" {
 			name += " " + usage.command
 		}
-		fmt.Fprintf(p.stderr, "%s: %s\n", name, usage.message)
-		fmt.Fprintf(p.stderr, "see %s --help\n", name)
+		plain.Fprintf(p.stderr, "%s: %s\n", name, usage.message)
+		plain.Fprintf(p.stderr, "see %s --help\n", name)
 		return
 	}
-	fmt.Fprintf(p.stderr, "leasehold: %v\n", err)
+	plain.Fprintf(p.stderr, "leasehold: %v\n", err)
 	p.hintServers(err)
 	var problem *client.Error
 	if !errors.As(err, &problem) {
@@ -152,26 +153,26 @@ func (p *program) report(err error) {
 	}
 	switch problem.Code {
 	case "unauthenticated":
-		fmt.Fprintf(p.stderr, "pass an API key with --key-file or %s\n", keyVariable)
+		plain.Fprintf(p.stderr, "pass an API key with --key-file or %s\n", keyVariable)
 	case "tls_required":
-		fmt.Fprintf(p.stderr, "to use TLS, pass the CA certificate with --ca or %s\n", caVariable)
+		plain.Fprintf(p.stderr, "to use TLS, pass the CA certificate with --ca or %s\n", caVariable)
 	}
 	if l := problem.Lease; l != nil && l.Holder != "" {
-		fmt.Fprintf(p.stderr, "the lease is held by %s, token %d\n", printable(l.Holder), l.Token)
+		plain.Fprintf(p.stderr, "the lease is held by %s, token %d\n", printable(l.Holder), l.Token)
 	}
 	if exitCode(err) == exitNotAcquired && problem.RetryAfterMillis != nil {
-		fmt.Fprintf(p.stderr, "retry after: %s\n", millis(*problem.RetryAfterMillis))
+		plain.Fprintf(p.stderr, "retry after: %s\n", millis(*problem.RetryAfterMillis))
 	}
 	if again := new(repeatableError); errors.As(err, &again) && errors.Is(err, client.ErrUnknown) && problem.RequestID != "" {
-		fmt.Fprintf(p.stderr, "request id: %s\n", problem.RequestID)
-		fmt.Fprintln(p.stderr, "to find out whether the lease was acquired, run the command again with this --request-id and the same --holder")
+		plain.Fprintf(p.stderr, "request id: %s\n", problem.RequestID)
+		plain.Fprintf(p.stderr, "to find out whether the lease was acquired, run the command again with this --request-id and the same --holder\n")
 	}
 }
 
 // hintServers explains what to do if the default servers are unavailable.
 func (p *program) hintServers(err error) {
 	if p.defaults != nil && errors.Is(err, client.ErrUnavailable) {
-		fmt.Fprintf(p.stderr, "%s, or name other servers with --server or %s\n", p.defaults.Advice, serversVariable)
+		plain.Fprintf(p.stderr, "%s, or name other servers with --server or %s\n", p.defaults.Advice, serversVariable)
 	}
 }
 
@@ -181,7 +182,7 @@ var flagNames = regexp.MustCompile(`(flag |defined: |argument: )-(\w)`)
 // badBoolean matches the flag package's message about a boolean, which does not name the valid values.
 var badBoolean = regexp.MustCompile(`^invalid boolean value (".*") for (-\S+): parse error$`)
 
-func plainFlagError(err error) string {
+func plainFlagError(err error) plain.Lines {
 	message := badBoolean.ReplaceAllString(err.Error(), "invalid value $1 for flag $2: must be true or false")
-	return flagNames.ReplaceAllString(message, "$1--$2")
+	return plain.Sprintf("%s", flagNames.ReplaceAllString(message, "$1--$2"))
 }

@@ -15,6 +15,7 @@ import (
 	"leasehold/cli/internal/schedule"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 func (p *program) faultCommand() *urfave.Command {
@@ -191,7 +192,7 @@ func (p *program) beginFault(c *urfave.Context, f *faultFlags, kind faults.Kind,
 	if f.json {
 		return p.printJSON(begun)
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s: %s\n", begun.ID, begun.Fault)
+	_, err = plain.Fprintf(p.stdout, "%s: %s\n", begun.ID, begun.Fault)
 	return err
 }
 
@@ -311,11 +312,11 @@ func (p *program) printHealed(a *access, healed wire.Faults) error {
 		return p.printJSON(healed)
 	}
 	if len(healed.Faults) == 0 {
-		_, err := fmt.Fprintf(p.stdout, "%s: nothing to heal\n", healed.Node)
+		_, err := plain.Fprintf(p.stdout, "%s: nothing to heal\n", healed.Node)
 		return err
 	}
 	for _, f := range healed.Faults {
-		if _, err := fmt.Fprintf(p.stdout, "%s: healed %s, %s\n", healed.Node, f.ID, f.Fault); err != nil {
+		if _, err := plain.Fprintf(p.stdout, "%s: healed %s, %s\n", healed.Node, f.ID, f.Fault); err != nil {
 			return err
 		}
 	}
@@ -351,7 +352,7 @@ func (p *program) playSchedule(c *urfave.Context, f *scheduleFlags) error {
 		Injected: func(step faults.Step, id string, fault wire.Fault) error {
 			return p.printStep(f.access, step, id, fault)
 		},
-		Failed: func(err error) { fmt.Fprintln(p.stderr, err) },
+		Failed: func(err error) { plain.Fprintf(p.stderr, "%v\n", err) },
 	}
 	nodes := p.surveyNodes(c.Context, f.access, cl)
 	for _, n := range nodes {
@@ -395,6 +396,6 @@ func (p *program) printStep(a *access, step faults.Step, id string, begun wire.F
 			wire.Fault
 		}{step.AtMillis, id, begun})
 	}
-	_, err := fmt.Fprintf(p.stdout, "%8v  %s: %s %s\n", step.At(), id, begun.ID, begun.Fault)
+	_, err := plain.Fprintf(p.stdout, "%8v  %s: %s %s\n", step.At(), id, begun.ID, begun.Fault)
 	return err
 }

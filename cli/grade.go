@@ -14,6 +14,7 @@ import (
 
 	"leasehold/cli/internal/exercise"
 	"leasehold/cli/internal/grade"
+	"leasehold/internal/plain"
 )
 
 type gradeFlags struct{ run, csv, json bool }
@@ -61,7 +62,7 @@ func (p *program) grade(c *urfave.Context, f *gradeFlags) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(p.stderr, "warning: --run executes the students' code with your permissions, without a sandbox")
+		plain.Fprintf(p.stderr, "warning: --run executes the students' code with your permissions, without a sandbox\n")
 		grader.Check = func(student string, e exercise.Exercise, dir string) exercise.Result {
 			job.Dir = dir
 			return p.checkSubmitted(c.Context, student, e, job)
@@ -91,7 +92,7 @@ func (p *program) grade(c *urfave.Context, f *gradeFlags) error {
 	}
 	for _, s := range class {
 		for _, problem := range s.Problems {
-			fmt.Fprintf(p.stderr, "leasehold: %s: %s\n", printable(s.Name), printable(problem))
+			plain.Fprintf(p.stderr, "leasehold: %s: %s\n", printable(s.Name), printable(problem))
 			err = &exitStatus{code: exitError}
 		}
 	}
@@ -108,7 +109,7 @@ func (p *program) checkSubmitted(ctx context.Context, student string, e exercise
 		outcome += ", then " + r.FailedStage + " failed"
 	}
 	if ctx.Err() == nil {
-		fmt.Fprintf(p.stderr, "%s: exercise %d in %s: %s\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), outcome)
+		plain.Fprintf(p.stderr, "%s: exercise %d in %s: %s\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), outcome)
 	}
 	return r
 }

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cli/internal/hold"
 	"leasehold/client"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 	"leasehold/timeline"
 )
@@ -112,6 +112,6 @@ func (p *program) printHoldLine(f *holdFlags, l timeline.Line) error {
 		return p.printJSON(l)
 	}
 	at, _ := time.Parse(time.RFC3339, l.At)
-	_, err := fmt.Fprintf(p.stdout, "%s  %s\n", at.Local().Format("15:04:05.000"), printable(l.Sentence()))
+	_, err := plain.Fprintf(p.stdout, "%s  %s\n", at.Local().Format("15:04:05.000"), printable(l.Sentence()))
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"leasehold/cluster"
 	"leasehold/httpapi"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -178,7 +179,7 @@ func (p *program) printInspection(in inspection) error {
 	if err := t.flush(); err != nil || len(in.Log.Entries) == 0 {
 		return err
 	}
-	fmt.Fprintln(p.stdout)
+	plain.Fprintf(p.stdout, "\n")
 	t = newTable(p.stdout)
 	t.row("INDEX", "TERM", "AT", "KIND", "WHAT")
 	for _, e := range in.Log.Entries {

@@ -1,10 +1,9 @@
 package cli
 
 import (
-	"fmt"
-
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/internal/plain"
 	"leasehold/keys"
 )
 
@@ -43,6 +42,6 @@ func (p *program) key(c *urfave.Context, file string) error {
 	if err != nil {
 		return asUsageError(c, err)
 	}
-	_, err = fmt.Fprintln(p.stdout, secret)
+	_, err = plain.Fprintf(p.stdout, "%s\n", secret)
 	return err
 }

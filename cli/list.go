@@ -9,6 +9,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 // pageSize is the largest number of leases that a server returns in one response.
@@ -69,7 +70,7 @@ func (p *program) printPage(f *listFlags, page wire.Leases, first bool) error {
 		return printLines(p, page.Leases)
 	}
 	if first && len(page.Leases) == 0 {
-		_, err := fmt.Fprintln(p.stdout, "no leases are held")
+		_, err := plain.Fprintf(p.stdout, "no leases are held\n")
 		return err
 	}
 	t := newTable(p.stdout)

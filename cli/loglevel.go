@@ -2,7 +2,6 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"leasehold/httpapi"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 func (p *program) logLevelCommand() *urfave.Command {
@@ -46,7 +46,7 @@ func (p *program) setLogLevel(c *urfave.Context, a *access, duration millis) err
 		if a.json {
 			err = p.printJSON(set)
 		} else {
-			_, err = fmt.Fprintf(p.stdout, "%s: %s for %v, then %s\n", set.Node, set.Level, duration, set.Then)
+			_, err = plain.Fprintf(p.stdout, "%s: %s for %v, then %s\n", set.Node, set.Level, duration, set.Then)
 		}
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 func (p *program) membersCommand() *urfave.Command {
@@ -154,6 +155,6 @@ func (p *program) removeMember(c *urfave.Context, a *access) error {
 	if a.json {
 		return p.printJSON(removed)
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s: removed at index %d\n", removed.ID, removed.Index)
+	_, err = plain.Fprintf(p.stdout, "%s: removed at index %d\n", removed.ID, removed.Index)
 	return err
 }

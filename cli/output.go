@@ -5,6 +5,8 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/mattn/go-isatty"
+
 	"leasehold/internal/oserr"
 	"leasehold/supervise"
 )
@@ -25,10 +27,19 @@ func (o *ownStdout) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// dataOutput returns the standard output for data that must arrive byte for byte. Only a terminal
+// gets the data with its control characters escaped.
+func (p *program) dataOutput() io.Writer {
+	if o, ok := p.rawStdout.(*ownStdout); ok && isatty.IsTerminal(o.file.Fd()) {
+		return p.stdout
+	}
+	return p.rawStdout
+}
+
 // exitOnClosedPipe makes a long-running command end as soon as the reader of its output closes the
 // pipe, instead of at its next write.
 func (p *program) exitOnClosedPipe() {
-	if o, ok := p.stdout.(*ownStdout); ok {
+	if o, ok := p.rawStdout.(*ownStdout); ok {
 		go func() {
 			if waitForClosedPipe(o.file) {
 				o.signals.Handle(syscall.SIGPIPE)

@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"leasehold/httpapi/wire"
 )
@@ -50,13 +51,13 @@ func (t *table) row(cells ...string) {
 	for i, cell := range cells {
 		cells[i] = printable(cell)
 	}
-	fmt.Fprintln(t, strings.Join(cells, "\t"))
+	_, _ = io.WriteString(t, strings.Join(cells, "\t")+"\n")
 }
 
 // gap adds an empty line. The rows after it are aligned independently.
 func (t *table) gap() {
 	_ = t.Flush() // to memory
-	fmt.Fprintln(t)
+	t.row()
 }
 
 // field adds a row with a name and a value, unless the value is empty.
@@ -76,10 +77,8 @@ func (t *table) flush() error {
 // printable quotes text that could break a table or control a terminal. Holders can publish any
 // text as a value.
 func printable(text string) string {
-	for _, r := range text {
-		if !unicode.IsPrint(r) {
-			return strconv.Quote(text)
-		}
+	if !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return strconv.Quote(text)
 	}
 	return text
 }

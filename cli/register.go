@@ -87,7 +87,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	defer cl.Close()
 	written, err := cl.PutRegister(c.Context, name, wire.WriteRequest{Value: value, Token: uint64(f.token), Lease: f.lease})
 	if errors.Is(err, client.ErrUnknown) {
-		return fmt.Errorf("%w\nto see whether the value was written, run: leasehold register get %s", err, name)
+		return errors.Join(err, fmt.Errorf("to see whether the value was written, run: leasehold register get %s", name))
 	}
 	if err != nil {
 		return err

@@ -1,11 +1,10 @@
 package cli
 
 import (
-	"fmt"
-
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 type releaseFlags struct {
@@ -49,6 +48,6 @@ func (p *program) release(c *urfave.Context, f *releaseFlags) error {
 	if released.Already {
 		when = "already "
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s: token %d %sreleased at index %d\n", released.Name, released.Token, when, released.Index)
+	_, err = plain.Fprintf(p.stdout, "%s: token %d %sreleased at index %d\n", released.Name, released.Token, when, released.Index)
 	return err
 }

@@ -2,11 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -52,7 +52,7 @@ func (p *program) requests(c *urfave.Context, a *access) error {
 
 func (p *program) printRequests(known []wire.Request) error {
 	if len(known) == 0 {
-		_, err := fmt.Fprintf(p.stdout, "unknown request: it holds no lease, is in no queue, and created none of the last %d grants that ended\n", lease.EndedKept)
+		_, err := plain.Fprintf(p.stdout, "unknown request: it holds no lease, is in no queue, and created none of the last %d grants that ended\n", lease.EndedKept)
 		return err
 	}
 	t := newTable(p.stdout)

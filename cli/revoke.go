@@ -2,11 +2,11 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -58,6 +58,6 @@ func (p *program) revoke(c *urfave.Context, f *revokeFlags) error {
 	if revoked.Already {
 		when = "already "
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s: token %d %srevoked at index %d\n", revoked.Name, revoked.Token, when, revoked.Index)
+	_, err = plain.Fprintf(p.stdout, "%s: token %d %srevoked at index %d\n", revoked.Name, revoked.Token, when, revoked.Index)
 	return err
 }

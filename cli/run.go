@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -12,13 +11,15 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cli/internal/clusterctl"
+	"leasehold/internal/plain"
 	"leasehold/supervise"
 )
 
 // program holds the streams and the environment of one run of the command line.
 type program struct {
 	stdin          io.Reader
-	stdout, stderr io.Writer
+	stdout, stderr io.Writer // during run, these escape control characters
+	rawStdout      io.Writer // the standard output without that escaping, for a backup
 	env            func(string) string
 	signals        *supervise.Signals
 	defaults       *clusterctl.Servers // nil unless the default servers are used
@@ -45,6 +46,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer, env func(
 }
 
 func (p *program) run(ctx context.Context, args []string) error {
+	p.rawStdout, p.stdout, p.stderr = p.stdout, plain.NewWriter(p.stdout), plain.NewWriter(p.stderr)
 	app := p.app()
 	help := &helpOutput{to: p.stdout}
 	app.Writer = help
@@ -154,10 +156,10 @@ func configure(c *urfave.Command, above ...string) {
 // noCommand runs when the first argument is not a command.
 func (p *program) noCommand(c *urfave.Context) error {
 	if name := c.Args().First(); name != "" {
-		return &usageError{message: unknownCommand(name, c.App.Commands)}
+		return &usageError{message: plain.Sprintf("%s", unknownCommand(name, c.App.Commands))}
 	}
 	urfave.HelpPrinter(p.stderr, urfave.AppHelpTemplate, c.App)
-	fmt.Fprintln(p.stderr)
+	plain.Fprintf(p.stderr, "\n")
 	return &usageError{message: "a command is missing"}
 }
 

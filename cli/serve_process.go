@@ -17,6 +17,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cluster"
+	"leasehold/internal/plain"
 )
 
 // This file adapts the process of a node to its environment: the reader of its log, the available
@@ -84,12 +85,13 @@ func (l *nodeLog) close() {
 }
 
 // quotingLogger escapes backslashes in the values of all fields. hclog escapes quotes but not
-// backslashes, so a user's text could otherwise swallow the fields after it, or forge new ones.
+// backslashes, so a user's text could otherwise swallow the fields after it, or forge new ones. It
+// also escapes line breaks in messages, which hclog writes unchanged.
 type quotingLogger struct{ hclog.Logger }
 
 func (l quotingLogger) Log(level hclog.Level, message string, args ...any) {
 	if level >= l.GetLevel() {
-		l.Logger.Log(level, message, quoteValues(args)...)
+		l.Logger.Log(level, plain.Line(message), quoteValues(args)...)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"leasehold/client"
 	"leasehold/cluster"
 	"leasehold/fsm"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -153,7 +154,7 @@ func (p *program) saveToStdout(write func(io.Writer) error, asJSON bool) error {
 	if err != nil {
 		return fmt.Errorf("the backup was not written: %w", err)
 	}
-	if _, err := data.WriteTo(p.stdout); err != nil {
+	if _, err := data.WriteTo(p.dataOutput()); err != nil {
 		return err
 	}
 	summary := &program{stdout: p.stderr}
@@ -261,7 +262,7 @@ func (p *program) snapshotRestore(c *urfave.Context, to *cluster.Restoration) er
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s is now the data directory of %s, a one-node cluster. Its tokens start after %d.\n"+
+	_, err = plain.Fprintf(p.stdout, "%s is now the data directory of %s, a one-node cluster. Its tokens start after %d.\n"+
 		"Restore on this node only. Start the other nodes with --join and empty data directories.\n", to.Path, to.Node.ID, begin)
 	return err
 }

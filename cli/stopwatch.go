@@ -11,6 +11,7 @@ import (
 	"leasehold/cli/internal/stopwatch"
 	"leasehold/client"
 	"leasehold/cluster"
+	"leasehold/internal/plain"
 )
 
 type stopwatchFlags struct {
@@ -92,15 +93,15 @@ func (p *program) printGap(g stopwatch.Gap) error {
 	var err error
 	switch g.Event {
 	case stopwatch.Ready:
-		_, err = fmt.Fprintf(p.stdout, "%s leads in term %d. Stop or kill it now to measure the gap.\n", g.Leader, g.Term)
+		_, err = plain.Fprintf(p.stdout, "%s leads in term %d. Stop or kill it now to measure the gap.\n", g.Leader, g.Term)
 	case stopwatch.Stall:
-		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  %s still leads in term %d\n", g.Event, g.GapMillis, g.Leader, g.Term)
+		_, err = plain.Fprintf(p.stdout, "%-8s  %5.0f ms  %s still leads in term %d\n", g.Event, g.GapMillis, g.Leader, g.Term)
 	default:
 		note := ""
 		if g.Fast {
 			note = " (fast failover)"
 		}
-		_, err = fmt.Fprintf(p.stdout, "%-8s  %5.0f ms  from %s in term %d to %s in term %d%s\n",
+		_, err = plain.Fprintf(p.stdout, "%-8s  %5.0f ms  from %s in term %d to %s in term %d%s\n",
 			g.Event, g.GapMillis, g.Before, g.TermBefore, g.Leader, g.Term, note)
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 // noResponseError returns the error for a survey in which every node failed to respond or rejected the
@@ -46,7 +47,7 @@ func (p *program) surveyNodes(ctx context.Context, a *access, cl *client.API) []
 	case nodes := <-results:
 		return nodes
 	case <-time.After(noticeAfter):
-		fmt.Fprintf(p.stderr, "some nodes have not responded yet; waiting up to %v\n", limit)
+		plain.Fprintf(p.stderr, "some nodes have not responded yet; waiting up to %v\n", limit)
 		return <-results
 	}
 }

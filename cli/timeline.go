@@ -13,6 +13,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 	"leasehold/lease"
 	"leasehold/timeline"
 )
@@ -98,7 +99,7 @@ func (p *program) printStory(f *timelineFlags, s *timeline.Story) error {
 			return err
 		}
 	}
-	fmt.Fprintf(&text, "belief_overlap_ms %d\n", s.OverlapMillis)
+	plain.Fprintf(&text, "belief_overlap_ms %d\n", s.OverlapMillis)
 	_, err := text.WriteTo(p.stdout)
 	return err
 }

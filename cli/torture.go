@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"runtime/debug"
@@ -13,6 +14,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/internal/plain"
 	proc "leasehold/internal/process"
 	"leasehold/supervise"
 	"leasehold/torture"
@@ -73,7 +75,7 @@ Exit codes:
 func setList() string {
 	var b strings.Builder
 	for _, s := range append(sets.All(), sets.None) {
-		fmt.Fprintf(&b, "  %-10s  %s\n", s.Name, s.About)
+		plain.Fprintf(&b, "  %-10s  %s\n", s.Name, s.About)
 	}
 	return b.String()
 }
@@ -92,7 +94,7 @@ func (p *program) torture(c *urfave.Context, f *tortureFlags) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stderr, "torture: %d nodes, about %v, seed %d\n", cfg.Nodes, cfg.Takes().Round(time.Second), cfg.Seed)
+	plain.Fprintf(p.stderr, "torture: %d nodes, about %v, seed %d\n", cfg.Nodes, cfg.Takes().Round(time.Second), cfg.Seed)
 	out, err := torture.Run(c.Context, cfg)
 	if err != nil {
 		return noVerdict(err)
@@ -148,10 +150,10 @@ func (p *program) tortureConfig(c *urfave.Context, f *tortureFlags) (torture.Con
 // printReport prints the verdict and its evidence.
 func (p *program) printReport(out *torture.Outcome) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n", out.Report.Verdict, out.Report.Run.Command)
+	plain.Fprintf(&b, "%s: %s\n", out.Report.Verdict, out.Report.Run.Command)
 	err := out.WriteText(&b)
 	if err == nil {
-		_, err = fmt.Fprint(p.stdout, b.String())
+		_, err = io.WriteString(p.stdout, b.String())
 	}
 	if err != nil {
 		return noVerdict(err)

@@ -1,9 +1,9 @@
 package cli
 
 import (
-	"fmt"
-
 	urfave "github.com/urfave/cli/v2"
+
+	"leasehold/internal/plain"
 )
 
 func (p *program) transferCommand() *urfave.Command {
@@ -35,6 +35,6 @@ func (p *program) transfer(c *urfave.Context, a *access) error {
 	if a.json {
 		return p.printJSON(done)
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s at %s leads\n", done.Leader.ID, done.Leader.Address)
+	_, err = plain.Fprintf(p.stdout, "%s at %s leads\n", done.Leader.ID, done.Leader.Address)
 	return err
 }

@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"runtime"
 	"runtime/debug"
 
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 // released is the version, set when a release is built:
@@ -74,6 +74,6 @@ func (p *program) printVersion(a *access, of string, v wire.Version) error {
 	if a.json {
 		return p.printJSON(v)
 	}
-	_, err := fmt.Fprintf(p.stdout, "%s %s %s\n", of, v.Version, v.Go)
+	_, err := plain.Fprintf(p.stdout, "%s %s %s\n", of, v.Version, v.Go)
 	return err
 }

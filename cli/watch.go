@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/oserr"
+	"leasehold/internal/plain"
 )
 
 type watchFlags struct {
@@ -80,7 +80,7 @@ func (p *program) watch(c *urfave.Context, f *watchFlags) error {
 // moved reports that the watch continues on another server. That is not an error, because no event
 // is lost.
 func (p *program) moved(server string, reason error) {
-	fmt.Fprintf(p.stderr, "now watching %s (%s)\n", withoutScheme(server), printable(errorDetail(reason)))
+	plain.Fprintf(p.stderr, "now watching %s (%s)\n", withoutScheme(server), printable(errorDetail(reason)))
 }
 
 // eventColumns prints events in columns as they arrive. Unlike a table, it cannot wait for the last
@@ -112,7 +112,7 @@ func (t *eventColumns) print(ev wire.Event) error {
 			line.WriteString(cell + gap + "  ")
 		}
 	}
-	_, err := fmt.Fprintln(t.w, line.String()+printable(ev.Why))
+	_, err := plain.Fprintf(t.w, "%s%s\n", line.String(), printable(ev.Why))
 	return err
 }
 

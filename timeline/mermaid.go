@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"leasehold/internal/plain"
 )
 
 // WriteMermaid writes the story as a Mermaid sequence diagram, which GitHub and many editors render
@@ -80,7 +82,7 @@ func (d *diagram) moment(m Moment) {
 	}
 }
 
-// escaped keeps Mermaid from taking text for syntax.
+// escaped keeps Mermaid from taking text for syntax, or for the start of another statement.
 func escaped(text string) string {
-	return strings.NewReplacer("#", "#35;", ";", "#59;", "<", "#lt;", ">", "#gt;").Replace(text)
+	return strings.NewReplacer("#", "#35;", ";", "#59;", "<", "#lt;", ">", "#gt;").Replace(plain.Line(text))
 }

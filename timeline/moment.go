@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"leasehold/internal/plain"
 )
 
 // Moment is one human-readable entry of a story.
@@ -112,11 +114,11 @@ func (s *Story) WriteText(w io.Writer) error {
 	for _, h := range s.Holders {
 		width = max(width, len(h.Name))
 	}
-	if _, err := fmt.Fprintf(w, "lease %s, starting at %s\n\n", s.Name, s.Began); err != nil {
+	if _, err := plain.Fprintf(w, "lease %s, starting at %s\n\n", s.Name, s.Began); err != nil {
 		return err
 	}
 	for _, m := range s.Moments {
-		if _, err := fmt.Fprintf(w, "%8.3f s  %-*s  %s\n", float64(m.At)/1000, width, m.who(), m.Text); err != nil {
+		if _, err := plain.Fprintf(w, "%8.3f s  %-*s  %s\n", float64(m.At)/1000, width, m.who(), m.Text); err != nil {
 			return err
 		}
 	}

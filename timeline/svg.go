@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"leasehold/internal/plain"
 	"leasehold/picture"
 )
 
@@ -49,7 +50,8 @@ func (s *Story) WriteSVG(w io.Writer) error {
 	d.background(top)
 	d.captions()
 	d.legend()
-	_, err := io.WriteString(w, d.Standalone(fmt.Sprintf("%s: belief overlap %d ms", s.Name, s.OverlapMillis), head))
+	// XML does not allow control characters.
+	_, err := io.WriteString(plain.NewWriter(w), d.Standalone(fmt.Sprintf("%s: belief overlap %d ms", s.Name, s.OverlapMillis), head))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leasehold/faults"
+	"leasehold/internal/plain"
 	"leasehold/torture/check"
 	"leasehold/torture/history"
 )
@@ -105,16 +106,16 @@ func (o *Outcome) WriteText(w io.Writer) error {
 	if err := o.Report.Write(w); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "machine: scheduling delays of up to %v and disk writes of up to %v; the time bounds include both\n",
+	_, err := plain.Fprintf(w, "machine: scheduling delays of up to %v and disk writes of up to %v; the time bounds include both\n",
 		o.LateCPU.Round(time.Millisecond), o.LateDisk.Round(time.Millisecond))
 	for _, s := range o.Skipped {
 		if err == nil {
-			_, err = fmt.Fprintf(w, "skipped: %s\n", s)
+			_, err = plain.Fprintf(w, "skipped: %s\n", s)
 		}
 	}
 	for _, s := range o.Notes {
 		if err == nil {
-			_, err = fmt.Fprintf(w, "note: %s\n", s)
+			_, err = plain.Fprintf(w, "note: %s\n", s)
 		}
 	}
 	return err

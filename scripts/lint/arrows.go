@@ -65,7 +65,7 @@ var arrows = map[string][]string{
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},
 
 	// The command that runs and breaks a local cluster.
-	"cli/internal/clusterctl": {"client", "internal/localcluster", "internal/oserr"},
+	"cli/internal/clusterctl": {"client", "internal/localcluster", "internal/oserr", "internal/plain"},
 
 	// Runs the script of --lab-control.
 	"httpapi/internal/control": {"internal/process"},
@@ -88,10 +88,10 @@ var arrows = map[string][]string{
 	"transport/deadline": {},
 	"transport/conntest": {},
 
-	"bench": {"client"},
+	"bench": {"client", "internal/plain"},
 
 	// The labs draw the history of a lease as its holders and the log report it.
-	"timeline": {"httpapi/wire", "picture"},
+	"timeline": {"httpapi/wire", "picture", "internal/plain"},
 	"picture":  {},
 
 	// API keys, certificates, and the reloading of their files while the process runs.
@@ -127,7 +127,7 @@ var arrows = map[string][]string{
 	// The checker depends on the state machine and the types of the API, but not on the server code
 	// that it checks.
 	"torture/history": {"fsm", "httpapi/wire"},
-	"torture/check":   {"torture/history"},
+	"torture/check":   {"torture/history", "internal/plain"},
 	// The workload uses only the client, so it runs against real and simulated clusters. The
 	// simulation combines servers, workload and checker. It is for tests, so no arrow leads to it.
 	"torture/work":          {"client", "torture/history"},
@@ -150,6 +150,9 @@ var arrows = map[string][]string{
 	"internal/replay":        {},
 	"internal/replay/gotest": {"internal/replay"},
 	"internal/replay/seeded": {"internal/replay"},
+
+	// Escapes control characters and line breaks in output for a terminal.
+	"internal/plain": {},
 
 	// Recognizes the errors of the operating system, whose numbers differ on Windows.
 	"internal/oserr": {},

@@ -34,6 +34,11 @@ var calls = []struct {
 		"print", regexp.MustCompile(`^fmt\.Print(f|ln)?$`),
 		isProgram, "only main and cli may print to the terminal; return a value or write to the log",
 	},
+	{
+		"escape", regexp.MustCompile(`^fmt\.Fprint(f|ln)?$`),
+		func(s *source) bool { return s.pkg != "cli" },
+		"a line break in text from a file or a server would forge a line of output; use plain.Fprintf",
+	},
 }
 
 // mayPanic lists the files that may panic, either by convention (http.ErrAbortHandler drops a

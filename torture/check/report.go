@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"leasehold/internal/plain"
 	"leasehold/torture/history"
 )
 
@@ -112,6 +113,6 @@ type printer struct {
 
 func (p *printer) line(format string, args ...any) {
 	if p.err == nil {
-		_, p.err = fmt.Fprintf(p.w, format+"\n", args...)
+		_, p.err = plain.Fprintf(p.w, format+"\n", args...)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"leasehold/internal/plain"
 	"leasehold/internal/process"
 )
 
@@ -79,9 +80,9 @@ func (d *directory) foreignFiles(node string, patterns ...string) (names []strin
 }
 
 // listPaths returns an indented line for each name.
-func (d *directory) listPaths(names []string) (lines string) {
+func (d *directory) listPaths(names []string) (lines plain.Lines) {
 	for _, name := range names {
-		lines += "  " + d.path(name) + "\n"
+		lines += plain.Sprintf("  %s\n", d.path(name))
 	}
 	return lines
 }

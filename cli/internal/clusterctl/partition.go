@@ -3,7 +3,6 @@ package clusterctl
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"leasehold/client"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 // A partition consists of one cut on every node, against the nodes of the other side. A fault on either
@@ -142,17 +142,17 @@ func (c *cluster) replaceFaults(node string, fault faults.Fault, outdated func(f
 // updateNodes updates the faults of the running nodes, and marks the paused nodes. The caller holds the
 // lock.
 func (c *cluster) updateNodes(split partition) error {
-	procs, failed := c.processes(), ""
+	procs, failed := c.processes(), plain.Lines("")
 	for _, node := range c.nodes {
 		c.deleteFiles(pendingFile(node))
 		switch c.state(procs, node) {
 		case paused:
 			if err := c.write(pendingFile(node), ""); err != nil {
-				failed += fmt.Sprintf("\n  %s: %v", node, err)
+				failed += plain.Sprintf("\n  %s: %v", node, err)
 			}
 		case running:
 			if err := c.updateFaults(node, split); err != nil {
-				failed += fmt.Sprintf("\n  %s: %s", node, reason(err))
+				failed += plain.Sprintf("\n  %s: %s", node, reason(err))
 			}
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"leasehold/internal/plain"
 )
 
 // This file keeps apart the clusters that share a machine, for example those of several students.
@@ -113,12 +115,12 @@ func (c *cluster) checkPorts(nodes nodeList) error {
 	if c.await(patience, func() bool { taken = c.takenPorts(nodes); return len(taken) == 0 }) {
 		return nil
 	}
-	message := "nothing was started, because ports on 127.0.0.1 are in use:\n"
+	message := plain.Lines("nothing was started, because ports on 127.0.0.1 are in use:\n")
 	others := allNodes()
 	for _, node := range taken {
-		message += fmt.Sprintf("  %d: %s\n", c.port(node), c.describeListener(node, others))
+		message += plain.Sprintf("  %d: %s\n", c.port(node), c.describeListener(node, others))
 	}
-	message += fmt.Sprintf("Requests to these ports, such as http://%s/, do not reach your cluster.\n", c.address(taken[0]))
+	message += plain.Sprintf("Requests to these ports, such as http://%s/, do not reach your cluster.\n", c.address(taken[0]))
 
 	free := directory{basePort: c.basePort + 100}
 	for free.basePort < min(c.basePort+10000, 65000) && len(free.takenPorts(c.nodes)) > 0 {

@@ -2,10 +2,11 @@ package clusterctl
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
+
+	"leasehold/internal/plain"
 )
 
 // awaitReady waits until the nodes are ready and there is a leader, and reports the result. A node that
@@ -100,10 +101,10 @@ func (c *cluster) failedStart() error {
 		return err
 	}
 	exited, procs := c.exited(), c.processes()
-	message := ""
+	var message plain.Lines
 	for _, node := range exited {
 		if c.state(procs, node) != dead {
-			message += fmt.Sprintf("another command has stopped or restarted %s in the meantime.\n", node)
+			message += plain.Sprintf("another command has stopped or restarted %s in the meantime.\n", node)
 			continue
 		}
 		message += c.whyExited(node) + "\n"
@@ -112,16 +113,19 @@ func (c *cluster) failedStart() error {
 		}
 	}
 	c.unlock()
-	message += fmt.Sprintf("%d of %d nodes are running and ", len(procs.running()), len(c.nodes))
+	message += plain.Sprintf("%d of %d nodes are running and ", len(procs.running()), len(c.nodes))
 	if leader := c.leader(); leader != "" {
 		return failf("%s%s is the leader, so the cluster is available without %s.", message, leader, exited)
 	}
 	return failf("%sthere is no leader, so no lease can be granted; %s", message, c.noLeaderAdvice())
 }
 
-func (c *cluster) whyExited(node string) string {
-	lines := strings.TrimRight(c.lastLines(node, 3), "\n")
-	return fmt.Sprintf("%s exited during startup. The last lines of %s:\n  %s", node, c.path(node+".log"), strings.ReplaceAll(lines, "\n", "\n  "))
+func (c *cluster) whyExited(node string) plain.Lines {
+	message := plain.Sprintf("%s exited during startup. The last lines of %s:", node, c.path(node+".log"))
+	for line := range strings.Lines(c.lastLines(node, 3)) {
+		message += plain.Sprintf("\n  %s", strings.TrimRight(line, "\r\n"))
+	}
+	return message
 }
 
 // reportWebUI prints the text and the address of the web UI on the first running node.

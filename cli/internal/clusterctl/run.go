@@ -14,6 +14,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 //go:embed help.txt
@@ -165,14 +166,14 @@ func (c *cluster) run(args []string) (err error) {
 }
 
 // printf prints a line of the result.
-func (c *cluster) printf(format string, args ...any) { fmt.Fprintf(c.Stdout, format+"\n", args...) }
+func (c *cluster) printf(format string, args ...any) { plain.Fprintf(c.Stdout, format+"\n", args...) }
 
 // notef prints a line on standard error, where it does not disturb scripts that parse the result.
-func (c *cluster) notef(format string, args ...any) { fmt.Fprintf(c.Stderr, format+"\n", args...) }
+func (c *cluster) notef(format string, args ...any) { plain.Fprintf(c.Stderr, format+"\n", args...) }
 
 // failf returns an error for the user. Unlike other errors, it is never wrapped, so it may consist of
 // several sentences.
-func failf(format string, args ...any) error { return fmt.Errorf(format, args...) }
+func failf(format string, args ...any) error { return plain.Errorf(format, args...) }
 
 // usageError reports an invalid command line.
 type usageError string

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
 
 func (c *cluster) status() error {
@@ -26,7 +27,7 @@ func (c *cluster) status() error {
 func (c *cluster) printNodes(w io.Writer, procs processSet) map[string]wire.Status {
 	const format = "%-5s %-16s %-8s %-8v %-10v %6v %8v\n"
 	statuses := c.statuses(procs.running())
-	fmt.Fprintf(w, format, "NODE", "ADDRESS", "STATE", "PID", "ROLE", "TERM", "APPLIED")
+	plain.Fprintf(w, format, "NODE", "ADDRESS", "STATE", "PID", "ROLE", "TERM", "APPLIED")
 	for _, node := range c.nodes {
 		var pid, role, term, applied any = "-", "-", "-", "-"
 		if p, ok := procs[node]; ok {
@@ -35,7 +36,7 @@ func (c *cluster) printNodes(w io.Writer, procs processSet) map[string]wire.Stat
 		if s, ok := statuses[node]; ok {
 			role, term, applied = s.Role, s.Term, s.AppliedIndex
 		}
-		fmt.Fprintf(w, format, node, c.address(node), c.state(procs, node), pid, role, term, applied)
+		plain.Fprintf(w, format, node, c.address(node), c.state(procs, node), pid, role, term, applied)
 	}
 	return statuses
 }
