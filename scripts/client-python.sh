@@ -12,9 +12,9 @@ package=$root/client/python
 export PYTHONDONTWRITEBYTECODE=1
 
 case "${1:-} $#" in
-'lint 1') modules=(httpx ruff mypy) ;;
-'test 1') modules=(httpx pytest pip hatchling) ;;
-'install 2') modules=(httpx build pip hatchling) ;;
+'lint 1') modules=(h11 ruff mypy) ;;
+'test 1') modules=(h11 pytest pip hatchling) ;;
+'install 2') modules=(h11 build pip hatchling) ;;
 *)
   echo 'usage: scripts/client-python.sh lint | test | install DIR' >&2
   exit 2
@@ -60,7 +60,7 @@ install)
   "$python" -m build --no-isolation --wheel --outdir "$dir/python" "$package" >/dev/null
   "$python" -m venv --clear --system-site-packages --without-pip "$dir/python/venv"
   # If PYTHON is itself in a virtual environment, its packages are not system packages.
-  "$python" -c 'import httpx; print(httpx.__path__[0] + "/..")' \
+  "$python" -c 'import h11; print(h11.__path__[0] + "/..")' \
     >"$("$dir/python/venv/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')/dependencies.pth"
   "$python" -m pip --python "$dir/python/venv/bin/python" install --quiet --no-index --no-deps --ignore-installed \
     --disable-pip-version-check "$dir"/python/leasehold_client-*.whl

@@ -1,5 +1,9 @@
 """Fixtures for the tests that use a real node and real processes."""
 
+import asyncio
+import functools
+import http.client
+import json
 import os
 import queue
 import signal
@@ -9,7 +13,7 @@ import sys
 import textwrap
 import threading
 import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -18,6 +22,8 @@ import leasehold
 
 PACKAGE = Path(__file__).resolve().parent.parent
 PATIENCE = 60  # the limit for things that should take a moment
+TTL = 4  # a revoked lease is lost at its next renewal, so tests of a loss take a third of this
+BINARY = Path(os.environ.get("LEASEHOLD_BIN", PACKAGE / "../../bin/leasehold")).resolve()
 
 
 def eventually(condition):
@@ -28,6 +34,22 @@ def eventually(condition):
         time.sleep(0.02)
 
 
+def revoke(lease):
+    """Revoke the grant of a lease or a LeaseInfo, without its client's knowledge."""
+    with closing(http.client.HTTPConnection(os.environ["LEASEHOLD_SERVER"], timeout=PATIENCE)) as connection:
+        body = json.dumps({"name": lease.name, "token": lease.token, "reason": "a test"})
+        connection.request("POST", "/v1/revoke", body, {"Content-Type": "application/json"})
+        assert connection.getresponse().status == 200
+
+
+def in_asyncio(test):
+    @functools.wraps(test)
+    def run(**arguments):
+        asyncio.run(asyncio.wait_for(test(**arguments), PATIENCE))
+
+    return run
+
+
 @pytest.fixture(autouse=True)
 def environment(monkeypatch):
     """Keep the tests away from the developer's own cluster."""
@@ -36,22 +58,26 @@ def environment(monkeypatch):
     monkeypatch.delenv("LEASEHOLD_CA", raising=False)
 
 
-@pytest.fixture(scope="session")
-def node(tmp_path_factory):
-    """The address of a cluster of one node."""
-    binary = os.environ.get("LEASEHOLD_BIN", PACKAGE / "../../bin/leasehold")
-    assert Path(binary).exists(), f"{binary} does not exist; run make build, or set LEASEHOLD_BIN"
+@contextmanager
+def serve(directory, *flags, **client_options):
+    """Run a cluster of one node, and yield its address."""
+    assert BINARY.exists(), f"{BINARY} does not exist; run make build, or set LEASEHOLD_BIN"
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"127.0.0.1:{free.getsockname()[1]}"
-    data = tmp_path_factory.mktemp("node") / "n1"
-    flags = ["--id", "n1", "--address", address, "--data", data, "--cluster", f"n1={address}", "--log-level", "error"]
-    with subprocess.Popen([binary, "serve", *flags], env={}) as process:
+    flags += ("--id", "n1", "--address", address, "--data", directory / "n1", "--cluster", f"n1={address}")
+    with subprocess.Popen([BINARY, "serve", "--log-level", "error", *flags], env={}) as process:
         try:
-            with leasehold.Client(address, key="", timeout=PATIENCE) as client:
+            with leasehold.Client(address, timeout=PATIENCE, **{"key": ""} | client_options) as client:
                 client.get("ready")
             yield address
         finally:
             process.kill()
+
+
+@pytest.fixture(scope="session")
+def node(tmp_path_factory):
+    with serve(tmp_path_factory.mktemp("node")) as address:
+        yield address
 
 
 @pytest.fixture

@@ -7,8 +7,7 @@ import json
 import selectors
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-
-import httpx
+from urllib.parse import parse_qsl, urlsplit
 
 from leasehold.acquire import acquire_all
 from leasehold.config import Options, configure
@@ -64,7 +63,8 @@ class Sent:
     """A request that has reached a node."""
 
     node: str
-    url: httpx.URL
+    path: str
+    query: dict
     headers: dict
     body: dict
     size: int
@@ -103,7 +103,7 @@ class World:
         self.identity = dict.fromkeys("abc", ("c1", "life2"))
 
     def sent(self, path):
-        return [request for request in self.requests if request.url.path.startswith(path)]
+        return [request for request in self.requests if request.path.startswith(path)]
 
     async def acquire(self, name="job", **options):
         return (await acquire_all(self.session, [name], Options(**options)))[0]
@@ -123,23 +123,33 @@ class World:
     def normal(self, request):
         self.index += 1
         body = {"ttl_ms": 10_000, "index": self.index, "token": self.index} | request.body
-        if request.url.path == "/v1/renew-many":
+        if request.path == "/v1/renew-many":
             body["results"] = [item | {"renewed": True, "ttl_ms": 10_000} for item in body["renewals"]]
-        return 200, [] if request.url.path.startswith("/v1/requests/") else body
+        return 200, [] if request.path.startswith("/v1/requests/") else body
 
     @asynccontextmanager
     async def open(self, url, headers, body, on_send):
         await asyncio.sleep(0)
-        if url.host in self.down:
+        url = urlsplit(url.server + url.target)
+        if url.hostname in self.down:
             raise Failure("connection refused")
         on_send()
-        request = Sent(url.host, url, headers, json.loads(body or "{}"), len(body or ""), now())
+        request = Sent(
+            url.hostname,
+            url.path,
+            dict(parse_qsl(url.query)),
+            headers,
+            json.loads(body or "{}"),
+            len(body or ""),
+            now(),
+        )
         self.requests.append(request)
         try:
             handler = self.handlers.get("/".join(url.path.split("/")[:3]))
             status, content, *more = (handler and await handler(request)) or self.normal(request)
-            cluster, life = self.identity[url.host]
-            headers = httpx.Headers({"X-Leasehold-Cluster": cluster, "X-Leasehold-Life": life, **dict(*more)})
+            cluster, life = self.identity[url.hostname]
+            headers = {"X-Leasehold-Cluster": cluster, "X-Leasehold-Life": life, **dict(*more)}
+            headers = {name.lower(): value for name, value in headers.items()}
             yield Incoming(status, headers, content if hasattr(content, "__anext__") else _chunks(content))
         finally:
             request.closed_at = now()

@@ -163,6 +163,41 @@ async def test_own_abandoned_grant_does_not_refuse_the_next_acquire(world):
 
 
 @on_fake_clock
+async def test_grant_that_an_outage_has_left_behind_does_not_block_the_next_wait(world):
+    async def then_down(request):
+        await asyncio.sleep(2)
+        world.down = set("abc")
+        return 200, request.body | {"token": 2}
+
+    world.handlers["/v1/acquire"] = then_down
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire()
+    await asyncio.sleep(60)
+    world.down = set()
+    world.script("/v1/acquire", held_by("me", token=2, request_id=world.sent("/v1/acquire")[0].body["request_id"]))
+    await world.acquire(wait=60)
+    assert [request.body.get("wait_ms") for request in world.sent("/v1/acquire")] == [None, None, 60_000]
+    assert [request.body["token"] for request in world.sent("/v1/release")] == [2]
+    assert not world.session.abandoned
+
+
+@pytest.mark.parametrize("wait", [0, 60])
+@pytest.mark.parametrize("granted", [False, True])
+@on_fake_clock
+async def test_refusal_of_a_later_request_leaves_the_outcome_of_an_acquire_unknown(world, granted, wait):
+    async def then_denied(request):
+        world.script("/v1/acquire", *[problem(401, "unauthenticated")] * 2)
+        world.script("/v1/renew", problem(401, "unauthenticated"))
+        if not granted:
+            raise Failure("broken")
+        return 200, request.body | {"token": 2, "replayed": True}
+
+    world.handlers["/v1/acquire"] = then_denied
+    with pytest.raises(OutcomeUnknown, match="unauthenticated"):
+        await world.acquire(wait=wait)
+
+
+@on_fake_clock
 async def test_reclaim_names_the_token_and_ends_the_older_lease_even_if_it_fails(world):
     older = await world.acquire()
     world.script("/v1/acquire", held_by("me", token=older.token), problem(403, "forbidden"))

@@ -1,39 +1,16 @@
 """The two public interfaces, against a real node."""
 
 import asyncio
-import functools
-import gc
 import logging
-import os
 import queue
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-import httpx
 import pytest
-from conftest import PATIENCE, eventually
+from conftest import PATIENCE, TTL, eventually, in_asyncio, revoke
 
 import leasehold
-from leasehold.cluster import read_json
-from leasehold.config import configure
 from leasehold.threads import Threads
-from leasehold.transport import Loop, Transport
-
-TTL = 4  # a revoked lease is lost at its next renewal, so tests of a loss take a third of this
-
-
-def revoke(lease):
-    body = {"name": lease.name, "token": lease.token, "reason": "a test"}
-    url = f"http://{os.environ['LEASEHOLD_SERVER']}/v1/revoke"
-    httpx.post(url, json=body, trust_env=False, timeout=PATIENCE).raise_for_status()
-
-
-def in_asyncio(test):
-    @functools.wraps(test)
-    def run(**arguments):
-        asyncio.run(asyncio.wait_for(test(**arguments), PATIENCE))
-
-    return run
 
 
 def test_lease_is_exclusive_until_it_is_released(client, name):
@@ -365,26 +342,3 @@ async def test_iterator_survives_a_cancelled_wait(client, name):
         while (event := await anext(events)).name != name:
             pass
         assert (event.kind, event.token) == ("granted", token)
-
-
-def test_request_that_is_cancelled_at_any_step_is_not_sent_afterwards_and_leaks_no_socket(node):
-    async def cancel_after(steps):
-        transport, log = Transport(configure(node)), []
-
-        async def request():
-            async with transport.open(httpx.URL(f"http://{node}/livez"), {}, None, lambda: log.append("sent")) as body:
-                await read_json(body)
-
-        task = asyncio.create_task(request())
-        for _ in range(steps):
-            await asyncio.sleep(0)
-        task.cancel()
-        log.append("cancelled")
-        await asyncio.wait([task], timeout=PATIENCE)
-        transport.close()
-        assert log[-1] == "cancelled"
-        return "sent" in log
-
-    with asyncio.Runner(loop_factory=Loop) as runner:
-        assert {runner.run(cancel_after(steps)) for steps in range(60)} == {False, True}
-    gc.collect()  # a leaked socket causes a ResourceWarning, which fails the test

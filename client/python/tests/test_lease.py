@@ -61,6 +61,18 @@ async def test_silence_is_hedged_and_ends_in_a_loss_at_the_deadline(world):
 
 
 @on_fake_clock
+async def test_renewal_that_is_refused_without_a_loss_is_reported_once(world):
+    async def refuse(request):
+        return 200, {"results": [item | problem(403, "forbidden")[1] for item in request.body["renewals"]]}
+
+    grant = await world.acquire()
+    world.handlers["/v1/renew-many"] = refuse
+    await asyncio.sleep(6)
+    assert grant.remaining == pytest.approx(3.49)
+    assert world.warnings == ["retrying the renewal of 1 lease(s), such as job: detail of forbidden"]
+
+
+@on_fake_clock
 async def test_slow_renewal_is_accepted_and_counts_from_its_sending(world):
     async def slow(_request):
         world.handlers["/v1/renew-many"] = silence

@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import pytest
-from conftest import PACKAGE, eventually
+from conftest import BINARY, PACKAGE, eventually
 
 
 @pytest.mark.parametrize(
@@ -18,6 +18,17 @@ def test_programs_of_the_readme_run(start, number, output):
     code = re.findall(r"```\w*\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)[number]
     quiet = "import logging; logging.getLogger('asyncio').setLevel('ERROR')\n"  # callbacks are slow on a busy machine
     assert re.fullmatch(output, "".join(start(code, prelude=quiet).finish()))
+
+
+def test_fixture_of_the_readme_works(tmp_path):
+    (code,) = re.findall(r"## Testing.*?```python\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)
+    (tmp_path / "test_example.py").write_text(code)
+    (tmp_path / "leasehold").symlink_to(BINARY)
+    environment = {"PATH": str(tmp_path), "PYTHONPATH": str(PACKAGE / "src"), "PYTHONDONTWRITEBYTECODE": "1"}
+    command = [sys.executable, "-m", "pytest", "-W", "error", "--basetemp", tmp_path / "temp"]
+    result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300)
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "1 passed" in result.stdout
 
 
 @pytest.mark.parametrize("checkout", ["branch", "detached", "worktree"])

@@ -59,7 +59,7 @@ async def test_watch_resumes_after_the_last_whole_entry_and_ignores_unknown_kind
     )
     events = await collect(watch(world, None), 5)
     assert [(event.index, event.kind) for event in events] == [(5, "granted"), (7, "revoked")]
-    assert [(r.at, r.url.params.get("since")) for r in world.sent("/v1/events")] == [(0, None), (3, "5")]
+    assert [(r.at, r.query.get("since")) for r in world.sent("/v1/events")] == [(0, None), (3, "5")]
 
 
 @pytest.mark.parametrize(("data", "leaves_at"), [(heartbeat(1, leader=False), 5), (b"x", 3)])
@@ -92,7 +92,7 @@ async def test_observe_reads_afresh_after_compaction(world):
     world.script("/v1/events", *[problem(410, "compacted")] * 4, stream(heartbeat(9)))
     seen = await collect(lambda deliver: observe(world.session.cluster, "job", deliver), 2)
     assert [info.token for info in seen] == [1, 8]
-    assert world.sent("/v1/events")[-1].url.params["since"] == "9"
+    assert world.sent("/v1/events")[-1].query["since"] == "9"
 
 
 @on_fake_clock

@@ -28,18 +28,17 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
-
-import httpx
+from urllib.parse import urlencode
 
 from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
-from .config import FOREVER, Options, millis, origin
+from .config import FOREVER, Options, millis
 from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
 from .holdings import Claim
 from .interrupt import cancel_on_loss
 from .lease import RECLAIMED, RESTORED, Grant
 from .session import Session
 from .tasks import backoff, discard, first_of, now
-from .transport import Failure
+from .transport import URL, Failure
 
 OVERLAP = 5.0  # how long both connections of a long wait are open
 LIMIT_CODES = ("too_many_waiters", "too_many_leases", "quota_exceeded")
@@ -189,7 +188,7 @@ class Acquisition:
                 self._session.holdings.saw_lease(lease, field(lease, "index", 0))
         return response
 
-    async def _wait_at(self, url: httpx.URL, request: Request) -> Response:
+    async def _wait_at(self, url: URL, request: Request) -> Response:
         """Wait in the queue at one server, for as long as that server passes its health checks.
 
         A server limits the wait of one HTTP request, but keeps a position until the longest wait of all
@@ -221,7 +220,7 @@ class Acquisition:
                     connections.append(self._cluster.tasks.spawn(connect()))
                     open_at = moment + (limit - overlap) if self._until - moment > limit else math.inf
                     close_at = moment + overlap if len(connections) == 2 else math.inf
-                probe = self._cluster.next_probe(origin(url))
+                probe = self._cluster.next_probe(url.server)
                 await first_of([probe, *connections], min(open_at, close_at))
                 for connection in [c for c in connections if c.done()]:
                     if len(connections) == 1 or (not connection.exception() and connection.result().status == 200):
@@ -285,7 +284,7 @@ class Acquisition:
 
     async def _release_if_granted(self) -> bool:
         """Look the request up, and report whether it is settled. A request makes at most one grant."""
-        path = f"/v1/requests/{self._id}?{httpx.QueryParams(name=self._name)}"
+        path = f"/v1/requests/{self._id}?{urlencode({'name': self._name})}"
         response = await self._cluster.call(Request(path, None, lambda body: isinstance(body, list)))
         for known in response.result():
             if field(known, "holder", "") != self._session.holder:

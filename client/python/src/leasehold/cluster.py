@@ -19,18 +19,17 @@ import itertools
 import json
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
+from urllib.parse import urljoin, urlsplit
 
-import httpx
-
-from .config import Config, origin, parse_server
+from .config import Config, parse_server
 from .errors import OutcomeUnknown, Unavailable, field, refusal
 from .holdings import Holdings
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
-from .transport import Failure, Incoming, Transport
+from .transport import URL, Failure, Incoming, Transport
 
 T = TypeVar("T")
 
@@ -52,10 +51,10 @@ class Identity(NamedTuple):
     life: str
 
     @classmethod
-    def of(cls, headers: httpx.Headers) -> "Identity":
+    def of(cls, headers: dict[str, str]) -> "Identity":
         # Older nodes do not name their life. The first life of a cluster has the ID of the cluster.
-        cluster = headers.get("X-Leasehold-Cluster", "")
-        return cls(cluster, cluster and headers.get("X-Leasehold-Life", cluster))
+        cluster = headers.get("x-leasehold-cluster", "")
+        return cls(cluster, cluster and headers.get("x-leasehold-life", cluster))
 
 
 class Request:
@@ -108,7 +107,7 @@ class RedirectFailure(Failure):
         self.leader = leader
 
 
-Exchange = Callable[[httpx.URL, Request], Awaitable[Response]]
+Exchange = Callable[[URL, Request], Awaitable[Response]]
 
 
 class Cluster:
@@ -194,7 +193,7 @@ class Cluster:
     async def attempt(self, request: Request, server: str, exchange: Exchange | None = None) -> Response:
         """Ask one server, or the leader to which it redirects. Raise Failure unless the cluster responds."""
         exchange = exchange or self.exchange
-        url = httpx.URL(server + request.path)
+        url = URL(server, request.path)
         try:
             response = await exchange(url, request)
             if response.status == 307:
@@ -203,14 +202,14 @@ class Cluster:
             if response.status == 307:
                 raise Failure("redirected twice")
         except Failure as failure:
-            self.demote(origin(url))
-            if origin(url) != server:
-                raise RedirectFailure(origin(url), failure) from None
+            self.demote(url.server)
+            if url.server != server:
+                raise RedirectFailure(url.server, failure) from None
             raise
-        self._promote(origin(url))
+        self._promote(url.server)
         return response
 
-    async def exchange(self, url: httpx.URL, request: Request, limit: float = ATTEMPT_TIMEOUT) -> Response:
+    async def exchange(self, url: URL, request: Request, limit: float = ATTEMPT_TIMEOUT) -> Response:
         """Send a request once, and wait at most limit seconds for the whole response."""
         sent_at = now()
         async with time_limit(limit), self.open(url, request) as incoming:
@@ -224,7 +223,7 @@ class Cluster:
             request.unanswered -= 1
         if status >= 500 or status == 408:
             raise Failure(field(body, "detail", code))
-        return Response(status, body, sent_at, Identity.of(incoming.headers).life, incoming.headers.get("Location", ""))
+        return Response(status, body, sent_at, Identity.of(incoming.headers).life, incoming.headers.get("location", ""))
 
     async def read(self, incoming: Incoming) -> Any:
         """Read a body. Its `detail` becomes part of errors, so the key is removed in case a proxy has echoed it."""
@@ -234,9 +233,9 @@ class Cluster:
         return body
 
     @asynccontextmanager
-    async def open(self, url: httpx.URL, request: Request) -> AsyncIterator[Incoming]:
+    async def open(self, url: URL, request: Request) -> AsyncIterator[Incoming]:
         """Send a request, and raise Failure unless the response is from the pinned cluster and life."""
-        server = origin(url)
+        server = url.server
         if server in self._foreign:  # a node of another life would carry the request out
             self._check_identity(server, await self._identify(server, PROBE_TIMEOUT))
         headers = {"X-Leasehold-Cluster": self.identity.cluster, **request.headers}
@@ -253,7 +252,7 @@ class Cluster:
             seen = Identity.of(incoming.headers)
             if not seen.cluster:
                 # A node that has not joined a cluster applies nothing. A proxy may have passed the request on.
-                if "X-Leasehold-Node" in incoming.headers:
+                if "x-leasehold-node" in incoming.headers:
                     request.unanswered -= 1
                 raise Failure(f"the response with the status {incoming.status} names no leasehold cluster")
             self._check_identity(server, seen)
@@ -285,7 +284,7 @@ class Cluster:
         raise Failure(why)
 
     async def _identify(self, server: str, limit: float) -> Identity:
-        url = httpx.URL(server + "/livez")
+        url = URL(server, "/livez")
         async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
             body = await read_json(incoming)
         identity = Identity.of(incoming.headers)
@@ -353,15 +352,13 @@ class Cluster:
         return self._probes[server]
 
 
-def _redirect_target(url: httpx.URL, location: str) -> httpx.URL:
-    try:
-        target = url.join(location)
-        valid = bool(location and parse_server(origin(target)))
-    except (httpx.InvalidURL, ValueError):
-        valid = False
-    if not valid or target.scheme not in (url.scheme, "https"):
-        raise Failure("the redirect is invalid, or leads from https to http")
-    return target
+def _redirect_target(url: URL, location: str) -> URL:
+    with suppress(ValueError):
+        target = urlsplit(urljoin(url.server + url.target, location))
+        server = parse_server(f"{target.scheme}://{target.netloc}")
+        if location and server and target.scheme in (urlsplit(url.server).scheme, "https"):
+            return URL(server, (target.path or "/") + (target.query and f"?{target.query}"))
+    raise Failure("the redirect is invalid, or leads from https to http")
 
 
 @asynccontextmanager

@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+import ipaddress
 import math
 import os
 import re
@@ -12,14 +13,13 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Final, TypedDict
 
-import httpx
-
 from .errors import InvalidArgument
 
 FOREVER: Final = math.inf
 """A wait without limit. It continues through outages and while the queue is full."""
 
 DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003"
+DEFAULT_PORTS = {"http": 80, "https": 443}
 MAX_SECONDS = 10 * 365 * 24 * 3600
 
 Duration = float | timedelta
@@ -128,16 +128,16 @@ def parse_server(address: str, default_scheme: str = "http") -> str | None:
     match = _SERVER.fullmatch(address.lower())
     if not match or not (match[1] or match[3]) or not 0 < int(match[3] or 1) < 65536:
         return None
+    scheme, host = match[1] or default_scheme, match[2]
     try:
-        url = httpx.URL(match[0] if match[1] else f"{default_scheme}://{match[0]}")
-        return origin(url) if url.host else None
-    except (httpx.InvalidURL, ValueError):
+        if host.startswith("["):
+            ipaddress.IPv6Address(host[1:-1])
+        elif re.fullmatch(r"\d+(\.\d+){3}", host):
+            ipaddress.IPv4Address(host)
+    except ValueError:
         return None
-
-
-def origin(url: httpx.URL) -> str:
-    """Return the scheme, host and port of a URL."""
-    return f"{url.scheme}://{url.netloc.decode()}"
+    port = int(match[3] or DEFAULT_PORTS[scheme])
+    return f"{scheme}://{host}" if port == DEFAULT_PORTS[scheme] else f"{scheme}://{host}:{port}"
 
 
 def _key(key: str) -> str:

@@ -179,8 +179,12 @@ class Session:
         begun, cleaned = now(), self.helpers.spawn(self.cleanups.wait())
         while not cleaned.done() and now() < (deadline := self.cluster.deadline(begun)):
             await first_of([cleaned], deadline + 0.1)  # the delay lets a release log its own timeout
+        await self.abort()
+
+    async def abort(self) -> None:
+        """End all tasks and close all connections, without releasing anything."""
         self._closed = True
-        for tasks in (self.cleanups, self.helpers):
+        for tasks in (self.calls, self.cleanups, self.helpers):
             tasks.cancel()
             await tasks.wait()
         self.transport.close()

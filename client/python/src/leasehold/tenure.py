@@ -12,6 +12,7 @@ strong reference belongs to the lease that `acquire` returns, or to the `with` s
   ends the grants first and then looks for blocks. So either the block never runs, or `close` waits for it.
 """
 
+import asyncio
 import threading
 import weakref
 from collections.abc import Sequence
@@ -104,7 +105,7 @@ class Tenure:
                 run(self.engine, Call(partial(Session.release, grants=grants), overdue=self._unreleased))
 
     async def release_async(self) -> None:
-        if grants := self.start_release():
+        if (grants := self.start_release()) and _in_event_loop():
             with suppress(Closed, OutcomeUnknown):
                 await run_async(self.engine, Call(partial(Session.release, grants=grants), overdue=self._unreleased))
 
@@ -152,15 +153,24 @@ class Tenure:
         self._raise_loss(error)
 
     def _raise_loss(self, error: BaseException | None) -> None:
+        def is_own_loss(error: BaseException) -> bool:
+            return isinstance(error, LeaseLost) and any(grant.is_subject_of(error) for grant in self.grants)
+
         if error is None and (loss := interruption(self.grants)):
             raise loss
-        if isinstance(error, BaseExceptionGroup) and error.split(self._is_own_loss)[1] is None:
+        if isinstance(error, BaseExceptionGroup) and error.split(is_own_loss)[1] is None:
             while isinstance(error, BaseExceptionGroup):  # the tasks of a TaskGroup have noticed the loss first
                 error = error.exceptions[0]
             raise error
 
-    def _is_own_loss(self, error: BaseException) -> bool:
-        return isinstance(error, LeaseLost) and any(grant.is_subject_of(error) for grant in self.grants)
+
+def _in_event_loop() -> bool:
+    """Report whether a coroutine can wait. The garbage collector may be closing it after its event loop has ended."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 def close(engine: Engine) -> None:

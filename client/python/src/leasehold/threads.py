@@ -19,6 +19,7 @@ import os
 import queue
 import sys
 import threading
+import time
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
@@ -29,12 +30,20 @@ from .errors import Closed, LeaseholdError
 from .lease import DROPPED, TICK, End, Grant, State, post
 from .session import Session
 from .tasks import first_of, now
-from .transport import Loop, Transport
+from .transport import Transport
 
 logger = logging.getLogger("leasehold")
 
 MAX_QUEUED_MESSAGES = 1000
 MIN_PATROL_INTERVAL = 0.005  # bounds the watchdog's work while many grants expire; less than any margin
+
+
+class Loop(asyncio.SelectorEventLoop):
+    """The event loop of a client."""
+
+    def time(self) -> float:
+        """Return monotonic time that includes suspension of the machine, where the system offers that."""
+        return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
 
 
 class Background(threading.Thread):
@@ -197,7 +206,7 @@ class Threads:
                     self.stopped = True
                     self._end_grants(End(State.LOST, "the background thread of its client has failed"))
                     self.warn(str(self.closed_error()), error)
-                    self.session.transport.close()
+                    runner.run(self.session.abort())
         finally:
             self.stopped = True
             self.watchdog.stop()

@@ -1,111 +1,200 @@
-"""HTTP connections, and the event loop on which they run. This module knows nothing about leases.
+"""HTTP/1.1 connections. This module knows nothing about leases.
 
-Each connection is an httpx transport of its own, and this module keeps the idle ones. So a renewal
-never queues behind waiting requests, and the socket of every request is known, which matters after
-a fork. An httpx transport also ignores proxy variables, follows no redirect and decompresses nothing.
+It uses h11, which parses HTTP but does no I/O and no logging, so nothing here can block the loop thread.
+Each request has a connection to itself, so a renewal never queues behind waiting requests. Every socket is
+known from its creation, which matters after a fork. Proxy variables are ignored, and no redirect is followed.
 """
 
 import asyncio
 import concurrent.futures
-import importlib
+import encodings.idna  # noqa: F401 (a child that is forked during a lazy import would inherit that module's lock)
 import os
 import socket
+import ssl
 import threading
-import time
+from collections import deque
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple, cast
+from urllib.parse import urlsplit
 
-import httpx
+import h11
 
-from .config import Config, origin
+from .config import DEFAULT_PORTS, Config
+from .tasks import now
 
 MAX_IDLE = 32
-
-# The first request would import these modules on the loop thread. A child that is forked during an
-# import inherits the lock of that module, and would hang in its own first request.
-for _module in ("httpcore", "anyio._backends._asyncio", "sniffio", "encodings.idna"):
-    with suppress(ImportError):
-        importlib.import_module(_module)
+MAX_IDLE_TIME = 30.0
+MAX_UNREAD = 256 << 10  # a connection stops reading while its consumer is this many bytes behind
+NEXT_ADDRESS_AFTER = 0.25  # how long one IP address of a host may stay silent before the others are tried
 
 
 class Failure(Exception):
     """An attempt has produced no usable response. Another attempt may succeed."""
 
 
+class URL(NamedTuple):
+    server: str  # the scheme, host and port
+    target: str  # the path and query
+
+
 @dataclass
 class Incoming:
-    """A response whose body has not been read yet."""
+    """A response whose body has not been read yet. The names of its headers are in lower case."""
 
     status: int
-    headers: httpx.Headers
+    headers: dict[str, str]
     chunks: AsyncIterator[bytes]
 
 
-class Connection:
+class Connection(asyncio.Protocol):
     """A connection to one server, which serves one request at a time."""
 
-    def __init__(self, config: Config, server: str) -> None:
+    def __init__(self, server: str) -> None:
         self.server = server
-        self.http = httpx.AsyncHTTPTransport(config.tls, trust_env=False, limits=httpx.Limits(keepalive_expiry=30))
-        self.streams: list[asyncio.Transport] = []  # httpx may reconnect, or try several IP addresses
+        self.socket: socket.socket | None = None
+        self.idle_since = 0.0
+        self._http = h11.Connection(h11.CLIENT)
+        self._stream: asyncio.Transport | None = None
+        self._unread = 0
+        self._changed = asyncio.Event()
+        self._ended = False
+        self._error: Exception | None = None
 
-    def sockets(self) -> list[socket.socket]:
-        return [stream.get_extra_info("socket") for stream in self.streams if not stream.is_closing()]
+    async def connect(self, tls: ssl.SSLContext) -> None:
+        url, loop = urlsplit(self.server), asyncio.get_running_loop()
+        addresses = await _resolve(url.hostname or "", url.port or DEFAULT_PORTS[url.scheme])
+        attempts = deque((address, NEXT_ADDRESS_AFTER if len(addresses) > 1 else None) for address in addresses)
+        while True:
+            address, limit = attempts.popleft()
+            try:
+                self.socket = socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP)
+                self.socket.setblocking(False)
+                async with asyncio.timeout(limit):
+                    await loop.sock_connect(self.socket, address[4])
+                break
+            except OSError as error:
+                self.close()
+                if limit and isinstance(error, TimeoutError):  # the address may only be slow
+                    attempts.append((address, None))
+                if not attempts:
+                    raise
+        secure: dict[str, Any] = {"ssl": tls, "server_hostname": url.hostname} if url.scheme == "https" else {}
+        await loop.create_connection(lambda: self, sock=self.socket, **secure)
 
-    def shut_down(self) -> None:
-        """Disconnect. Closing the socket is not enough if a forked child still has a copy of it."""
-        for sock in self.sockets():
-            with suppress(OSError):
-                sock.shutdown(socket.SHUT_RDWR)
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._stream = cast(asyncio.Transport, transport)
+
+    def data_received(self, data: bytes) -> None:
+        assert self._stream is not None
+        if self._http.our_state is h11.IDLE:  # the data belongs to no request
+            self._stream.abort()
+            return
+        self._http.receive_data(data)
+        self._unread += len(data)
+        if self._unread > MAX_UNREAD:
+            self._stream.pause_reading()
+        self._changed.set()
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._ended, self._error = True, error
+        self._changed.set()
+
+    async def request(
+        self, target: str, headers: dict[str, str], body: bytes | None, on_send: Callable[[], None]
+    ) -> Incoming:
+        assert self._stream is not None
+        fields = {"Host": urlsplit(self.server).netloc, **headers}
+        if body is not None:
+            fields["Content-Length"] = str(len(body))
+        head = h11.Request(method="GET" if body is None else "POST", target=target, headers=list(fields.items()))
+        data = b"".join(self._http.send(event) or b"" for event in (head, h11.Data(body or b""), h11.EndOfMessage()))
+        on_send()
+        self._stream.write(data)
+        while not isinstance(response := await self._next_event(), h11.Response):
+            pass  # an informational response
+        received: dict[str, str] = {}
+        for raw_name, raw_value in response.headers:
+            name, value = raw_name.decode(), raw_value.decode("latin-1")
+            received[name] = f"{received[name]}, {value}" if name in received else value
+        return Incoming(response.status_code, received, self)
+
+    def __aiter__(self) -> AsyncIterator[bytes]:
+        return self
+
+    async def __anext__(self) -> bytes:
+        """Return the next part of the body."""
+        if self._http.their_state is h11.SEND_BODY and isinstance(event := await self._next_event(), h11.Data):
+            return bytes(event.data)
+        raise StopAsyncIteration
+
+    async def _next_event(self) -> object:
+        assert self._stream is not None
+        while (event := self._http.next_event()) is h11.NEED_DATA:
+            if self._error or (self._ended and self._http.their_state is h11.SEND_RESPONSE):
+                raise self._error or ConnectionError("the server has disconnected without a response")
+            if self._ended:
+                self._http.receive_data(b"")
+                continue
+            self._resume()
+            self._changed.clear()
+            await self._changed.wait()
+        return event
+
+    def _resume(self) -> None:
+        if self._stream and self._unread > MAX_UNREAD and not self._ended:
+            self._stream.resume_reading()
+        self._unread = 0
+
+    def finish(self) -> bool:
+        """Prepare for the next request. Return False if the connection cannot serve one."""
+        if not (self._http.our_state is self._http.their_state is h11.DONE) or self._http.trailing_data[0]:
+            return False
+        self._http.start_next_cycle()
+        self._resume()
+        self.idle_since = now()
+        return True
+
+    def is_fresh(self) -> bool:
+        """Report whether an idle connection is still worth using."""
+        is_open = self._stream is not None and not self._ended and not self._stream.is_closing()
+        return is_open and now() - self.idle_since < MAX_IDLE_TIME
 
     def close(self) -> None:
-        self.shut_down()
-        for stream in self.streams:
-            if not stream.is_closing():
-                stream.abort()
+        """Disconnect. Closing the socket is not enough if a forked child still has a copy of it."""
+        if self.socket:
+            with suppress(OSError):
+                self.socket.shutdown(socket.SHUT_RDWR)
+            if self._stream is None:
+                self.socket.close()
+            elif not self._ended:
+                self._stream.abort()
 
 
-_connection: ContextVar[Connection] = ContextVar("connection")  # the connection that the current task uses
+async def _resolve(host: str, port: int) -> list[Any]:
+    """Resolve a name on a daemon thread.
 
+    asyncio would use a thread pool, which delays the exit of the program while a name server is
+    silent, and which refuses work as soon as the main thread has ended.
+    """
+    with suppress(socket.gaierror):
+        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
+    found: concurrent.futures.Future[list[Any]] = concurrent.futures.Future()
+    found.set_running_or_notify_cancel()
 
-class Loop(asyncio.SelectorEventLoop):
-    """The event loop of a client."""
+    def resolve() -> None:
+        try:
+            found.set_result(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
+        except Exception as error:
+            found.set_exception(error)
 
-    def time(self) -> float:
-        """Return monotonic time that includes suspension of the machine, where the system offers that."""
-        return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
-
-    async def create_connection(self, *arguments: Any, **options: Any) -> Any:
-        """Record each new socket, because httpx leaks it if a request is cancelled while it connects."""
-        stream, protocol = await super().create_connection(*arguments, **options)
-        connection = _connection.get()
-        connection.streams = [stream, *(other for other in connection.streams if not other.is_closing())]
-        return stream, protocol
-
-    async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
-        """Resolve a name on a daemon thread.
-
-        asyncio would use a thread pool, which delays the exit of the program while a name server is
-        silent, and which refuses work as soon as the main thread has ended.
-        """
-        found: concurrent.futures.Future[Any] = concurrent.futures.Future()
-        found.set_running_or_notify_cancel()
-
-        def resolve() -> None:
-            try:
-                found.set_result(socket.getaddrinfo(host, port, **options))
-            except Exception as error:
-                found.set_exception(error)
-
-        threading.Thread(target=resolve, name="leasehold-resolver", daemon=True).start()
-        return await asyncio.wrap_future(found)
+    threading.Thread(target=resolve, name="leasehold-resolver", daemon=True).start()
+    return await asyncio.wrap_future(found)
 
 
 class Transport:
-    """The connections of a client. They must be used on a `Loop`."""
+    """The connections of a client."""
 
     def __init__(self, config: Config) -> None:
         self._config = config
@@ -114,59 +203,42 @@ class Transport:
 
     @asynccontextmanager
     async def open(
-        self, url: httpx.URL, headers: dict[str, str], body: bytes | None, on_send: Callable[[], None]
+        self, url: URL, headers: dict[str, str], body: bytes | None, on_send: Callable[[], None]
     ) -> AsyncIterator[Incoming]:
         """Send a GET, or a POST if there is a body. The caller must limit the time.
 
         on_send is called just before the first byte is written. If it was not called, the request
         cannot have had an effect.
         """
-
-        async def trace(event: str, info: dict[str, Any]) -> None:
-            if event == "http11.send_request_headers.started":
-                # httpx can swallow a cancellation that arrives just as the connection is established.
-                if (task := asyncio.current_task()) and task.cancelling():
-                    raise asyncio.CancelledError
-                on_send()
-            elif event.endswith(".failed"):  # httpx is about to close the socket
-                connection.shut_down()
-
-        method = "GET" if body is None else "POST"
-        request = httpx.Request(method, url, headers=headers, content=body, extensions={"trace": trace})
-        connection = self._take(origin(url))
-        _connection.set(connection)
-        reusable = False
+        connection = self._take(url.server)
         try:
-            response = await connection.http.handle_async_request(request)
-            yield Incoming(response.status_code, response.headers, response.aiter_raw())
-            reusable = response.is_closed  # the body was read to its end
-        except (httpx.TransportError, OSError, UnicodeError) as error:
+            if connection.socket is None:
+                await connection.connect(self._config.tls)
+            yield await connection.request(url.target, headers, body, on_send)
+        except (h11.ProtocolError, OSError, UnicodeError) as error:
             raise Failure(self._describe(error)) from None
         finally:
-            if reusable:
+            if connection.finish():
                 self._idle.append(connection)
             else:
                 self._close(connection)
-        if len(self._idle) > MAX_IDLE:
-            self._close(self._idle.pop(0))
+            if len(self._idle) > MAX_IDLE:
+                self._close(self._idle.pop(0))
 
     def _take(self, server: str) -> Connection:
-        for connection in reversed(self._idle):
+        for connection in self._idle[::-1]:
             if connection.server == server:
                 self._idle.remove(connection)
-                return connection
-        connection = Connection(self._config, server)
-        self._all.add(connection)
+                if connection.is_fresh():
+                    return connection
+                self._close(connection)
+        self._all.add(connection := Connection(server))
         return connection
 
-    def _describe(self, error: BaseException) -> str:
-        """Prefer the error of the system, because httpx wraps "connection refused" in vaguer errors."""
+    def _describe(self, error: Exception) -> str:
+        if isinstance(error, ConnectionError) and error.errno:  # asyncio says only "Connect call failed"
+            return os.strerror(error.errno)
         message = str(error) or "the connection broke"
-        while cause := error.__cause__ or error.__context__:
-            error = cause
-            if isinstance(error, OSError) and error.errno:
-                message = os.strerror(error.errno) if isinstance(error, ConnectionError) else str(error)
-                break
         return message.replace(self._config.key, "<key>") if self._config.key else message
 
     def _close(self, connection: Connection) -> None:
@@ -186,5 +258,5 @@ class Transport:
         """
         with open(os.devnull, "rb") as nothing:
             for connection in self._all:
-                for sock in connection.sockets():
-                    os.dup2(nothing.fileno(), sock.fileno(), inheritable=False)
+                if connection.socket and (descriptor := connection.socket.fileno()) >= 0:
+                    os.dup2(nothing.fileno(), descriptor, inheritable=False)

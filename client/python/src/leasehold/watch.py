@@ -9,13 +9,12 @@ from contextlib import suppress
 from dataclasses import dataclass, fields
 from functools import partial
 from typing import Any
-
-import httpx
+from urllib.parse import urlencode
 
 from .cluster import Cluster, Identity, Request, Response, parse_json, time_limit
 from .errors import Compacted, field, refusal
 from .tasks import backoff, now
-from .transport import Failure
+from .transport import URL, Failure
 
 HEARTBEAT_TIMEOUT = 3.0  # a server sends a heartbeat every second
 LEADER_TIMEOUT = 5.0  # a server that knows no leader for this long may be cut off from the others
@@ -62,8 +61,8 @@ class Event:
     why: str = ""
 
 
-def _query(**parameters: str | int | None) -> httpx.QueryParams:
-    return httpx.QueryParams({name: value for name, value in parameters.items() if value not in ("", None)})
+def _query(**parameters: str | int | None) -> str:
+    return urlencode({name: value for name, value in parameters.items() if value not in ("", None)})
 
 
 def _event(data: Any) -> Event:
@@ -200,8 +199,8 @@ class Watch:
             raise Compacted("the cluster was restored from a backup", code="compacted")
 
     async def _follow(self, server: str) -> None:
-        url = httpx.URL(f"{server}/v1/events?{_query(prefix=self._prefix, since=self._since)}")
-        request = Request(url.path, None, lambda _: False)
+        url = URL(server, f"/v1/events?{_query(prefix=self._prefix, since=self._since)}")
+        request = Request(url.target, None, lambda _: False)
         async with time_limit(HEARTBEAT_TIMEOUT) as timer, self._cluster.open(url, request) as incoming:
             self._check_life()
             if incoming.status != 200:
