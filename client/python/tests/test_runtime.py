@@ -9,7 +9,7 @@ import queue
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
 from conftest import PATIENCE, TTL, eventually, in_asyncio, revoke
@@ -26,6 +26,16 @@ def test_lease_is_a_context_manager(client, name):
     assert (lease.remaining, client.get(name).state) == (0, "free")
     with pytest.raises(leasehold.LeaseLost, match="released"), lease:
         pytest.fail("the block has begun")
+
+
+def test_lease_stays_renewed_in_every_way_of_entering_it(client, name):
+    with ExitStack() as stack, client.acquire(name + "/1", ttl=TTL) as first:
+        block, acquired = client.lease(name + "/2", ttl=TTL), client.acquire(name + "/3", ttl=TTL)
+        assert hasattr(block, "__exit__") and hasattr(acquired, "__exit__")
+        others = [stack.enter_context(block), stack.enter_context(acquired)]
+        gc.collect()
+        assert not first.wait_lost(TTL)
+        assert all(lease.remaining for lease in others)
 
 
 def test_close_does_not_release_a_lease_inside_its_with_statement(client, name):
@@ -296,7 +306,7 @@ def test_lease_of_a_task_whose_event_loop_was_closed_expires(client, name):
 
 @pytest.mark.parametrize("form", ["with", "decorator", "acquire"])
 def test_interrupt_at_any_call_leaves_no_lease_that_is_renewed(client, name, form):
-    kept = []  # as a variable of the program would keep them
+    kept = []  # as the variables and the last traceback of a notebook would keep them
 
     def use(name):
         if form == "with":
@@ -312,6 +322,8 @@ def test_interrupt_at_any_call_leaves_no_lease_that_is_renewed(client, name, for
 
         def interrupt(frame, event, _argument):
             if event in ("call", "c_return") and "leasehold" in frame.f_globals["__name__"] and next(steps) == step:
+                if form != "acquire":  # whose frames rightly refer to the lease
+                    kept.append(frame)
                 raise KeyboardInterrupt
 
         with suppress(KeyboardInterrupt):

@@ -14,7 +14,7 @@ from .engine import Call, Engine, Feed, Producer
 from .errors import LeaseLost, NotAcquired
 from .front import BaseBlock, BaseClient, BaseLease, Campaign
 from .lease import State, post
-from .tenure import Tenure
+from .tenure import Tenure, exit_method
 from .waiting import join_async, receive_async, run_async
 from .watch import Event, LeaseInfo
 
@@ -62,8 +62,8 @@ class AsyncLease(BaseLease):
         self._tenure.enter_async()
         return self
 
+    @exit_method
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        self._tenure.keeper = None  # comes first, because a signal handler may raise an exception during any call
         await self._tenure.exit_async(error)
 
 
@@ -85,8 +85,8 @@ class AsyncBlock(BaseBlock[T]):
             tenure.start_release()
             raise
 
+    @exit_method
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        self._tenure.keeper = None  # comes first, because a signal handler may raise an exception during any call
         await self._tenure.exit_async(error)
 
     @overload

@@ -3,6 +3,8 @@
 The body of a coroutine function or a generator function does not run when the function is called. So each
 kind of function has a wrapper of the same kind, which acquires the leases when the body begins. An ordinary
 function can also return such a body, and `_function` and `_coroutine` never let it run without the leases.
+
+Each wrapper drops its keeper in a `finally` of its own frame, which a traceback may keep (see tenure.py).
 """
 
 import asyncio
@@ -10,7 +12,8 @@ import functools
 import inspect
 import sys
 from collections.abc import AsyncGenerator, Callable, Generator
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, ExitStack
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, ExitStack, aclosing
+from dataclasses import dataclass
 from typing import Any
 
 from .config import body_kind
@@ -35,45 +38,64 @@ def decorate(order: Order, function: Any, awaited: bool) -> Any:
     return functools.wraps(function)(wrap(order, function))
 
 
-def _begin(order: Order, stack: ExitStack) -> Tenure:
+def _begin(order: Order, tenure: Tenure, stack: ExitStack) -> None:
     """Acquire the leases, and hold them until the stack is closed."""
-    tenure = Tenure(order.engine).acquire(order)
-    tenure.enter()
+    tenure.acquire(order).enter()
     stack.push(lambda _kind, error, _traceback: tenure.exit(error))
-    return tenure
 
 
 def _function(order: Order, function: Function) -> Function:
     def wrapper(*arguments: Any, **keywords: Any) -> Any:
-        with ExitStack() as stack:
-            tenure = _begin(order, stack)
-            result = function(*arguments, **keywords)
-            if not inspect.isgenerator(result):
-                return _finished(function, result)
-            rest = _hand_over(stack.pop_all(), tenure, result)
-            next(rest)  # from now on, closing or dropping the generator releases the leases
-            return rest
+        tenure, rest = Tenure(order.engine), None
+        try:
+            with ExitStack() as stack:
+                _begin(order, tenure, stack)
+                result = function(*arguments, **keywords)
+                if not inspect.isgenerator(result):
+                    return _finished(function, result)
+                rest = _hand_over(stack.pop_all(), tenure, result)
+                next(rest)  # from now on, closing or dropping the generator releases the leases
+                return rest
+        finally:
+            if rest is None:
+                tenure.keeper = None
 
     return wrapper
 
 
 def _hand_over(stack: ExitStack, tenure: Tenure, body: Generator[Any, Any, Any]) -> Generator[Any, Any, Any]:
-    with stack:
-        return (yield from _steps(tenure, body, primed=True))
+    try:
+        with stack:
+            return (yield from _steps(tenure, body, primed=True))
+    finally:
+        tenure.keeper = None
+
+
+@dataclass
+class _Holding:
+    """Holds the leases during a block. It is not a generator, which an event loop might close too early."""
+
+    order: Order
+    tenure: Tenure
+    enter: Callable[[], None]
+
+    async def __aenter__(self) -> None:
+        await self.tenure.acquire_async(self.order)
+        self.enter()
+
+    async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        await self.tenure.exit_async(error)
 
 
 def _coroutine(order: Order, function: Function) -> Function:
     async def wrapper(*arguments: Any, **keywords: Any) -> Any:
-        tenure = await Tenure(order.engine).acquire_async(order)
-        tenure.enter_async()
+        tenure = Tenure(order.engine)
         try:
-            result = function(*arguments, **keywords)
-            result = await result if inspect.isawaitable(result) else _finished(function, result)
-        except BaseException as error:
-            await tenure.exit_async(error)
-            raise
-        await tenure.exit_async(None)
-        return result
+            async with _Holding(order, tenure, tenure.enter_async):
+                result = function(*arguments, **keywords)
+                return await result if inspect.isawaitable(result) else _finished(function, result)
+        finally:
+            tenure.keeper = None
 
     return wrapper
 
@@ -96,8 +118,13 @@ def _finished(function: Function, result: Any) -> Any:
 
 def _generator(order: Order, function: Function) -> Function:
     def wrapper(*arguments: Any, **keywords: Any) -> Generator[Any, Any, Any]:
-        with ExitStack() as stack:
-            return (yield from _steps(_begin(order, stack), function(*arguments, **keywords)))
+        tenure = Tenure(order.engine)
+        try:
+            with ExitStack() as stack:
+                _begin(order, tenure, stack)
+                return (yield from _steps(tenure, function(*arguments, **keywords)))
+        finally:
+            tenure.keeper = None
 
     return wrapper
 
@@ -130,10 +157,9 @@ def _async_generator(order: Order, function: Function) -> Function:
         body = function(*arguments, **keywords)
         resume: Function = functools.partial(_first_step, body)
         sent = None
-        tenure = await Tenure(order.engine).acquire_async(order)
-        tenure.enter()
+        tenure = Tenure(order.engine)
         try:
-            try:
+            async with _Holding(order, tenure, tenure.enter), aclosing(body):
                 while True:
                     tenure.check()
                     try:
@@ -147,12 +173,8 @@ def _async_generator(order: Order, function: Function) -> Function:
                         raise
                     except BaseException as error:
                         resume, sent = body.athrow, error
-            finally:
-                await body.aclose()
-        except BaseException as error:
-            await tenure.exit_async(error)
-            raise
-        await tenure.exit_async(None)
+        finally:
+            tenure.keeper = None
 
     return wrapper
 

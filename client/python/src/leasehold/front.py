@@ -162,17 +162,18 @@ class BaseBlock(Generic[T]):
     def __init__(self, order: Order, present: Callable[[list[Tenure]], T]) -> None:
         self._order = order
         self._present = present
-        self._unused = [Tenure(order.engine)]
+        self._tenure = Tenure(order.engine)
+        self._unused = [self._tenure]  # pop is atomic, so only one thread can enter
 
     def _take_tenure(self) -> Tenure:
         try:
-            self._tenure = self._unused.pop()
+            return self._unused.pop()
         except IndexError:
             raise RuntimeError("this block has already been entered; call lease or lease_all again") from None
-        return self._tenure
 
     def _leases(self) -> T:
         """Return the leases. The program's variables outlive the block, so they must not keep the grants alive."""
+        # The block keeps the leases, because a lease that is collected stops the renewals (see Callback).
         self._value = self._present([self._tenure.view(grant) for grant in self._tenure.grants])
         return self._value
 

@@ -43,7 +43,7 @@ class Session:
         self.cluster = Cluster(config, transport, self.helpers, warn, self.holdings)
         self.closing = asyncio.Event()
         self.abandoned: dict[str, str] = {}  # the names of requests that may have a grant that nobody uses, by ID
-        self.blocks: dict[Grant, int] = {}  # the thread of each block, which adds itself; `start_release` removes it
+        self.blocks: dict[Grant, int | None] = {}  # each block adds its thread; `start_release` removes it
         self._block_ended = asyncio.Event()
         self._closed = False
         self._renewer = Renewer(self.cluster, holder)

@@ -16,7 +16,7 @@ from .engine import Call, Engine, Feed, Producer
 from .errors import Cancelled, InvalidArgument, LeaseLost, NotAcquired
 from .front import BaseBlock, BaseClient, BaseLease, Campaign
 from .lease import TICK, State
-from .tenure import Tenure, close
+from .tenure import Tenure, close, exit_method
 from .waiting import POLL_INTERVAL, receive, run
 from .watch import Event, LeaseInfo
 
@@ -65,8 +65,8 @@ class Lease(BaseLease):
         self._tenure.enter()
         return self
 
+    @exit_method
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        self._tenure.keeper = None  # comes first, because a signal handler may raise an exception during any call
         self._tenure.exit(error)
 
 
@@ -83,8 +83,8 @@ class Block(BaseBlock[T]):
             tenure.start_release()
             raise
 
+    @exit_method
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        self._tenure.keeper = None  # comes first, because a signal handler may raise an exception during any call
         self._tenure.exit(error)
 
     def __call__(self, function: F) -> F:

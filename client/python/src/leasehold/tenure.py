@@ -7,7 +7,7 @@ Grants are renewed only while their `Keeper` exists. The loop thread has only a 
 strong reference belongs to the lease that `acquire` returns, or to the `with` statement. These races are possible:
 
 * A signal handler raises an exception at any point, so that no release is sent. The keeper then
-  disappears with the objects that the exception has unwound, and the grants expire.
+  disappears as the exception unwinds the statement (see `exit_method`), and the grants expire.
 * A block begins as the client closes. The block registers first and then checks its grants, while `close`
   ends the grants first and then looks for blocks. So either the block never runs, or `close` waits for it.
 """
@@ -15,11 +15,11 @@ strong reference belongs to the lease that `acquire` returns, or to the `with` s
 import asyncio
 import threading
 import weakref
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Self
+from typing import Any, Self, TypeVar, cast
 
 from .acquire import acquire_all
 from .config import Options
@@ -31,9 +31,30 @@ from .session import Session
 from .threads import Threads, may_wait
 from .waiting import join, run, run_async
 
+F = TypeVar("F", bound=Callable[..., Any])
+
 
 class Keeper:
     """An object whose existence shows that the program can still release some grants."""
+
+
+def exit_method(method: F) -> F:
+    """Decorate `__exit__` or `__aexit__`, so that the `with` statement itself can own the keeper.
+
+    An exception can interrupt the method before its first line, and a notebook keeps the traceback and
+    thereby `self`. But the statement looks the method up just before it begins, and drops the result on
+    every way out. So each lookup returns a new object, to which `Tenure.enter` moves the keeper.
+    """
+
+    class Lookup:
+        def __get__(self, instance: Any, owner: object = None) -> Any:
+            if instance is None:  # ExitStack looks the method up in the class
+                return method
+            bound = partial(method, instance)
+            instance._tenure.statement = weakref.ref(bound)
+            return bound
+
+    return cast(F, Lookup())
 
 
 @dataclass(frozen=True)
@@ -55,6 +76,7 @@ class Tenure:
         self.engine = engine
         self.grants: list[Grant] = []
         self.keeper: Keeper | None = Keeper()
+        self.statement: Callable[[], Any] = lambda: None  # a weak reference, which `exit_method` sets
         self._guard: cancel_on_loss | None = None
 
     def view(self, grant: Grant) -> "Tenure":
@@ -90,6 +112,8 @@ class Tenure:
         grants = [grant for grant in self.grants if not grant.inherited]
         for grant in grants:
             grant.end(RELEASED)
+            if grant in (blocks := self.threads.session.blocks):
+                blocks[grant] = None  # `close` still waits for the release, and this thread may now wait for `close`
         if grants:
             self.threads.post(partial(self.threads.session.start_release, grants))
         return [grant for grant in grants if grant.state() is State.RELEASED]
@@ -123,6 +147,8 @@ class Tenure:
         if any(grant in blocks and not grant.ended() for grant in self.grants):
             raise RuntimeError("a with block is already using this lease, and will release it")
         try:
+            if statement := self.statement():
+                statement.keeper, self.keeper = self.keeper, None
             blocks.update(dict.fromkeys(self.grants, threading.get_ident()))
             self.check()
         except BaseException:
@@ -138,7 +164,10 @@ class Tenure:
 
     def exit(self, error: BaseException | None) -> None:
         """End a block, which has raised `error`. Raise LeaseLost if that describes its end better."""
-        self.release()
+        try:
+            self.release()
+        finally:
+            self.keeper = None
         if self.engine.closed:  # the program must not exit before the release is sent
             close(self.engine)
         self._raise_loss(error)
@@ -149,6 +178,7 @@ class Tenure:
             if guard:
                 guard.__exit__(None, error, None)
         finally:
+            self.keeper = None
             await self.release_async()
         self._raise_loss(error)
 
