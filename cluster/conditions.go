@@ -40,7 +40,10 @@ func splitAtReclaim(batch []*proposal) (first, rest []*proposal) {
 	}
 	changed := make(map[string]bool)
 	for i, p := range batch {
-		name := leaseChangedBy(p.command)
+		if p.command == nil { // a barrier
+			continue
+		}
+		name := lease.ChangedBy(p.command)
 		if reclaimsByToken(p) && changed[name] {
 			return batch[:i], batch[i:]
 		}
@@ -52,24 +55,6 @@ func splitAtReclaim(batch []*proposal) (first, rest []*proposal) {
 func reclaimsByToken(p *proposal) bool {
 	c, ok := p.command.(lease.Acquire)
 	return ok && c.ReclaimToken != 0
-}
-
-// leaseChangedBy returns the name of the lease whose grant c may start or end, or "" if there is
-// no such lease.
-func leaseChangedBy(c lease.Command) string {
-	switch c := c.(type) {
-	case lease.Acquire:
-		return c.Name
-	case lease.Release:
-		return c.Name
-	case lease.Expire:
-		return c.Name
-	case lease.Revoke:
-		return c.Name
-	case lease.Reopen:
-		return c.Name
-	}
-	return ""
 }
 
 // commandForLog returns the command of p as it is written to the log.

@@ -21,7 +21,29 @@ type Command interface {
 	// apply executes the command. The method is unexported so that only this package can define
 	// what a log may contain.
 	apply(t *Table, e Entry) Result
+
+	// The leader uses the other methods before it proposes a command. They are methods, and not
+	// type switches, so that a new command does not compile without them.
+
+	changes() string         // see ChangedBy
+	copyRecords(f *Forecast) // see forecast.go
+	growth(t *Table) Usage   // see size.go
 }
+
+// ChangedBy returns the name of the lease whose grants c may start or end, or "" if there is no such
+// lease.
+func ChangedBy(c Command) string { return c.changes() }
+
+func (Lead) changes() string      { return "" }
+func (c Acquire) changes() string { return c.Name }
+func (Renew) changes() string     { return "" }
+func (RenewMany) changes() string { return "" }
+func (c Release) changes() string { return c.Name }
+func (c Expire) changes() string  { return c.Name }
+func (c Reopen) changes() string  { return c.Name }
+func (c Abandon) changes() string { return c.Name }
+func (c Revoke) changes() string  { return c.Name }
+func (Write) changes() string     { return "" }
 
 // Lead is the first command that a new leader proposes in its term. Once it is applied, all earlier
 // entries have been applied too, so the leader can start to serve requests.

@@ -39,8 +39,10 @@ func (f *Forecast) Waiters(name string) int {
 // Growth returns how much c would increase the usage if it were the next command. No field of the
 // result is negative.
 func (f *Forecast) Growth(c Command) Usage {
-	f.copyRecords(c)
-	return f.scratch.growth(c)
+	c.copyRecords(f)
+	added := c.growth(&f.scratch)
+	added.Bytes = max(added.Bytes, 0)
+	return added
 }
 
 // Add appends c to the sequence of commands.
@@ -49,7 +51,7 @@ func (f *Forecast) Add(c Command) {
 	if _, many := c.(RenewMany); many {
 		return // RenewMany does not change the usage, and copying its leases would be expensive
 	}
-	f.copyRecords(c)
+	c.copyRecords(f)
 	before := f.scratch.Usage()
 	f.scratch.Apply(f.last, c)
 	after := f.scratch.Usage()
@@ -59,35 +61,35 @@ func (f *Forecast) Add(c Command) {
 	f.usage.Bytes += after.Bytes - before.Bytes
 }
 
-// copyRecords copies the records that c can read into the scratch table.
-func (f *Forecast) copyRecords(c Command) {
-	switch c := c.(type) {
-	case Acquire:
-		f.copyLease(c.Name)
-		f.copyWaiter(f.table.waiters.find(c.request()))
-		if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.isRetry(c) {
-			copied := *e
-			copied.Index = f.last.Index // the ring expects its records in log order
-			f.scratch.ended.add(&copied)
-		}
-	case Abandon:
-		f.copyQueueHead(c.Name)
-		f.copyWaiter(f.table.Waiting(c.Name, c.Holder, c.RequestID))
-	case Renew:
-		f.copyLease(c.Name)
-	case Release:
-		f.copyQueueHead(c.Name)
-	case Expire:
-		f.copyQueueHead(c.Name)
-	case Revoke:
-		f.copyQueueHead(c.Name)
-	case Reopen:
-		f.copyQueueHead(c.Name)
-	case Write:
-		f.copyLease(c.Lease)
-		if reg := f.table.Register(c.Register); reg != nil && f.scratch.Register(c.Register) == nil {
-			f.scratch.putRegister(reg)
-		}
+// The copyRecords methods copy the records that a command can read into the scratch table.
+
+func (Lead) copyRecords(*Forecast)        {}
+func (c Renew) copyRecords(f *Forecast)   { f.copyLease(c.Name) }
+func (RenewMany) copyRecords(*Forecast)   {} // see Forecast.Add
+func (c Release) copyRecords(f *Forecast) { f.copyQueueHead(c.Name) }
+func (c Expire) copyRecords(f *Forecast)  { f.copyQueueHead(c.Name) }
+func (c Revoke) copyRecords(f *Forecast)  { f.copyQueueHead(c.Name) }
+func (c Reopen) copyRecords(f *Forecast)  { f.copyQueueHead(c.Name) }
+
+func (c Acquire) copyRecords(f *Forecast) {
+	f.copyLease(c.Name)
+	f.copyWaiter(f.table.waiters.find(c.request()))
+	if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.isRetry(c) {
+		copied := *e
+		copied.Index = f.last.Index // the ring expects its records in log order
+		f.scratch.ended.add(&copied)
+	}
+}
+
+func (c Abandon) copyRecords(f *Forecast) {
+	f.copyQueueHead(c.Name)
+	f.copyWaiter(f.table.Waiting(c.Name, c.Holder, c.RequestID))
+}
+
+func (c Write) copyRecords(f *Forecast) {
+	f.copyLease(c.Lease)
+	if reg := f.table.Register(c.Register); reg != nil && f.scratch.Register(c.Register) == nil {
+		f.scratch.putRegister(reg)
 	}
 }
 

@@ -57,31 +57,42 @@ func (t *Table) Usage() Usage {
 	return Usage{t.Len(), t.Waiters(), t.Registers(), t.bytes + t.waiters.bytes}
 }
 
-// growth returns how much c would increase the usage if it were applied now. Decreases are not
-// reported, so no field of the result is negative.
-func (t *Table) growth(c Command) (added Usage) {
-	switch c := c.(type) {
-	case Acquire:
-		l, fields := t.Get(c.Name), lengths(c.Name, c.Holder, c.RequestID, c.Value)
-		switch newLease, newWaiter := t.Adds(c); {
-		case newLease:
-			added = Usage{Leases: 1, Bytes: leaseOverhead + fields}
-		case newWaiter:
-			added = Usage{Waiters: 1, Bytes: waiterOverhead + fields}
-		case c.reclaims(l) && !t.isRetry(c):
-			added.Bytes = leaseOverhead + fields - l.size()
-		}
-	case Renew:
-		if l := t.Get(c.Name); c.Value != nil && l.checkToken(c.Holder, c.Token) == nil {
-			added.Bytes = lengths(*c.Value) - lengths(l.Grant.Value)
-		}
-	case Write:
-		old := t.Register(c.Register)
-		if old == nil {
-			added.Registers = 1
-		}
-		added.Bytes = c.outcome(t, Entry{}).Register.size() - old.size()
+// The growth methods return how much a command would increase the usage if it were applied now. They
+// need not report a decrease.
+
+func (Lead) growth(*Table) Usage      { return Usage{} }
+func (RenewMany) growth(*Table) Usage { return Usage{} }
+func (Release) growth(*Table) Usage   { return Usage{} }
+func (Expire) growth(*Table) Usage    { return Usage{} }
+func (Reopen) growth(*Table) Usage    { return Usage{} }
+func (Abandon) growth(*Table) Usage   { return Usage{} }
+func (Revoke) growth(*Table) Usage    { return Usage{} }
+
+func (c Acquire) growth(t *Table) Usage {
+	l, fields := t.Get(c.Name), lengths(c.Name, c.Holder, c.RequestID, c.Value)
+	switch newLease, newWaiter := t.Adds(c); {
+	case newLease:
+		return Usage{Leases: 1, Bytes: leaseOverhead + fields}
+	case newWaiter:
+		return Usage{Waiters: 1, Bytes: waiterOverhead + fields}
+	case c.reclaims(l) && !t.isRetry(c):
+		return Usage{Bytes: leaseOverhead + fields - l.size()}
 	}
-	added.Bytes = max(added.Bytes, 0)
+	return Usage{}
+}
+
+func (c Renew) growth(t *Table) (added Usage) {
+	if l := t.Get(c.Name); c.Value != nil && l.checkToken(c.Holder, c.Token) == nil {
+		added.Bytes = lengths(*c.Value) - lengths(l.Grant.Value)
+	}
+	return added
+}
+
+func (c Write) growth(t *Table) (added Usage) {
+	old := t.Register(c.Register)
+	if old == nil {
+		added.Registers = 1
+	}
+	added.Bytes = c.outcome(t, Entry{}).Register.size() - old.size()
 	return added
 }
