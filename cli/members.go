@@ -11,6 +11,7 @@ import (
 	"leasehold/client"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/plain"
+	"leasehold/lease"
 )
 
 func (p *program) membersCommand() *urfave.Command {
@@ -76,6 +77,9 @@ func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire
 		t.row(m.ID, m.Address, m.Suffrage, responds, behind, memberNote(m, cluster.Leader))
 	}
 	t.row(faultToleranceNote(cluster))
+	if note := levelNote(cluster); note != "" {
+		t.row(note)
+	}
 	for _, remark := range securityWarnings(p.reachableMembers(ctx, cl, cluster)) {
 		t.row(remark)
 	}
@@ -104,6 +108,21 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 		return "silent for " + span(time.Duration(*m.LastHeardMillis)*time.Millisecond)
 	}
 	return m.Waiting
+}
+
+// levelNote lists the level of each member if some member does not support slots.
+func levelNote(c wire.Cluster) string {
+	var levels []string
+	lowest := lease.MaxLevel
+	for _, m := range c.Members {
+		if m.Level != 0 {
+			levels, lowest = append(levels, fmt.Sprintf("%s has level %d", m.ID, m.Level)), min(lowest, m.Level)
+		}
+	}
+	if lowest == lease.MaxLevel {
+		return ""
+	}
+	return fmt.Sprintf("%s; slots need level %d on every member, so finish the upgrade", strings.Join(levels, ", "), lease.MaxLevel)
 }
 
 // faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.

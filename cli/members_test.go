@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"leasehold/httpapi/wire"
 )
 
 // A node that waits for the others has no members, and so no majority that could be lost.
@@ -18,4 +20,15 @@ func TestMembers_NoClusterYet(t *testing.T) {
 		t.Errorf("it says:\n%s", r.stdout)
 	}
 	run(t, address, "status").expect(t, exitDone, "waiting for n2", "")
+}
+
+func TestLevelNote_AppearsOnlyDuringAnUpgrade(t *testing.T) {
+	c := wire.Cluster{Members: []wire.Member{{Node: wire.Node{ID: "n1"}, Level: 2}, {Node: wire.Node{ID: "n2"}}}}
+	if got := levelNote(c); got != "" {
+		t.Errorf("a member that has never responded causes the note %q", got)
+	}
+	c.Members[1].Level = 1
+	if got := levelNote(c); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
+		t.Errorf("the note is %q", got)
+	}
 }

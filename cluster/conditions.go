@@ -8,9 +8,9 @@ import (
 )
 
 // Two kinds of request have a condition that the log format cannot express: a reclaim that names a
-// token, and a conditional renewal. The format cannot get a new field: during an upgrade, a node
-// that still runs an earlier version would stop, because it could not decode the entry. So the
-// proposer checks these conditions and then writes an ordinary entry.
+// token, and a conditional renewal. A new field would need a new level (level.go), and these
+// requests would then be refused during an upgrade. So the proposer checks these conditions and then
+// writes an ordinary entry.
 //
 // # Reclaiming by token
 //
@@ -54,7 +54,7 @@ func splitAtReclaim(batch []*proposal) (first, rest []*proposal) {
 
 func reclaimsByToken(p *proposal) bool {
 	c, ok := p.command.(lease.Acquire)
-	return ok && c.ReclaimToken != 0
+	return ok && c.ReclaimToken != 0 && c.Slots == 0 // The entry of an acquire with slots stores the token.
 }
 
 // commandForLog returns the command of p as it is written to the log.

@@ -73,8 +73,8 @@ func (e *Unknown) Unwrap() error { return e.Cause }
 // never deleted.
 const TooManyRegisters = "too_many_registers"
 
-// LimitError reports that the request would exceed a limit of this server. The request had no
-// effect.
+// LimitError reports that the request would exceed a limit of this server, or needs a level that some
+// members lack. The request had no effect.
 type LimitError struct {
 	Code   string // API error code, such as "too_many_leases" or TooManyRegisters
 	Detail string

@@ -129,3 +129,6 @@ func (n *Node) Withdraw() { n.withdrawal.begin(errors.New("withdrawn by a test")
 
 // ReportsCrash reports whether this node tells others that its leader has crashed.
 func (n *Node) ReportsCrash() bool { return n.hello().Crash != nil }
+
+// ReportPreviousLevel makes a node claim the level of the previous version.
+func (c *Config) ReportPreviousLevel() { c.levelsBehind = 1 }

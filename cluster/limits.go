@@ -46,7 +46,8 @@ func (pr *proposer) checkLimits(forecast *lease.Forecast, p *proposal) {
 // much as a command can. Then no forecast is needed.
 func (c *Config) fitsInWorstCase(used lease.Usage, batch []*proposal) bool {
 	count := len(batch)
-	return used.Leases+count <= c.MaxLeases && used.Waiters+count <= c.MaxWaiters &&
+	// The first slot of a lease adds two records.
+	return used.Leases+2*count <= c.MaxLeases && used.Waiters+count <= c.MaxWaiters &&
 		(used.Registers+count <= c.MaxRegisters || !slices.ContainsFunc(batch, writesRegister)) &&
 		c.fitsQuota(used.Bytes+int64(count)*lease.MaxGrowth)
 }
@@ -64,7 +65,7 @@ func (c *Config) checkGrowth(forecast *lease.Forecast, command lease.Command) er
 	used, more := forecast.Usage(), forecast.Growth(command)
 	acquire, _ := command.(lease.Acquire)
 	switch {
-	case more.Leases > 0 && used.Leases >= c.MaxLeases:
+	case more.Leases > 0 && used.Leases+more.Leases > c.MaxLeases:
 		return &LimitError{"too_many_leases", fmt.Sprintf("%d leases are in use, and this server allows no more (--max-leases)", used.Leases)}
 	case more.Waiters > 0 && forecast.Waiters(acquire.Name) >= c.MaxWaiters:
 		return &LimitError{"too_many_waiters", fmt.Sprintf("%d requests are waiting for %s, and this server allows no more (--max-waiters)", forecast.Waiters(acquire.Name), acquire.Name)}

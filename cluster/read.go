@@ -88,7 +88,7 @@ func frontOfQueue(t *lease.Table, name string) (front []*lease.Waiter) {
 	return front
 }
 
-// Leases reads a page of the leases that are held or in a lock delay.
+// Leases reads a page of the leases that are not free.
 func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePage, Read, error) {
 	var page LeasePage
 	if q.Limit < 1 || q.Limit > MaxPage {
@@ -234,7 +234,7 @@ func (n *Node) lastContact() time.Duration {
 // RequestQuery selects the records of one request ID.
 type RequestQuery struct {
 	ID   string
-	Name string // selects one lease; empty selects all leases
+	Name string // selects one lease with its slots; empty selects all leases
 }
 
 // RequestView is one record of a request ID: a live grant, a waiter or an ended grant.
@@ -255,13 +255,18 @@ func (n *Node) Requests(ctx context.Context, q RequestQuery, c Consistency) ([]R
 	return known, read, err
 }
 
+func (q RequestQuery) selects(name string) bool {
+	base, _ := lease.SplitSlot(name)
+	return q.Name == "" || q.Name == name || q.Name == base
+}
+
 func (q RequestQuery) find(t *lease.Table) (known []RequestView) {
 	waiters := t.AllWaiters()
 	if q.Name != "" {
 		waiters = t.WaitersOf(q.Name)
 	}
 	for l := range t.HeldUnder(q.ID) {
-		if q.Name == "" || l.Name == q.Name {
+		if q.selects(l.Name) {
 			known = append(known, RequestView{Name: l.Name, Holder: l.Grant.Holder, Grant: l.Grant})
 		}
 	}
@@ -271,7 +276,7 @@ func (q RequestQuery) find(t *lease.Table) (known []RequestView) {
 		}
 	}
 	for e := range t.Ended() {
-		if e.RequestID == q.ID && (q.Name == "" || e.Name == q.Name) {
+		if e.RequestID == q.ID && q.selects(e.Name) {
 			known = append(known, RequestView{Name: e.Name, Holder: e.Holder, Ended: e})
 		}
 	}

@@ -49,6 +49,8 @@ type Status struct {
 	Waiting       string // why a starting node is not ready yet
 
 	HeartbeatTimeout time.Duration // as configured
+	Level            int           // the level that this node supports; see level.go
+	StateLevel       int           // the level that the state needs
 }
 
 // PeerStatus is this node's view of another node.
@@ -64,12 +66,12 @@ func (n *Node) Status() Status {
 		ID: n.cfg.ID, Address: n.cfg.Address, Role: Starting,
 		Leader: n.knownLeader(), LastContact: n.lastContact(), Peers: n.peers.status(),
 		Version: n.cfg.Version, Uptime: time.Since(n.opened), Waiting: n.waitingFor(),
-		HeartbeatTimeout: n.cfg.HeartbeatTimeout,
+		HeartbeatTimeout: n.cfg.HeartbeatTimeout, Level: n.level(),
 	}
 	n.machine.View(func(t *lease.Table) {
 		s.AppliedIndex, s.StateHash = t.Applied().Index, t.Hash()
 		s.Leases, s.Waiters, s.Registers = t.Len(), t.Waiters(), t.Registers()
-		s.ClusterID = t.ClusterID()
+		s.ClusterID, s.StateLevel = t.ClusterID(), t.Level()
 	})
 	s.LifeID = lifeID(n.identity.get().Founders, s.ClusterID)
 	if n.started() {
@@ -191,6 +193,7 @@ type MemberStatus struct {
 	// "".
 	Behind  int64
 	Waiting string
+	Level   int // the level that the member supports (level.go); 0 if it has never responded
 }
 
 // Members describes the membership of the cluster.
@@ -212,6 +215,11 @@ func (n *Node) Members() Members {
 	for i, member := range membersOf(servers) {
 		s := MemberStatus{Member: member, Behind: -1}
 		s.Reachable, s.LastHeard = n.peers.lastHeard(member.ID)
+		if member.ID == n.cfg.ID {
+			s.Level = n.level()
+		} else if s.LastHeard >= 0 {
+			s.Level = levelOf(n.peers.contact(member.ID).hello)
+		}
 		voter := member.Suffrage == "voter"
 		if voter {
 			m.Voters++

@@ -77,6 +77,9 @@ func (l *leadership) refusal(out Outcome) *Refusal {
 		// Remaining can be 0, but RetryAfter must not be, because 0 means that no retry will
 		// succeed.
 		refused.RetryAfter = max(out.Remaining, expiry.ProposalRetry)
+		if out.Result.Lease.State() == lease.Shared {
+			refused.RetryAfter = time.Second // There is no single deadline to wait for.
+		}
 	}
 	l.node.machine.View(func(t *lease.Table) { refused.Last = t.LastEnded(out.Result.Name) })
 	return refused

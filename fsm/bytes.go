@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 )
 
 // errMalformed reports bytes that are not a valid encoding.
@@ -38,6 +39,13 @@ func (w *writer) optional(s *string) {
 	w.flag(s != nil)
 	if s != nil {
 		w.str(*s)
+	}
+}
+
+// trailing appends a number of a later level, unless it is 0. It must be the last field of its record.
+func (w *writer) trailing(n uint64) {
+	if n != 0 {
+		w.num(n)
 	}
 }
 
@@ -82,6 +90,22 @@ func (r *reader) optional() *string {
 		return nil
 	}
 	return new(r.str())
+}
+
+func (r *reader) trailing() uint64 {
+	if len(r.buf) == 0 {
+		return 0
+	}
+	return r.between(1, math.MaxUint64)
+}
+
+func (r *reader) between(lowest, highest uint64) uint64 {
+	n := r.num()
+	if n < lowest || n > highest {
+		r.malformed = true
+		return 0
+	}
+	return n
 }
 
 // done returns an error if a field was malformed or if unread bytes remain.

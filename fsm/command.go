@@ -15,7 +15,7 @@ import (
 //	└─────────┴────────┴─────────────────────────────────────────┘
 //
 // Existing logs must stay readable, so never renumber the kinds or reorder the fields. A new field
-// requires a new kind or a new version.
+// requires a new kind, and a new kind requires a new level (see [lease.MaxLevel]).
 //
 // The encodings in this package use neither map iteration nor reflection, so equal commands and
 // equal states produce equal bytes. BenchmarkEncoding compares this encoding with JSON and
@@ -36,6 +36,8 @@ const (
 	kindRevoke
 	kindWrite
 	kindRenewMany
+	kindAcquireSlot // level 2
+	kindAdmit       // level 2
 )
 
 // kindNames contains the results of [KindName]. They are not stored, but they are part of the HTTP
@@ -44,7 +46,7 @@ var kindNames = map[kind]string{
 	kindLead: "lead", kindAcquire: "acquire", kindRenew: "renew",
 	kindRelease: "release", kindExpire: "expire", kindReopen: "reopen",
 	kindAbandon: "abandon", kindRevoke: "revoke", kindWrite: "write",
-	kindRenewMany: "renew-many",
+	kindRenewMany: "renew-many", kindAcquireSlot: "acquire", kindAdmit: "admit",
 }
 
 // UnknownCommandError reports a log entry with a command that this version of leasehold does not
@@ -68,10 +70,15 @@ func EncodeCommand(c lease.Command) []byte {
 		head(kindLead)
 		w.str(c.Node, c.Address, c.ClusterID)
 	case lease.Acquire:
+		if c.Slots != 0 {
+			head(kindAcquireSlot)
+			encodeAcquire(w, c)
+			w.flag(c.Reclaim)
+			w.num(c.ReclaimToken, uint64(c.Slots))
+			break
+		}
 		head(kindAcquire)
-		w.str(c.Name, c.Holder, c.RequestID)
-		w.num(millis(c.TTL), millis(c.Wait), millis(c.LockDelay))
-		w.str(c.Value)
+		encodeAcquire(w, c)
 		// ReclaimToken is not stored, so the caller must first remove it with Table.ResolveReclaim.
 		// If the token is still set, the command is encoded as an ordinary acquire, because a
 		// reclaim without the token would replace any grant of the holder.
@@ -116,6 +123,9 @@ func EncodeCommand(c lease.Command) []byte {
 		w.str(c.Register, c.Value)
 		w.num(c.Token)
 		w.str(c.Lease)
+	case lease.Admit:
+		head(kindAdmit)
+		w.str(c.Name)
 	default:
 		// Only package lease can define commands, and each new command needs a case above.
 		panic(fmt.Sprintf("no encoding for %T", c))
@@ -139,10 +149,11 @@ func DecodeCommand(data []byte) (lease.Command, error) {
 	case kindLead:
 		c = lease.Lead{Node: r.str(), Address: r.str(), ClusterID: r.str()}
 	case kindAcquire:
-		c = lease.Acquire{
-			Name: r.str(), Holder: r.str(), RequestID: r.str(),
-			TTL: duration(r), Wait: duration(r), LockDelay: duration(r), Value: r.str(), Reclaim: r.flag(),
-		}
+		c = decodeAcquire(r)
+	case kindAcquireSlot:
+		acquire := decodeAcquire(r)
+		acquire.ReclaimToken, acquire.Slots = r.num(), int(r.between(1, lease.MaxSlots))
+		c = acquire
 	case kindRenew:
 		c = lease.Renew{Name: r.str(), Holder: r.str(), Token: r.num(), TTL: duration(r), Value: r.optional()}
 	case kindRenewMany:
@@ -165,10 +176,26 @@ func DecodeCommand(data []byte) (lease.Command, error) {
 		c = revoke
 	case kindWrite:
 		c = lease.Write{Register: r.str(), Value: r.str(), Token: r.num(), Lease: r.str()}
+	case kindAdmit:
+		c = lease.Admit{Name: r.str()}
 	default:
 		return nil, &UnknownCommandError{version, byte(k)}
 	}
 	return c, r.done()
+}
+
+// encodeAcquire encodes the fields that precede the reclaim flag in both kinds of acquire.
+func encodeAcquire(w *writer, c lease.Acquire) {
+	w.str(c.Name, c.Holder, c.RequestID)
+	w.num(millis(c.TTL), millis(c.Wait), millis(c.LockDelay))
+	w.str(c.Value)
+}
+
+func decodeAcquire(r *reader) lease.Acquire {
+	return lease.Acquire{
+		Name: r.str(), Holder: r.str(), RequestID: r.str(),
+		TTL: duration(r), Wait: duration(r), LockDelay: duration(r), Value: r.str(), Reclaim: r.flag(),
+	}
 }
 
 // KindName returns the name of an encoded command's kind, such as "acquire", or "unknown".

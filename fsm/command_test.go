@@ -24,7 +24,7 @@ var millis = rapid.Custom(func(t *rapid.T) time.Duration {
 var anyCommand = rapid.Custom(func(t *rapid.T) lease.Command {
 	text := func(label string) string { return rapid.String().Draw(t, label) }
 	number := func(label string) uint64 { return rapid.Uint64().Draw(t, label) }
-	switch rapid.IntRange(1, 10).Draw(t, "kind") {
+	switch rapid.IntRange(1, 12).Draw(t, "kind") {
 	case 1:
 		return lease.Lead{Node: text("node"), Address: text("address"), ClusterID: text("cluster")}
 	case 2:
@@ -51,6 +51,13 @@ var anyCommand = rapid.Custom(func(t *rapid.T) lease.Command {
 			Name: text("name"), Holder: text("holder"), RequestID: text("request"),
 			Place: number("place"), Reason: lease.Reason(text("reason")),
 		}
+	case 11:
+		return lease.Acquire{
+			Name: text("name"), Holder: text("holder"), RequestID: text("request"), TTL: millis.Draw(t, "ttl"),
+			Reclaim: rapid.Bool().Draw(t, "reclaim"), ReclaimToken: number("token"), Slots: rapid.IntRange(1, lease.MaxSlots).Draw(t, "slots"),
+		}
+	case 12:
+		return lease.Admit{Name: text("name")}
 	case 10:
 		many := lease.RenewMany{Holder: text("holder")}
 		for range rapid.IntRange(0, 5).Draw(t, "renewals") {
@@ -177,7 +184,7 @@ func TestDecodeCommand_Malformed(t *testing.T) {
 // told apart from damage, and named.
 func TestDecodeCommand_Unknown(t *testing.T) {
 	whole := fsm.EncodeCommand(lease.Release{Name: "a", Holder: "h", Token: 1})
-	for _, head := range [][2]byte{{2, 0}, {2, 11}, {2, 255}, {0, 1}, {1, 1}, {1, 4}, {3, 1}, {255, 255}} {
+	for _, head := range [][2]byte{{2, 0}, {2, 13}, {2, 255}, {0, 1}, {1, 1}, {1, 4}, {3, 1}, {255, 255}} {
 		data := bytes.Clone(whole)
 		data[0], data[1] = head[0], head[1]
 		_, err := fsm.DecodeCommand(data)

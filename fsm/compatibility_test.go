@@ -106,3 +106,29 @@ func TestReleasedLog_CoversEveryCommandAndReason(t *testing.T) {
 		}
 	}
 }
+
+// The bytes of level 2 are stored data too. The expected values must never change.
+func TestSlots_EntriesAndSnapshotsKeepTheirBytes(t *testing.T) {
+	reader := func(holder string) lease.Acquire {
+		return lease.Acquire{Name: "db", Holder: holder, RequestID: "r", TTL: time.Second, Wait: time.Second, LockDelay: time.Second, Slots: 2}
+	}
+	table, sum := new(lease.Table), sha256.New()
+	for i, c := range []lease.Command{
+		reader("alice"), reader("bob"), reader("carol"), lease.Revoke{Name: "db~1", Token: 1, Reason: "stuck"}, lease.Admit{Name: "db"},
+	} {
+		sum.Write(fsm.EncodeCommand(c))
+		table.Apply(lease.Entry{Index: uint64(i + 1), Term: 1}, c)
+	}
+	var snapshot bytes.Buffer
+	if err := fsm.WriteSnapshot(&snapshot, table.Snapshot()); err != nil {
+		t.Fatal(err)
+	}
+	sum.Write(snapshot.Bytes())
+	if got, want := fmt.Sprintf("%.8x", sum.Sum(nil)), "31175031c8e923ab"; got != want || !bytes.HasPrefix(snapshot.Bytes(), []byte("leasehold snapshot\x03")) {
+		t.Errorf("the entries and the snapshot %q have the checksum %s, want %s", snapshot.Bytes(), got, want)
+	}
+	restored, err := fsm.ReadSnapshot(&snapshot)
+	if err != nil || restored.Hash() != table.Hash() || restored.Level() != 2 {
+		t.Fatalf("the snapshot does not restore the table: %v", err)
+	}
+}

@@ -11,6 +11,7 @@ func encodeHeader(w *writer, h lease.Header) {
 	w.str(h.ClusterID, h.Leader.Node, h.Leader.Address, h.Leader.ClusterID)
 	encodeEntry(w, h.LeadEntry)
 	w.num(h.EndedEver, uint64(h.Leases), uint64(h.Waiters), uint64(h.Registers), h.Hash)
+	w.trailing(uint64(h.Level))
 }
 
 func decodeHeader(r *reader) lease.Header {
@@ -19,6 +20,7 @@ func decodeHeader(r *reader) lease.Header {
 		Leader:    lease.Lead{Node: r.str(), Address: r.str(), ClusterID: r.str()},
 		LeadEntry: decodeEntry(r),
 		EndedEver: r.num(), Leases: int(r.num()), Waiters: int(r.num()), Registers: int(r.num()), Hash: r.num(),
+		Level: int(r.trailing()),
 	}
 }
 
@@ -28,25 +30,44 @@ func decodeEntry(r *reader) lease.Entry {
 	return lease.Entry{Index: r.num(), Term: r.num(), At: int64(r.num())}
 }
 
+// These numbers store the state of a lease.
+const (
+	stateCooling = iota
+	stateHeld
+	stateShared // since version 3
+)
+
 func encodeLease(w *writer, l *lease.Lease) {
 	w.str(l.Name)
 	w.num(uint64(l.Waiters))
-	w.flag(l.Grant != nil)
-	if c := l.Cooldown; l.Grant == nil {
-		w.num(c.Token, c.Since, millis(c.Delay), uint64(c.At))
+	if c := l.Cooldown; c != nil {
+		w.num(stateCooling, c.Token, c.Since, millis(c.Delay), uint64(c.At))
+		return
+	}
+	if s := l.Sharing; s != nil {
+		w.num(stateShared, s.Generation, uint64(s.Held), s.Ready)
+		w.num(s.Occupied[:]...)
 		return
 	}
 	g := l.Grant
-	w.num(g.Token, g.Term, g.Renewal, g.Renewals)
+	w.num(stateHeld, g.Token, g.Term, g.Renewal, g.Renewals)
 	w.str(g.Holder, g.RequestID, g.Value)
 	w.num(millis(g.TTL), millis(g.LockDelay), g.Place)
 	w.flag(g.Taken)
 	w.num(uint64(g.GrantedAt), uint64(g.RenewedAt))
+	w.trailing(g.Generation)
 }
 
 func decodeLease(r *reader) *lease.Lease {
 	l := &lease.Lease{Name: r.str(), Waiters: int(r.num())}
-	if held := r.flag(); !held {
+	switch r.between(stateCooling, stateShared) {
+	case stateShared:
+		l.Sharing = &lease.Sharing{Generation: r.num(), Held: int(r.num()), Ready: r.num()}
+		for i := range l.Sharing.Occupied {
+			l.Sharing.Occupied[i] = r.num()
+		}
+		return l
+	case stateCooling:
 		l.Cooldown = &lease.Cooldown{Token: r.num(), Since: r.num(), Delay: duration(r), At: int64(r.num())}
 		return l
 	}
@@ -54,7 +75,7 @@ func decodeLease(r *reader) *lease.Lease {
 		Token: r.num(), Term: r.num(), Renewal: r.num(), Renewals: r.num(),
 		Holder: r.str(), RequestID: r.str(), Value: r.str(),
 		TTL: duration(r), LockDelay: duration(r), Place: r.num(), Taken: r.flag(),
-		GrantedAt: int64(r.num()), RenewedAt: int64(r.num()),
+		GrantedAt: int64(r.num()), RenewedAt: int64(r.num()), Generation: r.trailing(),
 	}
 	return l
 }
@@ -64,12 +85,13 @@ func encodeWaiter(w *writer, waiter *lease.Waiter) {
 	w.num(waiter.Place)
 	w.str(waiter.Value)
 	w.num(millis(waiter.TTL), millis(waiter.LockDelay), uint64(waiter.QueuedAt))
+	w.trailing(uint64(waiter.Slots))
 }
 
 func decodeWaiter(r *reader) *lease.Waiter {
 	return &lease.Waiter{
 		Name: r.str(), Holder: r.str(), RequestID: r.str(), Place: r.num(), Value: r.str(),
-		TTL: duration(r), LockDelay: duration(r), QueuedAt: int64(r.num()),
+		TTL: duration(r), LockDelay: duration(r), QueuedAt: int64(r.num()), Slots: int(r.trailing()),
 	}
 }
 

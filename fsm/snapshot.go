@@ -24,19 +24,26 @@ import (
 // The header and each record are prefixed with their length as a uvarint. The order is part of the
 // format, so equal states produce equal bytes. Restoring a snapshot recomputes the state hash and
 // compares it with the hash in the header, which detects a truncated or corrupted snapshot.
+//
+// A table at level 1 is written as version 2, which the versions without levels can read. Version 3
+// is for level 2. It adds the level to the header, shared leases, the generation of a slot's grant, and
+// the slots of a waiter.
 const (
-	snapshotMagic   = "leasehold snapshot" // stored in every snapshot; do not change
-	snapshotVersion = 2
+	snapshotMagic = "leasehold snapshot" // stored in every snapshot; do not change
+	oldestVersion = 2
+	newestVersion = lease.MaxLevel + 1
 	// maxRecord limits the memory that a corrupt length can cause the reader to allocate. It is far
 	// larger than the largest valid record, which is a register.
 	maxRecord = 64 << 10
 )
 
+func versionOf(h lease.Header) int { return max(h.Level+1, oldestVersion) }
+
 // WriteSnapshot encodes s and writes it to out.
 func WriteSnapshot(out io.Writer, s *lease.Snapshot) error {
 	w := &recordWriter{out: bufio.NewWriterSize(out, 64<<10)}
 	w.out.WriteString(snapshotMagic)
-	w.out.WriteByte(snapshotVersion)
+	w.out.WriteByte(byte(versionOf(s.Header)))
 	w.record(func(w *writer) { encodeHeader(w, s.Header) })
 	for l := range s.All() {
 		w.record(func(w *writer) { encodeLease(w, l) })
@@ -60,11 +67,15 @@ func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 	if _, err := io.ReadFull(r.in, head); err != nil || string(head[:len(snapshotMagic)]) != snapshotMagic {
 		return nil, errors.New("this is not a leasehold snapshot")
 	}
-	if version := head[len(snapshotMagic)]; version != snapshotVersion {
-		return nil, fmt.Errorf("unsupported snapshot version %d: this version of leasehold reads version %d", version, snapshotVersion)
+	version := int(head[len(snapshotMagic)])
+	if version < oldestVersion || version > newestVersion {
+		return nil, fmt.Errorf("unsupported snapshot version %d: this version of leasehold reads versions %d to %d", version, oldestVersion, newestVersion)
 	}
 	var header lease.Header
 	r.record(func(f *reader) { header = decodeHeader(f) })
+	if r.err == nil && versionOf(header) != version {
+		return nil, fmt.Errorf("the snapshot is damaged: its header does not match version %d", version)
+	}
 	table, err := lease.Restore(header, lease.Parts{
 		Leases:    records(r, header.Leases, decodeLease),
 		Waiters:   records(r, header.Waiters, decodeWaiter),

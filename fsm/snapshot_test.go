@@ -315,11 +315,11 @@ func TestReadSnapshot_FlippedBit_FullRegister(t *testing.T) {
 // A snapshot by another version, of the future or the past, is refused by its
 // number.
 func TestReadSnapshot_OtherVersion(t *testing.T) {
-	for _, version := range []byte{0, 1, 3, 255} {
+	for _, version := range []byte{0, 1, 4, 255} {
 		data := small(t)
 		data[len("leasehold snapshot")] = version
 		_, err := fsm.ReadSnapshot(bytes.NewReader(data))
-		if want := fmt.Sprintf("unsupported snapshot version %d: this version of leasehold reads version 2", version); err == nil || err.Error() != want {
+		if want := fmt.Sprintf("unsupported snapshot version %d: this version of leasehold reads versions 2 to 3", version); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -21,11 +21,12 @@ func millisBounds(shortest, longest time.Duration) strictjson.Bounds {
 
 var (
 	waitBounds      = millisBounds(0, lease.MaxWait)
+	slotsBounds     = strictjson.Bounds{What: "a whole number", Min: 1, Max: lease.MaxSlots}
 	lockDelayBounds = millisBounds(0, lease.MaxLockDelay)
 )
 
 var (
-	acquireFields = strictjson.Fields{Names: []string{"name", "holder", "ttl_ms", "wait_ms", "request_id", "value", "lock_delay_ms", "reclaim", "reclaim_token"}, Required: 3}
+	acquireFields = strictjson.Fields{Names: []string{"name", "holder", "ttl_ms", "wait_ms", "request_id", "value", "lock_delay_ms", "reclaim", "reclaim_token", "slots"}, Required: 3}
 	renewFields   = strictjson.Fields{Names: []string{"name", "holder", "token", "ttl_ms", "value"}, Required: 3}
 	releaseFields = strictjson.Fields{Names: []string{"name", "holder", "token"}, Required: 3}
 )
@@ -53,6 +54,10 @@ func decodeAcquire(body []byte, ttl strictjson.Bounds) (lease.Acquire, error) {
 			a.Reclaim, err = r.Bool()
 		case "reclaim_token":
 			a.ReclaimToken, err = r.Uint(anyToken)
+		case "slots":
+			var slots uint64
+			slots, err = r.Uint(slotsBounds)
+			a.Slots = int(slots)
 		}
 		return err
 	})
@@ -66,7 +71,7 @@ func decodeRenew(body []byte, ttl strictjson.Bounds) (lease.Renew, error) {
 	err := strictjson.ReadObject(body, renewFields, func(r *strictjson.Reader, name string) (err error) {
 		switch name {
 		case "name":
-			cmd.Name, err = checkedString(r, lease.CheckName)
+			cmd.Name, err = checkedString(r, lease.CheckNameOrSlot)
 		case "holder":
 			cmd.Holder, err = checkedString(r, lease.CheckHolder)
 		case "token":
@@ -89,7 +94,7 @@ func decodeRelease(body []byte) (lease.Release, error) {
 	err := strictjson.ReadObject(body, releaseFields, func(r *strictjson.Reader, name string) (err error) {
 		switch name {
 		case "name":
-			cmd.Name, err = checkedString(r, lease.CheckName)
+			cmd.Name, err = checkedString(r, lease.CheckNameOrSlot)
 		case "holder":
 			cmd.Holder, err = checkedString(r, lease.CheckHolder)
 		case "token":

@@ -269,4 +269,5 @@ var leaderCauses = []struct {
 	{lease.ErrOldTerm, "old_term"},
 	{lease.ErrNotCooling, "not_cooling"},
 	{lease.ErrNotQueued, "not_queued"},
+	{lease.ErrNotReady, "no_free_slot"},
 }

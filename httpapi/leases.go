@@ -111,9 +111,9 @@ func (s *Server) release(c *call) (response, error) {
 // lease handles GET /v1/leases/{name}.
 func (s *Server) lease(c *call) (response, error) {
 	// ServeMux matches the escaped path and unescapes the name afterwards. So "a%2Fb" arrives as
-	// "a/b", and "%2e%2e" arrives as "..", which CheckName refuses.
+	// "a/b", and "%2e%2e" arrives as "..", which is not a valid name.
 	name := c.r.PathValue("name")
-	if err := lease.CheckName(name); err != nil {
+	if err := lease.CheckNameOrSlot(name); err != nil {
 		return response{}, err
 	}
 	consistency, err := c.consistency()
@@ -162,7 +162,7 @@ func (s *Server) requests(c *call) (response, error) {
 		return response{}, err
 	}
 	if name, given := c.query["name"]; given {
-		if err := lease.CheckName(name); err != nil {
+		if err := lease.CheckNameOrSlot(name); err != nil {
 			return response{}, err
 		}
 		q.Name = name
@@ -273,7 +273,7 @@ func decodeRenewMany(body []byte) (lease.RenewMany, error) {
 					renewal.Token, err = r.Uint(anyToken)
 					return err
 				}
-				if renewal.Name, err = checkedString(r, lease.CheckName); err != nil {
+				if renewal.Name, err = checkedString(r, lease.CheckNameOrSlot); err != nil {
 					return err
 				}
 				if names[renewal.Name] {
@@ -322,7 +322,7 @@ func decodeRevoke(body []byte) (lease.Revoke, error) {
 	err := strictjson.ReadObject(body, revokeFields, func(r *strictjson.Reader, name string) (err error) {
 		switch name {
 		case "name":
-			cmd.Name, err = checkedString(r, lease.CheckName)
+			cmd.Name, err = checkedString(r, lease.CheckNameOrSlot)
 		case "token":
 			cmd.Token, err = r.Uint(anyToken)
 		case "reason":

@@ -21,7 +21,7 @@ func (s *Server) cluster(*call) (response, error) {
 
 func memberStatusOf(m cluster.MemberStatus) wire.Member {
 	w := memberOf(m.Member)
-	w.Reachable, w.Waiting = &m.Reachable, m.Waiting
+	w.Reachable, w.Waiting, w.Level = &m.Reachable, m.Waiting, m.Level
 	if m.LastHeard >= 0 {
 		w.LastHeardMillis = new(m.LastHeard.Milliseconds())
 	}

@@ -208,7 +208,7 @@ paths:
                 partly_refused:
                   value:
                     {"results":[{"acquire":{"name":"demo/batch-a","holder":"alice","token":20,"ttl_ms":60000,"remaining_ms":59999,"value":"",
-                     "request_id":"alice-2","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":20}},{"problem":{"type":"about:blank",
+                     "request_id":"alice-2","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":20,"generation":20}},{"problem":{"type":"about:blank",
                      "title":"Bad Request","status":400,"code":"invalid_argument",
                      "detail":"token is missing; required: name, holder, token; the response to the acquire contains the token, and GET /v1/leases/NAME shows it",
                      "field":"token"}}]}
@@ -258,7 +258,11 @@ paths:
       summary: Read one lease.
       description: If nobody uses the lease, the response still has the status 200, and its `state` is `free`.
       parameters:
-        - $ref: '#/components/parameters/Name'
+        - name: name
+          in: path
+          required: true
+          description: The name of the lease or slot. Its slashes need not be escaped.
+          schema: {$ref: '#/components/schemas/NameOrSlot'}
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Consistency'
       responses:
@@ -286,7 +290,7 @@ paths:
     get:
       operationId: leases
       tags: [leases]
-      summary: List the leases that are held or cooling (in a lock delay).
+      summary: List the leases and slots that are not free.
       description: The leases are sorted by name. Free leases are not listed.
       parameters:
         - $ref: '#/components/parameters/Via'
@@ -331,7 +335,7 @@ paths:
         - name: name
           in: query
           description: Searches only the lease with this name, which is fast regardless of the number of leases.
-          schema: {$ref: '#/components/schemas/Name'}
+          schema: {$ref: '#/components/schemas/NameOrSlot'}
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Consistency'
       responses:
@@ -963,7 +967,7 @@ components:
       name: name
       in: path
       required: true
-      description: The name of the lease or register. Its slashes need not be escaped.
+      description: The name of the register. Its slashes need not be escaped.
       schema: {$ref: '#/components/schemas/Name'}
     Consistency:
       name: consistency
@@ -1033,19 +1037,19 @@ components:
             granted:
               value:
                 {"name":"demo/acquire","holder":"alice","token":4,"ttl_ms":60000,"remaining_ms":59999,"value":"","request_id":"alice-1",
-                 "replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":4}
+                 "replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":4,"generation":4}
             replayed:
               value:
                 {"name":"demo/acquire","holder":"alice","token":4,"ttl_ms":60000,"remaining_ms":59940,"value":"","request_id":"alice-1",
-                 "replayed":true,"cluster_id":"cc94878f21d10821","term":2,"index":5}
+                 "replayed":true,"cluster_id":"cc94878f21d10821","term":2,"index":5,"generation":4}
             waited:
               value:
                 {"name":"demo/wait","holder":"bob","token":9,"ttl_ms":60000,"remaining_ms":59999,"value":"",
-                 "request_id":"r-DHLIBVBA4RLHM2CNGHSGVMGBSS","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":9}
+                 "request_id":"r-DHLIBVBA4RLHM2CNGHSGVMGBSS","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":9,"generation":9}
             renewed:
               value:
                 {"name":"demo/renew","holder":"alice","token":10,"ttl_ms":60000,"remaining_ms":59999,"value":"10.0.0.7:9000",
-                 "request_id":"r-LCWDYZR4OJ67B4YXCUO65I5RCV","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":11}
+                 "request_id":"r-LCWDYZR4OJ67B4YXCUO65I5RCV","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":11,"generation":10}
     NotLeader:
       description: The request had no effect. Send the same request, with the same method and body, to the URL in Location.
       headers:
@@ -1200,7 +1204,8 @@ components:
     NotGranted:
       description: >-
         The lease was not granted, and `lease` shows its state. Retry after `retry_after_ms`, or wait in the queue with
-        `wait_ms`. After `wait_timeout`, the request has lost its queue position.
+        `wait_ms`. After `wait_timeout`, the request has lost its queue position. `not_upgraded` has no `lease`, and a
+        retry succeeds only once every member has reported that it supports slots.
       headers: &commonHeadersAndRetry
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -1212,8 +1217,10 @@ components:
         application/problem+json:
           schema:
             $ref: '#/components/schemas/Problem'
-            required: [lease, retry_after_ms, request_id]
-            properties: {status: {const: 409}, code: {enum: [held, cooling, wait_timeout]}}
+            required: [retry_after_ms, request_id]
+            properties: {status: {const: 409}, code: {enum: [held, cooling, wait_timeout, not_upgraded]}}
+            if: {properties: {code: {const: not_upgraded}}}
+            else: {required: [lease]}
           examples:
             held:
               value:
@@ -1410,15 +1417,23 @@ components:
       minLength: 1
       maxLength: 255
       pattern: '^(\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*)(/(\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*))*$'
+    NameOrSlot:
+      type: string
+      description: The name of a lease, or the name of a slot, which is `NAME~1` to `NAME~1024`.
+      minLength: 1
+      maxLength: 255
+      pattern: '^(\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*)(/(\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*))*(~([1-9][0-9]{0,2}|10[01][0-9]|102[0-4]))?$'
+    Slots: {type: integer, minimum: 1, maximum: 1024}
+    Level: {type: integer, minimum: 1, description: 'A number for a set of kinds of log entry. Slots need level 2.'}
     NameOrNone:
       type: string
-      oneOf: [{$ref: '#/components/schemas/Name'}, {const: ''}]
+      oneOf: [{$ref: '#/components/schemas/NameOrSlot'}, {const: ''}]
       description: The name of a lease. Empty if the write named no lease.
     PartOfName:
       type: string
       description: A prefix of a name, which may be empty. It may end inside a segment or with a slash.
       maxLength: 255
-      pattern: '^((\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*)/)*[A-Za-z0-9._:@=+-]*$'
+      pattern: '^((\.{0,2}[A-Za-z0-9_:@=+-][A-Za-z0-9._:@=+-]*|\.{3}[A-Za-z0-9._:@=+-]*)/)*([A-Za-z0-9._:@=+-]*|(\.{0,2}[A-Za-z0-9_:@=+-]|\.{3})[A-Za-z0-9._:@=+-]*~([1-9][0-9]{0,2}|10[01][0-9]|102[0-4])?)$'
     Holder:
       type: string
       description: The name by which a client identifies itself. It has 1 to 255 bytes of printable UTF-8.
@@ -1529,12 +1544,19 @@ components:
           description: >-
             Limits `reclaim`, which must be true, to the grant with this token. If that grant is not live, the request
             is an ordinary acquire.
+        slots:
+          $ref: '#/components/schemas/Slots'
+          description: >-
+            Requests the lowest free one of the slots `NAME~1` to `NAME~slots` instead of the whole lease. A slot is an
+            ordinary lease, and later requests must use the `name` of the response. An acquire without `slots` is granted
+            only when no slot is held or cooling. All requests wait in one queue, strictly in order. With `slots`, `name`
+            has at most 250 bytes, and `reclaim` replaces the holder's lowest slot.
     RenewRequest:
       type: object
       additionalProperties: false
       required: [name, holder, token]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
         ttl_ms: {$ref: '#/components/schemas/TTL', description: 'The new TTL. If absent, the TTL stays the same.'}
@@ -1551,14 +1573,14 @@ components:
       additionalProperties: false
       required: [name, token]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         token: {$ref: '#/components/schemas/Token'}
     ReleaseRequest:
       type: object
       additionalProperties: false
       required: [name, holder, token]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
     BatchRequest:
@@ -1583,7 +1605,7 @@ components:
       additionalProperties: false
       required: [name, token, reason]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         token: {$ref: '#/components/schemas/Token'}
         reason: {$ref: '#/components/schemas/Reason'}
     RemoveNodeRequest:
@@ -1604,7 +1626,7 @@ components:
       properties:
         value: {$ref: '#/components/schemas/Value'}
         token: {$ref: '#/components/schemas/Token'}
-        lease: {$ref: '#/components/schemas/Name', description: The lease whose live grant must have this token. Requires `token`.}
+        lease: {$ref: '#/components/schemas/NameOrSlot', description: The lease whose live grant must have this token. Requires `token`.}
       dependentRequired: {lease: [token]}
 
     # Responses.
@@ -1612,7 +1634,7 @@ components:
       type: object
       required: [name, holder, token, ttl_ms, remaining_ms, value, request_id, replayed, cluster_id, term, index]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
@@ -1623,6 +1645,13 @@ components:
         cluster_id: {$ref: '#/components/schemas/ClusterID'}
         term: {$ref: '#/components/schemas/Index', description: The term of the log entry that produced this response.}
         index: {$ref: '#/components/schemas/Index', description: The index of the log entry that produced this response.}
+        slot: {$ref: '#/components/schemas/Slots', description: The number of the slot. Absent for an exclusive grant.}
+        generation:
+          $ref: '#/components/schemas/Token'
+          description: >-
+            The token of the latest grant that was made while no slot was held. All simultaneous holders of slots have the
+            same generation, so a resource that readers and writers have in common checks it in place of the token. For an
+            exclusive grant, it equals the token.
     RenewMany:
       type: object
       required: [results, term, index]
@@ -1649,7 +1678,7 @@ components:
         The result of one renewal. A refused renewal has the same details as the problem that `/v1/renew` would return.
       required: [name, token, renewed]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         token: {$ref: '#/components/schemas/Token'}
         renewed: {type: boolean, description: 'True if the grant was renewed. If it is false, stop the work that the lease protects.'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
@@ -1668,7 +1697,7 @@ components:
       type: object
       required: [name, token, index, already]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         token: {$ref: '#/components/schemas/Token'}
         index: {$ref: '#/components/schemas/Index', description: The index of the entry that ended the grant.}
         already: {type: boolean, description: True if the grant had already been released.}
@@ -1676,7 +1705,7 @@ components:
       type: object
       required: [name, token, index, already]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         token: {$ref: '#/components/schemas/Token'}
         index: {$ref: '#/components/schemas/Index', description: The index of the entry that ended the grant.}
         already: {type: boolean, description: True if the grant had already been revoked.}
@@ -1695,8 +1724,14 @@ components:
       type: object
       required: [name, state, renewals, waiters]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
-        state: {enum: [free, held, cooling], description: 'A lease is cooling during its lock delay, when nobody holds it and nobody can acquire it.'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
+        state:
+          enum: [free, held, cooling, shared]
+          description: >-
+            A lease is cooling during its lock delay, when nobody holds it and nobody can acquire it. It is shared while any
+            of its slots is held or cooling; the prefix `NAME~` lists those slots.
+        generation: {$ref: '#/components/schemas/Token', description: 'The generation of a held slot, or of the held slots of a shared lease.'}
+        slots_held: {$ref: '#/components/schemas/Slots', description: The number of held slots of a shared lease. Absent if none is held.}
         holder: {$ref: '#/components/schemas/Holder'}
         token: {$ref: '#/components/schemas/Token'}
         ttl_ms: {$ref: '#/components/schemas/TTL'}
@@ -1731,6 +1766,7 @@ components:
       properties:
         holder: {$ref: '#/components/schemas/Holder'}
         index: {$ref: '#/components/schemas/Index', description: The index of the entry that queued the request.}
+        slots: {$ref: '#/components/schemas/Slots'}
     Last:
       type: object
       description: How the previous grant ended, if that is known.
@@ -1775,7 +1811,7 @@ components:
       type: object
       required: [name, holder, state, token, index]
       properties:
-        name: {$ref: '#/components/schemas/Name'}
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         holder: {$ref: '#/components/schemas/Holder'}
         state: {enum: [granted, queued, ended], description: '`granted` means that the grant is still live.'}
         token: {$ref: '#/components/schemas/Index', description: The token of the request's grant. 0 while the request is queued.}
@@ -1839,7 +1875,7 @@ components:
           description: >-
             The kind of event, which is also the `event` field of the server-sent event. `abandoned` means that a waiter
             left the queue. `cooling` and `reopened` mark the start and the end of a lock delay.
-        name: {$ref: '#/components/schemas/Name', description: The name of the lease.}
+        name: {$ref: '#/components/schemas/NameOrSlot', description: The name of the lease.}
         register: {$ref: '#/components/schemas/Name', description: The name of the register.}
         node: {type: string, description: The ID of the new leader.}
         holder: {$ref: '#/components/schemas/Holder'}
@@ -1850,10 +1886,10 @@ components:
         by: {$ref: '#/components/schemas/By'}
         lock_delay_ms: {$ref: '#/components/schemas/LockDelay', description: The lock delay that begins with this event.}
         cause:
-          enum: [held, cooling, not_holder, lease_lost, request_ended, stale_token, renewed, old_term, not_cooling, not_queued]
+          enum: [held, cooling, not_holder, lease_lost, request_ended, stale_token, invalid_argument, renewed, old_term, not_cooling, not_queued, no_free_slot]
           description: >-
-            For a refusal, the error code that the client received. The causes `renewed`, `old_term`, `not_cooling` and
-            `not_queued` do not concern a client. They mean that the leader proposed a command on its own, such as an
+            For a refusal, the error code that the client received. The causes `renewed`, `old_term`, `not_cooling`,
+            `not_queued` and `no_free_slot` do not concern a client. They mean that the leader proposed a command on its own, such as an
             expiry, and that the command was out of date when it was applied.
         why: {type: string, description: A one-sentence explanation for people.}
         more:
@@ -2030,6 +2066,8 @@ components:
         version: {type: string}
         uptime_ms: {$ref: '#/components/schemas/Millis'}
         heartbeat_timeout_ms: {$ref: '#/components/schemas/Millis', description: How long a follower waits for its leader before it may start an election.}
+        level: {$ref: '#/components/schemas/Level', description: The highest level that this node supports.}
+        state_level: {$ref: '#/components/schemas/Level', description: The highest level that the cluster has used. A node with a lower level cannot read the data.}
         lab: {type: boolean, description: 'True if the node was started with `--lab`, which enables fault injection.'}
         control: {type: boolean, description: 'True if the node was started with `--lab-control`, which enables `POST /v1/control`.'}
         manual: {type: boolean, description: 'True if the node was started with `--lab-manual`, and absent otherwise.'}
@@ -2066,6 +2104,7 @@ components:
         last_heard_ms: {$ref: '#/components/schemas/Millis', description: How long ago the member last responded. Absent if it never has.}
         behind: {$ref: '#/components/schemas/Index', description: 'The number of committed entries that the member lacks. Only the leader reports it, and only for members that respond.'}
         waiting: {type: string, description: Why the member is not a voter yet. Only the leader reports it.}
+        level: {$ref: '#/components/schemas/Level', description: The highest level that the member supports. Absent if it has never responded.}
     Log:
       type: object
       required: [first, last, entries]
@@ -2127,11 +2166,11 @@ components:
         term: {$ref: '#/components/schemas/Index'}
         at: {$ref: '#/components/schemas/Time', description: When the leader appended the entry. Empty for the first configuration.}
         kind:
-          enum: [lead, acquire, renew, renew-many, release, expire, reopen, abandon, revoke, write, noop, barrier, configuration]
+          enum: [lead, acquire, renew, renew-many, release, expire, reopen, abandon, admit, revoke, write, noop, barrier, configuration]
           description: >-
-            The kind of command. `lead` records a new leader, `reopen` ends a lock delay, and `abandon` removes a waiter
-            from its queue. `noop`, `barrier` and `configuration` are Raft's own entries.
-        name: {$ref: '#/components/schemas/Name'}
+            The kind of command. `lead` records a new leader, `reopen` ends a lock delay, `abandon` removes a waiter
+            from its queue, and `admit` grants a slot to a waiter. `noop`, `barrier` and `configuration` are Raft's own entries.
+        name: {$ref: '#/components/schemas/NameOrSlot'}
         holder: {$ref: '#/components/schemas/Holder'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         token: {$ref: '#/components/schemas/Token'}
@@ -2142,12 +2181,14 @@ components:
         lock_delay_ms: {$ref: '#/components/schemas/LockDelay'}
         value: {$ref: '#/components/schemas/Value'}
         reclaim: {type: boolean}
+        reclaim_token: {$ref: '#/components/schemas/Token', description: Only an acquire with slots stores it.}
+        slots: {$ref: '#/components/schemas/Slots'}
         renewals: {type: array, items: {$ref: '#/components/schemas/Renewal'}, description: 'For `renew-many`, the grants to renew.'}
         place: {$ref: '#/components/schemas/Index', description: 'For `abandon`, the index of the entry that queued the waiter.'}
         reason: {type: string, description: 'For `abandon` and `revoke`, the reason.'}
         by: {$ref: '#/components/schemas/By'}
         register: {$ref: '#/components/schemas/Name', description: 'For `write`, the name of the register.'}
-        lease: {$ref: '#/components/schemas/Name', description: 'For `write`, the lease that the write names.'}
+        lease: {$ref: '#/components/schemas/NameOrSlot', description: 'For `write`, the lease that the write names.'}
         node: {$ref: '#/components/schemas/Node', description: 'For `lead`, the new leader.'}
         cluster_id: {$ref: '#/components/schemas/ClusterID', description: 'For `lead`, the cluster ID.'}
         members: {type: array, items: {$ref: '#/components/schemas/Member'}, description: 'For `configuration`, the members.'}
@@ -2207,6 +2248,7 @@ components:
         - {const: held, description: The lease is held. Retry later or wait in the queue.}
         - {const: cooling, description: The lease is in a lock delay. Retry later or wait in the queue.}
         - {const: wait_timeout, description: The wait time has passed and the request has left the queue. Retry the request.}
+        - {const: not_upgraded, description: 'Some members may not support slots. Upgrade, start or remove the members that the detail names.'}
         - {const: unsafe_change, description: The membership change could stop the cluster. Follow the advice in the detail.}
         - {const: control_failed, description: The script of `--lab-control` failed. The detail has its message.}
         - {const: not_holder, description: The token belongs to another holder.}

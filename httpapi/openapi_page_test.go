@@ -161,7 +161,7 @@ func TestOpenAPI_PageListsLimits(t *testing.T) {
 	for _, name := range []string{"name", "holder", "request_id", "value", "reason"} {
 		limits[name] = []any{textBoundsOf[name][1]}
 	}
-	for _, name := range []string{"token", "reclaim_token", "ttl_ms", "wait_ms", "lock_delay_ms", "for_ms", "duration_ms"} {
+	for _, name := range []string{"token", "reclaim_token", "ttl_ms", "wait_ms", "lock_delay_ms", "slots", "for_ms", "duration_ms"} {
 		limits[name] = []any{intBoundsOf[name].Min, intBoundsOf[name].Max}
 	}
 	table, number := pageSections(t)["Limits"], regexp.MustCompile(`\d+`)

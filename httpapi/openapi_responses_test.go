@@ -117,7 +117,7 @@ func everyCall() map[string]string {
 // server is real, not what is behind it.
 func TestOpenAPI_EveryAnswer(t *testing.T) {
 	answers := playControl(t)
-	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playFaults, playTrace, playManual, playTrouble, playCutOffRemoval, playStepDown, playBugs} {
+	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playSlots, playFaults, playTrace, playManual, playTrouble, playCutOffRemoval, playStepDown, playBugs} {
 		synctest.Test(t, func(t *testing.T) { answers = append(answers, play(t)...) })
 	}
 	for _, fault := range described(t).answerFaults(answers) {
@@ -316,6 +316,39 @@ func playQuota(t *testing.T) []answered {
 	x.say(node, "POST /v1/renew", renew, 429)
 	x.say(node, "POST /v1/batch", `{"calls":[{"renew":`+renew+`}]}`, 200)
 	x.say(node, "PUT /v1/registers/a", `{"value":"v"}`, 429)
+	return x.answers
+}
+
+// playSlots uses slots in every call that can name one, after the upgrade gate has refused them.
+func playSlots(t *testing.T) []answered {
+	x := newScene(t, 3, nil)
+	x.cluster.Leader()
+	x.cluster.Crash("n3")
+	for _, id := range []string{"n1", "n2"} {
+		x.cluster.Crash(id)
+		x.servers[id] = newServer(t, x.cluster.Start(id))
+	}
+	n := x.cluster.Leader()
+	acquire := func(fields string, status int) {
+		t.Helper()
+		x.say(n.ID(), "POST /v1/acquire", `{"name":"db","holder":"h","ttl_ms":60000`+fields+`}`, status)
+	}
+	acquire(`,"slots":2`, 409)
+	x.cluster.Start("n3")
+	time.Sleep(time.Second)
+	acquire(`,"slots":2,"request_id":"r"`, 200)
+	grant := fmt.Sprintf(`{"name":"db~1","holder":"h","token":%d}`, n.Applied().Index)
+	acquire(`,"slots":1`, 409)
+	acquire(`,"wait_ms":100`, 409)
+	acquire(`,"request_id":"r"`, 400)
+	x.say(n.ID(), "POST /v1/acquire", `{"name":"`+strings.Repeat("a", 251)+`","holder":"h","ttl_ms":60000,"slots":2}`, 400)
+	x.say(n.ID(), "POST /v1/renew", grant, 200)
+	for _, path := range []string{"leases/db", "leases/db~1", "leases?prefix=db~&after=db~1", "leases", "requests/r?name=db", "log"} {
+		x.say(n.ID(), "GET /v1/"+path, "", 200)
+	}
+	x.say(n.ID(), "GET /v1/leases/db~0", "", 400)
+	x.say(n.ID(), "GET /v1/registers/db~1", "", 400)
+	x.say(n.ID(), "POST /v1/release", grant, 200)
 	return x.answers
 }
 

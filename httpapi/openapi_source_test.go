@@ -135,6 +135,9 @@ func limitCodes(t testing.TB) (codes []string) {
 				text, _ := strconv.Unquote(code.Value)
 				codes = append(codes, text)
 			case *ast.Ident:
+				if code.Name == "NotUpgraded" { // It has its own row in the table.
+					return true
+				}
 				if code.Name != "TooManyRegisters" {
 					t.Fatalf("this test does not know the code %s", code.Name)
 				}

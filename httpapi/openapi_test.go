@@ -86,7 +86,7 @@ func routeFaults(_ testing.TB, d *document) []string {
 // parameters.
 var (
 	intBoundsOf = map[string]strictjson.Bounds{
-		"ttl_ms": defaultTTL, "wait_ms": waitBounds, "lock_delay_ms": lockDelayBounds, "token": anyToken, "reclaim_token": anyToken,
+		"ttl_ms": defaultTTL, "wait_ms": waitBounds, "lock_delay_ms": lockDelayBounds, "token": anyToken, "reclaim_token": anyToken, "slots": slotsBounds,
 		"duration_ms": {Min: 1, Max: uint64(faults.DurationLimit.Milliseconds())}, "delay_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())},
 		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount}, "index": {Min: 1, Max: 1<<53 - 1},
 		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex,

@@ -161,7 +161,7 @@ func wordFaults(t testing.TB, d *document) (faults []string) {
 	for _, c := range leaderCauses {
 		causes = append(causes, c.code)
 	}
-	for _, err := range []error{lease.ErrHeld, lease.ErrCooling, lease.ErrNotHolder, lease.ErrLost, lease.ErrRequestEnded, lease.ErrStaleToken, lease.ErrNotLive} {
+	for _, err := range []error{lease.ErrHeld, lease.ErrCooling, lease.ErrNotHolder, lease.ErrLost, lease.ErrRequestEnded, lease.ErrOtherSlots, lease.ErrStaleToken, lease.ErrNotLive} {
 		causes = append(causes, causeOf(err))
 	}
 	var commands []string // by the names of their types: RenewMany is a renew-many

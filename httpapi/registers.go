@@ -67,7 +67,7 @@ func decodeWrite(register string, body []byte) (lease.Write, error) {
 		case "token":
 			cmd.Token, err = r.Uint(anyToken)
 		case "lease":
-			cmd.Lease, err = checkedString(r, lease.CheckName)
+			cmd.Lease, err = checkedString(r, lease.CheckNameOrSlot)
 		}
 		return err
 	})

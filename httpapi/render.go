@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -13,11 +14,13 @@ import (
 
 func grantOf(out cluster.Outcome) wire.Grant {
 	r, g := out.Result, out.Result.Lease.Grant
+	_, slot := lease.SplitSlot(r.Name)
 	return wire.Grant{
 		Name: r.Name, Holder: g.Holder, Token: g.Token,
 		TTLMillis: g.TTL.Milliseconds(), RemainingMillis: remaining(out.Remaining, g.TTL),
 		Value: g.Value, RequestID: g.RequestID, Replayed: r.Replayed,
 		ClusterID: out.ClusterID, Term: r.Entry.Term, Index: r.Entry.Index,
+		Slot: slot, Generation: cmp.Or(g.Generation, g.Token),
 	}
 }
 
@@ -49,6 +52,8 @@ func LeaseOf(v cluster.LeaseView) wire.Lease {
 		addGrant(&l, v.Lease.Grant, v.Remaining)
 	case lease.Cooling:
 		addCooldown(&l, v.Lease.Cooldown, v.Remaining)
+	case lease.Shared:
+		l.Generation, l.SlotsHeld = v.Lease.Sharing.Generation, v.Lease.Sharing.Held
 	}
 	return l
 }
@@ -56,7 +61,7 @@ func LeaseOf(v cluster.LeaseView) wire.Lease {
 func queueOf(waiters []*lease.Waiter) []wire.Waiter {
 	queue := make([]wire.Waiter, len(waiters))
 	for i, w := range waiters {
-		queue[i] = wire.Waiter{Holder: w.Holder, Index: w.Place}
+		queue[i] = wire.Waiter{Holder: w.Holder, Index: w.Place, Slots: w.Slots}
 	}
 	return queue
 }
@@ -64,7 +69,7 @@ func queueOf(waiters []*lease.Waiter) []wire.Waiter {
 func addGrant(l *wire.Lease, g *lease.Grant, left time.Duration) {
 	l.Holder, l.Token, l.RequestID, l.Value = g.Holder, g.Token, g.RequestID, g.Value
 	l.TTLMillis, l.LockDelayMillis, l.Renewals = g.TTL.Milliseconds(), g.LockDelay.Milliseconds(), g.Renewals
-	l.GrantedAt, l.RenewedAt = wallTime(g.GrantedAt), wallTime(g.RenewedAt)
+	l.GrantedAt, l.RenewedAt, l.Generation = wallTime(g.GrantedAt), wallTime(g.RenewedAt), g.Generation
 	if left >= 0 {
 		l.RemainingMillis = new(remaining(left, g.TTL))
 	}
@@ -152,6 +157,8 @@ func statusOf(st cluster.Status) wire.Status {
 		Waiting:           st.Waiting,
 
 		HeartbeatTimeoutMillis: st.HeartbeatTimeout.Milliseconds(),
+		Level:                  st.Level,
+		StateLevel:             st.StateLevel,
 	}
 	for _, p := range st.Peers {
 		w.Peers = append(w.Peers, wire.PeerStatus{
@@ -191,6 +198,7 @@ func logEntryOf(e cluster.LogEntry) wire.LogEntry {
 		w.Node = &wire.Node{ID: c.Node, Address: c.Address}
 	case lease.Acquire:
 		w.Name, w.Holder, w.RequestID, w.Reclaim = c.Name, c.Holder, c.RequestID, c.Reclaim
+		w.Slots, w.ReclaimToken = c.Slots, c.ReclaimToken
 		w.TTLMillis, w.WaitMillis, w.LockDelayMillis = c.TTL.Milliseconds(), c.Wait.Milliseconds(), c.LockDelay.Milliseconds()
 		if c.Value != "" {
 			w.Value = &c.Value
@@ -209,6 +217,8 @@ func logEntryOf(e cluster.LogEntry) wire.LogEntry {
 		w.Name, w.Token, w.Renewal, w.OfTerm = c.Name, c.Token, c.Renewal, c.Term
 	case lease.Reopen:
 		w.Name, w.Token = c.Name, c.Token
+	case lease.Admit:
+		w.Name = c.Name
 	case lease.Abandon:
 		w.Name, w.Holder, w.RequestID = c.Name, c.Holder, c.RequestID
 		w.Place, w.Reason = c.Place, string(c.Reason)

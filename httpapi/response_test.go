@@ -40,7 +40,7 @@ func TestServer_Writes(t *testing.T) {
 	b := newFake()
 	s := newServer(t, b)
 	const granted = `{"name":"jobs/a","holder":"h","token":12,"ttl_ms":10000,"remaining_ms":4500,"value":"v",` +
-		`"request_id":"r1","replayed":false,"cluster_id":"c1","term":3,"index":20}`
+		`"request_id":"r1","replayed":false,"cluster_id":"c1","term":3,"index":20,"generation":12}`
 
 	checkResponse(t, s, "POST", "/v1/acquire", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1","value":"v","reclaim":true,"reclaim_token":9}`, granted, "20")
 	checkResponse(t, s, "POST", "/v1/acquire?via=n2&request_id=r1", `{"name":"jobs/a","holder":"h","ttl_ms":10000,"request_id":"r1"}`, granted, "20")

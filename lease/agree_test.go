@@ -46,7 +46,16 @@ func (m *model) checkVerdict(t tester, r lease.Result, want verdict) {
 func (m *model) checkLeases(t tester, table *lease.Table) {
 	t.Helper()
 	index := table.Applied().Index
-	if n := len(m.held) + len(m.cooling); table.Len() != n || table.Held() != len(m.held) || len(names(table)) != n {
+	shared := 0
+	for _, name := range modelNames {
+		if occupied := m.occupied(name); len(occupied) > 0 && occupied[0] != name {
+			shared++
+			if l := table.Get(name); l.State() != lease.Shared || l.Sharing.Generation != m.generation(name) {
+				t.Fatalf("index %d: the table has %s as %+v, but the model has it shared in generation %d", index, name, l, m.generation(name))
+			}
+		}
+	}
+	if n := len(m.held) + len(m.cooling) + shared; table.Len() != n || table.Held() != len(m.held) || len(names(table)) != n {
 		t.Fatalf("index %d: the table has %d leases, %d of them held; the model %d, %d", index, table.Len(), table.Held(), n, len(m.held))
 	}
 	for name, g := range m.held {

@@ -12,6 +12,9 @@ func (c Lead) apply(t *Table, e Entry) Result {
 // apply grants the lease, queues the request, or refuses it.
 func (c Acquire) apply(t *Table, e Entry) Result {
 	l := t.Get(c.Name)
+	if t.involvesSlots(c, l) {
+		return c.applyWithSlots(t, e, l)
+	}
 	r := Result{Name: c.Name, Lease: l}
 
 	// The command may be a retry, for example after a lost response. In that case the original
@@ -40,10 +43,7 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 
 	// The method t.grant takes a Waiter as its argument, so build one even if the request will not
 	// wait.
-	w := Waiter{
-		Name: c.Name, Holder: c.Holder, RequestID: c.RequestID, Place: e.Index,
-		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At,
-	}
+	w := c.waiter(e)
 	switch {
 	case l == nil:
 		return t.grant(e, r, w, 0, c.Wait == 0)
@@ -61,14 +61,17 @@ func (c Acquire) apply(t *Table, e Entry) Result {
 
 // reclaims reports whether c may replace the live grant of l.
 func (c Acquire) reclaims(l *Lease) bool {
-	return c.Reclaim && l.State() == Held && l.Grant.Holder == c.Holder &&
+	return c.Reclaim && l.State() == Held && l.Grant.Holder == c.Holder && c.accepts(l.Name) &&
 		(c.ReclaimToken == 0 || c.ReclaimToken == l.Grant.Token)
 }
 
 // ResolveReclaim returns an acquire without a ReclaimToken that has the same effect as c,
-// provided that the lease does not change before the acquire is applied.
+// provided that the lease does not change before the acquire is applied. It returns an acquire with
+// Slots unchanged.
 func (t *Table) ResolveReclaim(c Acquire) Acquire {
-	c.Reclaim, c.ReclaimToken = c.reclaims(t.Get(c.Name)), 0
+	if c.Slots == 0 {
+		c.Reclaim, c.ReclaimToken = c.reclaims(t.Get(c.Name)), 0
+	}
 	return c
 }
 
@@ -76,15 +79,24 @@ func (t *Table) ResolveReclaim(c Acquire) Acquire {
 // retry or a reclaim adds neither.
 func (t *Table) Adds(c Acquire) (newLease, newWaiter bool) {
 	l := t.Get(c.Name)
-	if t.isRetry(c) || c.reclaims(l) {
+	if t.isRetry(c) || c.Reclaim && t.reclaimed(c) != nil {
 		return false, false
 	}
-	return l == nil, l != nil && c.Wait > 0
+	newLease = l == nil || c.findsFreeSlot(l)
+	return newLease, !newLease && c.Wait > 0
+}
+
+// reclaimed returns the lease or slot whose grant c may replace, or nil if there is none.
+func (t *Table) reclaimed(c Acquire) *Lease {
+	if l := t.Get(c.Name); c.reclaims(l) {
+		return l
+	}
+	return t.reclaimedSlot(c)
 }
 
 // isRetry reports whether c is a retry of a request that is granted, is queued or has ended.
 func (t *Table) isRetry(c Acquire) bool {
-	return t.Get(c.Name).HeldBy(c.Holder, c.RequestID) || t.waiters.find(c.request()) != nil ||
+	return t.heldBy(t.Get(c.Name), c.request()) != nil || t.waiters.find(c.request()) != nil ||
 		t.ended.byRequest(c.Name, c.Holder, c.RequestID) != nil
 }
 
@@ -206,6 +218,9 @@ func (c Abandon) apply(t *Table, e Entry) Result {
 	updated.Waiters--
 	r.Lease, r.Waiter = &updated, w
 	t.put(r.Lease)
+	if l.State() == Shared { // a slot may be free for the next waiter
+		r = t.putShared(e, r, c.Name, sharingOf(l), updated.Waiters)
+	}
 	ev := newEvent(e, KindAbandoned, c.Name).withWaiter(w)
 	ev.Reason = string(c.Reason)
 	r.Events = append(r.Events, ev)
@@ -217,8 +232,8 @@ func (c Abandon) apply(t *Table, e Entry) Result {
 // waiter; otherwise requeued is nil.
 func (t *Table) refuseAbandon(e Entry, r Result, c Abandon, requeued *Waiter) Result {
 	granted := uint64(0)
-	if r.Lease.HeldBy(c.Holder, c.RequestID) {
-		granted = r.Lease.Grant.Token
+	if l := t.heldBy(r.Lease, request{c.Name, c.Holder, c.RequestID}); l != nil {
+		granted = l.Grant.Token
 	} else if ended := t.ended.byRequest(c.Name, c.Holder, c.RequestID); ended != nil {
 		r.Ended, granted = ended, ended.Token
 	}
@@ -241,6 +256,7 @@ func (t *Table) enqueue(e Entry, r Result, w Waiter) Result {
 	if updated.Grant != nil {
 		ev.Other = updated.Grant.Token
 	}
+	ev.Shared = updated.State() == Shared
 	r.Events = append(r.Events, ev)
 	return r
 }
@@ -286,6 +302,9 @@ func (t *Table) coolOrGrantNext(e Entry, r Result, old *Lease) Result {
 	ev := newEvent(e, KindCooling, r.Name)
 	ev.Token, ev.Delay = g.Token, g.LockDelay
 	r.Events = append(r.Events, ev)
+	if t.isSlot(r.Name) {
+		return t.leaveSlot(e, r)
+	}
 	return r
 }
 
@@ -293,12 +312,18 @@ func (t *Table) coolOrGrantNext(e Entry, r Result, old *Lease) Result {
 // the table if it has no waiters. Because a single entry ends one grant and makes the next, waiters
 // do not have to poll or to compete for the lease (no thundering herd).
 func (t *Table) grantNext(e Entry, r Result, waiters int) Result {
+	r.Lease = nil
+	if t.isSlot(r.Name) {
+		return t.leaveSlot(e, r)
+	}
 	if waiters == 0 {
-		r.Lease = nil
 		t.put(&Lease{Name: r.Name})
 		return r
 	}
 	w := t.waiters.first(r.Name)
+	if w.Slots != 0 {
+		return t.admit(e, r, r.Name, new(Sharing), waiters)
+	}
 	t.dequeue(w)
 	return t.grant(e, r, *w, waiters-1, false)
 }

@@ -16,7 +16,7 @@ type Entry struct {
 }
 
 // Command is the content of a log entry: [Lead], [Acquire], [Renew], [RenewMany], [Release],
-// [Expire], [Reopen], [Abandon], [Revoke] or [Write].
+// [Expire], [Reopen], [Abandon], [Revoke], [Write] or [Admit].
 type Command interface {
 	// apply executes the command. The method is unexported so that only this package can define
 	// what a log may contain.
@@ -28,11 +28,12 @@ type Command interface {
 	changes() string         // see ChangedBy
 	copyRecords(f *Forecast) // see forecast.go
 	growth(t *Table) Usage   // see size.go
+	level() int              // see level.go
 }
 
 // ChangedBy returns the name of the lease whose grants c may start or end, or "" if there is no such
-// lease.
-func ChangedBy(c Command) string { return c.changes() }
+// lease. The grants of a lease include the grants of its slots.
+func ChangedBy(c Command) string { return baseOf(c.changes()) }
 
 func (Lead) changes() string      { return "" }
 func (c Acquire) changes() string { return c.Name }
@@ -44,6 +45,7 @@ func (c Reopen) changes() string  { return c.Name }
 func (c Abandon) changes() string { return c.Name }
 func (c Revoke) changes() string  { return c.Name }
 func (Write) changes() string     { return "" }
+func (c Admit) changes() string   { return c.Name }
 
 // Lead is the first command that a new leader proposes in its term. Once it is applied, all earlier
 // entries have been applied too, so the leader can start to serve requests.
@@ -76,9 +78,12 @@ type Acquire struct {
 	// that has restarted under the same holder name.
 	Reclaim bool
 	// ReclaimToken, if not 0, restricts Reclaim to the grant with that token. If that grant is not
-	// live, the command is an ordinary acquire. The field is not stored in the log, so the leader
-	// calls [Table.ResolveReclaim] before it proposes the command.
+	// live, the command is an ordinary acquire. Without Slots, the field is not stored in the log, so
+	// the leader calls [Table.ResolveReclaim] before it proposes the command.
 	ReclaimToken uint64
+	// Slots, if not 0, requests any one of the lease's slots 1 to Slots instead of the whole lease.
+	// See slots.go.
+	Slots int
 }
 
 // Upper limits for the durations in an [Acquire].
@@ -94,10 +99,18 @@ func (c Acquire) Check() error {
 		return &FieldError{"reclaim", "must be true if reclaim_token is given"}
 	}
 	return cmp.Or(CheckName(c.Name), CheckHolder(c.Holder), CheckRequestID(c.RequestID), CheckValue(c.Value),
-		checkDuration("wait_ms", c.Wait, MaxWait), checkDuration("lock_delay_ms", c.LockDelay, MaxLockDelay))
+		checkDuration("wait_ms", c.Wait, MaxWait), checkDuration("lock_delay_ms", c.LockDelay, MaxLockDelay), c.checkSlots())
 }
 
 func (c Acquire) request() request { return request{c.Name, c.Holder, c.RequestID} }
+
+// waiter returns the request as it would wait in the queue after entry e.
+func (c Acquire) waiter(e Entry) Waiter {
+	return Waiter{
+		Name: c.Name, Holder: c.Holder, RequestID: c.RequestID, Place: e.Index,
+		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At, Slots: c.Slots,
+	}
+}
 
 // Renew restarts the TTL of a grant.
 type Renew struct {
@@ -155,6 +168,10 @@ type Reopen struct {
 	Token uint64
 }
 
+// Admit grants a free slot to the first waiter of a lease. The leader proposes it while
+// [Sharing.Ready] is set.
+type Admit struct{ Name string }
+
 // Abandon removes a waiter from its queue because the client is no longer waiting.
 //
 // The leader always sets the reason [WaitOver]. Such an Abandon never ends a grant.
@@ -194,7 +211,7 @@ type Revoke struct {
 }
 
 // Check returns a *[FieldError] for the first invalid field, or nil.
-func (c Revoke) Check() error { return cmp.Or(CheckName(c.Name), CheckReason(c.Reason)) }
+func (c Revoke) Check() error { return cmp.Or(CheckNameOrSlot(c.Name), CheckReason(c.Reason)) }
 
 // Write stores a value in a [Register], unless the register refuses the token.
 type Write struct {
@@ -214,7 +231,7 @@ func (c Write) Check() error {
 	case c.Token == 0:
 		return &FieldError{"token", "is missing; a write that names a lease must have the token of its grant"}
 	}
-	if bad, ok := errors.AsType[*FieldError](CheckName(c.Lease)); ok {
+	if bad, ok := errors.AsType[*FieldError](CheckNameOrSlot(c.Lease)); ok {
 		return &FieldError{"lease", bad.Detail}
 	}
 	return cmp.Or(CheckName(c.Register), CheckValue(c.Value))

@@ -26,6 +26,7 @@
 //     not granted to anyone. During its lock delay, a lease is cooling and has a [Cooldown].
 //   - A [Waiter] is an acquire request in the queue of a lease. Its queue position, called Place in
 //     the code, is the index of the entry that queued it.
+//   - A slot is a part of a lease that several holders share. You can skip slots.go at first.
 //   - A [Register] is a stored value that refuses writes with a stale token.
 //   - An [Ended] records how and at which index a grant ended. The table keeps the last [EndedKept]
 //     such records, so that a client can learn what happened to its request.
@@ -46,7 +47,7 @@
 //	cooling   Reopen                                  free
 //
 // If a lease has waiters, the entry that would free it grants it to the first waiter instead. The
-// table stores only leases that are held or cooling.
+// table stores only leases that are not free.
 //
 // # Determinism
 //

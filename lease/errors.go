@@ -19,19 +19,22 @@ var (
 	ErrLost = errors.New("lease is lost")
 	// ErrRequestEnded means that the request was granted earlier and that its grant has ended.
 	ErrRequestEnded = errors.New("request has ended")
+	// ErrOtherSlots means that a retry does not match the [Acquire.Slots] of the original request.
+	ErrOtherSlots error = &FieldError{"request_id", "belongs to an earlier request with another value of slots; use a new request ID"}
 
 	// ErrStaleToken means that the register has accepted a higher token.
 	ErrStaleToken = errors.New("token is stale")
 	// ErrNotLive means that the token does not belong to the live grant of [Write.Lease].
 	ErrNotLive = errors.New("token is not live")
 
-	// The remaining errors refuse an [Expire], [Reopen] or [Abandon] that was already outdated when
-	// it was applied. ErrLost can refuse an Expire for the same reason. Only the leader proposes
-	// these commands, so no client request fails with these errors.
+	// The remaining errors refuse an [Expire], [Reopen], [Abandon] or [Admit] that was already
+	// outdated when it was applied. ErrLost can refuse an Expire for the same reason. Only the leader
+	// proposes these commands, so no client request fails with these errors.
 	ErrRenewed    = errors.New("grant was renewed")
 	ErrOldTerm    = errors.New("deadline was set in another term")
 	ErrNotCooling = errors.New("lease is not cooling")
 	ErrNotQueued  = errors.New("request is not queued")
+	ErrNotReady   = errors.New("no slot is free for a waiter")
 )
 
 // FieldError reports an invalid field in a request.

@@ -39,6 +39,7 @@ type Event struct {
 	Kind        Kind
 	Name        string // name of the lease or register; the node ID for KindLeader
 	Register    bool   // whether Name refers to a register
+	Shared      bool   // whether a request was queued or refused while the lease had occupied slots
 	Holder      string
 	RequestID   string // request ID of the affected grant or waiter
 	Token       uint64 // token of the affected grant, or the token in the request; 0 if none
@@ -102,6 +103,9 @@ func (e Event) Why() string {
 	case KindRevoked:
 		return fmt.Sprintf("an operator revoked token %d of %s: %s", e.Token, e.Holder, PlainReason(e.Reason))
 	case KindQueued:
+		if e.Shared {
+			return whyShared + "; the request waits in the queue"
+		}
 		if e.Other == 0 {
 			return "the lease is cooling; the request waits in the queue"
 		}
@@ -123,8 +127,12 @@ func (e Event) Why() string {
 	return ""
 }
 
+const whyShared = "slots are in use, and they or earlier waiters leave no room for this request"
+
 func (e Event) whyGranted() string {
-	switch {
+	switch _, slot := SplitSlot(e.Name); {
+	case e.Place != 0 && e.Other == 0 && slot != 0:
+		return fmt.Sprintf("the request, queued at index %d, was first in the queue, and slot %d was free", e.Place, slot)
 	case e.Place != 0 && e.Other != 0:
 		return fmt.Sprintf("the request, queued at index %d, was first in the queue when token %d ended in this entry", e.Place, e.Other)
 	case e.Place != 0:
@@ -138,6 +146,9 @@ func (e Event) whyGranted() string {
 func (e Event) whyRefused() string {
 	switch e.Cause {
 	case ErrHeld:
+		if e.Shared {
+			return whyShared
+		}
 		return fmt.Sprintf("token %d is live", e.Other)
 	case ErrCooling:
 		return fmt.Sprintf("the lock delay that began at index %d has not ended yet", e.Other)
@@ -147,6 +158,10 @@ func (e Event) whyRefused() string {
 		return e.whyNotLive("this lease")
 	case ErrRequestEnded:
 		return fmt.Sprintf("the grant that this request made ended at index %d", e.Other)
+	case ErrOtherSlots:
+		return "the request ID belongs to an earlier request with another value of slots"
+	case ErrNotReady:
+		return "no slot is free for the first waiter"
 	case ErrStaleToken:
 		return fmt.Sprintf("token %d came after token %d had been seen", e.Token, e.Other)
 	case ErrNotLive:

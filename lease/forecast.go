@@ -37,7 +37,8 @@ func (f *Forecast) Waiters(name string) int {
 }
 
 // Growth returns how much c would increase the usage if it were the next command. No field of the
-// result is negative.
+// result is negative. A slot that is granted to a waiter does not count as a new lease: the limits must
+// not hold up a queue, and the grant takes less memory than the waiter did.
 func (f *Forecast) Growth(c Command) Usage {
 	c.copyRecords(f)
 	added := c.growth(&f.scratch)
@@ -70,9 +71,18 @@ func (c Release) copyRecords(f *Forecast) { f.copyQueueHead(c.Name) }
 func (c Expire) copyRecords(f *Forecast)  { f.copyQueueHead(c.Name) }
 func (c Revoke) copyRecords(f *Forecast)  { f.copyQueueHead(c.Name) }
 func (c Reopen) copyRecords(f *Forecast)  { f.copyQueueHead(c.Name) }
+func (c Admit) copyRecords(f *Forecast)   { f.copyQueueHead(c.Name) }
 
 func (c Acquire) copyRecords(f *Forecast) {
 	f.copyLease(c.Name)
+	if own := f.table.heldBy(f.table.Get(c.Name), c.request()); own != nil {
+		f.copyLease(own.Name)
+	}
+	if c.Reclaim {
+		for slot := range f.table.slotsOf(c.Name, c.Slots) {
+			f.copyLease(slot.Name)
+		}
+	}
 	f.copyWaiter(f.table.waiters.find(c.request()))
 	if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.isRetry(c) {
 		copied := *e
@@ -105,8 +115,10 @@ func (f *Forecast) copyLease(name string) {
 
 // copyQueueHead copies a lease and the first of its waiters that has not been copied yet. A command
 // grants the lease to at most one waiter, so the scratch table always contains the waiter that is
-// next in the queue.
+// next in the queue. For a slot, it also copies the lease that has the queue.
 func (f *Forecast) copyQueueHead(name string) {
+	f.copyLease(name)
+	name = baseOf(name)
 	f.copyLease(name)
 	f.table.waiters.byPlace.Ascend(placeKey(name, f.leases[name]+1), func(_ string, w *Waiter) bool {
 		if w.Name != name {

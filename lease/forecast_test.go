@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -68,6 +69,35 @@ func TestForecast_AgreesWithTable(t *testing.T) {
 			t.Fatalf("the restored table has usage %+v, want %+v", got, table.Usage())
 		}
 	})
+}
+
+func TestForecast_AgreesWithTable_WithSlots(t *testing.T) {
+	holders := []string{"alice", "bob", "carol", "dave", "erin"}
+	for seed := range uint64(300) {
+		rnd, w := rand.New(rand.NewPCG(seed, 0)), replay(t, nil)
+		var commands []lease.Command
+		var forecast *lease.Forecast
+		for step := range 80 {
+			if step == 50 {
+				forecast = replay(t, commands).table.Forecast()
+			}
+			moves := w.moves(holders)
+			c, before := moves[rnd.IntN(len(moves))], w.table.Usage()
+			commands = append(commands, c)
+			w.check(c)
+			if forecast == nil {
+				continue
+			}
+			growth, after := forecast.Growth(c), w.table.Usage()
+			if forecast.Add(c); forecast.Usage() != after {
+				t.Fatalf("seed %d: after %+v the forecast is %+v, want %+v", seed, c, forecast.Usage(), after)
+			}
+			_, isAcquire := c.(lease.Acquire)
+			if growth.Bytes != max(after.Bytes-before.Bytes, 0) || isAcquire && growth.Leases != after.Leases-before.Leases {
+				t.Fatalf("seed %d: the growth of %+v is %+v, but the usage went from %+v to %+v", seed, c, growth, before, after)
+			}
+		}
+	}
 }
 
 func TestMaxGrowth_IsThatOfTheLargestWaiter(t *testing.T) {

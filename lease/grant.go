@@ -19,6 +19,10 @@ type Grant struct {
 	Renewal uint64
 	// Renewals is the number of times that the grant has been renewed.
 	Renewals uint64
+	// Generation is 0 unless the lease is a slot. It is then the token of the latest grant that was
+	// made while no slot of the same lease was held, so all simultaneous holders have the same
+	// generation. A resource that they have in common checks it in place of the token.
+	Generation uint64
 
 	Holder    string
 	RequestID string
@@ -48,14 +52,15 @@ type Cooldown struct {
 	At    int64 // [Entry.At] of the entry that ended the grant
 }
 
-// Lease is a named lock with a time limit. The table stores a lease only while it is held or
-// cooling, so a free lease uses no memory. A free lease never has waiters, because the entry that
+// Lease is a named lock with a time limit. The table stores a lease only while it is not
+// free, so a free lease uses no memory. A free lease never has waiters, because the entry that
 // would free a lease grants it to the first waiter instead.
 type Lease struct {
 	Name string
-	// Exactly one of Grant and Cooldown is set in a lease that is in the table.
+	// Exactly one of Grant, Cooldown and Sharing is set in a lease that is in the table.
 	Grant    *Grant    // set while the lease is held
 	Cooldown *Cooldown // set while the lease is cooling
+	Sharing  *Sharing  // set while the lease is shared
 	Waiters  int       // number of waiters in the queue
 }
 
@@ -68,6 +73,7 @@ const (
 	Free    State = "free"
 	Held    State = "held"
 	Cooling State = "cooling" // in a lock delay: the lease has no holder and cannot be granted yet
+	Shared  State = "shared"  // some of the lease's slots are held or cooling
 )
 
 // State returns the state of the lease. A nil lease is free.
@@ -79,6 +85,8 @@ func (l *Lease) State() State {
 		return Held
 	case l.Cooldown != nil:
 		return Cooling
+	case l.Sharing != nil:
+		return Shared
 	}
 	return Free
 }

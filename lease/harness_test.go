@@ -156,11 +156,11 @@ func checkResult(t tester, r lease.Result, e lease.Entry) {
 		if ev.Register != (r.Register != nil) {
 			t.Fatalf("event %+v is about a lease or about a register, and the register of the result is %+v", ev, r.Register)
 		}
-		if name := ev.Name; ev.Kind != lease.KindLeader && !ev.Register && name != r.Name || ev.Register && name != r.Register.Name {
+		if name := ev.Name; ev.Kind != lease.KindLeader && !ev.Register && name != r.For(name).Name || ev.Register && name != r.Register.Name {
 			t.Fatalf("event %+v has another name than its result %+v", ev, r)
 		}
 		if ev.Kind == lease.KindGranted {
-			if g := r.Lease.Grant; ev.Token != e.Index || g.Token != e.Index || ev.Holder != g.Holder || ev.RequestID != g.RequestID {
+			if g := r.For(ev.Name).Lease.Grant; ev.Token != e.Index || g.Token != e.Index || ev.Holder != g.Holder || ev.RequestID != g.RequestID {
 				t.Fatalf("event %+v at index %d, and the grant is %+v", ev, e.Index, g)
 			}
 		}
@@ -201,6 +201,9 @@ func snapshotContents(s *lease.Snapshot) string {
 		}
 		if l.Cooldown != nil {
 			fmt.Fprintf(&b, " cooling %+v", *l.Cooldown)
+		}
+		if l.Sharing != nil {
+			fmt.Fprintf(&b, " shared %+v", *l.Sharing)
 		}
 		b.WriteString("\n")
 	}

@@ -14,7 +14,7 @@ import (
 //
 // Do not change what the functions in this file hash: the fields, their order, or the tags "table",
 // "lease", "waiter", "register" and "ended". Snapshots store the hash, and nodes of different
-// versions compare it.
+// versions compare it. A field of a later level enters the hash only if it is not 0.
 type stateHash uint64
 
 // record is a part of the state that is hashed as a unit.
@@ -35,11 +35,12 @@ type Summary struct {
 	leader             Lead
 	leadEntry, applied Entry
 	ended              uint64
+	level              int
 }
 
 // Summary returns the summary of the state after the last applied entry.
 func (t *Table) Summary() Summary {
-	return Summary{t.hash, t.clusterID, t.leader, t.leadEntry, t.applied, t.ended.count}
+	return Summary{t.hash, t.clusterID, t.leader, t.leadEntry, t.applied, t.ended.count, t.level}
 }
 
 // Applied returns the last entry that was applied before the summary was taken.
@@ -51,7 +52,7 @@ func (s Summary) Hash() uint64 {
 		str("table", s.clusterID, s.leader.Node, s.leader.Address, s.leader.ClusterID).
 		num(s.leadEntry.Index, s.leadEntry.Term, uint64(s.leadEntry.At)).
 		num(s.applied.Index, s.applied.Term, uint64(s.applied.At)).
-		num(s.ended).sum()
+		num(s.ended).unlessZero(uint64(s.level)).sum()
 }
 
 func (l *Lease) hash() uint64 {
@@ -59,17 +60,20 @@ func (l *Lease) hash() uint64 {
 	if g := l.Grant; g != nil {
 		d = d.str(g.Holder, g.RequestID, g.Value).
 			num(g.Token, g.Term, g.Renewal, g.Renewals, uint64(g.TTL), uint64(g.LockDelay), uint64(g.GrantedAt), uint64(g.RenewedAt), g.Place).
-			flag(g.Taken)
+			flag(g.Taken).unlessZero(g.Generation)
 	}
 	if c := l.Cooldown; c != nil {
 		d = d.num(c.Token, c.Since, uint64(c.Delay), uint64(c.At))
+	}
+	if s := l.Sharing; s != nil {
+		d = d.num(s.Generation, uint64(s.Held), s.Ready).num(s.Occupied[:]...)
 	}
 	return d.sum()
 }
 
 func (w *Waiter) hash() uint64 {
 	return newDigest().str("waiter", w.Name, w.Holder, w.RequestID, w.Value).
-		num(w.Place, uint64(w.TTL), uint64(w.LockDelay), uint64(w.QueuedAt)).sum()
+		num(w.Place, uint64(w.TTL), uint64(w.LockDelay), uint64(w.QueuedAt)).unlessZero(uint64(w.Slots)).sum()
 }
 
 func (reg *Register) hash() uint64 {
@@ -106,6 +110,13 @@ func (d digest) num(fields ...uint64) digest {
 		d = binary.AppendUvarint(d, n)
 	}
 	return d
+}
+
+func (d digest) unlessZero(n uint64) digest {
+	if n == 0 {
+		return d
+	}
+	return d.num(n)
 }
 
 func (d digest) flag(b bool) digest {

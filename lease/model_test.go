@@ -2,7 +2,10 @@ package lease_test
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"leasehold/lease"
 )
@@ -73,21 +76,84 @@ func (m *model) breakOff(e lease.Entry, name string, how lease.How, reason strin
 	return v
 }
 
-// next lets the first waiter have the lease.
-func (m *model) next(e lease.Entry, name string, v verdict) verdict {
-	if queue := m.queues[name]; len(queue) > 0 {
-		m.queues[name] = queue[1:]
-		return m.grant(e, queue[0], v, false)
-	}
-	return v
+func base(name string) string {
+	name, _, _ = strings.Cut(name, "~")
+	return name
 }
 
-func (m *model) grant(e lease.Entry, w lease.Waiter, v verdict, taken bool) verdict {
-	m.held[w.Name] = lease.Grant{
+// occupied lists the lease and those of its slots that are held or cooling.
+func (m *model) occupied(name string) []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(m.held)), maps.Keys(m.cooling))
+	return slices.DeleteFunc(all, func(other string) bool { return base(other) != name })
+}
+
+// room returns the lease or slot that a request could be granted, or "" if there is none.
+func (m *model) room(name string, slots int) string {
+	occupied := m.occupied(name)
+	if slots == 0 && len(occupied) == 0 {
+		return name
+	}
+	for i := range slots {
+		if slot := fmt.Sprint(name, "~", i+1); !slices.Contains(occupied, slot) && !slices.Contains(occupied, name) {
+			return slot
+		}
+	}
+	return ""
+}
+
+// generation returns the generation of the held slots of a lease, or 0 if none is held.
+func (m *model) generation(name string) uint64 {
+	for slot, g := range m.held {
+		if base(slot) == name {
+			return g.Generation
+		}
+	}
+	return 0
+}
+
+// heldBy returns the lease or slot that a request holds, or "".
+func (m *model) heldBy(name, holder, id string) string {
+	for slot, g := range m.held {
+		if base(slot) == name && g.Holder == holder && g.RequestID == id {
+			return slot
+		}
+	}
+	return ""
+}
+
+// asksFor lists the lease or the slots that an acquire accepts.
+func asksFor(c lease.Acquire) []string {
+	if c.Slots == 0 {
+		return []string{c.Name}
+	}
+	var slots []string
+	for i := range c.Slots {
+		slots = append(slots, fmt.Sprint(c.Name, "~", i+1))
+	}
+	return slots
+}
+
+// next grants the first waiter the lease or a slot, if there is room.
+func (m *model) next(e lease.Entry, name string, v verdict) verdict {
+	queue := m.queues[base(name)]
+	if len(queue) == 0 || m.room(base(name), queue[0].Slots) == "" {
+		return v
+	}
+	m.queues[base(name)] = queue[1:]
+	granted := m.room(base(name), queue[0].Slots)
+	return m.grant(e, granted, queue[0], v, name != base(name) || granted != name)
+}
+
+func (m *model) grant(e lease.Entry, name string, w lease.Waiter, v verdict, taken bool) verdict {
+	g := lease.Grant{
 		Token: e.Index, Term: e.Term, Renewal: e.Index, Holder: w.Holder, RequestID: w.RequestID,
 		Value: w.Value, TTL: w.TTL, LockDelay: w.LockDelay, GrantedAt: e.At, RenewedAt: e.At,
 		Place: w.Place, Taken: taken,
 	}
+	if w.Slots != 0 {
+		g.Generation, g.Taken = cmp.Or(m.generation(w.Name), e.Index), true
+	}
+	m.held[name] = g
 	if v.events != "" {
 		v.events += " "
 	}
@@ -154,9 +220,9 @@ func (m *model) apply(e lease.Entry, command lease.Command) verdict {
 		at := m.waiting(c.Name, c.Holder, c.RequestID)
 		if at < 0 || m.queues[c.Name][at].Place != c.Place {
 			v := refusal(lease.ErrNotQueued)
-			if g, held := m.held[c.Name]; !held || g.Holder != c.Holder || g.RequestID != c.RequestID {
+			if m.heldBy(c.Name, c.Holder, c.RequestID) == "" {
 				was, _ := m.findEnded(func(was lease.Ended) bool {
-					return was.Name == c.Name && was.Holder == c.Holder && was.RequestID == c.RequestID
+					return base(was.Name) == c.Name && was.Holder == c.Holder && was.RequestID == c.RequestID
 				})
 				v.ended = was.Token
 			}
@@ -166,24 +232,34 @@ func (m *model) apply(e lease.Entry, command lease.Command) verdict {
 		return verdict{events: "abandoned", place: c.Place}
 	case lease.Write:
 		return m.write(e, c)
+	case lease.Admit:
+		if v := m.next(e, c.Name, verdict{}); v.events != "" {
+			return v
+		}
+		return refusal(lease.ErrNotReady)
 	}
 	panic("unknown command")
 }
 
 func (m *model) acquire(e lease.Entry, c lease.Acquire) verdict {
-	g, held := m.held[c.Name]
-	if held && g.Holder == c.Holder && g.RequestID == c.RequestID {
-		if c.Wait == 0 {
+	if own := m.heldBy(c.Name, c.Holder, c.RequestID); own != "" {
+		if !slices.Contains(asksFor(c), own) {
+			return refusal(lease.ErrOtherSlots)
+		}
+		if g := m.held[own]; c.Wait == 0 {
 			g.Taken = true
-			m.held[c.Name] = g
+			m.held[own] = g
 		}
 		return verdict{replayed: true}
 	}
 	if at := m.waiting(c.Name, c.Holder, c.RequestID); at >= 0 {
+		if m.queues[c.Name][at].Slots != c.Slots {
+			return refusal(lease.ErrOtherSlots)
+		}
 		return verdict{replayed: true, place: m.queues[c.Name][at].Place}
 	}
 	if was, is := m.findEnded(func(was lease.Ended) bool {
-		return was.Name == c.Name && was.Holder == c.Holder && was.RequestID == c.RequestID
+		return base(was.Name) == c.Name && was.Holder == c.Holder && was.RequestID == c.RequestID
 	}); is {
 		v := refusal(lease.ErrRequestEnded)
 		v.ended = was.Token
@@ -191,20 +267,25 @@ func (m *model) acquire(e lease.Entry, c lease.Acquire) verdict {
 	}
 	w := lease.Waiter{
 		Name: c.Name, Holder: c.Holder, RequestID: c.RequestID, Place: e.Index,
-		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At,
+		Value: c.Value, TTL: c.TTL, LockDelay: c.LockDelay, QueuedAt: e.At, Slots: c.Slots,
 	}
-	_, cools := m.cooling[c.Name]
-	if !held && !cools && len(m.queues[c.Name]) == 0 {
-		return m.grant(e, w, verdict{}, c.Wait == 0)
+	for _, name := range asksFor(c) {
+		if old, held := m.held[name]; held && c.Reclaim && old.Holder == c.Holder {
+			v := m.grant(e, name, w, m.end(e, name, lease.Reclaimed, ""), c.Wait == 0)
+			g := m.held[name]
+			g.Generation = old.Generation
+			m.held[name] = g
+			return v
+		}
 	}
-	if held && c.Reclaim && g.Holder == c.Holder {
-		return m.grant(e, w, m.end(e, c.Name, lease.Reclaimed, ""), c.Wait == 0)
+	if name := m.room(c.Name, c.Slots); name != "" && len(m.queues[c.Name]) == 0 {
+		return m.grant(e, name, w, verdict{}, c.Wait == 0)
 	}
 	if c.Wait > 0 {
 		m.queues[c.Name] = append(slices.Clone(m.queues[c.Name]), w)
 		return verdict{events: "queued", place: e.Index}
 	}
-	if cools {
+	if _, cools := m.cooling[c.Name]; cools {
 		return refusal(lease.ErrCooling)
 	}
 	return refusal(lease.ErrHeld)

@@ -33,6 +33,9 @@ func CheckName(name string) error {
 	if len(name) > MaxNameLen {
 		return invalid("is %d bytes long", len(name))
 	}
+	if base, slot := SplitSlot(name); slot != 0 && CheckName(base) == nil {
+		return &FieldError{"name", fmt.Sprintf("contains '~', which only the name of a slot may contain; to get a slot, acquire %s with slots", base)}
+	}
 	for _, r := range name {
 		if r != '/' && !isNameRune(r) {
 			return invalid("contains %q", r)
@@ -46,11 +49,11 @@ func CheckName(name string) error {
 	return nil
 }
 
-// CheckPrefix returns a *[FieldError] unless a valid name can start with prefix. For example,
-// "jobs/" is a valid prefix although it is not a valid name.
+// CheckPrefix returns a *[FieldError] unless the name of a lease or slot can start with prefix. For
+// example, "jobs/" is a valid prefix although it is not a valid name.
 func CheckPrefix(prefix string) error {
-	err := CheckName(prefix)
-	if err == nil || CheckName(prefix+"x") == nil {
+	err := CheckNameOrSlot(prefix)
+	if err == nil || CheckName(prefix+"x") == nil || CheckNameOrSlot(prefix+"1") == nil {
 		return nil
 	}
 	return err

@@ -2,6 +2,7 @@ package lease_test
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -20,24 +21,67 @@ type promises struct {
 	cooling map[string]uint64   // the token whose lock delay runs, by name
 	written map[string]uint64   // the highest token that a register accepted
 	reclaim uint64              // the index of the latest reclaim
+	// generations has the token of the latest grant that was made while no slot was held, by lease.
+	generations map[string]uint64
 }
 
 // check takes in the result of the next entry and fails the test if a promise is
 // broken by it.
 func (p *promises) check(t tester, table *lease.Table, r lease.Result) {
 	t.Helper()
+	p.checkEvents(t, r)
+	// What is handed on is handed on in the same entry.
+	if name := base(r.Name); len(p.queues[name]) > 0 && len(p.occupied(name)) == 0 {
+		t.Fatalf("index %d: the places %v wait for %s, which is free", r.Entry.Index, p.queues[name], name)
+	}
+	p.checkTable(t, table)
+}
+
+func (p *promises) checkEvents(t tester, r lease.Result) {
+	t.Helper()
 	if p.live == nil {
 		p.live, p.queues = map[string]uint64{}, map[string][]uint64{}
-		p.cooling, p.written = map[string]uint64{}, map[string]uint64{}
+		p.cooling, p.written, p.generations = map[string]uint64{}, map[string]uint64{}, map[string]uint64{}
 	}
 	for _, ev := range r.Events {
 		p.checkEvent(t, ev)
 	}
-	// What is handed on is handed on in the same entry.
-	if queue := p.queues[r.Name]; len(queue) > 0 && p.live[r.Name] == 0 && p.cooling[r.Name] == 0 {
-		t.Fatalf("index %d: the places %v wait for %s, which nobody holds and which is not cooling", r.Entry.Index, queue, r.Name)
+}
+
+// occupied lists the lease and those of its slots that are held or cooling, in name order.
+func (p *promises) occupied(name string) []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(p.live)), maps.Keys(p.cooling))
+	slices.Sort(all)
+	return slices.DeleteFunc(all, func(other string) bool { return base(other) != name })
+}
+
+// checkShared compares a shared lease with its slots.
+func (p *promises) checkShared(t tester, table *lease.Table, l *lease.Lease) {
+	t.Helper()
+	index, want := table.Applied().Index, lease.Sharing{}
+	for _, name := range p.occupied(l.Name) {
+		_, slot := lease.SplitSlot(name)
+		want.Occupied[(slot-1)/64] |= 1 << ((slot - 1) % 64)
+		if g := table.Get(name).Grant; g != nil {
+			want.Held, want.Generation = want.Held+1, p.generations[l.Name]
+			if g.Generation != want.Generation {
+				t.Fatalf("index %d: %s has generation %d, want %d", index, name, g.Generation, want.Generation)
+			}
+		}
 	}
-	p.checkTable(t, table)
+	if want.Ready = l.Sharing.Ready; *l.Sharing != want {
+		t.Fatalf("index %d: %s has %+v, but its slots imply %+v", index, l.Name, *l.Sharing, want)
+	}
+	fits := false
+	for w := range table.WaitersOf(l.Name) {
+		for slot := range w.Slots {
+			fits = fits || table.Get(lease.SlotName(l.Name, slot+1)) == nil
+		}
+		break
+	}
+	if fits != (l.Sharing.Ready != 0) {
+		t.Fatalf("index %d: Ready of %s is %d, but a free slot for the first waiter is %v", index, l.Name, l.Sharing.Ready, fits)
+	}
 }
 
 func (p *promises) checkEvent(t tester, ev lease.Event) {
@@ -53,8 +97,16 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 		if token := p.cooling[ev.Name]; token != 0 {
 			t.Fatalf("index %d granted %s while the lock delay of token %d ran", ev.Index, ev.Name, token)
 		}
+		name := base(ev.Name)
+		others := p.occupied(name)
+		if len(others) > 0 && (ev.Name == name || others[0] == name) {
+			t.Fatalf("index %d granted %s while %v were held or cooling", ev.Index, ev.Name, others)
+		}
+		if p.reclaim != ev.Index && !slices.ContainsFunc(others, func(slot string) bool { return p.live[slot] != 0 }) {
+			p.generations[name] = ev.Token
+		}
 		p.top, p.live[ev.Name] = ev.Token, ev.Token
-		queue := p.queues[ev.Name]
+		queue := p.queues[name]
 		if ev.Place == 0 {
 			if len(queue) > 0 && p.reclaim != ev.Index {
 				t.Fatalf("index %d granted %s past the queue %v", ev.Index, ev.Name, queue)
@@ -64,7 +116,7 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 		if len(queue) == 0 || queue[0] != ev.Place {
 			t.Fatalf("index %d granted %s to place %d of the queue %v", ev.Index, ev.Name, ev.Place, queue)
 		}
-		p.queues[ev.Name] = queue[1:]
+		p.queues[name] = queue[1:]
 	case lease.KindReleased, lease.KindExpired, lease.KindRevoked, lease.KindReclaimed:
 		if p.live[ev.Name] != ev.Token {
 			t.Fatalf("index %d: token %d of %s is %s while %d is live", ev.Index, ev.Token, ev.Name, ev.Kind, p.live[ev.Name])
@@ -109,10 +161,7 @@ func (p *promises) checkEvent(t tester, ev lease.Event) {
 // checkTable compares the table with what the events told.
 func (p *promises) checkTable(t tester, table *lease.Table) {
 	t.Helper()
-	index, waiters := table.Applied().Index, 0
-	if table.Len() != len(p.live)+len(p.cooling) {
-		t.Fatalf("index %d: %d leases, by the events %d are held and %d cooling", index, table.Len(), len(p.live), len(p.cooling))
-	}
+	index, waiters, shared := table.Applied().Index, 0, 0
 	for l := range table.Ascend("") {
 		var places []uint64
 		for w := range table.WaitersOf(l.Name) {
@@ -131,9 +180,15 @@ func (p *promises) checkTable(t tester, table *lease.Table) {
 			if l.Cooldown.Token != p.cooling[l.Name] {
 				t.Fatalf("index %d: %s is cooling after token %d, by the events %d", index, l.Name, l.Cooldown.Token, p.cooling[l.Name])
 			}
+		case lease.Shared:
+			shared++
+			p.checkShared(t, table, l)
 		default:
 			t.Fatalf("index %d: %+v is in the table and free", index, l)
 		}
+	}
+	if table.Len()-shared != len(p.live)+len(p.cooling) {
+		t.Fatalf("index %d: %d leases, by the events %d are held and %d cooling", index, table.Len()-shared, len(p.live), len(p.cooling))
 	}
 	// No waiter is left of a lease that is free.
 	if table.Waiters() != waiters {

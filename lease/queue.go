@@ -19,6 +19,7 @@ type Waiter struct {
 	// Value, TTL and LockDelay are copied into the grant.
 	Value          string
 	TTL, LockDelay time.Duration
+	Slots          int // [Acquire.Slots]
 
 	QueuedAt int64 // [Entry.At] of the entry that queued the request; only displayed
 }

@@ -54,28 +54,24 @@ func (x *requestIndex) remove(requestID, name string) {
 	x.others.Delete(sharedKey(requestID, name))
 }
 
-// lookup returns the sorted names of the leases whose live grant has the given request ID.
-func (x *requestIndex) lookup(requestID string) []string {
-	var names []string
-	if name, held := x.names[requestID]; held {
-		names = append(names, name)
-	}
-	prefix := sharedKey(requestID, "")
-	x.others.Ascend(prefix, func(key string) bool {
-		name, matches := strings.CutPrefix(key, prefix)
-		if matches {
-			names = append(names, name)
+// withPrefix iterates over the names of the leases whose live grant has the given request ID, and
+// whose name starts with prefix.
+func (x *requestIndex) withPrefix(requestID, prefix string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if name, held := x.names[requestID]; held && strings.HasPrefix(name, prefix) && !yield(name) {
+			return
 		}
-		return matches
-	})
-	slices.Sort(names)
-	return names
+		from := sharedKey(requestID, prefix)
+		x.others.Ascend(from, func(key string) bool {
+			return strings.HasPrefix(key, from) && yield(key[len(from)-len(prefix):])
+		})
+	}
 }
 
 // HeldUnder iterates, in name order, over the leases whose live grant has the given request ID.
 func (t *Table) HeldUnder(requestID string) iter.Seq[*Lease] {
 	return func(yield func(*Lease) bool) {
-		for _, name := range t.requests.lookup(requestID) {
+		for _, name := range slices.Sorted(t.requests.withPrefix(requestID, "")) {
 			if !yield(t.Get(name)) {
 				return
 			}

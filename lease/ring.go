@@ -43,7 +43,7 @@ func (x endedMaps) cleared() endedMaps {
 // holder.
 type request struct{ name, holder, id string }
 
-func (e *Ended) request() request { return request{e.Name, e.Holder, e.RequestID} }
+func (e *Ended) request() request { return request{baseOf(e.Name), e.Holder, e.RequestID} }
 
 // add stores e, overwriting the oldest record if the ring is full. It returns the amount that the
 // caller must add to the state hash.

@@ -156,6 +156,7 @@ func parseCommand(t *testing.T, e lease.Entry, line string) lease.Command {
 		c = lease.Acquire{
 			Name: name, Holder: text("holder"), RequestID: text("request"),
 			TTL: duration("ttl"), Wait: duration("wait"), LockDelay: duration("delay"), Value: text("value"), Reclaim: reclaim,
+			Slots: int(num("slots", 0)),
 		}
 	case "renew":
 		var value *string
@@ -177,6 +178,8 @@ func parseCommand(t *testing.T, e lease.Entry, line string) lease.Command {
 	case "expire":
 		token := num("token", 0)
 		c = lease.Expire{Name: name, Token: token, Renewal: num("renewal", token), Term: num("term", e.Term)}
+	case "admit":
+		c = lease.Admit{Name: name}
 	case "reopen":
 		c = lease.Reopen{Name: name, Token: num("token", 0)}
 	case "abandon":
@@ -223,7 +226,14 @@ func describe(table *lease.Table, c lease.Command, r lease.Result) string {
 		}
 		b.WriteString("\n")
 	}
-	if r.Name != "" {
+	if base(r.Name) != r.Name || r.Others != nil || r.Lease.State() == lease.Shared {
+		for l := range table.Ascend(base(r.Name)) {
+			if base(l.Name) == base(r.Name) {
+				b.WriteString(l.Name + strings.TrimPrefix(describeLease(l), "lease"))
+			}
+		}
+		b.WriteString(describeQueue(table, base(r.Name)))
+	} else if r.Name != "" {
 		b.WriteString(describeLease(r.Lease))
 		b.WriteString(describeQueue(table, r.Name))
 	}
@@ -265,6 +275,11 @@ func describeLease(l *lease.Lease) string {
 	switch l.State() {
 	case lease.Free:
 		b.WriteString("lease: free")
+	case lease.Shared:
+		fmt.Fprintf(&b, "lease: shared, generation %d", l.Sharing.Generation)
+		if l.Sharing.Ready != 0 {
+			b.WriteString(", ready for an admit")
+		}
 	case lease.Cooling:
 		c := l.Cooldown
 		fmt.Fprintf(&b, "lease: cooling for %v since index %d, after token %d", c.Delay, c.Since, c.Token)

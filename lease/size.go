@@ -7,8 +7,8 @@ const (
 	// leaseOverhead covers the record of a lease, its index entries and its deadline.
 	leaseOverhead = 512
 	// waiterOverhead covers the record of a waiter and part of the connection on which its client
-	// waits. It is at least leaseOverhead, so granting a lease to a waiter never increases the
-	// size.
+	// waits. It is more than the size of a lease and a slot, so a grant to a waiter never increases
+	// the size.
 	waiterOverhead = 16 << 10
 	// registerOverhead reserves room for a full history of writes, so only a longer value makes
 	// an existing register grow.
@@ -22,7 +22,7 @@ func (l *Lease) size() int64 {
 	switch l.State() {
 	case Held:
 		return leaseOverhead + lengths(l.Name, l.Grant.Holder, l.Grant.RequestID, l.Grant.Value)
-	case Cooling:
+	case Cooling, Shared:
 		return leaseOverhead + lengths(l.Name)
 	}
 	return 0
@@ -67,16 +67,25 @@ func (Expire) growth(*Table) Usage    { return Usage{} }
 func (Reopen) growth(*Table) Usage    { return Usage{} }
 func (Abandon) growth(*Table) Usage   { return Usage{} }
 func (Revoke) growth(*Table) Usage    { return Usage{} }
+func (Admit) growth(*Table) Usage     { return Usage{} }
 
 func (c Acquire) growth(t *Table) Usage {
 	l, fields := t.Get(c.Name), lengths(c.Name, c.Holder, c.RequestID, c.Value)
 	switch newLease, newWaiter := t.Adds(c); {
+	case newLease && c.Slots != 0:
+		suffix := SlotName("", sharingOf(l).lowestFree(c.Slots))
+		added := Usage{Leases: 1, Bytes: leaseOverhead + fields + lengths(suffix)}
+		if l == nil { // the first slot also adds the shared lease
+			added.Leases, added.Bytes = 2, added.Bytes+leaseOverhead+lengths(c.Name)
+		}
+		return added
 	case newLease:
 		return Usage{Leases: 1, Bytes: leaseOverhead + fields}
 	case newWaiter:
 		return Usage{Waiters: 1, Bytes: waiterOverhead + fields}
-	case c.reclaims(l) && !t.isRetry(c):
-		return Usage{Bytes: leaseOverhead + fields - l.size()}
+	}
+	if old := t.reclaimed(c); old != nil && !t.isRetry(c) {
+		return Usage{Bytes: lengths(c.RequestID, c.Value) - lengths(old.Grant.RequestID, old.Grant.Value)}
 	}
 	return Usage{}
 }

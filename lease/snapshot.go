@@ -29,6 +29,7 @@ type Header struct {
 	Waiters   int    // number of waiters in all queues
 	Registers int
 	Hash      uint64 // hash of the whole state
+	Level     int    // [Table.Level] if it is above 1, and 0 otherwise
 }
 
 // Snapshot returns an immutable view of the state. It takes constant time regardless of the number
@@ -39,7 +40,7 @@ func (t *Table) Snapshot() *Snapshot {
 			Applied: t.applied, ClusterID: t.clusterID,
 			Leader: t.leader, LeadEntry: t.leadEntry,
 			EndedEver: t.ended.count, Leases: t.Len(), Waiters: t.Waiters(), Registers: t.Registers(),
-			Hash: t.Hash(),
+			Hash: t.Hash(), Level: t.level,
 		},
 		leases:    t.leases.Copy(),
 		waiters:   t.waiters.byPlace.Copy(),
@@ -86,7 +87,7 @@ func (s *Snapshot) Parts() Parts {
 // Restore rebuilds a table from the header and the records of a snapshot. It fails if the records
 // are out of order or do not match the counts and the hash in the header.
 func Restore(h Header, p Parts) (*Table, error) {
-	t := &Table{clusterID: h.ClusterID, leader: h.Leader, leadEntry: h.LeadEntry, applied: h.Applied}
+	t := &Table{clusterID: h.ClusterID, leader: h.Leader, leadEntry: h.LeadEntry, applied: h.Applied, level: h.Level}
 	for _, err := range []error{
 		t.restoreLeases(h, p.Leases),
 		t.restoreWaiters(h, p.Waiters),

@@ -12,7 +12,7 @@ type Result struct {
 	// Err is nil if the command succeeded. Otherwise it is one of the refusals in errors.go.
 	Err error
 	// Name is the lease that the command refers to. It is empty for [Lead], [RenewMany] and
-	// [Write].
+	// [Write]. For an [Acquire] that holds a slot, it is the name of that slot.
 	Name string
 	// Lease is the state of the lease after the entry, or nil if the lease is free.
 	Lease *Lease
@@ -32,6 +32,9 @@ type Result struct {
 	// Each contains the result of every renewal of a [RenewMany], in order. The events of these
 	// results also appear in Events.
 	Each []Result
+	// Others lists the new state of every lease other than Name that the entry changed, even if that
+	// lease is now free. Only an entry that involves slots changes other leases.
+	Others []*Lease
 	// Events lists the effects of the entry, in order.
 	Events []Event
 }
@@ -56,6 +59,7 @@ type Table struct {
 	leader    Lead  // the latest Lead command
 	leadEntry Entry // the entry that contained the latest Lead command
 	applied   Entry // the last applied entry
+	level     int   // see level.go; 0 stands for level 1
 
 	hash stateHash
 }
@@ -66,6 +70,9 @@ func (t *Table) Apply(e Entry, c Command) Result {
 	r := c.apply(t, e)
 	r.Entry = e
 	t.applied = e
+	if level := c.level(); level > t.Level() {
+		t.level = level
+	}
 	return r
 }
 
@@ -78,7 +85,7 @@ func (t *Table) ClusterID() string { return t.clusterID }
 // Leader returns the latest [Lead] command and the entry that contained it.
 func (t *Table) Leader() (Lead, Entry) { return t.leader, t.leadEntry }
 
-// Len returns the number of leases that are held or cooling.
+// Len returns the number of leases that are not free, including slots.
 func (t *Table) Len() int { return t.leases.Len() }
 
 // Held returns the number of leases that are held.

@@ -23,10 +23,10 @@ type deadline struct {
 	wait *wait // the request that this deadline belongs to; nil if it belongs to a lease
 
 	// The remaining fields are used only if the deadline belongs to a lease.
-	name       string // name of the lease
-	cooling    bool   // true for the end of a lock delay, false for the end of a TTL
-	token      uint64 // fencing token of the grant; see tokenOf
-	startIndex uint64 // index of the log entry that started the timer
+	name       string      // name of the lease
+	state      lease.State // state of the lease, which determines the command
+	token      uint64      // fencing token of the grant; see tokenOf
+	startIndex uint64      // index of the log entry that started the timer
 
 	renewalsInFlight int
 	heldBack         bool // the deadline is due, but waits for a renewal in flight
@@ -42,8 +42,10 @@ func (d *deadline) command(term uint64) lease.Command {
 	switch {
 	case d.wait != nil:
 		return d.wait.abandonCommand()
-	case d.cooling:
+	case d.state == lease.Cooling:
 		return lease.Reopen{Name: d.name, Token: d.token}
+	case d.state == lease.Shared:
+		return lease.Admit{Name: d.name}
 	}
 	return lease.Expire{Name: d.name, Token: d.token, Renewal: d.startIndex, Term: term}
 }

@@ -1,6 +1,10 @@
 package expiry
 
-import "time"
+import (
+	"time"
+
+	"leasehold/lease"
+)
 
 // A leader refuses renewals while it transfers its leadership. If the transfer fails, the same
 // keeper continues, and a client must not lose its lease because its renewals were refused. So the
@@ -26,8 +30,7 @@ type expiryHold struct {
 
 // covers reports whether the hold prevents the keeper from proposing a deadline that is due.
 func (h expiryHold) covers(d *deadline, now time.Duration) bool {
-	isGrant := d.wait == nil && !d.cooling
-	return isGrant && (h.count > 0 || now < h.until)
+	return d.state == lease.Held && (h.count > 0 || now < h.until)
 }
 
 // HoldExpiries prevents all grants from expiring until [RenewalGrace] after release is called. Call

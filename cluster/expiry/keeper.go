@@ -9,12 +9,13 @@ import (
 	"leasehold/lease"
 )
 
-// The keeper proposes one of three commands when a deadline passes (propose.go):
+// The keeper proposes one of four commands when a deadline passes (propose.go):
 //
 //	subject                   command   deadline
 //	a grant                   Expire    one TTL after the grant or its latest renewal
 //	a lock delay              Reopen    one lock delay after the grant ended
 //	a waiter in a queue       Abandon   when its client no longer waits (wait.go)
+//	a shared lease            Admit     immediately, while a slot is free for its first waiter
 //
 // A TTL or lock delay counts from the moment at which this node applies the log entry that starts
 // it. A client counts its TTL from the moment at which it sent the request, which is earlier. So
@@ -100,17 +101,30 @@ func (k *Keeper) observeLocked(r lease.Result, now time.Duration) {
 	if r.Name == "" {
 		return
 	}
-	if r.Lease != nil {
-		k.armLocked(r.Lease, now)
-	} else { // the lease is free
-		if d := k.leases[r.Name]; d != nil {
-			k.removeLocked(d)
-		}
-		if k.inherited != nil { // Arm has not finished; see takeover.go
-			k.freed[r.Name] = struct{}{}
-		}
+	k.updateLocked(r.Name, r.Lease, now)
+	for _, l := range r.Others {
+		k.updateLocked(l.Name, l, now)
 	}
 	k.observeWaitsLocked(r, now)
+}
+
+// updateLocked sets or removes the deadline of a lease whose state is now l.
+func (k *Keeper) updateLocked(name string, l *lease.Lease, now time.Duration) {
+	if hasTimer(l) {
+		k.armLocked(l, now)
+		return
+	}
+	if d := k.leases[name]; d != nil {
+		k.removeLocked(d)
+	}
+	if k.inherited != nil { // Arm has not finished; see takeover.go
+		k.freed[name] = struct{}{}
+	}
+}
+
+// hasTimer reports whether a lease needs a deadline.
+func hasTimer(l *lease.Lease) bool {
+	return l.State() != lease.Free && (l.Sharing == nil || l.Sharing.Ready != 0)
 }
 
 // armLocked starts the timer of a grant or lock delay at the lease time now. It does nothing if the
@@ -124,28 +138,34 @@ func (k *Keeper) armLocked(l *lease.Lease, now time.Duration) {
 	} else if d.startIndex >= startIndex {
 		return
 	}
-	d.startIndex, d.cooling, d.token = startIndex, l.Grant == nil, tokenOf(l)
+	d.startIndex, d.state, d.token = startIndex, l.State(), tokenOf(l)
 	d.at = addTime(now, duration)
 	d.attempt, d.heldBack = nil, false // an attempt in flight belongs to the old deadline
 	k.watchLocked(d)
 }
 
 // timerOf returns the index of the log entry that started the lease's current TTL or lock delay,
-// and the full duration of that TTL or delay.
+// and the full duration of that TTL or delay. The timer of a shared lease has no duration.
 func timerOf(l *lease.Lease) (startIndex uint64, duration time.Duration) {
-	if l.Grant != nil {
+	switch {
+	case l.Grant != nil:
 		return l.Grant.Renewal, l.Grant.TTL
+	case l.Cooldown != nil:
+		return l.Cooldown.Since, l.Cooldown.Delay
 	}
-	return l.Cooldown.Since, l.Cooldown.Delay
+	return l.Sharing.Ready, 0
 }
 
 // tokenOf returns the fencing token of the current grant or, during a lock delay, of the grant that
-// ended before the delay.
+// ended before the delay. It returns 0 for a shared lease.
 func tokenOf(l *lease.Lease) uint64 {
-	if l.Grant != nil {
+	switch {
+	case l.Grant != nil:
 		return l.Grant.Token
+	case l.Cooldown != nil:
+		return l.Cooldown.Token
 	}
-	return l.Cooldown.Token
+	return 0
 }
 
 // removeLocked deletes the deadline of a lease.
@@ -165,7 +185,7 @@ func (k *Keeper) Renewing(renewals ...lease.Renewal) (done func()) {
 	defer k.mu.Unlock()
 	renewed := make([]*deadline, 0, len(renewals))
 	for _, r := range renewals {
-		if d := k.deadlineLocked(r.Name); d != nil && !d.cooling && d.token == r.Token {
+		if d := k.deadlineLocked(r.Name); d != nil && d.state == lease.Held && d.token == r.Token {
 			d.renewalsInFlight++
 			renewed = append(renewed, d)
 		}
@@ -216,7 +236,7 @@ func (k *Keeper) remainingLocked(l *lease.Lease, now time.Duration) time.Duratio
 		return full // the entry is applied, but Observe has not started its timer yet
 	}
 	d := k.deadlineLocked(l.Name)
-	if d == nil || d.cooling != (l.Grant == nil) || d.token != tokenOf(l) {
+	if d == nil || d.state != l.State() || d.token != tokenOf(l) {
 		return 0 // the grant or lock delay has ended
 	}
 	return min(max(d.at-now, 0), full)

@@ -56,7 +56,7 @@ func (k *Keeper) PlannedExpiries() (all []lease.Command) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, d := range k.leases {
-		if !d.cooling {
+		if d.state == lease.Held {
 			all = append(all, d.command(k.term))
 		}
 	}

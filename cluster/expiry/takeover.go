@@ -29,8 +29,8 @@ type takeover struct {
 	beganAt time.Duration // lease time at which Begin was called
 	// inherited is the state that was passed to Begin. It is nil once Arm has finished.
 	inherited *lease.Snapshot
-	// freed holds the names of the leases that have become free since Begin, so that Arm does not
-	// set deadlines for them. It is nil once Arm has finished.
+	// freed holds the names of the leases that have lost their timer since Begin, so that Arm does
+	// not set deadlines for them. It is nil once Arm has finished.
 	freed map[string]struct{}
 }
 
@@ -80,7 +80,7 @@ func (k *Keeper) Arm(ctx context.Context) {
 // inheritLocked gives an inherited lease its full TTL or lock delay, counted from the call of
 // Begin. It does nothing if Observe has already seen the lease end or has restarted its timer.
 func (k *Keeper) inheritLocked(l *lease.Lease) {
-	if _, freed := k.freed[l.Name]; !freed {
+	if _, freed := k.freed[l.Name]; !freed && hasTimer(l) {
 		k.armLocked(l, k.beganAt)
 	}
 }

@@ -111,7 +111,8 @@ func (k *Keeper) observeWaitsLocked(r lease.Result, now time.Duration) {
 		default: // skip the map lookup: most events are renewals, and Observe must be fast
 			continue
 		}
-		w := k.waits[requestKey{ev.Name, ev.Holder, ev.RequestID}]
+		name, _ := lease.SplitSlot(ev.Name)
+		w := k.waits[requestKey{name, ev.Holder, ev.RequestID}]
 		switch {
 		case w == nil && ev.Kind == lease.KindQueued:
 			k.awaitReconnectLocked(r.Waiter, now)
@@ -121,7 +122,7 @@ func (k *Keeper) observeWaitsLocked(r lease.Result, now time.Duration) {
 		case ev.Kind == lease.KindQueued:
 			w.state, w.place = queued, ev.Place
 		default: // granted or abandoned
-			w.state, w.result = finished, r
+			w.state, w.result = finished, r.For(ev.Name)
 			close(w.done)
 		}
 		k.scheduleLocked(w)

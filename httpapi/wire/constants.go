@@ -30,10 +30,12 @@ const (
 	HowRevoked   = "revoked"
 )
 
-// These are the states of a [Lease]. A lease is cooling during its lock delay.
+// These are the states of a [Lease]. A lease is cooling during its lock delay, and shared while any of
+// its slots is held or cooling.
 const (
 	StateHeld    = "held"
 	StateCooling = "cooling"
+	StateShared  = "shared"
 	StateFree    = "free"
 )
 
@@ -47,4 +49,5 @@ const (
 	CodeTooManyWaiters   = "too_many_waiters"
 	CodeTooManyRegisters = "too_many_registers"
 	CodeQuotaExceeded    = "quota_exceeded"
+	CodeNotUpgraded      = "not_upgraded"
 )

@@ -17,6 +17,8 @@ type AcquireRequest struct {
 	// LockDelayMillis is how long nobody may acquire the lease after this grant has expired or has
 	// been revoked.
 	LockDelayMillis int64 `json:"lock_delay_ms,omitempty"`
+	// Slots, if not 0, requests any one of the slots Name~1 to Name~Slots instead of the whole lease.
+	Slots int `json:"slots,omitempty"`
 }
 
 // RenewRequest is the body of POST /v1/renew. A TTLMillis of 0 keeps the grant's TTL, and a nil
@@ -49,6 +51,11 @@ type Grant struct {
 	ClusterID       string `json:"cluster_id"`
 	Term            uint64 `json:"term"`  // identifies the log entry that produced this response
 	Index           uint64 `json:"index"` // identifies the log entry that produced this response
+	// Slot is the number of the granted slot, or 0 for an exclusive grant.
+	Slot int `json:"slot,omitempty"`
+	// Generation is the same for all simultaneous holders of slots. For an exclusive grant, it equals
+	// Token. Older servers send none.
+	Generation uint64 `json:"generation,omitempty"`
 }
 
 // Release is the response to a release.
@@ -63,7 +70,7 @@ type Release struct {
 // lease is not held.
 type Lease struct {
 	Name      string `json:"name"`
-	State     string `json:"state"` // "held", "cooling", "free"
+	State     string `json:"state"` // "held", "cooling", "shared", "free"
 	Holder    string `json:"holder,omitempty"`
 	Token     uint64 `json:"token,omitempty"`
 	TTLMillis int64  `json:"ttl_ms,omitempty"`
@@ -88,6 +95,10 @@ type Lease struct {
 	// Queue lists the first 20 waiters in order. It is set only in the read of one lease, and only if
 	// there are waiters. It is a pointer so that Lease values can be compared with ==.
 	Queue *[]Waiter `json:"queue,omitempty"`
+	// Generation is set for a slot that is held, and for a shared lease that has such slots.
+	Generation uint64 `json:"generation,omitempty"`
+	// SlotsHeld is the number of held slots of a shared lease.
+	SlotsHeld int `json:"slots_held,omitempty"`
 	*StaleRead
 }
 
@@ -95,6 +106,7 @@ type Lease struct {
 type Waiter struct {
 	Holder string `json:"holder"`
 	Index  uint64 `json:"index"` // index of the entry that queued the request
+	Slots  int    `json:"slots,omitempty"`
 }
 
 // Last says how a lease's previous grant ended.

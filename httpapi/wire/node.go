@@ -40,6 +40,10 @@ type Status struct {
 	// HeartbeatTimeoutMillis is how long a follower waits for its leader before it may start an
 	// election.
 	HeartbeatTimeoutMillis int64 `json:"heartbeat_timeout_ms"`
+	// Level says which kinds of log entry this node understands, and StateLevel which kinds the
+	// cluster has used. Older versions send neither, and have level 1.
+	Level      int `json:"level,omitempty"`
+	StateLevel int `json:"state_level,omitempty"`
 }
 
 // PeerStatus describes another node, as the responding node sees it.
@@ -66,6 +70,7 @@ type Member struct {
 	LastHeardMillis *int64  `json:"last_heard_ms,omitempty"` // absent if the member has never responded
 	Behind          *uint64 `json:"behind,omitempty"`        // number of committed entries that it lacks; leader only
 	Waiting         string  `json:"waiting,omitempty"`       // why the member is not a voter yet; leader only
+	Level           int     `json:"level,omitempty"`         // see Status; absent if the member has never responded
 }
 
 // RemoveNodeRequest is the body of POST /v1/remove-node.
@@ -114,15 +119,17 @@ type LogEntry struct {
 	LockDelayMillis int64     `json:"lock_delay_ms,omitempty"`
 	Value           *string   `json:"value,omitempty"`
 	Reclaim         bool      `json:"reclaim,omitempty"`
-	Place           uint64    `json:"place,omitempty"`      // abandon: index of the entry that queued the waiter
-	Reason          string    `json:"reason,omitempty"`     // abandon, revoke
-	By              string    `json:"by,omitempty"`         // revoke: the name of the operator's key
-	Register        string    `json:"register,omitempty"`   // write
-	Lease           string    `json:"lease,omitempty"`      // write
-	Node            *Node     `json:"node,omitempty"`       // lead
-	ClusterID       string    `json:"cluster_id,omitempty"` // lead
-	Members         []Member  `json:"members,omitempty"`    // configuration
-	Renewals        []Renewal `json:"renewals,omitempty"`   // renew-many
+	Place           uint64    `json:"place,omitempty"`         // abandon: index of the entry that queued the waiter
+	Reason          string    `json:"reason,omitempty"`        // abandon, revoke
+	By              string    `json:"by,omitempty"`            // revoke: the name of the operator's key
+	Register        string    `json:"register,omitempty"`      // write
+	Lease           string    `json:"lease,omitempty"`         // write
+	Node            *Node     `json:"node,omitempty"`          // lead
+	ClusterID       string    `json:"cluster_id,omitempty"`    // lead
+	Members         []Member  `json:"members,omitempty"`       // configuration
+	Renewals        []Renewal `json:"renewals,omitempty"`      // renew-many
+	Slots           int       `json:"slots,omitempty"`         // acquire
+	ReclaimToken    uint64    `json:"reclaim_token,omitempty"` // acquire with slots
 }
 
 // Version is the response to GET /version.

@@ -131,9 +131,10 @@ func (f fieldConditions) only() string {
 }
 
 // selects reports whether a lease name has the form "namespace/name" and matches the selector.
+// It never selects a slot, which has no valid name in Kubernetes.
 func (k selector) selects(name string) bool {
 	namespace, rest, ok := strings.Cut(name, "/")
-	return ok && !strings.Contains(rest, "/") && k.namespace.matches(namespace) && k.name.matches(rest)
+	return ok && !strings.ContainsAny(rest, "/~") && k.namespace.matches(namespace) && k.name.matches(rest)
 }
 
 // parseSelection combines the namespace in the path with the terms of the fieldSelector parameter.
