@@ -39,7 +39,9 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, o AcquireOption
 			err = got.err()
 		}
 		if err != nil {
-			_ = got.Release()
+			if isOutage(got.Release()) {
+				err = afterPossibleGrant(err, "the leases that were already granted could not be released")
+			}
 			return nil, err
 		}
 	}

@@ -87,18 +87,19 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 			return body
 		}
 	}
-	api.tracker.beforeAcquire(a)
-	g, err := call[wire.Grant](ctx, api, r)
-	how := ""
+	after := func(uint64) {}
 	if a.Reclaim {
-		how = "reclaimed"
+		after = api.tracker.beforeEnding(ending{
+			name: a.Name, cluster: api.pin.clusterID(), token: a.ReclaimToken,
+			how: wire.HowReclaimed, detail: "this client has reclaimed the lease",
+		}, a.Holder)
 	}
-	api.tracker.sawGrant(a.Name, g.ClusterID, g.Token, how)
+	g, err := call[wire.Grant](ctx, api, r)
+	after(g.Token) // the same log entry ends the old grant and makes the new grant
+	api.sawGrant(a.Name, g.ClusterID, g.Token)
+	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
 		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
-		if refused.Lease != nil {
-			api.tracker.sawGrant(a.Name, refused.Lease.ClusterID, refused.Lease.Token, "")
-		}
 	}
 	return g, err
 }
@@ -138,7 +139,6 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		case refusal.Field == "reclaim_token" && step.ReclaimToken != 0:
 			step.ReclaimToken = 0
 		case errors.Is(err, ErrHeld) && refusal.Lease != nil && refusal.Holder() == a.Holder && refusal.Lease.Token != tried:
-			api.tracker.beforeReclaim(refusal.Lease.RequestID)
 			tried = refusal.Lease.Token
 			step.Reclaim, step.ReclaimToken = true, tried
 		case busy && step.WaitMillis == 0 && wait > 0: // join the queue
@@ -223,8 +223,6 @@ func (api *API) releaseIfGranted(ctx context.Context, a wire.AcquireRequest) (se
 		if r.Holder != a.Holder || r.Token == 0 {
 			continue
 		}
-		// A reclaim may have replaced a lease of this client, which must end before the name is free.
-		api.tracker.sawGrant(a.Name, api.pin.clusterID(), r.Token, "")
 		if r.State != "ended" {
 			_, err = api.Release(ctx, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: r.Token})
 		}

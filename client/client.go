@@ -21,12 +21,8 @@ type Client struct {
 	renewer *renewer
 	// reporter passes background errors to Config.OnError.
 	reporter reporter
-	// abandoned is the set of the request IDs of failed acquires whose cleanup is in progress; see
-	// [Client.withdrawInBackground].
-	abandoned sync.Map
-	// pending is the set of the request IDs of acquires in progress. A reclaim by this client removes
-	// the ID of the grant that it replaces, so that the grant is not returned if it arrives late.
-	pending sync.Map
+	claims   claims
+	orphans  orphanList
 
 	// tasks are the acquires, the releases, the calls of Lease methods such as Write, and the
 	// background cleanup after failed acquires. Close waits for them.
@@ -46,7 +42,7 @@ func New(config Config) (*Client, error) {
 	if c.holder == "" {
 		c.holder = NewHolder()
 	}
-	c.renewer = newRenewer(c)
+	c.renewer, c.claims.byName = newRenewer(c), make(map[string]*claim)
 	c.cleanupCtx, c.stopCleanup = context.WithCancel(context.Background())
 	api.tracker, api.background = leaseTracker{c}, c.tasks
 	api.closing, c.stopAPI = context.WithCancel(context.Background())

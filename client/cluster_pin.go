@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -87,7 +88,8 @@ func (o origin) matches(other origin) bool {
 // clusterPin decides which responses a client accepts.
 type clusterPin struct {
 	servers  *serverList
-	required string // Config.ClusterID; never changes
+	required string        // Config.ClusterID; never changes
+	moves    atomic.Uint64 // how often the settled pin has moved
 
 	mu      sync.Mutex // guards the fields below
 	origin  origin     // the pinned cluster and life; zero while unknown
@@ -137,10 +139,18 @@ func (p *clusterPin) checkNotLeft(cluster string) *Error {
 		return nil
 	}
 	if now := p.clusterID(); now != "" && now != cluster {
-		detail := fmt.Sprintf("the grant belongs to cluster %s, which cluster %s has replaced", cluster, now)
-		return &Error{Problem: wire.Problem{Code: "lease_lost", Detail: detail}}
+		return replacedError(origin{cluster: cluster}, origin{cluster: now})
 	}
 	return nil
+}
+
+// replacedError returns the lease_lost error for a grant of a cluster or life that the client has left.
+func replacedError(old, successor origin) *Error {
+	detail := fmt.Sprintf("the grant belongs to cluster %s, which cluster %s has replaced", old.cluster, successor.cluster)
+	if old.cluster == successor.cluster {
+		detail = "the cluster was restored from a backup, which ends all grants"
+	}
+	return &Error{Problem: wire.Problem{Code: "lease_lost", Detail: detail}}
 }
 
 // lastOrigin returns the origin that a server reported last.
@@ -201,6 +211,8 @@ func (api *API) joinMemberProbe(successor origin) *memberProbe {
 		defer p.mu.Unlock()
 		p.probe = nil
 		if ctx.Err() == nil { // a response from the pinned cluster cancels ctx under this mutex
+			p.moves.Add(1)
+			api.tracker.sawMove(p.origin, successor) // before any response of the successor is accepted
 			p.origin = successor
 			api.servers.forgetLeader()
 		}

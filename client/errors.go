@@ -40,8 +40,8 @@ var (
 	ErrNotAcquired = errors.New("the lease was not acquired")
 	// ErrUnavailable means that no server was reachable and able to serve the request. No attempt
 	// of the client took effect, with two exceptions. A proxy may have sent the request again by
-	// itself. And an acquire may have a grant, because it had already joined the queue, or because
-	// only the renewal that confirms a slow grant has failed.
+	// itself. And an acquire that waits may have joined the queue just before the outage, and may
+	// still be granted.
 	ErrUnavailable = errors.New("no server can serve the request")
 	// ErrUnknown means that the request may or may not have taken effect. To learn the outcome of
 	// an acquire, retry it with the request ID in the [Error].

@@ -133,6 +133,7 @@ func (s *eventStream) event(ev wire.Event) *Error {
 	case len(s.entry) > 0 && s.entry[0].Index != ev.Index:
 		return unexpectedResponse(s.server, http.StatusOK, fmt.Sprintf("expected more events of index %d, but received index %d", s.entry[0].Index, ev.Index))
 	}
+	w.api.sawEvent(w.cluster, ev)
 	if s.entry = append(s.entry, ev); ev.More {
 		return nil
 	}

@@ -107,6 +107,15 @@ func (l *Lease) Value() string {
 // expire the lease and grant it to another holder.
 func (l *Lease) Deadline() time.Time { return deadline(l.basis()) }
 
+// Remaining returns the time left until [Lease.Deadline], or 0 once the lease has ended. Use it as
+// the timeout of a write, so that the write does not outlast the lease.
+func (l *Lease) Remaining() time.Duration {
+	if l.Err() != nil {
+		return 0
+	}
+	return max(time.Until(l.Deadline()), 0)
+}
+
 // basis returns the start time and the TTL from which all other times of the lease are computed.
 func (l *Lease) basis() (from time.Time, ttl time.Duration) {
 	l = l.orNotAcquired()
@@ -271,7 +280,7 @@ const (
 // Release releases the lease. Call it after all work that the lease protects has ended. Release
 // first ends the Context and the renewals, and takes at most 5 s. It has no context parameter,
 // because the caller's context has often ended by then. If Release fails with [ErrUnavailable] or
-// [ErrUnknown], the grant ends at the latest when its TTL expires.
+// [ErrUnknown], the grant ends when its TTL expires, or when this client acquires the lease again.
 //
 // A lost lease is also released if the server may still consider it held, so that others can
 // acquire it sooner; Release then returns the error of the loss. Calling Release again does nothing
@@ -316,12 +325,15 @@ func (l *Lease) awaitRelease() error {
 // sendRelease releases the grant at the server. priorErr is the result of [Lease.Err] before the
 // release began.
 func (l *Lease) sendRelease(ctx context.Context, priorErr error) error {
-	if lost, ok := errors.AsType[*LostError](priorErr); ok && lost.How != "" {
+	if lost, ok := errors.AsType[*LostError](priorErr); ok && lost.How != "" && !l.client.orphans.containsAny(l.orphan()) {
 		return priorErr
 	}
 	from, ttl := l.basis()
 	timeout := min(max(time.Until(from.Add(ttl)), minReleaseTimeout), releaseTimeout)
 	err := l.client.releaseGrant(ctx, l.clusterID, wire.ReleaseRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, timeout)
+	if _, ended := isLoss(err); err != nil && !ended {
+		l.client.orphans.add(l.orphan())
+	}
 	if priorErr != nil {
 		return priorErr
 	}
@@ -332,9 +344,8 @@ func (l *Lease) sendRelease(ctx context.Context, priorErr error) error {
 	return err
 }
 
-// correctLoss changes the end cause of a lease from released to lost, when the release reveals that
-// the grant had ended earlier. The cause of a context cannot change, so the lease gets a new
-// context.
+// correctLoss replaces the end cause of a lease with what the response to a release, reclaim or
+// revoke has revealed. The cause of a context cannot change, so the lease gets a new context.
 func (l *Lease) correctLoss(why error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -365,7 +376,8 @@ type LostError struct {
 	Token uint64
 	// How says how the grant ended: "expired", "revoked", "reclaimed" or "released". Index is the
 	// log index at which it ended. How is empty if no server has reported the end, as when no
-	// renewal was confirmed in time; the server may then still consider the lease held.
+	// renewal was confirmed in time; the server may then still consider the lease held. After a
+	// reclaim or revoke by the same client, Index is 0 until a server has confirmed the request.
 	How    string
 	Index  uint64
 	Detail string // human-readable description

@@ -64,6 +64,9 @@ type waitState struct {
 	overlapped atomic.Bool
 	// wasQueued is set if the call was interrupted while it waited at a healthy server.
 	wasQueued atomic.Bool
+	// leftInQueue is set if a server has sent a waiting request away, as a former leader does. The new
+	// leader keeps the position of such a request for a while.
+	leftInQueue atomic.Bool
 }
 
 // waitMillis returns a wait in milliseconds, limited to the maximum for one HTTP request.
@@ -82,8 +85,12 @@ func (api *API) exchangeWaiting(ctx context.Context, server, target string, r re
 	}
 	// A server that cannot queue a request responds with an error, and a silent server fails its
 	// health check. A request that stayed open for this long was therefore in the queue.
-	if ctx.Err() != nil && o.verdict == unknownEffect && time.Since(begun) > healthInterval+healthTimeout {
+	switch {
+	case time.Since(begun) <= healthInterval+healthTimeout:
+	case ctx.Err() != nil && o.verdict == unknownEffect:
 		r.waitState.wasQueued.Store(true)
+	case o.status == http.StatusTemporaryRedirect, o.status >= 500:
+		r.waitState.leftInQueue.Store(true)
 	}
 	return o
 }

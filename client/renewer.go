@@ -79,7 +79,7 @@ func batchWindow(ttl time.Duration) time.Duration { return ttl / 15 }
 func (r *renewer) add(l *Lease) error {
 	older, err := r.replace(l)
 	if older != nil {
-		older.end(lostToNewer(older, l.token, ""))
+		older.end(lostToNewer(older, l.token))
 	}
 	return err
 }
@@ -93,7 +93,7 @@ func (r *renewer) replace(l *Lease) (older *Lease, err error) {
 		return nil, ErrClosed
 	}
 	if older = r.byName[l.name]; older != nil && older.token >= l.token && older.clusterID == l.clusterID {
-		return nil, lostToNewer(l, older.token, "")
+		return nil, lostToNewer(l, older.token)
 	}
 	r.removeLocked(older)
 	r.byName[l.name] = l
@@ -299,6 +299,13 @@ func (r *renewer) find(name string) *Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byName[name]
+}
+
+// all returns the leases that are being renewed.
+func (r *renewer) all() []*Lease {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.leases)
 }
 
 // maxSingleRenewals is how many single renewals run concurrently after a server has refused a

@@ -3,25 +3,46 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"leasehold/httpapi/wire"
 )
 
-// leaseTracker applies the results of API calls to the leases of a Client. Renewals are not the
-// only source of news about a lease: the program may renew, release or revoke it through
-// [Client.API], or acquire it again. A Lease must not report that it is held once this process
-// knows that the grant has ended. [grantTracker] documents the methods.
+// leaseTracker applies what the [API] learns to the leases of a Client. A Lease must not report that
+// it is held once this process knows that the grant has ended, or has sent a request to end it.
+// [grantTracker] documents the methods.
+//
+// The news can overtake the response that carries a grant, or arrive while the grant is being
+// confirmed. Each Acquire and Keep in progress therefore has a [claim], which remembers the news. The
+// tracker updates the claim and then looks for the lease, whereas [Client.adopt] adds the lease and
+// then reads the claim. At least one of the two therefore sees the other. A move to another cluster
+// works in the same way, with the pin's count of moves in place of the claim.
 type leaseTracker struct{ client *Client }
 
-func (t leaseTracker) beforeAcquire(a wire.AcquireRequest) {
-	if l := t.client.ownLease(a.Name, a.ReclaimToken); l != nil && a.TTLMillis > 0 {
-		// A reclaim may replace the grant of l with a new grant that expires sooner.
-		l.requestTTL(time.Duration(min(a.TTLMillis, maxMillis)) * time.Millisecond)
+func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index uint64)) {
+	c := t.client
+	if holder != "" && holder != c.holder {
+		return func(uint64) {}
+	}
+	c.claims.update(e.name, func(k *claim) { k.requested = e })
+	l := c.ownLease(e.name, e.token)
+	if l == nil {
+		return func(uint64) {}
+	}
+	lost := e.lossOf(l)
+	l.end(lost)
+	return func(index uint64) {
+		switch e.index = index; {
+		case index == 0:
+			c.orphans.add(l.orphan()) // the grant may still be live
+		case l.Err() == error(lost):
+			l.correctLoss(e.lossOf(l))
+		}
 	}
 }
-
-func (t leaseTracker) beforeReclaim(requestID string) { t.client.pending.Delete(requestID) }
 
 func (t leaseTracker) beforeRelease(cluster string, release wire.ReleaseRequest) {
 	if l := t.client.ownLease(release.Name, release.Token); l != nil && l.Holder() == release.Holder && (cluster == "" || cluster == l.clusterID) {
@@ -37,9 +58,14 @@ func (t leaseTracker) renewIfTracked(ctx context.Context, renew wire.RenewReques
 	return wire.Grant{}, false, nil
 }
 
-func (t leaseTracker) sawGrant(name, cluster string, token uint64, how string) {
-	if l := t.client.renewer.find(name); l != nil && l.token < token && l.clusterID == cluster {
-		l.end(lostToNewer(l, token, how))
+func (t leaseTracker) sawEnding(e ending) {
+	t.client.claims.update(e.name, func(k *claim) {
+		if e.token > k.ended.token || e.cluster != k.ended.cluster {
+			k.ended = e
+		}
+	})
+	if l := t.client.renewer.find(e.name); l != nil && e.covers(l) {
+		l.end(e.lossOf(l))
 	}
 }
 
@@ -52,16 +78,18 @@ func (t leaseTracker) sawRenewals(holder string, resp wire.RenewMany, sent time.
 	}
 }
 
-func (t leaseTracker) sawRevoke(revoked wire.Revoke, reason string) {
-	if l := t.client.ownLease(revoked.Name, revoked.Token); l != nil {
-		l.end(&LostError{Name: l.name, Token: l.token, How: "revoked", Index: revoked.Index, Detail: "this client revoked the grant: " + reason})
+func (t leaseTracker) sawMove(from, to origin) {
+	for _, l := range t.client.renewer.all() {
+		l.end(lostByServer(l.name, l.token, replacedError(from, to)))
 	}
 }
 
-func (t leaseTracker) sawEndedGrant(name string, token uint64, refusal *Error) {
-	if l := t.client.ownLease(name, token); l != nil {
-		l.end(lostByServer(l.name, l.token, refusal))
+func (t leaseTracker) names(prefix string) []string {
+	names := t.client.claims.names()
+	for _, l := range t.client.renewer.all() {
+		names = append(names, l.name)
 	}
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
 
 // ownLease returns the lease that the client holds under that token in its current cluster, or nil.
@@ -72,11 +100,81 @@ func (c *Client) ownLease(name string, token uint64) *Lease {
 	return nil
 }
 
-// lostToNewer returns the error for a lease that was granted again with another token.
-func lostToNewer(l *Lease, token uint64, how string) *LostError {
-	e := &LostError{Name: l.name, Token: l.token, How: how, Detail: fmt.Sprintf("the lease was granted again, with token %d", token)}
-	if how != "" {
-		e.Index = token // the same log entry ended the old grant and made the new grant
+func (e ending) covers(l *Lease) bool { return l.clusterID == e.cluster && l.token <= e.token }
+
+// lossOf returns the error of a lease that the ending covers.
+func (e ending) lossOf(l *Lease) *LostError {
+	switch {
+	case e.how == "" && e.detail == "":
+		return lostToNewer(l, e.token+1)
+	case e.how != "" && e.token != l.token:
+		return lostToNewer(l, e.token)
 	}
-	return e
+	return &LostError{Name: l.name, Token: l.token, How: e.how, Index: e.index, Detail: e.detail, Cause: e.cause}
+}
+
+// lostToNewer returns the error for a lease that was granted again with another token.
+func lostToNewer(l *Lease, token uint64) *LostError {
+	return &LostError{Name: l.name, Token: l.token, Detail: fmt.Sprintf("the lease was granted again, with token %d", token)}
+}
+
+// claim is what a client has learned about a name while calls are obtaining a lease of that name.
+type claim struct {
+	calls     int
+	ended     ending // the sign with the highest token
+	requested ending // the client's latest reclaim or revoke, which concerns only that exact token
+}
+
+// claims holds a claim for each name that has such calls.
+type claims struct {
+	mu     sync.Mutex // guards byName and its claims
+	byName map[string]*claim
+}
+
+// open registers a call, which must call done when it has added its lease or has failed.
+func (all *claims) open(name string) (done func()) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byName[name] == nil {
+		all.byName[name] = new(claim)
+	}
+	all.byName[name].calls++
+	return func() {
+		all.update(name, func(k *claim) {
+			if k.calls--; k.calls == 0 {
+				delete(all.byName, name)
+			}
+		})
+	}
+}
+
+// update calls do with the claim of a name, if there is such a claim, while it holds the mutex.
+func (all *claims) update(name string, do func(*claim)) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if k := all.byName[name]; k != nil {
+		do(k)
+	}
+}
+
+// check returns the loss of a new lease if its grant has ended since the claim was opened.
+func (all *claims) check(l *Lease) (err error) {
+	all.update(l.name, func(k *claim) {
+		switch {
+		case k.requested.token == l.token && k.requested.covers(l):
+			err = k.requested.lossOf(l)
+		case k.ended.covers(l):
+			err = k.ended.lossOf(l)
+		}
+	})
+	return err
+}
+
+func (all *claims) names() (names []string) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for name := range all.byName {
+		names = append(names, name)
+	}
+	return names
 }

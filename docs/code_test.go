@@ -40,7 +40,7 @@ var pages = map[string]string{
 // imported are the packages that a block may use without an import.
 var imported = []string{
 	"context", "database/sql", "errors", "log", "net/http", "os", "os/signal", "syscall", "testing", "testing/synctest", "time",
-	"leasehold/client", "leasehold/client/clienttest", "leasehold/fence", "leasehold/fence/sqlfence", "leasehold/httpapi/wire",
+	"leasehold/client", "leasehold/client/clienttest", "leasehold/examples/nodes", "leasehold/fence", "leasehold/fence/sqlfence", "leasehold/httpapi/wire",
 }
 
 var block = regexp.MustCompile("(?ms)^```go\n(.*?)^```")
@@ -73,7 +73,7 @@ func TestPages_CodeCompiles(t *testing.T) {
 	}
 }
 
-// The test that CLIENT.md and the package comment of clienttest show is the one that the package runs.
+// The tests that CLIENT.md and the package comment of clienttest show are those that the packages run.
 func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
@@ -88,6 +88,10 @@ func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	}
 	if !strings.Contains(read("CLIENT.md"), example+"```") {
 		t.Error("CLIENT.md differs from client/clienttest/example_test.go")
+	}
+	fixture := regexp.MustCompile(`(?ms)^func startNode.*?^}`).FindString(read("../examples/nodes/job_test.go"))
+	if fixture == "" || !strings.Contains(read("CLIENT.md"), fixture) {
+		t.Error("CLIENT.md differs from the fixture in examples/nodes/job_test.go")
 	}
 	comment := regexp.MustCompile(`(?m)^//\t?`).ReplaceAllString(read("../client/clienttest/doc.go"), "")
 	if !strings.Contains(comment, example) {

@@ -9,19 +9,23 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// TestJob_StopsWhenItsLeaseIsRevoked shows how to test a job of your own: put it in the
-// place of work.
-func TestJob_StopsWhenItsLeaseIsRevoked(t *testing.T) {
+func startNode(t *testing.T) *client.Client {
 	cluster, err := nodes.Start(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer cluster.Close()
+	t.Cleanup(func() { cluster.Close() })
 	c, err := client.New(client.Config{Servers: cluster.Servers()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// To test a job of your own, call it in place of work.
+func TestJob_StopsWhenItsLeaseIsRevoked(t *testing.T) {
+	c := startNode(t)
 	l, err := c.Acquire(t.Context(), "jobs/nightly", client.AcquireOptions{TTL: time.Second})
 	if err != nil {
 		t.Fatal(err)
@@ -39,9 +43,9 @@ func TestJob_StopsWhenItsLeaseIsRevoked(t *testing.T) {
 	select {
 	case <-ended:
 	case <-time.After(time.Minute):
-		t.Error("the job goes on without its lease")
+		t.Error("the job continues without its lease")
 	}
 }
 
-// work is a job that goes on until its lease is over.
+// work is a job that runs until its lease has ended.
 func work(l *client.Lease) { <-l.Context().Done() }

@@ -1,0 +1,213 @@
+package integration
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/client"
+	"leasehold/client/clienttest"
+	"leasehold/httpapi/wire"
+)
+
+// interceptor handles a request of a client. It gets the body of the request, and calls pass to get
+// the server's response.
+type interceptor func(r *http.Request, body string, pass func() (*http.Response, error)) (*http.Response, error)
+
+type interceptingTransport struct {
+	next      http.RoundTripper
+	intercept interceptor
+}
+
+func (t interceptingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	var body []byte
+	if r.Body != nil {
+		body, _ = io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	return t.intercept(r, string(body), func() (*http.Response, error) { return t.next.RoundTrip(r) })
+}
+
+// interceptedClient returns a client with the holder "a" whose requests pass through intercept.
+func interceptedClient(t *testing.T, s *clienttest.Server, onError func(error), intercept interceptor) *client.Client {
+	config := s.Config("a")
+	config.OnError = onError
+	config.HTTPClient = &http.Client{Transport: interceptingTransport{config.HTTPClient.Transport, intercept}}
+	c, err := client.New(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// holdForAnHour acquires a lease that is not renewed during a short test.
+func holdForAnHour(t *testing.T, c *client.Client, name string) *client.Lease {
+	t.Helper()
+	l, err := c.Acquire(t.Context(), name, client.AcquireOptions{TTL: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// signsOfAnEnd are calls whose result shows that the grant of "x" with that token has ended, although
+// nobody else holds the lease.
+var signsOfAnEnd = map[string]func(ctx context.Context, c *client.Client, grant wire.Lease){
+	"read": func(ctx context.Context, c *client.Client, _ wire.Lease) {
+		_, _ = c.API().Lease(ctx, "x", client.Linearizable)
+	},
+	"stale read": func(ctx context.Context, c *client.Client, _ wire.Lease) {
+		_, _ = c.API().Lease(ctx, "x", client.Stale)
+	},
+	"list": func(ctx context.Context, c *client.Client, _ wire.Lease) {
+		_, _ = c.API().Leases(ctx, client.LeasesQuery{})
+	},
+	"lookup": func(ctx context.Context, c *client.Client, g wire.Lease) {
+		_, _ = c.API().Requests(ctx, g.RequestID, "x")
+	},
+	"event": func(ctx context.Context, c *client.Client, g wire.Lease) {
+		for range c.Watch(ctx, client.WatchOptions{Name: "x", Since: &g.Index}) {
+			break
+		}
+	},
+	"refused acquire": func(ctx context.Context, c *client.Client, g wire.Lease) {
+		_, _ = c.API().Acquire(ctx, wire.AcquireRequest{Name: "x", Holder: "a", TTLMillis: 1000, RequestID: g.RequestID})
+	},
+	"refused release of another token": func(ctx context.Context, c *client.Client, g wire.Lease) {
+		_, _ = c.API().Release(ctx, wire.ReleaseRequest{Name: "x", Holder: "a", Token: g.Token + 100})
+	},
+}
+
+func readX(t *testing.T, s *clienttest.Server) wire.Lease {
+	t.Helper()
+	l, err := s.Client("reader").API().Lease(t.Context(), "x", client.Linearizable)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func TestLease_EndsAtTheFirstSignOfItsEnd(t *testing.T) {
+	for name, show := range signsOfAnEnd {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := clienttest.NewServer(t)
+				c := s.Client("a")
+				l, other := holdForAnHour(t, c, "x"), holdForAnHour(t, c, "y")
+				grant := readX(t, s)
+				s.Revoke("x", "test")
+				if l.Remaining() < 50*time.Minute {
+					t.Fatalf("before the sign, %v remain: %v", l.Remaining(), l.Err())
+				}
+				show(t.Context(), c, grant)
+				if l.State() != client.Lost || l.Remaining() != 0 || other.State() != client.Held {
+					t.Errorf("x is %v for another %v, and y is %v", l.State(), l.Remaining(), other.State())
+				}
+				next := holdForAnHour(t, c, "x")
+				if show(t.Context(), c, grant); next.Err() != nil {
+					t.Errorf("a sign about the old grant has ended the new grant: %v", next.Err())
+				}
+			})
+		})
+	}
+}
+
+func TestAcquire_DoesNotReturnAGrantWhoseEndHasOvertakenIt(t *testing.T) {
+	for name, show := range signsOfAnEnd {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := clienttest.NewServer(t)
+				var c *client.Client
+				var overtaken atomic.Bool
+				c = interceptedClient(t, s, nil, func(_ *http.Request, body string, pass func() (*http.Response, error)) (*http.Response, error) {
+					response, err := pass()
+					if strings.Contains(body, `"x"`) && overtaken.CompareAndSwap(false, true) {
+						grant := readX(t, s)
+						s.Revoke("x", "test")
+						show(t.Context(), c, grant)
+					}
+					return response, err
+				})
+				holdForAnHour(t, c, "y")
+				if _, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour}); !errors.Is(err, client.ErrLost) {
+					t.Errorf("got %v, want ErrLost", err)
+				}
+			})
+		})
+	}
+}
+
+func TestList_SaysNothingAboutNamesOutsideItsPage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clienttest.NewServer(t).Client("a")
+		all := client.Leases{holdForAnHour(t, c, "a"), holdForAnHour(t, c, "b"), holdForAnHour(t, c, "c")}
+		for _, q := range []client.LeasesQuery{{Prefix: "b"}, {After: "a"}, {Limit: 1}, {After: "a", Limit: 1}} {
+			if _, err := c.API().Leases(t.Context(), q); err != nil || all.Context().Err() != nil {
+				t.Fatalf("after %+v: %v, %v", q, err, context.Cause(all.Context()))
+			}
+		}
+	})
+}
+
+func TestLease_EndsBeforeItsClientSendsAReclaimOrRevoke(t *testing.T) {
+	for marker, end := range map[string]func(context.Context, *client.Client, *client.Lease){
+		"reclaim_token": func(ctx context.Context, c *client.Client, _ *client.Lease) {
+			_, _ = c.Acquire(ctx, "x", client.AcquireOptions{Reclaim: true})
+		},
+		"reason": func(ctx context.Context, c *client.Client, l *client.Lease) {
+			_, _ = c.API().Revoke(ctx, wire.RevokeRequest{Name: "x", Token: l.Token(), Reason: "test"})
+		},
+	} {
+		t.Run(marker, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := clienttest.NewServer(t)
+				var old *client.Lease
+				var sent atomic.Bool
+				c := interceptedClient(t, s, nil, func(r *http.Request, body string, pass func() (*http.Response, error)) (*http.Response, error) {
+					if !strings.Contains(body, marker) {
+						return pass()
+					}
+					if sent.Store(true); old.State() != client.Lost {
+						t.Errorf("the request is sent while the lease is %v", old.State())
+					}
+					return problem(r, http.StatusForbidden, "forbidden")
+				})
+				old = holdForAnHour(t, c, "x")
+				if end(t.Context(), c, old); !sent.Load() {
+					t.Fatal("the request was not sent")
+				}
+				if err := old.Release(); !errors.Is(err, client.ErrLost) || readX(t, s).Token != 0 {
+					t.Errorf("the request was refused, and Release has left the grant in place: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestLease_EndsWhenItsClientMovesToARestoredCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var life atomic.Value
+		life.Store("first")
+		c := interceptedClient(t, clienttest.NewServer(t), nil, func(_ *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
+			response, err := pass()
+			if err == nil {
+				response.Header.Set("X-Leasehold-Life", life.Load().(string))
+			}
+			return response, err
+		})
+		old := holdForAnHour(t, c, "x")
+		life.Store("second")
+		next := holdForAnHour(t, c, "y")
+		if err := old.Err(); !errors.Is(err, client.ErrLost) || !strings.Contains(err.Error(), "restored") || next.Err() != nil {
+			t.Errorf("the lease of the first life has the error %v, and that of the second life %v", err, next.Err())
+		}
+	})
+}
