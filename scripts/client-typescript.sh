@@ -29,11 +29,11 @@ fi
 cd "$root/client/typescript"
 
 # npm writes node_modules/.package-lock.json at the end of an installation.
-[[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --prefer-offline
+[[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --prefer-offline --ignore-scripts
 PATH=$PWD/node_modules/.bin:$PATH
 
-# compile CONFIG OUTPUT also removes the output of source files that no longer exist.
-compile() { rm -rf "$2" && tsc -p "$1"; }
+# compile also removes the output of source files that no longer exist.
+compile() { rm -rf build && tsc -p tsconfig.json; }
 
 case $1 in
 lint)
@@ -41,7 +41,7 @@ lint)
   tsc -p tsconfig.json --noEmit || failed=1
   eslint --max-warnings 0 . || failed=1
   prettier --log-level warn --check ./*.js ./*.json src test driver || failed=1
-  { compile tsconfig.build.json dist && publint --strict --level warning; } || failed=1
+  { node build.js && publint --strict --level warning; } || failed=1
   exit "$failed"
   ;;
 test)
@@ -49,13 +49,12 @@ test)
     echo "client-typescript.sh: $LEASEHOLD_BIN does not exist; run make build" >&2
     exit 1
   fi
-  compile tsconfig.json build
+  compile
   unset LEASEHOLD_SERVER LEASEHOLD_KEY LEASEHOLD_CA
   LEASEHOLD_BIN=$LEASEHOLD_BIN node --test --test-reporter spec build/test/*.test.js
   ;;
 install)
-  compile tsconfig.json build
-  compile tsconfig.build.json dist
+  compile
   archive=$(npm pack --silent --pack-destination "$dir/typescript")
   cp build/driver/driver.js "$dir/typescript/driver.mjs"
   cd "$dir/typescript"

@@ -18,6 +18,9 @@ const project = join(temp, "project");
 const env: NodeJS.ProcessEnv = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^(LEASEHOLD_|NODE_TEST_)/.test(name)),
 );
+const program = process.env.LEASEHOLD_BIN ?? join(source, "../../bin/leasehold");
+const tsc = join(source, "node_modules/typescript/bin/tsc");
+const npm = { npm_config_prefer_offline: "true", npm_config_audit: "false" };
 let node: ChildProcess | undefined;
 let rival: Client | undefined;
 
@@ -41,10 +44,19 @@ function runWithClient(code: string): Promise<string> {
   return runFile("program.mjs", `${start}\n${code}`);
 }
 
-function codeBlock(language: string): string {
-  const code = new RegExp("```" + language + "\n(.*?)```", "s").exec(readme)?.[1];
-  assert.ok(code, `the README has no block of ${language}`);
+function codeBlock(language: string, position = 0): string {
+  const code = [...readme.matchAll(new RegExp("```" + language + "\n(.*?)```", "gs"))][
+    position
+  ]?.[1];
+  assert.ok(code, `the README has no block of ${language} at position ${position}`);
   return code;
+}
+
+/** Copies the package as a new checkout has it: without tools and without a build. */
+function checkOut(name: string): string {
+  const filter = (path: string) => !/^(node_modules|build|dist|.*\.tgz)$/.test(basename(path));
+  fs.cpSync(source, join(temp, name, "client/typescript"), { recursive: true, filter });
+  return join(temp, name);
 }
 
 async function freeAddress(): Promise<string> {
@@ -56,17 +68,13 @@ async function freeAddress(): Promise<string> {
 }
 
 before(async () => {
-  const CHECKOUT = join(temp, "check out");
-  const filter = (path: string) => !/^(node_modules|build|dist|.*\.tgz)$/.test(basename(path));
-  fs.cpSync(source, join(CHECKOUT, "client/typescript"), { recursive: true, filter });
+  const CHECKOUT = checkOut("check out");
   fs.mkdirSync(project);
   fs.writeFileSync(join(project, "package.json"), "{}");
-  const npm = { npm_config_prefer_offline: "true", npm_config_audit: "false" };
   await run("bash", ["-ec", codeBlock("sh")], { CHECKOUT, ...npm }, 600_000);
 
   const address = await freeAddress();
   const flags = ["--id", "n1", "--address", address, "--cluster", `n1=${address}`];
-  const program = process.env.LEASEHOLD_BIN ?? join(source, "../../bin/leasehold");
   node = spawn(program, ["serve", ...flags, "--data", join(temp, "data")], {
     env,
     stdio: "ignore",
@@ -90,6 +98,22 @@ test("the first program of the README runs", async () => {
   assert.equal((await rival?.get("jobs/nightly"))?.state, "free");
 });
 
+test("the test of the README passes", async () => {
+  const bin = fs.mkdtempSync(join(temp, "bin"));
+  fs.symlinkSync(program, join(bin, "leasehold"));
+  fs.writeFileSync(join(project, "job.test.mjs"), codeBlock("js", 1));
+  const flags = ["--test", "--test-reporter", "tap"];
+  assert.match((await run(process.execPath, flags, { PATH: bin })).stdout, /^# pass 1$/m);
+});
+
+test("installing the directory of a new checkout builds the package", async () => {
+  const other = fs.mkdtempSync(join(temp, "project"));
+  const directory = join(checkOut("unbuilt"), "client/typescript");
+  await run("npm", ["install", "--prefix", other, "--omit=dev", directory], npm, 600_000);
+  fs.writeFileSync(join(other, "main.cjs"), `console.log(require("leasehold").Client.name);`);
+  assert.equal((await run(process.execPath, [join(other, "main.cjs")])).stdout, "Client\n");
+});
+
 test("the archive has the license and no dependencies", () => {
   const installed = join(project, "node_modules");
   assert.deepEqual(fs.readdirSync(installed).sort(), [".package-lock.json", "leasehold"]);
@@ -97,13 +121,41 @@ test("the archive has the license and no dependencies", () => {
   assert.equal(license(join(installed, "leasehold")), license(join(source, "../..")));
 });
 
-test("require loads the same module as import", async () => {
-  const code = `const { Client } = require("leasehold");
-    new Client().withLease("required", {}, async (lease) => {
-      console.log(lease.state, Client === (await import("leasehold")).Client);
+// Jest has its own loader, which cannot require an ES module either.
+test("require loads the same classes as import, without loading an ES module", async () => {
+  const code = `const required = require("leasehold");
+    import("leasehold").then(async (imported) => {
+      const error = await new required.Client().acquire("taken").catch((error) => error);
+      const differing = Object.keys(required).filter((name) => required[name] !== imported[name]);
+      console.log(error instanceof imported.NotAcquired, differing);
     });`;
-  assert.equal(await runFile("program.cjs", code), "held true");
+  assert.equal(await runFile("program.cjs", code), "true []");
+  const { stdout } = await run(process.execPath, [
+    "--no-experimental-require-module",
+    "program.cjs",
+  ]);
+  assert.equal(stdout, "true []\n");
 });
+
+test("the build for bundlers is an ES module that works", async () => {
+  const code = `import * as all from "leasehold";
+    console.log("default" in all, (await new all.Client().get("taken")).holder);`;
+  fs.writeFileSync(join(project, "bundled.mjs"), code);
+  const { stdout } = await run(process.execPath, ["--conditions", "module", "bundled.mjs"]);
+  assert.equal(stdout, "false rival\n");
+});
+
+for (const [module, resolution] of Object.entries({ commonjs: "node10", node16: "node16" })) {
+  test(`a CommonJS program compiles with --module ${module} and runs`, async () => {
+    const code = `import { Client, type LeaseInfo } from "leasehold";
+      void new Client().get("taken").then((info: LeaseInfo) => console.log(info.holder));`;
+    fs.writeFileSync(join(project, `${module}.ts`), code);
+    const flags = `--strict --target es2022 --module ${module} --moduleResolution ${resolution}`;
+    const args = [tsc, ...flags.split(" "), "--ignoreDeprecations", "6.0", `${module}.ts`];
+    await run(process.execPath, args, {}, 300_000);
+    assert.equal((await run(process.execPath, [`${module}.js`])).stdout, "rival\n");
+  });
+}
 
 test("a strict TypeScript program with await using compiles and runs", async () => {
   const typed = `
@@ -116,7 +168,6 @@ test("a strict TypeScript program with await using compiles and runs", async () 
       return client.withLeases(["a", "b"], {}, ([a, b]) => a.token + b.token);
     }`;
   fs.writeFileSync(join(project, "using.mts"), codeBlock("ts") + typed);
-  const tsc = join(source, "node_modules/typescript/bin/tsc");
   const flags = ["--strict", "--target", "es2022", "--module", "nodenext"];
   await run(process.execPath, [tsc, ...flags, "using.mts"], {}, 300_000);
   const { stdout } = await run(process.execPath, ["using.mjs"]);
