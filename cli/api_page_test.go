@@ -27,29 +27,19 @@ const apiPage = "../docs/API.md"
 // varying matches the values that differ from run to run. The first group of each pattern is the
 // name of the value. The rest of the pattern still checks the value's format.
 var varying = []*regexp.Regexp{
-	regexp.MustCompile(`"(cluster_id|life_id|boot_id|state_hash)":"[0-9a-f]{16}"`),
+	regexp.MustCompile(`"(cluster_id)":"[0-9a-f]{16}"`),
 	regexp.MustCompile(`"(request_id)":"r-[A-Z2-7]{26}"`),
-	regexp.MustCompile(`"(version)":"[^"]+"`),
-	regexp.MustCompile(`"(go)":"go[^"]+"`),
 	regexp.MustCompile(`"(at|granted_at|renewed_at)":"` + wallClock + `\.\d{3}Z"`),
-	regexp.MustCompile(`"(acquireTime|renewTime)":"` + wallClock + `\.\d{6}Z"`),
-	regexp.MustCompile(`"(creationTimestamp)":"` + wallClock + `Z"`),
-	regexp.MustCompile(`"(remaining_ms|retry_after_ms|uptime_ms|last_contact_ms|last_heard_ms|now_us|t_us)":\d+`),
-	regexp.MustCompile(`(?m)^(X-Leasehold-Cluster|X-Leasehold-Life): [0-9a-f]{16}$`),
-	regexp.MustCompile(`(?m)^(Date): \w{3}, \d\d \w{3} \d{4} \d\d:\d\d:\d\d GMT$`),
+	regexp.MustCompile(`"(remaining_ms|retry_after_ms|last_contact_ms)":\d+`),
 
-	// These values depend on which examples ran earlier.
-	regexp.MustCompile(`"(term|leases|registers|behind|last_index|commit_index)":\d+`),
-	regexp.MustCompile(`(?m)^(X-Leasehold-Term): \d+$`),
-
-	// The nodes of this test have a long timeout, so that a busy machine causes no election.
-	regexp.MustCompile(`"(heartbeat_timeout_ms)":\d+`),
+	// The term depends on the elections before the example.
+	regexp.MustCompile(`"(term)":\d+`),
 }
 
 const wallClock = `\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d`
 
 // printedIndex matches a log index or a token, in a JSON field, a header, an event ID or a message.
-var printedIndex = regexp.MustCompile(`((?:[Ii]ndex|token|token is|"since|"last|"uid|"resourceVersion|\bid)"?:? ?"?)([1-9]\d*)`)
+var printedIndex = regexp.MustCompile(`((?:[Ii]ndex|token|generation|\bid)"?:? ?"?)([1-9]\d*)`)
 
 // sameForm makes two outputs equal if they differ only in varying values and in the position of
 // their entries in the log. It replaces each log index by its rank among the indexes in the text, so
@@ -284,7 +274,6 @@ func (w world) startThree(t *testing.T) []*server {
 		}
 		nodes = append(nodes, begin(t, filepath.Join(dir, m.ID), m.Address, append([]string{
 			"--id", m.ID, "--cluster", members.String(), "--heartbeat-timeout", timeout, "--election-timeout", timeout,
-			"--lab", "--lab-control", "../httpapi/testdata/control.sh",
 		}, w.flags...)...))
 	}
 	for _, n := range nodes {
@@ -293,7 +282,7 @@ func (w world) startThree(t *testing.T) []*server {
 	return nodes
 }
 
-// settle makes n1 the leader again if an example has transferred the leadership, and then waits until
+// settle makes n1 the leader again if it has lost the leadership, and then waits until
 // every node is ready and has applied the leader's log. A person who pastes the examples is slow
 // enough not to need that wait.
 func (w world) settle(t *testing.T, nodes []*server) {

@@ -1,8 +1,11 @@
 package httpapi
 
 import (
+	"bytes"
+
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/lease"
 	"leasehold/strictjson"
 	"leasehold/utf8text"
 )
@@ -46,13 +49,23 @@ func (s *Server) removeNode(c *call) (response, error) {
 	}
 	index, err := s.backend.Remove(c.r.Context(), id)
 	if err != nil {
-		return response{}, err
+		return response{}, &removeError{err}
 	}
 	c.notes = append(c.notes, "index", index)
 	return response{body: wire.RemoveNode{ID: id, Index: index}}, nil
 }
 
+// removeError wraps the error of a removal. It needs its own advice, because a retry may remove a new
+// node that has joined with the same ID.
+type removeError struct{ err error }
+
+func (e *removeError) Error() string { return e.err.Error() }
+func (e *removeError) Unwrap() error { return e.err }
+
 func (s *Server) transfer(c *call) (response, error) {
+	if len(bytes.TrimSpace(c.body)) == 0 {
+		return response{}, &lease.FieldError{Field: "body", Detail: `is empty; send {} to let the leader choose a node, or name one as in {"to":"n2"}`}
+	}
 	to, err := decodeNodeID(c.body, transferFields)
 	if err != nil {
 		return response{}, err

@@ -1,4 +1,4 @@
-# The HTTP API of a node. openapi_test.go fails if this file and the handlers disagree.
+# The HTTP API of a node. Tests compare this file with the decoders and with the responses of real nodes.
 # OpenAPI 3.2 could describe the event stream, but few tools support it, so this file uses 3.1.
 openapi: 3.1.0
 info:
@@ -30,7 +30,10 @@ info:
       the key needs. `read` allows reads, `write` also allows writes to the key's names, and `admin` allows everything.
       `[]` marks a public endpoint. A request without a known key gets `components/responses/Unauthenticated`. A request
       whose key does not allow the endpoint or the name gets `components/responses/Forbidden`.
-    * `docs/API.md` has example requests and responses, and describes the Kubernetes routes under `/api` and `/apis`.
+    * A body has at most 64 KiB, and must arrive within 30 seconds. Headers above about 64 KiB get a 431 response in
+      plain text.
+    * `docs/API.md` shows how to use these calls. `examples/kube-elector/README.md` describes the Kubernetes routes under
+      `/api` and `/apis`.
 security: [{}, {key: [read]}, {bearer: [read]}] # the default for all endpoints
 servers:
   - url: http://127.0.0.1:8001
@@ -82,11 +85,14 @@ paths:
       summary: Renew a lease.
       description: >-
         A renewal restarts the TTL, and is safe to retry. A renewal that changes the value or the TTL can be made
-        conditional: take the `index` field of an earlier response about the grant, and send it in the header
-        `X-Leasehold-Unrenewed-Since`.
-        The renewal is then refused if the grant has been renewed in any way since that index, so a delayed attempt
-        cannot restore an old value or TTL. Every other endpoint refuses this header with 400.
+        conditional, so that a delayed attempt cannot restore an old value or TTL.
       parameters:
+        - name: X-Leasehold-Unrenewed-Since
+          in: header
+          description: >-
+            The `index` field of an earlier response about the grant. The renewal is refused if the grant has been renewed
+            in any way since that index. Every other endpoint refuses this header with 400.
+          schema: {$ref: '#/components/schemas/Index'}
         - $ref: '#/components/parameters/Via'
       requestBody:
         required: true
@@ -191,7 +197,8 @@ paths:
         A batch contains acquires, renewals and releases, which may have different holders. An acquire in a batch
         cannot wait. The calls are applied in order.
         Each call has its own log entry and its own result, and a refused call does not affect the other calls. A
-        batch is safe to retry if every acquire has a `request_id`.
+        batch is safe to retry if every acquire has a `request_id`. An acquire gets 504 while an earlier attempt of it is
+        in the queue, and must then be retried outside a batch.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -394,7 +401,9 @@ paths:
       operationId: getRegister
       tags: [registers]
       summary: Read a register.
-      description: A register that has never been written has an empty value, zero counters and no writes.
+      description: >-
+        A register that has never been written has an empty value, zero counters and no writes. A linearizable read first
+        waits for the outcome of all earlier writes, and gets 503 if the leader does not learn that outcome in time.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
@@ -515,7 +524,9 @@ paths:
       description: >-
         An operator removes a node from the cluster. The removed node stops. It may join again with an empty data
         directory, as a new member. If the node is the leader, it transfers leadership first. If the response is lost,
-        check the members before you retry, because a node that has joined in the meantime may have the same ID.
+        check the members before you retry, because a node that has joined in the meantime may have the same ID. The
+        response is `unsafe_change` if the remaining voters would have no working quorum, and `no_quorum` while another
+        change of the members is in progress.
       parameters:
         - $ref: '#/components/parameters/Via'
       security: *admin
@@ -546,6 +557,8 @@ paths:
       summary: Transfer leadership to another node.
       description: >-
         An operator transfers leadership, for example before stopping the leader's machine. Holders keep their leases.
+        A transfer to the current leader succeeds and changes nothing. The response is `unsafe_change` if the target is not
+        a voter, does not respond or is too far behind, or if the cluster has no other voter.
       parameters:
         - $ref: '#/components/parameters/Via'
       security: *admin
@@ -691,7 +704,8 @@ paths:
         The node that receives the request runs the script that `--lab-control` names, one command at a time. The
         request is never redirected and needs no quorum. Without that flag, the path does not exist. A node that kills
         itself sends no response, and a node that pauses itself responds after it is resumed. Once the script has
-        started, it continues even if the client disconnects.
+        started, it continues even if the client disconnects. A request waits up to 30 seconds for its turn, and the script
+        may take another 30 seconds.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -877,7 +891,9 @@ paths:
         - $ref: '#/components/parameters/Via'
       responses:
         '200':
-          description: A leader is known and this node has caught up.
+          description: >-
+            This node is the leader, or has caught up with a leader that it can reach. A node that has just moved is not
+            ready while the leader is about to promote it.
           headers: *commonHeaders
           content:
             application/json:
@@ -1001,12 +1017,13 @@ components:
       schema: {type: string}
     Term:
       required: true
-      description: The Raft term of the entry at X-Leasehold-Index.
+      description: The Raft term of the entry at X-Leasehold-Index. For `/v1/status`, it is the node's current term.
       schema: {$ref: '#/components/schemas/Index'}
     Index:
       required: true
       description: >-
-        For a read, the log index of the state that was read. For a write, the index of the write's own log entry.
+        For a read, the log index of the state that was read. For a write, the index of the write's own log entry. For a
+        batch, a change of the members, or a request without a known entry, the last entry that the node had applied.
       schema: {$ref: '#/components/schemas/Index'}
     Location:
       required: true
@@ -1051,7 +1068,11 @@ components:
                 {"name":"demo/renew","holder":"alice","token":10,"ttl_ms":60000,"remaining_ms":59999,"value":"10.0.0.7:9000",
                  "request_id":"r-LCWDYZR4OJ67B4YXCUO65I5RCV","replayed":false,"cluster_id":"cc94878f21d10821","term":2,"index":11,"generation":10}
     NotLeader:
-      description: The request had no effect. Send the same request, with the same method and body, to the URL in Location.
+      description: >-
+        Send the same request, with the same method and body, to the URL in Location. The request had no effect, with two
+        exceptions. An acquire that was waiting keeps its queue position for a short time, and can be granted during that
+        time. A transfer, or the removal of the leader, may already have moved the leadership. In both cases, a request
+        that was already redirected can be redirected a second time.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -1101,7 +1122,9 @@ components:
             $ref: '#/components/schemas/Problem'
             properties: {status: {const: 403}, code: {enum: [forbidden]}}
     Unauthenticated:
-      description: The request had no effect. The API key is missing, is unknown or has been removed.
+      description: >-
+        The API key is missing, is unknown or has been removed. The request had no effect, unless it was a waiting acquire
+        whose key was removed during the wait. Such a request can be granted just before it leaves the queue.
       headers:
         X-Leasehold-Node: {$ref: '#/components/headers/Node'}
         X-Leasehold-Cluster: {$ref: '#/components/headers/Cluster'}
@@ -1185,8 +1208,8 @@ components:
             properties: {status: {const: 409}, code: {enum: [unsafe_change]}}
     ControlFailed:
       description: >-
-        The script failed, exceeded its time limit, or could not be run. `detail` has the script's message. The action
-        `status` shows the state of the process.
+        The script failed, exceeded its time limit, or could not be run. `detail` has the script's message. The script
+        may have done part of its work, and the action `status` shows the state of the process.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1397,9 +1420,9 @@ components:
       description: >-
         The node proposed the write, but lost its leadership or timed out before it learned whether the entry was
         committed. The request may or may not take effect, now or later. Retry to learn the outcome; an acquire must use
-        the same `request_id`. There are two exceptions. A retried register write would write a second time, so read the
+        the same `request_id`. There are three exceptions. A retried register write would write a second time, so read the
         register instead. A retried transfer could move leadership a second time, so check which node is the leader
-        instead.
+        instead. A retried removal could remove a new node with the same ID, so check the members first.
       headers: *commonHeaders
       content:
         application/problem+json:
@@ -1567,7 +1590,7 @@ components:
       required: [holder, renewals]
       properties:
         holder: {$ref: '#/components/schemas/Holder'}
-        renewals: {type: array, minItems: 1, maxItems: 512, items: {$ref: '#/components/schemas/Renewal'}, description: The grants to renew. Each lease may appear only once.}
+        renewals: {type: array, minItems: 1, maxItems: 512, items: {$ref: '#/components/schemas/Renewal'}, description: 'The grants to renew. Each lease may appear only once. If the names are longer than about 90 bytes, fewer than 512 renewals fit into the body.'}
     Renewal:
       type: object
       additionalProperties: false
@@ -1741,7 +1764,7 @@ components:
         value: {$ref: '#/components/schemas/Value'}
         request_id: {$ref: '#/components/schemas/RequestID'}
         granted_at: {$ref: '#/components/schemas/Time'}
-        renewed_at: {$ref: '#/components/schemas/Time'}
+        renewed_at: {$ref: '#/components/schemas/Time', description: 'Equals `granted_at` until the first renewal. A change of leader restarts the TTL, but does not change this time.'}
         renewals: {$ref: '#/components/schemas/Count', description: The number of renewals of this grant.}
         waiters: {$ref: '#/components/schemas/Count', description: The number of requests in the queue.}
         queue:
@@ -1932,8 +1955,10 @@ components:
           enum: [kill, pause, resume, start, status, manual, automatic]
           description: >-
             `kill` sends SIGKILL. `pause` sends SIGSTOP, and ends after ten minutes at the latest. `status` changes nothing.
+            `start` returns when the new process responds, and does not wait for a leader.
             `manual` and `automatic` restart all nodes in that mode, unless the cluster is already in it. The receiving node
-            then responds with the state `stopped` as soon as it begins to shut down.
+            then responds with the state `stopped` as soon as it begins to shut down. Each node keeps its data and its
+            flags, dead and paused nodes run again, and all faults end.
     Control:
       type: object
       required: [node, action, state, output]
@@ -2124,10 +2149,25 @@ components:
         records: {type: array, items: {$ref: '#/components/schemas/TraceRecord'}, description: The records in the order of `seq`.}
     TraceRecord:
       type: object
-      description: >-
+      description: |
         A Raft message, a role change, a disk write or a control action, with the state that the node had in memory at
-        that moment. The optional fields depend on `type`, as docs/API.md describes. They are omitted if they are zero,
-        false or empty.
+        that moment. The optional fields depend on `type`, and are omitted if they are zero, false or empty.
+
+        | `type` | recorded when | other fields |
+        |---|---|---|
+        | `sent` | The node passes a request to the network, which may have to connect first. | `peer`, `rpc`, `request_term`, `log_index`, `log_term`, `entries` (a count), `leader_commit`, `transfer` |
+        | `response` | That request gets a response or fails. | The fields of the `sent` record, `request` (the `seq` of that record), and either `response_term` and `success`, or `error` |
+        | `received` | A request arrives. | The fields of the sender's `sent` record, `leader` (the leader that this node knows), `last_term` (the term of this node's last entry), `compared_term` (for `append_entries`, the term of this node's entry at `log_index`) |
+        | `role` | The node starts, or its role or its known leader changes. | `leader` |
+        | `stored` | A new term is on disk (`"stored":"term"`). | `stored_term` |
+        | `stored` | A vote is on disk (`"stored":"vote"`). | `stored_term`, `peer` (the candidate) |
+        | `stored` | Entries with the same term and kind are on disk (`"stored":"append"`). | `log_index` (the first entry), `entries`, `log_term`, `kind` |
+        | `stored` | Conflicting entries are deleted (`"stored":"delete"`). | `log_index` (the first entry), `entries` |
+        | `stored` | A snapshot is on disk (`"stored":"snapshot"`). | `log_index` and `log_term` (its last entry), `peer` (the leader that sent it, unless the node took it itself) |
+        | `control` | This node has killed, paused, resumed or started a node. | `action`, `peer`, `began_us`, `success` |
+
+        * In `append_entries`, `log_index` and `log_term` identify the entry that precedes the new entries. In a vote request they identify the candidate's last entry, and in `install_snapshot` the snapshot's last entry.
+        * Raft writes to the disk before it updates its memory, so a `stored` record still has the `term` and `last_index` from before the write.
       required: [seq, t_us, type, term, role, commit_index, last_index]
       properties:
         seq: {$ref: '#/components/schemas/Index', description: 'The position of the record, starting at 1.'}

@@ -43,7 +43,6 @@ type reply struct {
 	media    string
 	headers  map[string]*jsonschema.Schema
 	schema   *jsonschema.Schema
-	needs    []string // fields that this reply requires beyond those of its type
 	codes    []string // of a problem
 	events   map[string]*jsonschema.Schema
 	examples map[string]any
@@ -279,7 +278,6 @@ func (d *document) content(r *reply, at []string) (err error) {
 		}
 	}
 	_, schema, _ := d.follow(append(slices.Clone(at), "schema")...)
-	r.needs = texts(schema["required"])
 	properties, _ := schema["properties"].(map[string]any)
 	if code, ok := properties["code"].(map[string]any); ok {
 		r.codes = texts(code["enum"])

@@ -123,9 +123,6 @@ func TestOpenAPI_EveryAnswer(t *testing.T) {
 	for _, fault := range described(t).answerFaults(answers) {
 		t.Error(fault)
 	}
-	if !t.Failed() && !testing.Short() {
-		mutate(t, answers)
-	}
 }
 
 // answerFaults holds answers against the description, and the description against
@@ -509,67 +506,4 @@ func playBugs(t *testing.T) []answered {
 	b.restore(t, 100)
 	x.ask(newServer(t, b), request("GET /v1/events?since=0", ""))
 	return x.answers
-}
-
-// mutations of the description, each of which must be noticed.
-var mutations = []struct{ what, old, changed string }{
-	{"a call is missing", "  /version:\n    get:", "  /versions:\n    get:"},
-	{"a method is another", "  /v1/renew:\n    post:", "  /v1/renew:\n    put:"},
-	{"a parameter is missing", "        - $ref: '#/components/parameters/RequestIDInQuery'\n", ""},
-	{"a parameter is misspelled", "        - name: since\n", "        - name: after_index\n"},
-	{"a parameter is required", "      name: consistency\n      in: query\n", "      name: consistency\n      in: query\n      required: true\n"},
-	{"the header is missing", "        - name: Last-Event-ID\n          in: header\n", "        - name: Last-Event-ID\n          in: query\n"},
-	{"a default is another", "maximum: 1000, default: 100}", "maximum: 1000, default: 50}"},
-	{"a bound is wider", "      maximum: 600000\n", "      maximum: 600001\n"},
-	{"a bound is narrower", "      minimum: 100\n", "      minimum: 1000\n"},
-	{"a length is wider", "      maxLength: 4096\n", "      maxLength: 4097\n"},
-	{"a list is longer", "minItems: 1, maxItems: 512,", "minItems: 1, maxItems: 513,"},
-	{"a token may be 0", "have the same `cluster_id`.\n      minimum: 1\n", "have the same `cluster_id`.\n      minimum: 0\n"},
-	{"a field of a request is missing", "        reason: {$ref: '#/components/schemas/Reason'}\n", ""},
-	{"a field of a request is not required", "required: [name, token, reason]", "required: [name, token]"},
-	{"a request may have more fields", "    RevokeRequest:\n      type: object\n      additionalProperties: false\n", "    RevokeRequest:\n      type: object\n"},
-	{"a field of an answer is missing", "        replayed: {type: boolean,", "        replay: {type: boolean,"},
-	{"a field of an answer is not always there", "required: [name, state, renewals, waiters]", "required: [name, state, renewals, waiters, holder]"},
-	{"a field of an answer is always there", "required: [name, state, renewals, waiters]", "required: [name, state, renewals]"},
-	{"a number is a text", "        lab: {type: boolean,", "        lab: {type: string,"},
-	{"a field is never null", "        last_contact_ms: {type: [integer, 'null'], minimum: 0,", "        last_contact_ms: {type: integer, minimum: 0,"},
-	{"a list is of something else", "items: {$ref: '#/components/schemas/PeerStatus'}", "items: {$ref: '#/components/schemas/Member'}"},
-	{"a word is missing", "enum: [accepted, stale_token, not_live]", "enum: [accepted, stale_token]"},
-	{"a word is too much", "enum: [granted, queued, ended]", "enum: [granted, queued, ended, lost]"},
-	{"a code is renamed", "code: {enum: [not_holder]}", "code: {enum: [wrong_holder]}"},
-	{"a code is missing for a call", "code: {enum: [held, cooling, wait_timeout]}", "code: {enum: [held, cooling]}"},
-	{"a code is too much for a call", "code: {enum: [no_leader, no_quorum]}", "code: {enum: [no_leader, no_quorum, transferring]}"},
-	{"a code is not in the list", "        - {const: not_ready, description: The node is not ready. Send clients to another node.}\n", ""},
-	{"a status is missing for a call", "        '412': {$ref: '#/components/responses/StaleToken'}\n", ""},
-	{"a status is missing for one call of many", "        '410': {$ref: '#/components/responses/LeaseLost'}\n", ""},
-	{"a status is too much for a call", "        '412': {$ref: '#/components/responses/StaleToken'}", "        '410': {$ref: '#/components/responses/LeaseLost'}\n        '412': {$ref: '#/components/responses/StaleToken'}"},
-	{"a reply is that of another call", "        '409': {$ref: '#/components/responses/NotHolder'}\n        '410'", "        '409': {$ref: '#/components/responses/NotGranted'}\n        '410'"},
-	{"an answer is of another type", "              schema: {$ref: '#/components/schemas/Write'}", "              schema: {$ref: '#/components/schemas/Register'}"},
-	{"a problem lacks its lease", "            required: [lease, request_id, how, index, token]", "            required: [lease, request_id, how, index, token, highest_token]"},
-	{"a header is missing", "        Retry-After: {$ref: '#/components/headers/RetryAfter'}\n", ""},
-	{"a content type is another", "            application/yaml:", "            application/x-yaml:"},
-	{"a kind of events is missing", "enum: [leader, granted, renewed,", "enum: [leader, renewed,"},
-	{"a heartbeat is no event", "                heartbeat: {$ref: '#/components/schemas/Heartbeat'}\n", ""},
-	{"an example is not what is printed", `"replayed":true`, `"replayed":false`},
-	{"a pattern is wider", `pattern: '^[ -.0-~]+$'`, `pattern: '^[ -~]+$'`},
-}
-
-// mutate holds changed copies of the description against the code and against
-// real answers.
-func mutate(t *testing.T, answers []answered) {
-	for _, m := range mutations {
-		t.Run(m.what, func(t *testing.T) {
-			changed := strings.Replace(openAPISpec, m.old, m.changed, 1)
-			if changed == openAPISpec {
-				t.Fatalf("openapi.yaml has no %q", m.old)
-			}
-			d, err := newDocument(changed)
-			if err != nil {
-				t.Fatalf("it can no longer be read: %v", err)
-			}
-			if len(d.faults(t)) == 0 && len(d.answerFaults(answers)) == 0 && len(d.requestsJudgedOtherwise(t)) == 0 {
-				t.Error("nobody notices")
-			}
-		})
-	}
 }

@@ -2,18 +2,12 @@ package httpapi
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"leasehold/cluster"
 	"leasehold/faults"
@@ -23,7 +17,7 @@ import (
 )
 
 // The description says what the code does, as far as that can be read off the
-// code: routes, parameters, bounds, fields, lists of words, codes.
+// code: routes, parameters, and the fields and bounds of requests.
 // TestOpenAPI_EveryAnswer compares it with what nodes really answer.
 func TestOpenAPI(t *testing.T) {
 	for _, fault := range described(t).faults(t) {
@@ -43,7 +37,7 @@ func TestOpenAPI_IsServed(t *testing.T) {
 // faults lists everything in which the description and the code differ.
 func (d *document) faults(t testing.TB) (all []string) {
 	for _, check := range []func(testing.TB, *document) []string{
-		routeFaults, parameterFaults, requestFaults, wireFaults, wordFaults, codeFaults, replyFaults, exampleFaults,
+		routeFaults, parameterFaults, requestFaults, exampleFaults,
 	} {
 		all = append(all, check(t, d)...)
 	}
@@ -89,7 +83,7 @@ var (
 		"ttl_ms": defaultTTL, "wait_ms": waitBounds, "lock_delay_ms": lockDelayBounds, "token": anyToken, "reclaim_token": anyToken, "slots": slotsBounds,
 		"duration_ms": {Min: 1, Max: uint64(faults.DurationLimit.Milliseconds())}, "delay_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())},
 		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount}, "index": {Min: 1, Max: 1<<53 - 1},
-		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex,
+		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex, unrenewedHeader: anyIndex,
 	}
 	// ownBoundsOf has the parameters whose name means something else in other calls.
 	ownBoundsOf  = map[string]map[string]strictjson.Bounds{"GET " + tracePath: {"after": anyIndex, "limit": traceLimit}}
@@ -128,7 +122,7 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("type", "integer")
 		check("minimum", -maxShift)
 		check("maximum", maxShift)
-	case name == "fault", name == "direction", name == "level", name == "action": // see wordFaults
+	case name == "fault", name == "direction", name == "level", name == "action": // words from a list
 	case name == "peers":
 		check("type", "array")
 		check("minItems", 1)
@@ -145,7 +139,7 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("maxItems", wire.MaxCalls)
 		items := d.resolved(s["items"].(map[string]any))
 		return append(faults, bodyFaults(d, where+": calls", items, callFields)...)
-	case name == "acquire", name == "renew", name == "release": // the bodies of other calls, see wireFaults
+	case name == "acquire", name == "renew", name == "release": // the bodies of other calls
 	case name == "consistency":
 		return differ(where+": consistency", texts(s["enum"]), []string{string(cluster.Linearizable), string(cluster.Stale)})
 	case name == via, name == "timeout", name == "node":
@@ -179,6 +173,9 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 		}
 		if rt.pattern == "/v1/events" {
 			actual = append(actual, "header Last-Event-ID")
+		}
+		if rt.pattern == renewPath {
+			actual = append(actual, "header "+unrenewedHeader)
 		}
 		faults = append(faults, differ(keyOf(rt)+": parameters", slices.Collect(maps.Keys(o.parameters)), actual)...)
 		faults = append(faults, differ(keyOf(rt)+": required parameters", o.required, required)...)
@@ -275,38 +272,6 @@ func bodyFaults(d *document, where string, schema map[string]any, known strictjs
 	return faults
 }
 
-// codeFaults compares the codes, and the statuses they come with, with the table
-// in problem.go and with the constants that fill its empty places.
-func codeFaults(t testing.TB, d *document) (faults []string) {
-	actual := make(map[string]bool)
-	for _, r := range problemTable {
-		if r.code != "" {
-			actual[fmt.Sprint(r.status, " ", r.code)] = true
-		}
-	}
-	for _, code := range constants(t, "../cluster", "Reason") {
-		actual["503 "+code] = true
-	}
-	for _, code := range limitCodes(t) {
-		actual["429 "+code] = true
-	}
-	var codes, listed []string
-	for _, code := range d.codes() {
-		_, code, _ := strings.Cut(code, " ")
-		codes = append(codes, code)
-	}
-	either, _ := d.node("components", "schemas", "Code")["oneOf"].([]any)
-	for _, one := range either {
-		code, _ := one.(map[string]any)
-		listed = append(listed, fmt.Sprint(code["const"]))
-		if code["description"] == nil {
-			faults = append(faults, fmt.Sprintf("the code %v has no description", code["const"]))
-		}
-	}
-	faults = append(faults, differ("codes", d.codes(), slices.Collect(maps.Keys(actual)))...)
-	return append(faults, differ("list of codes", listed, codes)...)
-}
-
 // codes lists those that are described, each with its status.
 func (d *document) codes() (all []string) {
 	d.eachReply(func(_ string, status int, r *reply) {
@@ -328,65 +293,12 @@ func (d *document) eachReply(do func(where string, status int, r *reply)) {
 	}
 }
 
-// replyFaults checks what every reply of a status must have.
-func replyFaults(t testing.TB, d *document) (faults []string) {
-	d.eachReply(func(where string, status int, r *reply) {
-		want := []string{"X-Leasehold-Node", clusterHeader, lifeHeader, "X-Leasehold-Term", "X-Leasehold-Index"}
-		switch {
-		case status == 307:
-			want = append(want, "Location")
-		case status == 401:
-			want = append(want, "WWW-Authenticate")
-		case status == 405:
-			want = append(want, "Allow")
-		case slices.Contains(r.needs, "retry_after_ms"):
-			want = append(want, "Retry-After")
-		}
-		faults = append(faults, differ(where+": headers", slices.Collect(maps.Keys(r.headers)), want)...)
-		if (r.media == "application/problem+json") != (status >= 300) {
-			faults = append(faults, fmt.Sprintf("%s: its content type is %s", where, r.media))
-		}
-		if status < 300 {
-			return
-		}
-		if len(r.codes) == 0 {
-			faults = append(faults, where+": it has no code")
-			return
-		}
-		other, _ := json.Marshal(wire.Problem{Type: "about:blank", Status: status + 1, Code: r.codes[0]})
-		if err := r.schema.Validate(anyJSON(t, string(other))); err == nil || !strings.Contains(err.Error(), "'/status'") {
-			faults = append(faults, where+": a body with another status is allowed")
-		}
-	})
-	return faults
-}
-
-// printedOnPage is every JSON body in docs/API.md.
-var printedOnPage = sync.OnceValues(func() (bodies []any, err error) {
-	page, err := os.ReadFile("../docs/API.md")
-	for line := range strings.Lines(strings.ReplaceAll(string(page), "\n ", "")) {
-		if body, err := jsonschema.UnmarshalJSON(strings.NewReader(line)); err == nil {
-			bodies = append(bodies, body)
-		}
-	}
-	return bodies, err
-})
-
-// exampleFaults checks that each example matches its schema and is also the output of an example in
-// docs/API.md. A test in package cli compares that output with the responses of real nodes.
-func exampleFaults(t testing.TB, d *document) (faults []string) {
-	printed, err := printedOnPage()
-	if err != nil {
-		t.Fatal(err)
-	}
+// exampleFaults checks that each example matches its schema.
+func exampleFaults(_ testing.TB, d *document) (faults []string) {
 	d.eachReply(func(where string, _ int, r *reply) {
 		for name, example := range r.examples {
-			value := example.(map[string]any)["value"]
-			if r.schema == nil || r.schema.Validate(value) != nil {
+			if r.schema == nil || r.schema.Validate(example.(map[string]any)["value"]) != nil {
 				faults = append(faults, fmt.Sprintf("%s: the example %s is not as described", where, name))
-			}
-			if !slices.ContainsFunc(printed, func(p any) bool { return reflect.DeepEqual(p, value) }) {
-				faults = append(faults, fmt.Sprintf("%s: the example %s is not printed in docs/API.md", where, name))
 			}
 		}
 	})

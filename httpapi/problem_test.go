@@ -186,7 +186,7 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 		fmt.Errorf("%w: x", errUnauthenticated), fmt.Errorf("%w: x", errForbidden), fmt.Errorf("%w: x", errNotFound), &methodError{}, fmt.Errorf("%w: x", errBodyTimeout),
 		fmt.Errorf("%w: x", errBodyTooLarge), fmt.Errorf("%w: x", errNoRedirect), fmt.Errorf("%w: x", errNotReady), errPanic,
 		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive,
-		&revokeError{lease.ErrLost}, &cluster.LimitError{Code: cluster.TooManyRegisters}, &cluster.LimitError{Code: cluster.NotUpgraded},
+		&revokeError{lease.ErrLost}, &removeError{&cluster.Unknown{Cause: lease.ErrLost}}, &cluster.LimitError{Code: cluster.TooManyRegisters}, &cluster.LimitError{Code: cluster.NotUpgraded},
 		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
 		&compactedError{}, &otherClusterError{}, &cluster.RenewedError{},
 		lease.ErrCooling, cluster.ErrWaitTimeout,

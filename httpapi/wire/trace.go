@@ -12,7 +12,7 @@ type Trace struct {
 
 // TraceRecord is a Raft message, a role change, a disk write or a control action that a node has
 // observed. The fields up to LastIndex are always present. Which other fields are present depends
-// on Type; docs/API.md lists them.
+// on Type; httpapi/openapi.yaml lists them.
 type TraceRecord struct {
 	Seq          uint64 `json:"seq"`
 	AtMicros     int64  `json:"t_us"` // monotonic time since the node started

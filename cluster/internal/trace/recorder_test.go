@@ -244,7 +244,7 @@ func TestSenders_FollowAnAddressAndStayBounded(t *testing.T) {
 	}
 }
 
-// Config.Trace in package cluster and docs/API.md state this size.
+// Config.Trace in package cluster states this size.
 func TestRings_TakeAboutThreeMegabytes(t *testing.T) {
 	if size := (largeRing + smallRing) * reflect.TypeFor[Record]().Size(); size > 3_500_000 {
 		t.Errorf("the rings take %d bytes", size)
