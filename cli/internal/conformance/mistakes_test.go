@@ -77,6 +77,22 @@ var mistakes = []struct {
 		"acquire.go", "if mayHaveLeftOrphan(err) {", "if false {",
 	},
 	{
+		"returns the error of the confirming renewal", "unconfirmed-grant", "must fail with OutcomeUnknown",
+		"acquire.go", "\treturn &unknown\n", "\treturn err\n",
+	},
+	{
+		"forgets a grant that it could not release", "orphaned-grant", "the grant of its own failed acquire",
+		"orphans.go", "\t\t\tc.sweep(o.name)\n", "\t\t\tc.orphans.forget(o)\n",
+	},
+	{
+		"ignores the event that ends its grant", "known-end", "delivered the event of the revoke",
+		"event_stream.go", "\tw.api.sawEvent(w.cluster, ev)\n", "",
+	},
+	{
+		"keeps its leases after a restore", "restore", "a grant from a restored cluster",
+		"cluster_pin.go", "api.tracker.sawMove(p.origin, successor)", "",
+	},
+	{
 		"releases before the leader's work has ended", "elect", "while its work was still running",
 		"elect.go", "func() { cancel(context.Cause(ctx)) }", "func() { _ = l.Release() }",
 	},
