@@ -6,7 +6,8 @@
 //
 // The modules in model/ have no clock, no network and no DOM, so Node.js can test them, and the
 // live view and a replay can share them. The modules in scenarios/ act on the cluster and choose
-// what the views show. app.mjs connects these parts, and main.mjs draws the frames.
+// what the views show; scenarios/script.mjs explains how to write one for manual mode. app.mjs
+// connects these parts, and main.mjs draws the frames.
 //
 // Start reading at model/history.mjs and model/cluster.mjs. Then model/recording.mjs shows how the
 // traces of several nodes become the replay of one election.

@@ -73,6 +73,7 @@ func (p *page) saveThemes(state string) {
 	if *screenshots != "" {
 		for _, theme := range []string{"dark", "light"} {
 			p.setTheme(theme)
+			p.waitForNoText("header .status", "no recent report") // A screenshot delays the polls.
 			p.screenshot(filepath.Join(*screenshots, state+"-"+theme+".png"))
 		}
 	}

@@ -243,7 +243,7 @@ func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
 	s.startCase("Figure 7")
 	s.begin()
 	s.step("figure-7-1", "Yes", "alice was told 504 outcome_unknown")
-	s.step("figure-7-2", "Three", "n3 and n4 store entry #4 of term @4")
+	s.step("figure-7-2", "Three", "n3 and n4 store entry #5 of term @4")
 	s.step("figure-7-3", "It rejects", "n5 rejected prev #5, term @4: its log ended at #3")
 	s.step("figure-7-4", "They are overwritten", "n1 rejected prev #4, term @4: its entry #4 had term @2", "n2 rejected prev #5, term @4: its entry #5 had term @3")
 	s.stay()

@@ -18,8 +18,8 @@ import { awaitTraces, isWhole, labAdvice, labObstacle, nextLeader, stableLeader 
 export const crash = {
   name: 'Crash the leader',
   icon: 'crash',
-  teaser: 'Replay an election slowly',
-  pitch: 'Kill the leader’s process, then replay the election message by message.',
+  teaser: 'Replay an election',
+  pitch: 'Kill the leader, then replay the election slowly.',
   view: 'cluster',
   manual: false,
   steps: [

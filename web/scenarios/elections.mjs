@@ -56,7 +56,7 @@ export const staleCandidate = scripted({
     choices: ['Still n1', 'n5', '*Nobody'],
     commands: ['heal'],
     facts: ['n1,n2,n3,n4 refuses n5 @3', 'n1,n2,n3,n4 follows @3', 'n5 campaigns @3'],
-    tell: ['n5 gets no vote, but its term deposes n1', 'As the leader, n5 would erase the grant of alice, so the election restriction stops it (§5.4.1). In automatic mode, Pre-Vote also keeps such a node from raising its term.'],
+    tell: ['n5 gets no vote, but its term deposes n1', 'As the leader, n5 would erase alice’s grant, so the election restriction stops it (§5.4.1). In automatic mode, Pre-Vote also keeps such a node from raising its term.'],
   }, {
     ask: ['Who holds the lease after the next election?', 'The cluster serves no client until a node with a complete log times out. n2 is such a node.'],
     choices: ['Nobody', '*alice, with the same token', 'alice, with a new token'],

@@ -57,8 +57,9 @@ const facts = {
   },
 
   rejects(node, _, history, cluster) {
-    const { rejection } = replicationOf(history, cluster)?.exchanges.find((exchange) => exchange.node === node.id) ?? {};
-    return rejection?.cause && `rejected prev ${rejection.response.log_index}, term ${rejection.response.log_term}: ${rejection.reason}`;
+    const { rejection, result } = replicationOf(history, cluster)?.exchanges.find((exchange) => exchange.node === node.id) ?? {};
+    // Once the follower has accepted a request, no further rejection can follow.
+    return result === 'accepted' && rejection?.cause && `rejected prev ${rejection.response.log_index}, term ${rejection.response.log_term}: ${rejection.reason}`;
   },
 
   installs(node, _, history, cluster) {

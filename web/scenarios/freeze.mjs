@@ -34,7 +34,7 @@ const writesBeforeWake = 3;
 export const freeze = {
   name: 'Freeze a client',
   icon: 'freeze',
-  teaser: 'See why writes need a token',
+  teaser: 'Why writes need a token',
   pitch: 'Pause a lease holder past its TTL and see its late write rejected.',
   view: 'fencing',
   steps: [

@@ -118,12 +118,11 @@ class Performance {
   }
 
   async #prepare() {
-    const { app, run, stage } = this;
+    const { app, run } = this;
     const [{ id }] = app.current().nodes.filter((node) => node.voter);
-    app.player.goLive();
     app.selectedLease = null;
     run.working(1, 'Preparing the cluster', `The scenario starts all nodes, ends all faults, and makes ${id} the leader.`);
-    await stage.restore();
+    app.player.goLive();
     await this.#begin();
     this.#expected = '';
   }
@@ -133,6 +132,7 @@ class Performance {
     const { app, stage } = this;
     const { nodes, majority } = app.current();
     const voters = nodes.filter((node) => node.voter).map(({ id }) => id);
+    await stage.restore();
     await stage.crown(voters[0]);
     const taken = await releaseLeases(app);
     const { term, lastIndex } = await stage.crown(voters[0]);
@@ -197,10 +197,10 @@ class Performance {
       const waits = step.commands[i]?.endsWith(' 504') ? 'The client is waiting for a response.' : 'The scenario is waiting for the nodes.';
       run.working(number, title, waits, { aside: this.#commands(step, 'Running', i) });
     };
+    app.player.goLive();
     working(0);
     // Until the first command, the user or another client may have changed the cluster without harm.
     if (!this.#expected) {
-      await stage.restore();
       await this.#begin();
     } else if (fingerprint(await stage.refresh()) !== this.#expected) {
       throw new ScenarioError('The cluster has been changed by hand, so the scenario has ended. Continue by hand, or start it again.');

@@ -1,13 +1,14 @@
 // Acts on a cluster in manual mode for a scripted scenario. Every action waits for its result on the nodes.
 
 import { isCut } from '../model/cluster.mjs';
+import { versionAt } from '../model/log.mjs';
 import { cut } from '../net/faults.mjs';
 import { compact, limit, timeOut } from '../net/manual.mjs';
 import { answeredVotes } from './facts.mjs';
 import { must, ScenarioError } from './guide.mjs';
 
 /** @import { App } from '../app.mjs' */
-/** @import { Cluster } from '../model/cluster.mjs' */
+/** @import { Cluster, NodeView } from '../model/cluster.mjs' */
 /** @import { Lease } from '../model/wire.mjs' */
 /** @import { Result } from '../net/api.mjs' */
 /** @import { Run } from './guide.mjs' */
@@ -23,12 +24,6 @@ const mostElections = 12;
 
 /** @param {Cluster} cluster */
 const currentLeader = ({ leader, term }) => (leader?.term === term ? leader : null);
-
-/** @param {Cluster} cluster */
-function isLevel(cluster) {
-  const leader = currentLeader(cluster);
-  return leader && cluster.nodes.every((node) => node.term === leader.term && node.lastIndex === leader.lastIndex && node.status?.applied_index === leader.lastIndex);
-}
 
 /**
  * Releases the leases that scenarios have acquired, and returns the names of the other leases under demo/.
@@ -81,7 +76,8 @@ export class Stage {
       await this.refresh();
       const cluster = await this.run.until('the logs to agree', () => {
         const now = this.app.current();
-        return (!currentLeader(now) || isLevel(now)) && now;
+        const newest = currentLeader(now);
+        return (!newest || now.nodes.every((node) => node.term === newest.term && node.lastIndex === newest.lastIndex && this.#hasApplied(node))) && now;
       });
       const leader = currentLeader(cluster);
       if (leader?.id === wanted) return leader;
@@ -180,7 +176,16 @@ export class Stage {
    * @param {string} id
    */
   #ready(id) {
-    return this.run.until(`${id} to apply its log`, () => this.app.current().nodes.some((node) => node.id === id && node.status?.applied_index === node.lastIndex));
+    return this.run.until(`${id} to apply its log`, () => this.app.current().nodes.some((node) => node.id === id && this.#hasApplied(node)));
+  }
+
+  /**
+   * Reports whether a node has applied its whole log. A change of members does not raise the applied index.
+   * @param {NodeView} node
+   */
+  #hasApplied({ id, status, commit, lastIndex }) {
+    const log = this.app.history.nodes.get(id)?.log;
+    return status?.applied_index === lastIndex || (commit === lastIndex && log && versionAt(log, lastIndex, Infinity)?.kind === 'configuration');
   }
 
   /**

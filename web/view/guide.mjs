@@ -73,6 +73,12 @@ export function guideBar(app) {
     picksOf(app).map((pick) => h('button.pick', { type: 'button', onclick: pick.onclick }, pickContent(pick, pick.teaser), h('span.btn.square.push', null, icon('play')))));
 }
 
+/**
+ * A long command wraps only between its words.
+ * @param {string} line
+ */
+const shellCommand = (line) => h('code', null, line.split(' ').map((word, i) => [i > 0 && ' ', h('span', null, word)]));
+
 /** @param {Run} run */
 function currentStep(run) {
   const { scenario: { name, steps, manual }, choices, prediction, aside } = run;
@@ -93,7 +99,7 @@ function currentStep(run) {
           prediction.right ? 'Your prediction was right.' : `You predicted “${prediction.text}”.`),
         !manual && iconButton('close', 'End scenario', () => run.end()))),
     aside && h('div.aside', null, h('h3', null, aside.title),
-      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? h('code', null, line) : line)))));
+      h('ul', null, aside.lines.map((line, i) => h('li', { class: i === aside.current && 'on' }, aside.code ? shellCommand(line) : line)))));
 }
 
 /**

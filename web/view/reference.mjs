@@ -55,8 +55,8 @@ export function referenceView({ cluster: { heartbeatTimeout } }) {
         h('span.legend.push.wide', null, keys.map(([key, action]) => h('span', null, h('kbd', null, key), action)))),
       h('div.samples', null, figures.map((figure) => {
         const node = { id: 'n1', ...figure };
-        const shape = at(78, 58, [drawFigure(node, 35), drawLabel(node, 40, 'below', 15)], termClass(figure.term));
-        return drawing(156, 162, shape, { role: 'img', 'aria-label': `${figure.title}: ${figure.note}` });
+        const shape = at(75, 58, [drawFigure(node, 35), drawLabel(node, 40, 'below', 15)], termClass(figure.term));
+        return drawing(150, 162, shape, { role: 'img', 'aria-label': `${figure.title}: ${figure.note}` });
       })),
       h('div.samples', null,
         /** @type {Glyph[]} */ (Object.keys(glyphNames)).map((kind) => sample(drawing(60, 58, at(30, 32, glyph(kind, '12'), 't3', 1.2)), glyphNames[kind])),

@@ -273,7 +273,7 @@ export function logCell({ x, y, width, height }, { term, kind, uncommitted, high
     uncommitted
       ? rect(1, 1, width - 2, height - 2, 5, 'fill-card stroke-solid', stroke(1.6, '4 3'))
       : rect(0, 0, width, height, 5, highlighted ? 'fill-solid' : 'fill-tint'),
-    text(width / 2, height * (labelled ? 0.32 : 0.5), term, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45)) : 14),
+    text(width / 2, height * (labelled ? 0.32 : 0.5), term, `middle bold ${ink}`, labelled ? round(Math.min(24, height * 0.45, term < 10 ? Infinity : width * 0.27)) : 14),
     labelled && fittedText(width / 2, height * 0.74, kindLabel(kind), `middle medium ${ink}`, height > 41 && width > 53 ? 13 : 12, width - 3),
   ], termClass(term));
 }

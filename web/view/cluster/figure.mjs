@@ -96,7 +96,7 @@ export function drawFigure({ id, term, title, timer, votes = 0, needed = 1 }, ra
   /** @type {(idClass: string, termClass: string) => Child} */
   const name = (idClass, termClass) => [
     text(0, term ? -radius * 0.18 : 0, shortID, `middle bold ${idClass}`, Math.min(radius * 0.72, (radius * 2.9) / shortID.length)),
-    term > 0 && text(0, radius * 0.44, `term ${term}`, `middle semibold ${termClass}`, Math.max(radius < 27 ? 10 : 11.5, radius * 0.37)),
+    term > 0 && text(0, radius * 0.44, `term ${term}`, `middle semibold ${termClass}`, Math.max(radius < 27 ? 10 : 11.5, radius * (term < 10 ? 0.37 : 0.33))),
   ];
   /** @type {(symbol: Child, classes: string) => Child} */
   const badge = (symbol, classes) => at(ring * 0.72, -ring * 0.72, [circle(0, 0, 14, `${classes} stroke-card`, stroke(3)), symbol]);

@@ -252,7 +252,7 @@ function drawCell({ cellOf, lease, cell: chosen, select }, node, index, box) {
   cell.term
     ? logCell(box, { ...cell, highlighted: index === lease?.token && !cell.conflicts })
     : [rect(x, y, width, height, 5, 'fill-pick'), text(x + width / 2, y + height / 2, '?', 'middle semibold fill-ink-3', 15)],
-  cell.conflicts && conflictMark(x + width - 8, y + 6),
+  cell.conflicts && (width < 54 ? at(x + width - 5, y + 5, conflictMark(0, 0), '', 0.85) : conflictMark(x + width - 8, y + 6)),
   selected && selection(box));
 }
 

@@ -22,6 +22,7 @@ import { drawFigure, drawLabel, figureOf } from './figure.mjs';
  * @property {number} height
  * @property {boolean} narrow
  * @property {boolean} first Whether this is the first visit, which gets more explanations.
+ * @property {boolean} guided Whether a scenario is running, so that the user needs no other advice.
  * @property {string} open The node whose menu is open, or ''.
  * @property {((id: string) => void) | null} choose Opens the menu of a node. It is null during a replay.
  */
@@ -86,7 +87,7 @@ function groupBox({ nodes, groups, majority, manual }, i, box, next) {
   const [title, detail] = votes >= majority
     ? ['Majority', `${votes} of ${nodes.filter((node) => node.voter).length}, can ${leaderless ? 'elect' : 'commit'}`]
     : ['Minority', 'no quorum'];
-  const roomy = textWidth(`${title}: ${detail}`, 13) < box.width;
+  const roomy = textWidth(`${title}: ${detail}`, 13.5) < box.width - 8;
   const tooth = (box.height / 32).toFixed(2);
   return [
     rect(box.x, box.y, box.width, box.height, 10, 'fill-sunk'),
@@ -209,9 +210,9 @@ function captions({ arrangement: { places, radius, boxes }, width, narrow, first
  * Explains the symbols that matter in the current state of the cluster.
  * @param {Diagram} diagram
  */
-function legend({ cluster, first, choose }) {
+function legend({ cluster, first, guided, choose }) {
   const { nodes, term, lab, manual } = cluster;
-  const advice = choose && manualAdvice(cluster);
+  const advice = choose && !guided && manualAdvice(cluster);
   if (advice) return h('div.legend.advice', null, h('p', null, advice));
   const hasRole = (/** @type {string} */ role) => nodes.some((node) => isUp(node) && node.role === role);
   /** @type {Glyph[]} */

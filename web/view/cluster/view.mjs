@@ -41,11 +41,11 @@ function cache() {
  */
 function sizesOf({ narrow, width, height }, nodes, first, scripted) {
   const rows = Math.max(nodes, 3);
-  if (narrow) return { map: [Math.min(width, 440), nodes > 3 ? 376 : 330], logs: [width - 24, rows * 42], time: [width - 24, 61 + rows * 27], rows: '' };
+  if (narrow) return { map: [Math.min(width, 440), nodes > 3 ? 376 : 350], logs: [width - 24, rows * 42], time: [width - 24, 61 + rows * 27], rows: '' };
   const more = Math.max(0, nodes - 5);
   const spare = Math.min(160, height - 820) / 2;
   const welcoming = nodes <= 3 ? [164, 262, 156, 202] : [138, 288, 156, 202];
-  const [guide, logs, list, time] = first ? welcoming : scripted ? [142, 304, 136, 202] : [68, 318, 146, 252];
+  const [guide, logs, list, time] = first ? welcoming : scripted ? [142, 298, 146, 198] : [68, 318, 146, 252];
   const [logsHeight, timeHeight] = [logs + spare + more * 34, time + spare + more * 22];
   return {
     map: [520, logsHeight + 12 + list - 36],
@@ -159,7 +159,9 @@ export class ClusterView {
       : { x: place.x + arrangement.radius + 27, y: place.y - 52 });
     const moving = player.live && reducedMotion.matches ? [] : liveFlights(player.shown, cluster);
     const flights = player.recording ? recordedFlights(player.recording, cluster) : moving;
-    const diagram = { cluster, flights, arrangement, width, height, narrow: app.layout.narrow, first, open: this.#open, choose: player.live ? choose : null };
+    const diagram = {
+      cluster, flights, arrangement, width, height, narrow: app.layout.narrow, first, guided: Boolean(app.run), open: this.#open, choose: player.live ? choose : null,
+    };
     return nodesCard(diagram, node && corner && nodeMenu(app, node, corner, close));
   }
 
