@@ -196,23 +196,24 @@ func entryDetails(e wire.LogEntry) string {
 			parts = append(parts, name+"="+printable(value))
 		}
 	}
-	addIndex := func(name string, index uint64) {
-		if index != 0 {
-			add(name, number(index))
+	addNumber := func(name string, n uint64) {
+		if n != 0 {
+			add(name, number(n))
 		}
 	}
 	add("name", e.Name)
 	add("register", e.Register)
 	add("holder", e.Holder)
-	addIndex("token", e.Token)
+	addNumber("token", e.Token)
 	add("lease", e.Lease)
-	addIndex("renewal", e.Renewal)
-	addIndex("of_term", e.OfTerm)
+	addNumber("renewal", e.Renewal)
+	addNumber("of_term", e.OfTerm)
+	addNumber("slots", uint64(e.Slots))
 	add("ttl", millis(e.TTLMillis).String())
 	add("wait", millis(e.WaitMillis).String())
 	add("lock_delay", millis(e.LockDelayMillis).String())
 	add("request_id", e.RequestID)
-	addIndex("place", e.Place)
+	addNumber("place", e.Place)
 	add("reason", e.Reason)
 	add("by", e.By)
 	if e.Value != nil {
@@ -221,6 +222,7 @@ func entryDetails(e wire.LogEntry) string {
 	if e.Reclaim {
 		add("reclaim", "true")
 	}
+	addNumber("reclaim_token", e.ReclaimToken)
 	if e.Node != nil {
 		add("node", e.Node.ID+" at "+e.Node.Address)
 	}

@@ -211,6 +211,7 @@ func TestEntryDetails(t *testing.T) {
 			wire.LogEntry{Kind: "acquire", Name: "a", Holder: "h", RequestID: "r", TTLMillis: 1000, WaitMillis: 2000, LockDelayMillis: 3000},
 			"name=a holder=h ttl=1s wait=2s lock_delay=3s request_id=r",
 		},
+		{wire.LogEntry{Name: "a", Slots: 3, Reclaim: true, ReclaimToken: 7}, "name=a slots=3 reclaim=true reclaim_token=7"},
 		{wire.LogEntry{Kind: "abandon", Name: "a", Holder: "h", RequestID: "r", Place: 8, Reason: "its wait was over"}, "name=a holder=h request_id=r place=8 reason=its wait was over"},
 		{wire.LogEntry{Kind: "revoke", Name: "a", Token: 8, Reason: "stuck"}, "name=a token=8 reason=stuck"},
 		{wire.LogEntry{Kind: "reopen", Name: "a", Token: 8}, "name=a token=8"},

@@ -77,10 +77,11 @@ func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire
 		t.row(m.ID, m.Address, m.Suffrage, responds, behind, memberNote(m, cluster.Leader))
 	}
 	t.row(faultToleranceNote(cluster))
-	if note := levelNote(cluster); note != "" {
+	nodes := p.reachableMembers(ctx, cl, cluster)
+	if note := levelNote(cluster, nodes); note != "" {
 		t.row(note)
 	}
-	for _, remark := range securityWarnings(p.reachableMembers(ctx, cl, cluster)) {
+	for _, remark := range securityWarnings(nodes) {
 		t.row(remark)
 	}
 	return t.flush()
@@ -110,11 +111,17 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 	return m.Waiting
 }
 
-// levelNote lists the level of each member if some member does not support slots.
-func levelNote(c wire.Cluster) string {
+// levelNote lists the level of each member if some member does not support slots. An older leader
+// reports no levels, so the status of a member takes precedence over the leader's report.
+func levelNote(c wire.Cluster, nodes []node) string {
 	var levels []string
 	lowest := lease.MaxLevel
 	for _, m := range c.Members {
+		for _, n := range nodes {
+			if n.err == nil && n.ID == m.ID {
+				m.Level = max(n.status.Level, 1)
+			}
+		}
 		if m.Level != 0 {
 			levels, lowest = append(levels, fmt.Sprintf("%s has level %d", m.ID, m.Level)), min(lowest, m.Level)
 		}

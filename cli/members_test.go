@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -24,11 +25,21 @@ func TestMembers_NoClusterYet(t *testing.T) {
 
 func TestLevelNote_AppearsOnlyDuringAnUpgrade(t *testing.T) {
 	c := wire.Cluster{Members: []wire.Member{{Node: wire.Node{ID: "n1"}, Level: 2}, {Node: wire.Node{ID: "n2"}}}}
-	if got := levelNote(c); got != "" {
+	if got := levelNote(c, nil); got != "" {
 		t.Errorf("a member that has never responded causes the note %q", got)
 	}
 	c.Members[1].Level = 1
-	if got := levelNote(c); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
+	if got := levelNote(c, nil); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
+		t.Errorf("the note is %q", got)
+	}
+}
+
+// The leader is usually upgraded last, and an older leader reports no levels.
+func TestLevelNote_AppearsUnderAnOlderLeader(t *testing.T) {
+	upgraded, leader, down := wire.Node{ID: "n1"}, wire.Node{ID: "n2"}, wire.Node{ID: "n3"}
+	c := wire.Cluster{Members: []wire.Member{{Node: upgraded}, {Node: leader}, {Node: down}}}
+	nodes := []node{{Node: upgraded, status: wire.Status{Level: 2}}, {Node: leader}, {Node: down, err: errors.New("timeout")}}
+	if got := levelNote(c, nodes); !strings.HasPrefix(got, "n1 has level 2, n2 has level 1; ") {
 		t.Errorf("the note is %q", got)
 	}
 }

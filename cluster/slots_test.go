@@ -116,6 +116,22 @@ func TestSlots_AnExpiredSlotBlocksAWriterForItsLockDelay(t *testing.T) {
 	})
 }
 
+func TestSlots_GaugesCountASharedLeaseOnlyByItsSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(t, 3, clustertest.Options{}).Leader()
+		mustAcquire(t, n, slotRequest("alice", 2))
+		crashed := slotRequest("bob", 2)
+		crashed.TTL, crashed.LockDelay = time.Second, 2*time.Second
+		mustAcquire(t, n, crashed)
+		for _, want := range []struct{ held, cooling int }{{2, 0}, {1, 1}, {1, 0}} {
+			if g := n.Gauges(); g.Held != want.held || g.Cooling != want.cooling {
+				t.Errorf("the gauges show %d held and %d cooling, want %d and %d", g.Held, g.Cooling, want.held, want.cooling)
+			}
+			time.Sleep(2 * time.Second)
+		}
+	})
+}
+
 func TestSlots_AReclaimWithATokenReplacesOnlyThatSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(t, 3, clustertest.Options{}).Leader()

@@ -308,7 +308,7 @@ type Gauges struct {
 func (n *Node) Gauges() Gauges {
 	g := Gauges{Serves: n.leading.Load().isServing(), MaxStateBytes: n.cfg.MaxStateBytes}
 	n.machine.View(func(t *lease.Table) {
-		g.Held, g.Cooling, g.Waiters, g.Registers = t.Held(), t.Len()-t.Held(), t.Waiters(), t.Registers()
+		g.Held, g.Cooling, g.Waiters, g.Registers = t.Held(), t.Cooling(), t.Waiters(), t.Registers()
 		g.Applied, g.StateBytes = t.Applied().Index, t.Usage().Bytes
 	})
 	g.Clients, g.Nodes = n.transport.Connections()

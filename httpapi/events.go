@@ -155,7 +155,7 @@ func (sub *subscription) sendPage(out *stream, page fsm.EventPage, heartbeatDue 
 // change always matches, because it restarts the TTL of every lease.
 //
 // Subscribers that receive all events of an entry share one encoding. That is the usual case,
-// because only an entry that renews many leases has events for more than one name.
+// because only an entry that renews many leases or involves slots has events for more than one name.
 func (sub *subscription) frames(e *fsm.EventEntry) []byte {
 	if sub.prefix == "" {
 		return e.Encoded(eventFrames)

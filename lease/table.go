@@ -49,6 +49,7 @@ type Result struct {
 type Table struct {
 	leases    leaseTree
 	held      int // number of leases that are held
+	cooling   int // number of leases that are in a lock delay
 	waiters   waitQueue
 	registers btree.Map[string, *Register]
 	ended     endedRing
@@ -90,6 +91,9 @@ func (t *Table) Len() int { return t.leases.Len() }
 
 // Held returns the number of leases that are held.
 func (t *Table) Held() int { return t.held }
+
+// Cooling returns the number of leases that are in a lock delay.
+func (t *Table) Cooling() int { return t.cooling }
 
 // Waiters returns the total number of waiters in all queues.
 func (t *Table) Waiters() int { return t.waiters.byPlace.Len() }
@@ -153,11 +157,17 @@ func (t *Table) put(l *Lease) {
 	}
 	t.hash += stateHash(updated.hash) - stateHash(old.hash)
 	t.bytes += l.size() - old.size()
-	if old.State() == Held {
-		t.held--
-	}
-	if l.State() == Held {
-		t.held++
-	}
+	t.count(old.State(), -1)
+	t.count(l.State(), +1)
 	t.requests.update(old.Lease, l)
+}
+
+// count adds n to the number of leases in a state.
+func (t *Table) count(s State, n int) {
+	switch s {
+	case Held:
+		t.held += n
+	case Cooling:
+		t.cooling += n
+	}
 }
