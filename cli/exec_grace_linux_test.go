@@ -67,7 +67,7 @@ func inGrace(t *testing.T, s *server, command string, ttl time.Duration) (*proce
 func TestExec_RenewsDuringGracePeriod(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
-	const ttl = 3 * time.Second
+	const ttl = 5 * time.Second
 	p, daemon := inGrace(t, s, "exec", ttl)
 	p.signal(t, syscall.SIGHUP) // a request to reload does not end the grace period
 	elapse(ttl + time.Second)
@@ -83,7 +83,6 @@ func TestExec_RenewsDuringGracePeriod(t *testing.T) {
 
 func TestExec_GracePeriodIsCutShort(t *testing.T) {
 	t.Parallel()
-	const ttl = 4 * time.Second
 	type scene struct {
 		*testing.T
 		*process
@@ -114,12 +113,20 @@ func TestExec_GracePeriodIsCutShort(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := alone(t)
+			ttl := time.Hour
+			if tt.code == exitLost {
+				ttl = 4 * time.Second
+			}
 			p, daemon := inGrace(t, s, tt.command, ttl)
 			tt.event(scene{t, p, s})
-			for deadline := time.Now().Add(ttl); alive(daemon); elapse(5 * time.Millisecond) {
+			deadline := soon()
+			if tt.code == exitLost {
+				deadline = time.Now().Add(ttl)
+			}
+			for ; alive(daemon); elapse(5 * time.Millisecond) {
 				if time.Now().After(deadline) {
 					signalAll(syscall.SIGKILL, daemon)
-					t.Fatal("the daemon has outlived the lease")
+					t.Fatal("the daemon was not killed in time")
 				}
 			}
 			_ = p.cmd.Process.Signal(syscall.SIGCONT)
@@ -141,4 +148,17 @@ func TestExec_GracePeriodFollowsASignal(t *testing.T) {
 	if code, out := p.code(t), p.allGone(t, soon()); code != 143 || out != "complete\n" || p.stderr.String() != "" {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, out, p.stderr.String())
 	}
+}
+
+func TestExec_InterruptedGracePeriodIsNotASuccess(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	const script = `COMMAND=$$ sh -c '` + afterCommand + `sleep 1; echo up; exec sleep 100' &`
+	p := launch(t, s.address, "exec", "--grace", "1h", "a", "--", "sh", "-c", script)
+	p.line(t)
+	signalAll(syscall.SIGTERM, -p.cmd.Process.Pid) // this ends the remaining process directly
+	if code := p.code(t); code != 143 {
+		t.Errorf("exit code %d, stderr %q", code, p.stderr.String())
+	}
+	s.wasReleased(t, "a")
 }

@@ -39,6 +39,16 @@ func TestJob_WakesWhenTermIsDue(t *testing.T) {
 	})
 }
 
+func TestJob_KillsRemainingProcessesAtTheEarliestDueTime(t *testing.T) {
+	now := time.Now()
+	for due, want := range map[time.Duration]time.Duration{time.Hour: killDelay, time.Millisecond: time.Millisecond} {
+		j := &job{grace: time.Hour, endTime: now, killAt: now.Add(due)}
+		if j.enforceGrace(now, now); j.killAt.Sub(now) != want {
+			t.Errorf("KILL was due in %v and is now due in %v, want %v", due, j.killAt.Sub(now), want)
+		}
+	}
+}
+
 // The guard's clock jumps over the deadline while its timers stand still, as after a suspension.
 func TestGuard_NoticesASuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

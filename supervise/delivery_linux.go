@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,11 +16,11 @@ import (
 // deliveryTimeout bounds awaitDelivery, in case a thread of this process never sleeps.
 const deliveryTimeout = 2 * time.Second
 
-// awaitDelivery returns when Go's signal handler has run for a sig that was sent to this process
+// awaitDelivery returns when Go's signal handler has run for each signal that was sent to this process
 // before the call. Such a signal is first pending, and is then taken by a thread, which does not
-// sleep until the handler has returned. It therefore suffices to see that the signal is not pending,
+// sleep until the handler has returned. It therefore suffices to see that no signal is pending,
 // and afterwards to see each other thread asleep once.
-func awaitDelivery(sig syscall.Signal) {
+func awaitDelivery() {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	end := time.Now().Add(deliveryTimeout)
@@ -31,7 +32,7 @@ func awaitDelivery(sig syscall.Signal) {
 	}
 	waitWhile(func() bool {
 		pending, _ := strconv.ParseUint(statusField("/proc/self", "ShdPnd"), 16, 64)
-		return pending&(1<<(sig-1)) != 0
+		return slices.ContainsFunc(slices.Concat(StopSignals, forwarded), func(sig syscall.Signal) bool { return pending&(1<<(sig-1)) != 0 })
 	})
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {

@@ -34,23 +34,29 @@ import (
 //   - A signal to the whole group ends the command, and the guard's report reaches exec before
 //     exec's own copy of the signal. That signal must not also end the grace period, so for
 //     repeatWindow after the report, only a signal that was sent to exec alone can do that.
+//   - A signal to the whole group ends the remaining processes during the grace period, and the
+//     guard's report again arrives first. The job must not count as a success, so after a job that
+//     has used its grace period, exec checks for its own copy.
+//   - Exec forwards a signal to a command that has just exited. The guard reports that the signal
+//     has missed the command, and the signal then ends the grace period.
 
-// killDelay is the time between the TERM at the end of the grace period and the KILL.
+// killDelay is the longest time for which a terminating job continues after the command has exited.
+// It also applies after a revoke, when the lease may already have another holder.
 const killDelay = 2 * time.Second
 
-// endsGrace reports whether sig ends the grace period now. HUP does not, because it may be a request
+// endsGrace reports whether sig ends a grace period. HUP does not, because it may be a request
 // to reload.
-func (j *job) endsGrace(sig syscall.Signal) bool {
-	return j.ended() && (sig == syscall.SIGINT || sig == syscall.SIGTERM || sig == syscall.SIGQUIT)
+func endsGrace(sig syscall.Signal) bool {
+	return sig == syscall.SIGINT || sig == syscall.SIGTERM || sig == syscall.SIGQUIT
 }
 
 // enforceGrace terminates the job if its grace period has ended. It returns the earlier of next and
 // the time at which it must be called again.
 func (j *job) enforceGrace(now, next time.Time) time.Time {
-	if !j.ended() || !j.killAt.IsZero() {
+	if !j.ended() {
 		return next
 	}
-	if end := j.endTime.Add(j.grace); now.Before(end) {
+	if end := j.endTime.Add(j.grace); j.killAt.IsZero() && now.Before(end) {
 		return earlier(end, next)
 	}
 	j.terminate(now.Add(killDelay))
@@ -62,6 +68,19 @@ func (j *job) interrupt(sig syscall.Signal) {
 	if j.killAt.IsZero() {
 		j.interrupted = sig
 		j.terminate(time.Now().Add(killDelay))
+	}
+}
+
+// lingered reports whether other processes outlived the command by more than a moment.
+func (j *job) lingered() bool { return j.ended() && j.killed.Sub(j.endTime) > repeatWindow }
+
+// awaitInterrupt records a signal that may have ended the remaining processes directly.
+func (j *job) awaitInterrupt(signals *Signals, arriving <-chan syscall.Signal) {
+	signals.flush()
+	for len(arriving) > 0 {
+		if sig := <-arriving; endsGrace(sig) {
+			j.interrupted = sig
+		}
 	}
 }
 

@@ -60,8 +60,8 @@ func (g *guard) waitForOrphans() {
 	}
 }
 
-// awaitDelivery cannot see the signals that are pending, so only groupDelay allows for them.
-func awaitDelivery(syscall.Signal) {}
+// awaitDelivery cannot see the signals that are pending on these systems.
+func awaitDelivery() {}
 
 // signalGroup sends a signal to the group, and to the command if it has left it.
 func (g *guard) signalGroup(sig syscall.Signal) {

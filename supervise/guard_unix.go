@@ -163,13 +163,17 @@ func (g *guard) handleOrders(orders <-chan message, deadline time.Duration, now 
 			if !more {
 				return
 			}
+			sig := syscall.Signal(order.number)
 			switch order.word {
 			case orderUntil:
 				deadline = time.Duration(order.number)
 			case orderForward:
-				g.signalGroup(syscall.Signal(order.number))
+				if closed(g.ended) && endsGrace(sig) {
+					message{word: reportMissed, number: order.number}.send(g.reports)
+				} else {
+					g.signalGroup(sig)
+				}
 			case orderAll:
-				sig := syscall.Signal(order.number)
 				if sig == syscall.SIGTERM && closed(g.ended) {
 					message{word: reportLeft, text: describe(g.processes())}.send(g.reports)
 				}

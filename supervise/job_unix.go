@@ -76,7 +76,7 @@ func run(l *client.Lease, signals *Signals, command []string, grace time.Duratio
 	}
 	defer j.close()
 	j.grace = grace
-	result := j.wait(arriving)
+	result := j.wait(signals, arriving)
 	if result.Lost != nil || result.CutOff != "" {
 		terminal.restore()
 	}
@@ -85,7 +85,7 @@ func run(l *client.Lease, signals *Signals, command []string, grace time.Duratio
 
 // wait waits for the end of the command and of all that it has started, and ends them in
 // time if the lease is lost.
-func (j *job) wait(arriving <-chan syscall.Signal) Result {
+func (j *job) wait(signals *Signals, arriving <-chan syscall.Signal) Result {
 	started, leaseOver, reports := time.Now(), j.lease.Done(), j.reports
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -102,7 +102,8 @@ func (j *job) wait(arriving <-chan syscall.Signal) Result {
 			switch {
 			case time.Since(started) < repeatWindow:
 				j.forward(sig) // the group may have got it before the command was there
-			case j.endsGrace(sig) && time.Since(j.endTime) > repeatWindow:
+			case j.ended() && endsGrace(sig) && time.Since(j.endTime) > repeatWindow:
+				j.interrupted = sig
 				j.forward(sig) // it makes no difference who else has received it
 			default:
 				j.askMonitor(sig)
@@ -122,6 +123,9 @@ func (j *job) wait(arriving <-chan syscall.Signal) Result {
 			break
 		}
 		timer.Reset(time.Until(next))
+	}
+	if j.lingered() && j.killAt.IsZero() {
+		j.awaitInterrupt(signals, arriving)
 	}
 	return j.result()
 }
@@ -163,6 +167,9 @@ func (j *job) record(report message) {
 	case reportEnded:
 		j.endTime, j.status = time.Now(), syscall.WaitStatus(report.number)
 		return
+	case reportMissed:
+		j.interrupt(syscall.Signal(report.number))
+		return
 	case reportLeft:
 		j.left = report.text
 		return
@@ -187,7 +194,7 @@ func (j *job) result() Result {
 		j.lost = j.renewalError() // this process was stopped or starved meanwhile
 	}
 	result := Result{Status: StatusOf(j.status), Lost: j.lost, Gone: j.gone, CutOff: j.cutOff()}
-	if result.Code == 0 && j.interrupted != 0 && result.CutOff != "" {
+	if result.Code == 0 && j.interrupted != 0 && (result.CutOff != "" || j.lingered()) {
 		// An interrupted job has not succeeded, and Control-C must abort the caller's script.
 		result.Status = Status{Code: ExitSignal + int(j.interrupted), Signal: j.interrupted}
 	}
@@ -199,7 +206,8 @@ func (j *job) askMonitor(sig syscall.Signal) {
 	message{word: askAlone, number: int64(sig)}.offer(j.questions)
 }
 
-// forward sends a signal on to the command, or ends the grace period if the command has exited.
+// forward sends a signal on to the command. If the command has exited, the guard may report the
+// signal back instead, so that it ends the grace period.
 func (j *job) forward(sig syscall.Signal) {
 	if sig == syscall.SIGINT || sig == syscall.SIGTERM {
 		switch now := time.Now(); {
@@ -211,10 +219,6 @@ func (j *job) forward(sig syscall.Signal) {
 			j.kill()
 			return
 		}
-	}
-	if j.endsGrace(sig) {
-		j.interrupt(sig)
-		return
 	}
 	j.order(orderForward, int64(sig))
 	if slices.Contains(StopSignals, sig) {

@@ -36,6 +36,7 @@ const (
 	reportFailed   = "failed"   // the command cannot be run: exit code and why
 	reportLate     = "late"     // the time has come, all is being killed
 	reportEnded    = "ended"    // the command has ended: its wait status
+	reportMissed   = "missed"   // signal number came after the command's exit, and should end the grace period
 	reportLeft     = "left"     // text names the processes that outlived the command and are now sent TERM
 	reportFinished = "finished" // every process has ended without a KILL
 

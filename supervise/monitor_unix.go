@@ -4,8 +4,6 @@ package supervise
 
 import (
 	"os"
-	"os/signal"
-	"slices"
 	"syscall"
 	"time"
 )
@@ -17,19 +15,17 @@ const groupDelay = 20 * time.Millisecond
 
 // monitor is the helper process between exec and the guard.
 type monitor struct {
-	signals  chan os.Signal
-	received map[os.Signal]time.Time // when each came last
+	signals  *Signals
+	arriving <-chan syscall.Signal
+	received map[syscall.Signal]time.Time // when each came last
 }
 
 // Monitor is the main function of the monitor process, and returns the status with which that
 // process should end. args are the arguments from the job.
 func Monitor(signals *Signals, args []string) (Status, error) {
 	signals.Forward()
-	// The monitor has its own channel, because it could not tell whether a signal is still on its
-	// way through the goroutine of Signals.
-	m := &monitor{make(chan os.Signal, 16), make(map[os.Signal]time.Time)}
-	notify(m.signals, slices.Concat(StopSignals, forwarded)...)
-	if _, err := signals.jobStarts(); err != nil {
+	arriving, err := signals.jobStarts()
+	if err != nil {
 		return Status{}, err
 	}
 	pipes, command, err := helperArguments(args, 3)
@@ -52,6 +48,7 @@ func Monitor(signals *Signals, args []string) (Status, error) {
 		defer close(ended)
 		_ = guard.Wait()
 	}()
+	m := &monitor{signals, arriving, make(map[syscall.Signal]time.Time)}
 	m.answer(receive(pipes[0]), pipes[2], ended)
 	if killRemaining(guard.Process.Pid) {
 		message{word: reportGone}.send(pipes[2])
@@ -68,7 +65,7 @@ func Monitor(signals *Signals, args []string) (Status, error) {
 func (m *monitor) answer(questions <-chan message, reports *os.File, ended <-chan struct{}) {
 	for {
 		select {
-		case sig := <-m.signals:
+		case sig := <-m.arriving:
 			m.received[sig] = time.Now()
 		case question, more := <-questions:
 			if !more {
@@ -83,21 +80,16 @@ func (m *monitor) answer(questions <-chan message, reports *os.File, ended <-cha
 	}
 }
 
-// receives reports whether this process has just received sig too. On a busy machine the signal can
-// take any time to reach the channel, so receives waits for each step of the delivery.
+// receives reports whether this process has just received sig too.
 func (m *monitor) receives(sig syscall.Signal) bool {
 	if time.Since(m.received[sig]) <= repeatWindow {
 		return true
 	}
 	asked := time.Now()
 	time.Sleep(groupDelay)
-	awaitDelivery(sig)
-	// Stop returns only after the signals that Go's handler has seen are in their channels.
-	barrier := make(chan os.Signal, 1)
-	signal.Notify(barrier, sig)
-	signal.Stop(barrier)
-	for len(m.signals) > 0 {
-		m.received[<-m.signals] = time.Now()
+	m.signals.flush()
+	for len(m.arriving) > 0 {
+		m.received[<-m.arriving] = time.Now()
 	}
 	return m.received[sig].After(asked)
 }

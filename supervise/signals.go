@@ -58,14 +58,18 @@ func NewSignals(ctx context.Context) (context.Context, *Signals) {
 
 // Catch starts handling the signals of this process.
 func (s *Signals) Catch() {
-	notify(s.arriving, StopSignals...)
+	s.notify(StopSignals...)
 	if quit.Release() {
 		s.arriving <- syscall.SIGQUIT
 	}
 	s.catches, s.terminal = true, hasTerminal()
 	go func() {
 		for sig := range s.arriving {
-			s.Handle(sig.(syscall.Signal))
+			if reached, ok := sig.(marker); ok {
+				close(reached)
+			} else {
+				s.Handle(sig.(syscall.Signal))
+			}
 		}
 	}()
 	// Who writes to a pipe that nobody reads gets an error, and goes on without a log, or
@@ -74,13 +78,19 @@ func (s *Signals) Catch() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }
 
-func notify(to chan<- os.Signal, all ...syscall.Signal) {
+func (s *Signals) notify(all ...syscall.Signal) {
 	for _, sig := range all {
 		if !signal.Ignored(sig) { // as under nohup, or in a job that a script runs in the background
-			signal.Notify(to, sig)
+			signal.Notify(s.arriving, sig)
 		}
 	}
 }
+
+// marker is a value in the channel of arriving signals that is closed when its turn has come.
+type marker chan struct{}
+
+func (marker) Signal()        {}
+func (marker) String() string { return "marker" }
 
 // Handle reacts to a signal that has arrived.
 func (s *Signals) Handle(sig syscall.Signal) {
@@ -126,7 +136,7 @@ func (s *Signals) forward(more ...syscall.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forwards = true
-	notify(s.arriving, more...)
+	s.notify(more...)
 }
 
 // jobStarts returns the signals for a job that is about to be started. It refuses if a
