@@ -63,7 +63,7 @@ func (r *run) explain(o *history.Operation) string {
 	case history.ReadValue:
 		return wrongRegister(o, r.replay.register(o.Register, o.Answer.Index))
 	case history.Lookup:
-		return wrongLookup(o, r.replay.lease(o.Name, o.Answer.Index))
+		return wrongLookup(o, r.replay.withSlots(o.Name, o.Answer.Index))
 	}
 	if r.refusedWithoutEntry(o) {
 		if o.Guard == "" || r.replay.lease(o.Guard, o.Answer.Index).Live(o.Token) != nil {
@@ -106,8 +106,8 @@ func resultFor(o *history.Operation, s *step) (res lease.Result, own bool) {
 // must refer either to the entry that made the grant, which may be the entry that ended the
 // previous grant, or to the acquire's own entry, which found that the grant already existed.
 func (r *run) wrongGrant(o *history.Operation, s *step, own bool) string {
-	l := s.result.Lease
-	if l.State() != lease.Held || s.result.Name != o.Name || !l.HeldBy(o.Holder, o.RequestID) {
+	l := s.result.For(leaseOf(o)).Lease
+	if l.State() != lease.Held || l.Name != leaseOf(o) || !l.HeldBy(o.Holder, o.RequestID) {
 		return fmt.Sprintf("%s was told that its request %s is granted at index %d, but the log grants it nothing", o.Client, o.RequestID, o.Answer.Index)
 	}
 	switch token := l.Grant.Token; {
@@ -120,7 +120,16 @@ func (r *run) wrongGrant(o *history.Operation, s *step, own bool) string {
 	case own && o.ReclaimToken != 0 && s.result.Ended != nil && s.result.Ended.Token != o.ReclaimToken:
 		return fmt.Sprintf("%s asked to reclaim token %d, but entry %d ended token %d", o.Client, o.ReclaimToken, o.Answer.Index, s.result.Ended.Token)
 	}
-	return wrongRemaining(o, l.Grant)
+	return cmp.Or(wrongGeneration(o, l.Grant), wrongRemaining(o, l.Grant))
+}
+
+// wrongGeneration compares the generation in a response with the grant g. Only the response for an
+// exclusive grant may omit the generation, as older servers do.
+func wrongGeneration(o *history.Operation, g *lease.Grant) string {
+	if got, want := cmp.Or(o.Answer.Generation, g.Token), cmp.Or(g.Generation, g.Token); got != want && o.Kind != history.RenewMany {
+		return fmt.Sprintf("%s was told generation %d for token %d, but the log has generation %d", o.Client, o.Answer.Generation, g.Token, want)
+	}
+	return ""
 }
 
 func wrongRemaining(o *history.Operation, g *lease.Grant) string {
@@ -138,7 +147,7 @@ func wrongDetail(o *history.Operation, res lease.Result) string {
 		if o.Answer.Token != 0 && o.Answer.Token != res.Lease.Grant.Token {
 			return fmt.Sprintf("%s renewed token %d but received token %d", o.Client, o.Token, o.Answer.Token)
 		}
-		return wrongRemaining(o, res.Lease.Grant)
+		return cmp.Or(wrongGeneration(o, res.Lease.Grant), wrongRemaining(o, res.Lease.Grant))
 	case history.Release, history.Revoke:
 		if o.Answer.Already != res.Already {
 			return fmt.Sprintf("%s was told already %t at index %d, but the log says %t", o.Client, o.Answer.Already, o.Answer.Index, res.Already)
@@ -187,15 +196,22 @@ func wrongRefusal(o *history.Operation, s *step, res lease.Result, own bool) str
 }
 
 func wrongLease(o *history.Operation, l *lease.Lease) string {
-	token, holder := uint64(0), ""
-	if l.State() == lease.Held {
-		token, holder = l.Grant.Token, l.Grant.Holder
+	var want history.Answer
+	switch l.State() {
+	case lease.Held:
+		want.Token, want.Holder, want.Generation = l.Grant.Token, l.Grant.Holder, l.Grant.Generation
+	case lease.Shared:
+		want.Generation, want.SlotsHeld = l.Sharing.Generation, l.Sharing.Held
 	}
-	if o.Answer.State == string(l.State()) && o.Answer.Token == token && o.Answer.Holder == holder {
-		return ""
+	switch got := o.Answer; {
+	case got.State != string(l.State()) || got.Token != want.Token || got.Holder != want.Holder:
+		return fmt.Sprintf("%s read at index %d that %s is %s, token %d of %q; according to the log it is %s, token %d of %q", o.Client, got.Index,
+			o.Name, got.State, got.Token, got.Holder, l.State(), want.Token, want.Holder)
+	case got.Generation != want.Generation || got.SlotsHeld != want.SlotsHeld:
+		return fmt.Sprintf("%s read at index %d that %s has generation %d and %d held slots; according to the log it has generation %d and %d held slots",
+			o.Client, got.Index, o.Name, got.Generation, got.SlotsHeld, want.Generation, want.SlotsHeld)
 	}
-	return fmt.Sprintf("%s read at index %d that %s is %s, token %d of %q; according to the log it is %s, token %d of %q", o.Client, o.Answer.Index,
-		o.Name, o.Answer.State, o.Answer.Token, o.Answer.Holder, l.State(), token, holder)
+	return ""
 }
 
 func wrongRegister(o *history.Operation, reg *lease.Register) string {
@@ -209,12 +225,14 @@ func wrongRegister(o *history.Operation, reg *lease.Register) string {
 	return fmt.Sprintf("%s read a state of %s at index %d that does not match the log", o.Client, o.Register, o.Answer.Index)
 }
 
-// wrongLookup compares the response to a lookup with the holder of the lease. It describes the
-// mismatch, or returns "".
-func wrongLookup(o *history.Operation, l *lease.Lease) string {
+// wrongLookup compares the response to a lookup with the holders of the lease and its slots. It
+// describes the mismatch, or returns "".
+func wrongLookup(o *history.Operation, leases []*lease.Lease) string {
 	token := uint64(0)
-	if l.HeldBy(o.Holder, o.RequestID) {
-		token = l.Grant.Token
+	for _, l := range leases {
+		if l.HeldBy(o.Holder, o.RequestID) {
+			token = l.Grant.Token
+		}
 	}
 	if told := o.Answer.State == "granted"; told == (token != 0) && (!told || o.Answer.Token == token) {
 		return ""

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"leasehold/lease"
 	"leasehold/torture/history"
 )
 
@@ -24,6 +25,9 @@ func (c *simClient) again(history.Operation) {
 
 func (c *simClient) act() {
 	name := simNames[c.w.rng.IntN(len(simNames))]
+	if c.w.slots {
+		name = []string{"a", "a", "a~1", "a~2", "a~3"}[c.w.rng.IntN(5)]
+	}
 	op := history.Operation{Client: c.name, Name: name, Holder: c.name}
 	token, holds := c.tokens[name]
 	if !holds {
@@ -77,16 +81,26 @@ func (c *simClient) acquire(op history.Operation) {
 		op.LockDelay = c.w.between(50, 300).Truncate(time.Millisecond)
 	}
 	op.Reclaim = c.w.chance(10)
+	if c.w.slots {
+		op.Name, op.Slots = "a", c.w.rng.IntN(4)
+		if op.Reclaim { // A reclaim whose response is lost must not appear to end a grant early.
+			op.TTL, op.LockDelay = 900*time.Millisecond, 300*time.Millisecond
+		}
+	}
 	c.w.call(op, false, c.acquired)
 }
 
 func (c *simClient) acquired(o history.Operation) {
 	switch {
 	case o.Outcome == history.OK:
-		c.tokens[o.Name], c.ttls[o.Name] = o.Answer.Token, o.TTL
-		c.w.rec.Add(history.Belief{Client: c.name, Name: o.Name, Token: o.Answer.Token, From: o.Return, To: o.Return + o.TTL})
+		name := o.Name
+		if o.Answer.Slot != 0 {
+			name = lease.SlotName(name, o.Answer.Slot)
+		}
+		c.tokens[name], c.ttls[name] = o.Answer.Token, o.TTL
+		c.w.rec.Add(history.Belief{Client: c.name, Name: name, Token: o.Answer.Token, From: o.Return, To: o.Return + o.TTL})
 		if !o.Answer.Replayed && o.Wait == 0 { // no TTL is below 200 ms
-			c.w.rec.Add(history.Belief{Client: c.name, Name: o.Name, Token: o.Answer.Token, From: o.Call, To: o.Call + 180*time.Millisecond, Said: true})
+			c.w.rec.Add(history.Belief{Client: c.name, Name: name, Token: o.Answer.Token, From: o.Call, To: o.Call + 180*time.Millisecond, Said: true})
 		}
 		if c.w.chance(90) {
 			break
@@ -119,7 +133,8 @@ func (c *simClient) renewed(o history.Operation) {
 
 // write reads a counter and adds one, with a token and sometimes with its lease.
 func (c *simClient) write(op history.Operation) {
-	read := history.Operation{Client: c.name, Kind: history.ReadValue, Register: "r/" + op.Name}
+	name, _ := lease.SplitSlot(op.Name)
+	read := history.Operation{Client: c.name, Kind: history.ReadValue, Register: "r/" + name}
 	c.w.call(read, false, func(o history.Operation) {
 		if o.Outcome != history.OK {
 			c.again(o)

@@ -31,6 +31,7 @@ type simulation struct {
 	pace        int // milliseconds between the actions of a client, at most
 	snapshotAt  uint64
 	start       *history.Start // the state at that index
+	slots       bool           // most acquires request slots
 	busy        bool           // many calls: less is lost, waited for and paused, and the network is quick
 }
 
@@ -121,6 +122,9 @@ func (w *simulation) apply(c lease.Command) lease.Result {
 		w.start = &history.Start{Node: "n1", Index: e.Index, Snapshot: data.Bytes()}
 	}
 	w.arm(r.Lease)
+	for _, l := range r.Others {
+		w.arm(l)
+	}
 	for _, one := range r.Each {
 		w.arm(one.Lease)
 	}
@@ -130,10 +134,11 @@ func (w *simulation) apply(c lease.Command) lease.Result {
 	}
 	w.rec.Add(given)
 	for _, ev := range r.Events {
-		a := history.Attempt{Name: ev.Name, Holder: ev.Holder, RequestID: ev.RequestID}
+		name, _ := lease.SplitSlot(ev.Name)
+		a := history.Attempt{Name: name, Holder: ev.Holder, RequestID: ev.RequestID}
 		if (ev.Kind == lease.KindGranted && ev.Place != 0) || ev.Kind == lease.KindAbandoned {
 			for _, f := range w.waiting[a] {
-				f.endWait(r)
+				f.endWait(r.For(ev.Name))
 			}
 			delete(w.waiting, a)
 		}
@@ -161,6 +166,10 @@ func (w *simulation) arm(l *lease.Lease) {
 				w.apply(lease.Expire{Name: l.Name, Token: g.Token, Renewal: g.Renewal, Term: term})
 			}
 		})
+	case lease.Shared:
+		if l.Sharing.Ready != 0 {
+			w.after(w.between(0, 40), func() { w.apply(lease.Admit{Name: l.Name}) })
+		}
 	case lease.Cooling:
 		cool := l.Cooldown
 		w.after(cool.Delay+w.between(0, 40), func() {

@@ -82,7 +82,7 @@ func (r *run) endProofs() map[uint64]endProof {
 	}
 	tokens := make(map[string][]uint64) // the tokens of each lease, in ascending order
 	for _, g := range r.seen.grants {
-		tokens[g.attempt.Name] = append(tokens[g.attempt.Name], g.token)
+		tokens[g.name] = append(tokens[g.name], g.token)
 	}
 	before := make(map[uint64]uint64) // maps a token to the previous token of its lease
 	for _, of := range tokens {

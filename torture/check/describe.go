@@ -31,6 +31,9 @@ func requestText(o history.Operation) string {
 	s := fmt.Sprintf("%s %s", o.Kind, about)
 	if o.Kind == history.Acquire {
 		s += fmt.Sprintf(" request %s ttl %v", o.RequestID, o.TTL)
+		if o.Slots > 0 {
+			s += fmt.Sprintf(" slots %d", o.Slots)
+		}
 		if o.Wait > 0 {
 			s += fmt.Sprintf(" wait %v", o.Wait)
 		}
@@ -54,6 +57,9 @@ func answerText(o history.Operation) string {
 	}
 	if o.Answer.Token != 0 {
 		s += fmt.Sprintf(" token %d", o.Answer.Token)
+	}
+	if o.Answer.Slot != 0 {
+		s += fmt.Sprintf(" slot %d generation %d", o.Answer.Slot, o.Answer.Generation)
 	}
 	if o.Answer.Index != 0 {
 		s += fmt.Sprintf(" at index %d", o.Answer.Index)

@@ -44,11 +44,12 @@
 //
 // # Porcupine
 //
-// P5 and P5b use Porcupine to search for a linearization of each lease's calls. With the log, all
-// outcomes are known and the search is fast. Without the log, a lease may expire at any moment. The
-// model then treats a lease as expired once a client has observed that, so it never has to guess
-// (model.go). A request with an unknown outcome that appears in no response may have been granted
-// at any time after it was sent, so refusals that it could explain are not violations.
+// P5 and P5b use Porcupine to search for a linearization of the calls on each lease and its slots.
+// With the log, all outcomes are known and the search is fast. Without the log, a lease may expire
+// at any moment. The model then treats a lease as expired once a client has observed that, so it
+// never has to guess (model.go). A request with an unknown outcome that appears in no response may
+// have been granted at any time after it was sent, so refusals that it could explain are not
+// violations.
 //
 // A search that times out makes the verdict inconclusive. The timeout uses real time, so do not
 // call [Check] inside a synctest bubble.

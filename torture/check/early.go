@@ -1,10 +1,8 @@
 package check
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"leasehold/lease"
@@ -120,6 +118,7 @@ type tenure struct {
 func (r *run) checkEarlyByAnswers(f *finding) {
 	byName := make(map[string][]*tenure)
 	byToken := make(map[uint64]*tenure)
+	var all []*tenure // in the order of their tokens
 	for _, g := range r.seen.grants {
 		t := &tenure{grant: g, ttl: math.MaxInt64}
 		for _, o := range g.answers {
@@ -128,8 +127,9 @@ func (r *run) checkEarlyByAnswers(f *finding) {
 				t.kept = o
 			}
 		}
-		byName[g.attempt.Name] = append(byName[g.attempt.Name], t)
+		byName[g.name] = append(byName[g.name], t)
 		byToken[g.token] = t
+		all = append(all, t)
 	}
 	// A client sends one request both with and without reclaim, and any copy may have made the grant.
 	reclaims := make(map[history.Attempt]bool)
@@ -140,14 +140,20 @@ func (r *run) checkEarlyByAnswers(f *finding) {
 			reclaims[o.Attempt()] = true
 		}
 	}
-	for _, tenures := range byName {
-		slices.SortFunc(tenures, func(a, b *tenure) int { return cmp.Compare(a.grant.token, b.grant.token) })
-		for i := 1; i < len(tenures); i++ {
-			if before, next := tenures[i-1], tenures[i]; !reclaims[next.grant.attempt] {
+	current := make(map[string][]*tenure) // by lease: the grants that no later grant has succeeded
+	for _, next := range all {
+		g := next.grant
+		others := []*tenure{next}
+		for _, before := range current[g.attempt.Name] {
+			switch same := before.grant.name == g.name; {
+			case !same && before.grant.first.Slots != 0 && g.first.Slots != 0: // two slots
+				others = append(others, before)
+			case !same || !reclaims[g.attempt]:
 				f.checked++
 				r.succession(f, before, next)
 			}
 		}
+		current[g.attempt.Name] = others
 	}
 	r.looksAtTenures(f, byName)
 }
@@ -179,7 +185,7 @@ func (r *run) succession(f *finding, before, next *tenure) {
 	due := before.kept.Call + r.p.shortest(before.ttl) + r.p.shortest(before.delay)
 	if got := next.grant.known; got < due {
 		f.violated(newViolation(fmt.Sprintf("token %d of %s was acknowledged at %s, although token %d could not expire before %s", next.grant.token,
-			next.grant.attempt.Name, seconds(got), before.grant.token, seconds(due)), before.kept, next.grant.first))
+			next.grant.name, seconds(got), before.grant.token, seconds(due)), before.kept, next.grant.first))
 	}
 }
 
@@ -204,7 +210,7 @@ func (r *run) looksAtTenures(f *finding, byName map[string][]*tenure) {
 				last = t
 			}
 		}
-		if last == nil || last.ended || last.kept == nil || o.Answer.Token >= last.grant.token || reclaimed[holding{o.Name, last.grant.attempt.Holder}] {
+		if last == nil || last.ended || last.kept == nil || o.Answer.Token >= last.grant.token || reclaimed[holding{baseOf(o.Name), last.grant.attempt.Holder}] {
 			continue
 		}
 		f.checked++

@@ -76,8 +76,20 @@ func (f *flight) endWait(r lease.Result) {
 		o.Outcome, o.Code = history.Refused, "wait_timeout"
 	} else {
 		o.Answer.Token, o.Answer.Holder = r.Lease.Grant.Token, r.Lease.Grant.Holder
+		addSlot(&o.Answer, r.Lease)
 	}
 	f.answer(o)
+}
+
+// addSlot adds what a response says about the slots of l.
+func addSlot(a *history.Answer, l *lease.Lease) {
+	switch l.State() {
+	case lease.Held:
+		_, a.Slot = lease.SplitSlot(l.Name)
+		a.Generation = l.Grant.Generation
+	case lease.Shared:
+		a.Generation, a.SlotsHeld = l.Sharing.Generation, l.Sharing.Held
+	}
 }
 
 var simCodes = map[error]string{
@@ -100,6 +112,7 @@ func (f *flight) serve() {
 		if l.State() == lease.Held {
 			o.Answer.Token, o.Answer.Holder = l.Grant.Token, l.Grant.Holder
 		}
+		addSlot(&o.Answer, l)
 		f.answer(o)
 		return
 	case history.ReadValue:
@@ -136,12 +149,14 @@ func (f *flight) serve() {
 	case o.Kind == history.Acquire:
 		o.Answer.Token, o.Answer.Holder, o.Answer.Replayed = r.Lease.Grant.Token, r.Lease.Grant.Holder, r.Replayed
 		o.Answer.RemainingMillis = new(int64(1))
+		addSlot(&o.Answer, r.Lease)
 	case r.Ended != nil:
 		o.Answer.Already, o.Answer.EndedIndex = r.Already, r.Ended.Index
 	case o.Kind == history.Write:
 		o.Answer.HighestToken = r.Register.HighestToken
 	default:
 		o.Answer.Token = o.Token
+		addSlot(&o.Answer, r.Lease)
 	}
 	f.answer(o)
 }
@@ -173,7 +188,7 @@ func (f *flight) wait(r lease.Result) {
 func commandOf(o history.Operation) lease.Command {
 	switch o.Kind {
 	case history.Acquire:
-		return lease.Acquire{Name: o.Name, Holder: o.Holder, RequestID: o.RequestID, TTL: o.TTL, Wait: o.Wait, LockDelay: o.LockDelay, Reclaim: o.Reclaim}
+		return lease.Acquire{Name: o.Name, Holder: o.Holder, RequestID: o.RequestID, TTL: o.TTL, Wait: o.Wait, LockDelay: o.LockDelay, Reclaim: o.Reclaim, Slots: o.Slots}
 	case history.Renew:
 		return lease.Renew{Name: o.Name, Holder: o.Holder, Token: o.Token, TTL: o.TTL, Value: o.Value}
 	case history.RenewMany:

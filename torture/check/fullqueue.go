@@ -17,12 +17,13 @@ func (r *run) checkFullQueue(f *finding) {
 			continue
 		}
 		f.checked++
-		l := r.replay.lease(o.Name, o.Answer.Index)
-		if o.ReclaimToken != 0 && l.Live(o.ReclaimToken) == nil {
-			continue // the grant to reclaim has ended, so this is an ordinary acquire
-		}
-		if l.State() == lease.Held && l.Grant.Holder == o.Holder && r.hadApplied(o.Answer.Node, l.Grant.Token, o) {
-			f.violated(newViolation(fmt.Sprintf("%s holds %s under token %d but its reclaim was refused because the queue was full", o.Client, o.Name, l.Grant.Token), o).withEntries(r.entryAt(l.Grant.Token)...))
+		for _, l := range r.replay.withSlots(o.Name, o.Answer.Index) {
+			if _, slot := lease.SplitSlot(l.Name); !accepts(o.Slots, slot) || o.ReclaimToken != 0 && l.Live(o.ReclaimToken) == nil {
+				continue // the request may not reclaim this grant
+			}
+			if l.State() == lease.Held && l.Grant.Holder == o.Holder && r.hadApplied(o.Answer.Node, l.Grant.Token, o) {
+				f.violated(newViolation(fmt.Sprintf("%s holds %s under token %d but its reclaim was refused because the queue was full", o.Client, l.Name, l.Grant.Token), o).withEntries(r.entryAt(l.Grant.Token)...))
+			}
 		}
 	}
 }

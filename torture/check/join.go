@@ -35,7 +35,7 @@ type content string
 func contentOf(o *history.Operation) content {
 	switch o.Kind {
 	case history.Acquire:
-		return acquireContent(o.Name, o.Holder, o.RequestID)
+		return acquireContent(o.Name, o.Holder, o.RequestID, o.Slots)
 	case history.Renew:
 		return renewContent(lease.Renew{Name: o.Name, Holder: o.Holder, Token: o.Token, TTL: o.TTL, Value: o.Value})
 	case history.RenewMany:
@@ -58,7 +58,7 @@ func contentOf(o *history.Operation) content {
 func contentsOf(c lease.Command) []content {
 	switch c := c.(type) {
 	case lease.Acquire:
-		return []content{acquireContent(c.Name, c.Holder, c.RequestID)}
+		return []content{acquireContent(c.Name, c.Holder, c.RequestID, c.Slots)}
 	case lease.Renew:
 		return []content{renewContent(c)}
 	case lease.RenewMany:
@@ -74,11 +74,11 @@ func contentsOf(c lease.Command) []content {
 	case lease.Write:
 		return []content{writeContent(c)}
 	}
-	return nil // Lead, Expire, Reopen and Abandon come from the leader, not from a client
+	return nil // Lead, Expire, Reopen, Abandon and Admit come from the leader, not from a client
 }
 
-func acquireContent(name, holder, id string) content {
-	return content(fmt.Sprintf("acquire %q %q %q", name, holder, id))
+func acquireContent(name, holder, id string, slots int) content {
+	return content(fmt.Sprintf("acquire %q %q %q %d", name, holder, id, slots))
 }
 
 func renewContent(c lease.Renew) content {

@@ -2,6 +2,8 @@ package check
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"leasehold/lease"
@@ -11,7 +13,7 @@ import (
 // checkLate checks P9. The time limit is the TTL plus one failover. It counts from the latest of
 // three events: the last renewal, the last change of leader, and the end of the last fault. The
 // property is violated if a call that begins after the limit still finds the old grant, or if a
-// waiter receives the lease only after the limit.
+// waiter receives the lease only after the limit. A call on a shared lease observes all its slots.
 func checkLate(r *run, f *finding) {
 	f.unit = "calls that observed a grant, and expiries"
 	if r.replay == nil {
@@ -23,16 +25,41 @@ func checkLate(r *run, f *finding) {
 		if !o.Answered() || o.Name == "" || o.Kind == history.StaleGet || r.replay.at(o.Answer.Index) == nil {
 			continue
 		}
-		l := r.replay.lease(o.Name, o.Answer.Index)
-		began, span := clockOf(l)
-		if span == 0 || began == o.Answer.Index && hasOwnEntry(o) { // the lease is free, or o itself started the span
-			r.lateHandOver(f, o, l)
+		r.lateHandOver(f, o)
+		for _, l := range r.replay.withSlots(o.Name, o.Answer.Index) {
+			began, span := clockOf(l)
+			if span == 0 || began == o.Answer.Index && hasOwnEntry(o) { // the lease is shared, or o itself started the span
+				continue
+			}
+			f.checked++
+			if due := r.due(began, o.Answer.Index, span, o.Call); o.Call > due {
+				f.tooLate(newViolation(fmt.Sprintf("%s called at %s and found %s still %s, which should have ended by %s", o.Client, seconds(o.Call), l.Name, phrase(l), seconds(due)), o).
+					withEntries(r.entryAt(began)...))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.replay.slots)) {
+		r.lateAdmissions(f, name)
+	}
+}
+
+// lateAdmissions checks that the first waiter of a lease does not wait long once a slot is free for
+// it. The limit is that of a TTL of zero. rules.go checks that [lease.Sharing.Ready] is right.
+func (r *run) lateAdmissions(f *finding, name string) {
+	versions := r.replay.leases[name]
+	for i, v := range versions {
+		if readyOf(v.state) == 0 || readyOf(v.state) != v.index {
 			continue
 		}
 		f.checked++
-		if due := r.due(began, o.Answer.Index, span, o.Call); o.Call > due {
-			f.tooLate(newViolation(fmt.Sprintf("%s called at %s and found %s still %s, which should have ended by %s", o.Client, seconds(o.Call), o.Name, phrase(l), seconds(due)), o).
-				withEntries(r.entryAt(began)...))
+		end := r.replay.last
+		if n := slices.IndexFunc(versions[i:], func(next version[*lease.Lease]) bool { return readyOf(next.state) != v.index }); n >= 0 {
+			end = versions[i+n].index
+		}
+		at := r.places.notBefore(end)
+		if due := r.due(v.index, end, 0, at); at > due {
+			f.tooLate(Violation{What: fmt.Sprintf("a slot of %s was free for the first waiter from index %d, but it still waited at %s, although it should have been admitted by %s",
+				name, v.index, seconds(at), seconds(due))}.withEntries(r.entryAt(v.index)...))
 		}
 	}
 }
@@ -45,7 +72,7 @@ func (r *run) entryAt(index uint64) []history.Entry {
 }
 
 // clockOf returns the index at which a lease's TTL or lock delay began, and the length of that
-// span. It returns zeros for a free lease.
+// span. It returns zeros for a free or shared lease.
 func clockOf(l *lease.Lease) (began uint64, span time.Duration) {
 	switch l.State() {
 	case lease.Held:
@@ -77,15 +104,17 @@ func (r *run) due(began, seen uint64, span, call time.Duration) time.Duration {
 }
 
 // lateHandOver checks that a waiter that was granted the lease by an expiry received it in time.
-func (r *run) lateHandOver(f *finding, o *history.Operation, l *lease.Lease) {
+func (r *run) lateHandOver(f *finding, o *history.Operation) {
+	l := r.replay.lease(leaseOf(o), o.Answer.Index)
 	if o.Kind != history.Acquire || o.Outcome != history.OK || l.State() != lease.Held || l.Grant.Token != o.Answer.Index || o.Wait == 0 {
 		return
 	}
-	if _, expired := r.replay.at(o.Answer.Index).entry.Command.(lease.Expire); !expired {
+	expire, expired := r.replay.at(o.Answer.Index).entry.Command.(lease.Expire)
+	if !expired {
 		return
 	}
 	f.checked++
-	before := r.replay.lease(o.Name, o.Answer.Index-1)
+	before := r.replay.lease(expire.Name, o.Answer.Index-1)
 	began, span := clockOf(before)
 	if due := max(r.due(began, o.Answer.Index, span, o.Return), o.Call+r.p.Failover+r.p.Slack); o.Return > due && !r.paused(o) {
 		f.tooLate(newViolation(fmt.Sprintf("%s waited for %s and was granted at %s, although it was %s and should have ended by %s", o.Client, o.Name, seconds(o.Return), phrase(before), seconds(due)), o).

@@ -10,6 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"leasehold/lease"
 	"leasehold/torture/history"
 )
 
@@ -17,7 +18,7 @@ import (
 // even if no client was told. The trace attributes such acts to the cluster itself.
 func checkLinearLog(r *run, f *finding) {
 	f.unit = "lease operations"
-	r.search(r.traceOfLog(), model(leaseState.exact), f)
+	r.search(r.traceOfLog(), model(family.exact), f)
 }
 
 // checkLinearAnswers checks P5b, which is P5 without the log. P5b is needed because P5 trusts a log
@@ -35,10 +36,11 @@ func checkLinearAnswers(r *run, f *finding) {
 		f.note = "there are grants without a token"
 		return
 	}
-	r.search(r.traceOfAnswers(), model(leaseState.blackBox), f)
+	r.search(r.traceOfAnswers(), model(family.blackBox), f)
 }
 
-// linkGrants sets the fields after and kept of every grant in ops, which are the acts of one lease.
+// linkGrants sets the fields after and kept of every grant in ops, which are the acts of one lease
+// and its slots.
 func linkGrants(ops []porcupine.Operation) {
 	var all []int
 	ended := make(map[uint64]bool)
@@ -62,7 +64,7 @@ func linkGrants(ops []porcupine.Operation) {
 	}
 }
 
-// search looks for a linearization of the acts of each lease.
+// search looks for a linearization of the acts of each lease, together with those of its slots.
 func (r *run) search(t *trace, m porcupine.Model, f *finding) {
 	until := time.Now().Add(r.p.LinearizeTimeout)
 	for _, name := range slices.Sorted(maps.Keys(t.byName)) {
@@ -114,6 +116,9 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 	}
 	v := Violation{What: fmt.Sprintf("no order of the calls for %s explains their responses", name)}
 	if next != nil {
+		if slot := next.Input.(act).slot; slot != 0 {
+			name = lease.SlotName(name, slot)
+		}
 		at := seconds(time.Duration(next.Call))
 		told := fmt.Sprintf("at %s the log says of %s", at, name)
 		if by, _ := next.Metadata.(*history.Operation); by != nil {
@@ -134,10 +139,10 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 // one.
 func Visualize(h *history.History, p Params, name string, w io.Writer) error {
 	r := newRun(h, p)
-	t, m := r.traceOfAnswers(), model(leaseState.blackBox)
+	t, m := r.traceOfAnswers(), model(family.blackBox)
 	if r.replay != nil {
-		t, m = r.traceOfLog(), model(leaseState.exact)
+		t, m = r.traceOfLog(), model(family.exact)
 	}
-	_, info := porcupine.CheckOperationsVerbose(m, t.byName[name], p.LinearizeTimeout)
+	_, info := porcupine.CheckOperationsVerbose(m, t.byName[baseOf(name)], p.LinearizeTimeout)
 	return porcupine.Visualize(m, info, w)
 }

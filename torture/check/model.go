@@ -14,13 +14,19 @@ type act struct {
 	token  uint64
 	holder string
 	state  lease.State // the observed state, if kind is sees
+	// slot is the slot that the act concerns, or 0 for the lease itself. limit is the highest slot
+	// that the request accepted.
+	slot, limit int
+	generation  uint64
+	// othersWait is true if the queue was not empty, so that even a free slot may be refused.
+	othersWait bool
 	// cools is true if a lock delay follows the end of the grant.
 	cools bool
 	// reclaims is true if the grant replaces an older grant of the same holder.
 	reclaims bool
-	// after is the next lower token that was granted for the lease. No valid linearization has
-	// grants out of token order, so this field lets the search reject such orders early. Otherwise
-	// the search would not finish, because a hundred concurrent calls have too many orders.
+	// after is the next lower token that was granted for the lease or its slots. No valid
+	// linearization has grants out of token order, so this field lets the search reject such orders
+	// early. Otherwise it would not finish, because a hundred concurrent calls have too many orders.
 	after uint64
 	// kept is true if another response shows that the grant was live until a client ended it, so
 	// the grant cannot have expired. Like after, this field only prunes the search.
@@ -49,6 +55,9 @@ const (
 func (a act) claim() string {
 	switch a.kind {
 	case grants:
+		if a.generation != 0 && a.slot != 0 {
+			return fmt.Sprintf("slot %d is granted to %s with token %d and generation %d", a.slot, a.holder, a.token, a.generation)
+		}
 		return fmt.Sprintf("token %d is granted to %s", a.token, a.holder)
 	case uses:
 		return fmt.Sprintf("token %d is live", a.token)
@@ -86,7 +95,7 @@ func (w leaseState) exact(a act) (bool, leaseState) {
 	switch a.kind {
 	case grants:
 		free := w.phase == lease.Free || a.reclaims && w.phase == lease.Held && w.holder == a.holder
-		return free && a.token > w.last && a.after <= w.last, leaseState{lease.Held, a.token, a.holder, a.token, false}
+		return free && a.token > w.last, leaseState{lease.Held, a.token, a.holder, a.token, false}
 	case uses:
 		return live, w
 	case ends:
@@ -126,7 +135,7 @@ func (w leaseState) blackBox(a act) (bool, leaseState) {
 	}
 	switch a.kind {
 	case grants:
-		return a.token > w.last && a.after <= w.last && !w.kept || live, leaseState{lease.Held, a.token, a.holder, max(a.token, w.last), a.kept}
+		return a.token > w.last && !w.kept || live, leaseState{lease.Held, a.token, a.holder, max(a.token, w.last), a.kept}
 	case uses:
 		return live, w
 	case ends:
@@ -152,22 +161,26 @@ func (w leaseState) blackBox(a act) (bool, leaseState) {
 }
 
 // model returns the Porcupine model for a step function.
-func model(step func(leaseState, act) (bool, leaseState)) porcupine.Model {
+func model(step func(family, act) (bool, family)) porcupine.Model {
 	return porcupine.Model{
-		Init: func() any { return leaseState{phase: lease.Free} },
-		Step: func(state, input, _ any) (bool, any) { return step(state.(leaseState), input.(act)) },
+		Init:  func() any { return family{leases: []leaseState{{phase: lease.Free}}} },
+		Equal: func(a, b any) bool { return a.(family).equal(b.(family)) },
+		Step:  func(state, input, _ any) (bool, any) { return step(state.(family), input.(act)) },
 		DescribeOperation: func(input, _ any) string {
 			a := input.(act)
 			s := string(a.kind)
 			if a.state != "" {
 				s += " " + string(a.state)
 			}
+			if a.slot != 0 {
+				s += fmt.Sprintf(" slot %d", a.slot)
+			}
 			if a.token != 0 {
 				s += fmt.Sprintf(" token %d", a.token)
 			}
 			return s + " " + a.holder
 		},
-		DescribeState: func(state any) string { return state.(leaseState).String() },
+		DescribeState: func(state any) string { return state.(family).String() },
 	}
 }
 

@@ -23,7 +23,7 @@ type fabrication struct {
 // those named, with a sentence that says what happened; and a history next to it
 // holds.
 func TestCheck_FabricatedHistories_ViolateOneProperty(t *testing.T) {
-	for _, f := range slices.Concat(fabricatedOrder, fabricatedTimes, fabricatedAnswers) {
+	for _, f := range slices.Concat(fabricatedOrder, fabricatedTimes, fabricatedAnswers, fabricatedSlots) {
 		t.Run(f.property+" "+f.name, func(t *testing.T) {
 			bad := new(story)
 			f.story(bad, true)

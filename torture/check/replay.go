@@ -26,6 +26,7 @@ type replay struct {
 	first     uint64 // index of the first step
 	last      uint64 // index of the last step
 	leases    map[string][]version[*lease.Lease]
+	slots     map[string][]string // the names of each lease's slots that occur in leases
 	registers map[string][]version[*lease.Register]
 	leads     []uint64 // indexes at which a leader took over
 	leadTerm  uint64   // term of the last entry in leads
@@ -58,6 +59,7 @@ func newReplay(h *history.History, log history.Log) (*replay, string) {
 	}
 	table, r := new(lease.Table), &replay{
 		leases:    make(map[string][]version[*lease.Lease]),
+		slots:     make(map[string][]string),
 		registers: make(map[string][]version[*lease.Register]),
 		grants:    make(map[uint64]grantAt),
 		attempts:  make(map[history.Attempt][]uint64),
@@ -89,7 +91,7 @@ func newReplay(h *history.History, log history.Log) (*replay, string) {
 // begin records the leases and registers of the snapshot from which the log starts.
 func (r *replay) begin(t *lease.Table) {
 	for l := range t.Ascend("") {
-		r.leases[l.Name] = append(r.leases[l.Name], version[*lease.Lease]{0, l})
+		r.noteLease(0, l.Name, l)
 		if g := l.Grant; g != nil {
 			r.granted(l.Name, g)
 		}
@@ -101,7 +103,7 @@ func (r *replay) begin(t *lease.Table) {
 
 func (r *replay) granted(name string, g *lease.Grant) {
 	r.grants[g.Token] = grantAt{g, name}
-	a := history.Attempt{Name: name, Holder: g.Holder, RequestID: g.RequestID}
+	a := history.Attempt{Name: baseOf(name), Holder: g.Holder, RequestID: g.RequestID}
 	r.attempts[a] = append(r.attempts[a], g.Token)
 }
 
@@ -119,7 +121,7 @@ func (r *replay) apply(t *lease.Table, e history.Entry) {
 		}
 		for _, ev := range s.result.Events {
 			if ev.Kind == lease.KindGranted {
-				r.granted(ev.Name, s.result.Lease.Grant)
+				r.granted(ev.Name, s.result.For(ev.Name).Lease.Grant)
 			}
 		}
 	}
@@ -129,11 +131,21 @@ func (r *replay) apply(t *lease.Table, e history.Entry) {
 
 func (r *replay) note(index uint64, res lease.Result) {
 	if res.Name != "" {
-		r.leases[res.Name] = append(r.leases[res.Name], version[*lease.Lease]{index, res.Lease})
+		r.noteLease(index, res.Name, res.Lease)
+	}
+	for _, l := range res.Others {
+		r.noteLease(index, l.Name, res.For(l.Name).Lease)
 	}
 	if res.Register != nil {
 		r.registers[res.Register.Name] = append(r.registers[res.Register.Name], version[*lease.Register]{index, res.Register})
 	}
+}
+
+func (r *replay) noteLease(index uint64, name string, l *lease.Lease) {
+	if base := baseOf(name); base != name && r.leases[name] == nil {
+		r.slots[base] = append(r.slots[base], name)
+	}
+	r.leases[name] = append(r.leases[name], version[*lease.Lease]{index, l})
 }
 
 // at returns the step at index, or nil if the replay does not include that index.
@@ -159,6 +171,16 @@ func (r *replay) expiries() map[uint64]*step {
 // lease returns the state of a lease at index, or nil if the lease was free.
 func (r *replay) lease(name string, index uint64) *lease.Lease {
 	return latest(r.leases[name], index)
+}
+
+// withSlots returns the states at index of a lease and of its slots, omitting those that were free.
+func (r *replay) withSlots(name string, index uint64) (all []*lease.Lease) {
+	for _, name := range append([]string{name}, r.slots[name]...) {
+		if l := r.lease(name, index); l != nil {
+			all = append(all, l)
+		}
+	}
+	return all
 }
 
 // register returns the state of a register at index, or nil if it had not been written yet.

@@ -16,8 +16,28 @@ import (
 type account struct {
 	live    *holding
 	cooling uint64   // token of the grant whose lock delay is in effect, or 0
-	queue   []uint64 // log indexes at which the waiters were queued, first waiter first
+	queue   []waiter // first waiter first
 	over    map[uint64]bool
+
+	slots      map[int]*account
+	generation uint64 // of the latest grant of a slot
+}
+
+// waiter is a request in a queue.
+type waiter struct {
+	place uint64 // log index at which the request was queued
+	slots int
+}
+
+func (a *account) isOccupied() bool { return a != nil && (a.live != nil || a.cooling != 0) }
+
+// dequeue removes the waiter that was queued at place. It returns a zero waiter if there is none.
+func (a *account) dequeue(place uint64) (w waiter) {
+	if i := slices.IndexFunc(a.queue, func(w waiter) bool { return w.place == place }); i >= 0 {
+		w = a.queue[i]
+		a.queue = slices.Delete(a.queue, i, i+1)
+	}
+	return w
 }
 
 // holding is a live grant.
@@ -65,12 +85,23 @@ func applyRules(r *replay) map[string]*finding {
 			a.follow(ev)
 		}
 		if name := a.now.result.Name; name != "" {
-			if of := a.account(name); of.live == nil && of.cooling == 0 && len(of.queue) > 0 {
-				a.broken("P12", "%s is free after entry %d, but the request queued at index %d was not granted", name, a.now.entry.Index, of.queue[0])
-			}
+			a.checkFirstWaiter(baseOf(name))
 		}
 	}
 	return a.found
+}
+
+// checkFirstWaiter checks that an entry leaves nobody waiting for a free lease. A waiter for a free
+// slot may remain, but the table must then tell the leader to admit it.
+func (rs *rules) checkFirstWaiter(name string) {
+	of, res := rs.account(name), rs.now.result.For(name)
+	switch {
+	case len(of.queue) == 0 || of.isOccupied():
+	case !of.hasSlot((*account).isOccupied):
+		rs.broken("P12", "%s is free after entry %d, but the request queued at index %d was not granted", name, rs.now.entry.Index, of.queue[0].place)
+	case res.Name == name && of.lowestFree(of.queue[0].slots) != 0 && readyOf(res.Lease) == 0:
+		rs.broken("P12", "a slot of %s is free after entry %d, but the request queued at index %d will not be admitted", name, rs.now.entry.Index, of.queue[0].place)
+	}
 }
 
 func (rs *rules) begin(t *lease.Table) {
@@ -79,13 +110,16 @@ func (rs *rules) begin(t *lease.Table) {
 	}
 	for l := range t.Ascend("") {
 		of := rs.account(l.Name)
-		if g := l.Grant; g != nil {
+		switch g := l.Grant; l.State() {
+		case lease.Held:
 			of.live = &holding{g.Token, g.Renewal, g.Holder, g.RequestID}
-		} else {
+		case lease.Cooling:
 			of.cooling = l.Cooldown.Token
+		case lease.Shared:
+			of.generation = l.Sharing.Generation
 		}
 		for w := range t.WaitersOf(l.Name) {
-			of.queue = append(of.queue, w.Place)
+			of.queue = append(of.queue, waiter{w.Place, w.Slots})
 		}
 	}
 	for reg := range t.Snapshot().AllRegisters() {
@@ -96,8 +130,11 @@ func (rs *rules) begin(t *lease.Table) {
 func (rs *rules) account(name string) *account {
 	of := rs.accounts[name]
 	if of == nil {
-		of = &account{over: make(map[uint64]bool)}
+		of = &account{over: make(map[uint64]bool), slots: make(map[int]*account)}
 		rs.accounts[name] = of
+		if base, slot := lease.SplitSlot(name); slot != 0 {
+			rs.account(base).slots[slot] = of
+		}
 	}
 	return of
 }
@@ -128,9 +165,10 @@ func (rs *rules) follow(ev lease.Event) {
 		of.cooling = 0
 	case lease.KindQueued:
 		rs.found["P12"].checked++
-		of.queue = append(of.queue, ev.Place)
+		c, _ := rs.now.entry.Command.(lease.Acquire)
+		of.queue = append(of.queue, waiter{ev.Place, c.Slots})
 	case lease.KindAbandoned:
-		of.queue = slices.DeleteFunc(of.queue, func(p uint64) bool { return p == ev.Place })
+		of.dequeue(ev.Place)
 		of.over[ev.Place] = true
 	case lease.KindWritten:
 		rs.written(ev)
@@ -151,17 +189,22 @@ func (rs *rules) granted(of *account, ev lease.Event) {
 	if of.cooling != 0 {
 		rs.broken("P8", "entry %d grants %s during the lock delay after token %d", ev.Index, ev.Name, of.cooling)
 	}
-	_, ownEntry := rs.now.entry.Command.(lease.Acquire)
+	c, ownEntry := rs.now.entry.Command.(lease.Acquire)
 	reclaims := ownEntry && slices.ContainsFunc(rs.now.result.Events, func(e lease.Event) bool { return e.Kind == lease.KindReclaimed })
+	base := rs.account(baseOf(ev.Name)) // has the queue
 	switch {
-	case ev.Place == 0 && len(of.queue) > 0 && !reclaims:
-		rs.broken("P12", "entry %d grants %s to %s, ahead of the request queued at index %d", ev.Index, ev.Name, ev.Holder, of.queue[0])
-	case ev.Place != 0 && of.over[ev.Place]:
+	case ev.Place == 0 && len(base.queue) > 0 && !reclaims:
+		rs.broken("P12", "entry %d grants %s to %s, ahead of the request queued at index %d", ev.Index, ev.Name, ev.Holder, base.queue[0].place)
+	case ev.Place != 0 && base.over[ev.Place]:
 		rs.broken("P10", "entry %d grants %s to the request queued at index %d, whose wait had ended", ev.Index, ev.Name, ev.Place)
-	case ev.Place != 0 && (len(of.queue) == 0 || of.queue[0] != ev.Place):
+	case ev.Place != 0 && (len(base.queue) == 0 || base.queue[0].place != ev.Place):
 		rs.broken("P12", "entry %d grants %s to the request queued at index %d, which was not first in the queue", ev.Index, ev.Name, ev.Place)
 	}
-	of.queue = slices.DeleteFunc(of.queue, func(p uint64) bool { return p == ev.Place })
+	limit := c.Slots
+	if ev.Place != 0 {
+		limit = base.dequeue(ev.Place).slots
+	}
+	rs.checkSlots(base, ev, limit, reclaims)
 	of.live = &holding{ev.Token, ev.Index, ev.Holder, ev.RequestID}
 }
 
@@ -228,10 +271,16 @@ func (rs *rules) refused(of *account, ev lease.Event) {
 	}
 	live := of.live != nil && of.live.token == ev.Token
 	c, acquires := rs.now.entry.Command.(lease.Acquire)
+	isOwn := func(a *account) bool { return a.live != nil && a.live.holder == c.Holder && a.live.id == c.RequestID }
+	isShared := of.hasSlot((*account).isOccupied)
 	switch {
-	case ev.Cause == lease.ErrHeld && of.live == nil:
+	case ev.Cause == lease.ErrHeld && of.hasSlot(isOwn):
+		rs.broken("P11", "entry %d refuses %s to request %s of %s, which holds one of its slots", ev.Index, ev.Name, c.RequestID, c.Holder)
+	case ev.Cause == lease.ErrHeld && isShared && len(of.queue) == 0 && of.lowestFree(c.Slots) != 0:
+		rs.broken("P14", "entry %d refuses %s to %s, but slot %d is free and nobody waits", ev.Index, ev.Name, ev.Holder, of.lowestFree(c.Slots))
+	case ev.Cause == lease.ErrHeld && of.live == nil && !isShared:
 		rs.broken("P14", "entry %d refuses %s to %s as held, but nobody holds it", ev.Index, ev.Name, ev.Holder)
-	case ev.Cause == lease.ErrHeld && acquires && of.live.holder == c.Holder && of.live.id == c.RequestID:
+	case ev.Cause == lease.ErrHeld && acquires && isOwn(of):
 		rs.broken("P11", "entry %d refuses %s to request %s of %s, which holds it under token %d", ev.Index, ev.Name, c.RequestID, c.Holder, of.live.token)
 	case ev.Cause == lease.ErrCooling && of.cooling == 0:
 		rs.broken("P14", "entry %d refuses %s to %s as cooling, but no lock delay is in effect", ev.Index, ev.Name, ev.Holder)

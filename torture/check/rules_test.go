@@ -103,6 +103,34 @@ var forged = []struct {
 		forge(5, lease.Write{Register: "r", Token: 4}, lease.Event{Kind: lease.KindWritten, Token: 4, Register: true}),
 		forge(6, lease.Write{Register: "r", Token: 4}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrStaleToken, Token: 4, Register: true}),
 	}},
+	{"P7", "grants a to y while one of its slots is occupied", []step{grantedSlot(2, 1, 2), granted(3, "y")}},
+	{"P7", "grants a~1 to x while a is held or cooling", []step{granted(2, "y"), grantedSlot(3, 1, 3)}},
+	{"P7", "grants a~2 to a request for 2 slots", []step{grantedSlot(2, 2, 2)}},
+	{"P7", "grants a~2 with generation 3 instead of 2", []step{grantedSlot(2, 1, 2), grantedSlot(3, 2, 3)}},
+	{"P12", "grants a~2 to x, ahead of the request queued at index 3", []step{grantedSlot(2, 1, 2), queued(3, "y"), grantedSlot(4, 2, 2)}},
+	{"P12", "the request queued at index 4 will not be admitted", []step{
+		grantedSlot(2, 1, 2),
+		queued(3, "y"),
+		forge(4, lease.Acquire{Name: "a", Holder: "z", Slots: 2}, lease.Event{Kind: lease.KindQueued, Place: 4, Holder: "z"}),
+		forge(5, lease.Abandon{Name: "a", Holder: "y", Place: 3}, lease.Event{Kind: lease.KindAbandoned, Place: 3, Holder: "y"}),
+	}},
+	{"P14", "slot 2 is free and nobody waits", []step{
+		grantedSlot(2, 1, 2),
+		forge(3, lease.Acquire{Name: "a", Holder: "y", Slots: 2}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrHeld, Holder: "y"}),
+	}},
+	{"P11", "which holds one of its slots", []step{
+		grantedSlot(2, 1, 2),
+		forge(3, lease.Acquire{Name: "a", Holder: "x", Slots: 2}, lease.Event{Kind: lease.KindRefused, Cause: lease.ErrHeld, Holder: "x"}),
+	}},
+}
+
+// grantedSlot is the grant of a slot to a request of x for one of two slots.
+func grantedSlot(index uint64, slot int, generation uint64) step {
+	s := forge(index, lease.Acquire{Name: "a", Holder: "x", Slots: 2}, lease.Event{Kind: lease.KindGranted, Token: index, Holder: "x"})
+	name := lease.SlotName("a", slot)
+	s.result.Name, s.result.Events[0].Name = name, name
+	s.result.Lease = &lease.Lease{Name: name, Grant: &lease.Grant{Generation: generation}}
+	return s
 }
 
 func forge(index uint64, c lease.Command, events ...lease.Event) step {

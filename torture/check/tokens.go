@@ -13,6 +13,7 @@ import (
 // grantSeen is a grant as the clients saw it, in the responses to an acquire and to its retries.
 type grantSeen struct {
 	attempt history.Attempt
+	name    string // of the lease or slot that was granted
 	token   uint64
 	asked   time.Duration // when the request was first sent
 	known   time.Duration // when the first response with the token arrived
@@ -51,7 +52,7 @@ func view(h *history.History) *historyView {
 		}
 		g := byKey[key{a, o.Answer.Token}]
 		if g == nil {
-			g = &grantSeen{attempt: a, token: o.Answer.Token, known: never}
+			g = &grantSeen{attempt: a, name: leaseOf(o), token: o.Answer.Token, known: never}
 			byKey[key{a, o.Answer.Token}] = g
 			v.grants = append(v.grants, g)
 		}
@@ -92,8 +93,8 @@ func (r *run) checkTokenIndex(g *grantSeen, f *finding) {
 	if r.replay == nil || g.token < r.replay.first || g.token > r.replay.last {
 		return
 	}
-	if made, ok := r.replay.grants[g.token]; !ok || made.name != g.attempt.Name || made.Holder != g.attempt.Holder {
-		f.violated(newViolation(fmt.Sprintf("%s was told token %d of %s, but entry %d of the log makes no such grant", g.first.Client, g.token, g.attempt.Name, g.token), g.first).
+	if made, ok := r.replay.grants[g.token]; !ok || made.name != g.name || made.Holder != g.attempt.Holder {
+		f.violated(newViolation(fmt.Sprintf("%s was told token %d of %s, but entry %d of the log makes no such grant", g.first.Client, g.token, g.name, g.token), g.first).
 			withEntries(r.replay.at(g.token).entry))
 	}
 }

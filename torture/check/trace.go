@@ -12,7 +12,7 @@ import (
 	"leasehold/torture/history"
 )
 
-// trace is the input for Porcupine: the acts of each lease, each with a time interval.
+// trace is the input for Porcupine: the acts of each lease and its slots, each with a time interval.
 type trace struct {
 	byName  map[string][]porcupine.Operation
 	clients map[string]int // numbers the clients by name for the visualization; 0 is the cluster
@@ -30,6 +30,7 @@ func newTrace(h *history.History) *trace {
 }
 
 func (t *trace) add(name string, a act, from, to time.Duration, by *history.Operation) {
+	name, a.slot = lease.SplitSlot(name)
 	op := porcupine.Operation{Input: a, Call: int64(from), Return: int64(to), Metadata: by}
 	if by != nil {
 		op.ClientId = t.clients[by.Client]
@@ -79,6 +80,8 @@ func (r *run) traceOfLog() *trace {
 			continue
 		}
 		if a, name, ok := seenBy(o); ok && r.inLog(o) {
+			l := r.replay.lease(name, o.Answer.Index)
+			a.othersWait = o.Answer.Index == 0 || l != nil && l.Waiters > 0 // Without an index, the queue is unknown.
 			t.add(name, a, o.Call, o.Return, o)
 		}
 	}
@@ -104,10 +107,13 @@ func (r *run) begin(t *trace) {
 	}
 	for l := range r.replay.start.Ascend("") {
 		token, holder := uint64(0), ""
-		if l.Grant != nil {
+		switch l.State() {
+		case lease.Held:
 			token, holder = l.Grant.Token, l.Grant.Holder
-		} else {
+		case lease.Cooling:
 			token = l.Cooldown.Token
+		case lease.Shared:
+			continue // the acts of its slots make it shared
 		}
 		t.add(l.Name, act{kind: grants, token: token, holder: holder}, -2, -2, nil)
 		if l.Cooldown != nil {
@@ -138,7 +144,7 @@ func effectOf(ev lease.Event, res lease.Result) (act, bool) {
 // seenBy returns the act that the response of o implies, and the name of the lease. ok is false if
 // the response reveals nothing about a lease.
 func seenBy(o *history.Operation) (a act, name string, ok bool) {
-	a = act{token: o.Token, holder: o.Holder}
+	a = act{token: o.Token, holder: o.Holder, limit: o.Slots}
 	switch {
 	case !o.Answered():
 		return a, "", false
@@ -166,7 +172,7 @@ func seenBy(o *history.Operation) (a act, name string, ok bool) {
 	default:
 		return a, "", false
 	}
-	return a, o.Name, true
+	return a, leaseOf(o), true
 }
 
 // traceOfAnswers builds a trace from the responses alone. The interval of a grant runs from the
@@ -180,7 +186,8 @@ func (r *run) traceOfAnswers() *trace {
 	grantsOf := make(map[uint64]*grantSeen)
 	for _, g := range r.seen.grants {
 		grantsOf[g.token] = g
-		t.add(g.attempt.Name, act{kind: grants, token: g.token, holder: g.attempt.Holder}, g.asked, g.known, g.first)
+		a := act{kind: grants, token: g.token, holder: g.attempt.Holder, limit: g.first.Slots, generation: g.first.Answer.Generation}
+		t.add(g.name, a, g.asked, g.known, g.first)
 	}
 	unknownAcquires := make(map[string][]time.Duration) // times of calls with an unknown outcome, by lease
 	for i := range r.h.Operations {
@@ -201,8 +208,9 @@ func (r *run) traceOfAnswers() *trace {
 		if g := grantsOf[o.Answer.Token]; o.Kind == history.Acquire && o.Outcome == history.OK && g.first == o {
 			continue
 		}
-		possible := len(unknownAcquires[name]) > 0 && unknownAcquires[name][0] <= o.Return
-		a.unknown = possible && (a.kind == held || a.token != 0 && grantsOf[a.token] == nil)
+		calls := unknownAcquires[baseOf(name)]
+		possible := len(calls) > 0 && calls[0] <= o.Return
+		a.unknown = possible && (a.kind == held || a.state == lease.Shared || a.token != 0 && grantsOf[a.token] == nil)
 		t.add(name, a, o.Call, o.Return, o)
 	}
 	return t

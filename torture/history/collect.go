@@ -135,7 +135,10 @@ func FromWire(w wire.LogEntry) (Entry, error) {
 		e.Command = lease.Acquire{
 			Name: w.Name, Holder: w.Holder, RequestID: w.RequestID, Value: value, Reclaim: w.Reclaim,
 			TTL: millis(w.TTLMillis), Wait: millis(w.WaitMillis), LockDelay: millis(w.LockDelayMillis),
+			Slots: w.Slots, ReclaimToken: w.ReclaimToken,
 		}
+	case "admit":
+		e.Command = lease.Admit{Name: w.Name}
 	case "renew":
 		e.Command = lease.Renew{Name: w.Name, Holder: w.Holder, Token: w.Token, TTL: millis(w.TTLMillis), Value: w.Value}
 	case "renew-many":

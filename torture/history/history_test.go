@@ -34,6 +34,8 @@ var commands = []lease.Command{
 	lease.Release{Name: "a", Holder: "x", Token: 2},
 	lease.Expire{Name: "a", Token: 2, Renewal: 3, Term: 4},
 	lease.Reopen{Name: "a", Token: 2},
+	lease.Acquire{Name: "a", Holder: "x", RequestID: "s", TTL: time.Second, Slots: 3, Reclaim: true, ReclaimToken: 2},
+	lease.Admit{Name: "a"},
 	lease.Abandon{Name: "a", Holder: "x", RequestID: "r", Place: 5, Reason: lease.ClientGone},
 	lease.Revoke{Name: "a", Token: 2, Reason: "why"},
 	lease.Write{Register: "r", Value: "v", Token: 2, Lease: "a"},

@@ -78,6 +78,8 @@ type Operation struct {
 
 	// ReclaimToken is the only grant that a reclaim may end; 0 allows any grant of the holder.
 	ReclaimToken uint64 `json:"reclaim_token,omitempty"`
+	// Slots is the highest slot that an acquire accepts, or 0 for an exclusive acquire.
+	Slots int `json:"slots,omitempty"`
 
 	// Counter is true if the write adds one to the value that its client had read from the
 	// register. If two such writes set the same value, an update was lost.
@@ -107,14 +109,18 @@ type Answer struct {
 
 	Token  uint64 `json:"token,omitempty"`
 	Holder string `json:"holder,omitempty"`
-	// State is "held", "cooling" or "free" for a get. For a lookup it is "granted", "queued" or
-	// "ended", or empty if the request is unknown.
+	// State is "held", "cooling", "shared" or "free" for a get. For a lookup it is "granted", "queued"
+	// or "ended", or empty if the request is unknown.
 	State    string        `json:"state,omitempty"`
 	TTL      time.Duration `json:"ttl_ns,omitempty"`
 	Value    *string       `json:"value,omitempty"`
 	Replayed bool          `json:"replayed,omitempty"` // an acquire returned the existing grant of its request
 	Already  bool          `json:"already,omitempty"`  // a release or revoke found that the grant had already ended
 	Stale    bool          `json:"stale,omitempty"`    // the response is marked as a stale read
+
+	Slot       int    `json:"slot,omitempty"` // the slot that an acquire was granted
+	Generation uint64 `json:"generation,omitempty"`
+	SlotsHeld  int    `json:"slots_held,omitempty"`
 
 	RemainingMillis  *int64 `json:"remaining_ms,omitempty"`
 	RetryAfterMillis *int64 `json:"retry_after_ms,omitempty"`

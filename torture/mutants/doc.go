@@ -11,7 +11,8 @@
 // Start with a file in testdata, then read mutant.go and hunt.go.
 //
 // A mutant may name an oracle of the swarm search (torture/internal/swarm) instead of a property.
-// That search is then used instead of the simulation.
+// That search is then used instead of the simulation. The mutants of slots are hunted by the
+// exhaustive search of the lease table (lease/search_test.go).
 //
 // The command in the subdirectory build compiles a mutant into a complete leasehold binary, for the
 // torture test of real processes.

@@ -18,8 +18,11 @@ import (
 	"leasehold/internal/replay"
 )
 
-// Hunt looks for the bug of a mutant with the simulation or with the search. Its runs are seeded (see
-// package replay), so the same sources always give the same verdict.
+// Hunt looks for the bug of a mutant with the simulation, the search or the exhaustive search. Its
+// runs are seeded (see package replay), so the same sources always give the same verdict.
+//
+// The simulation and the search run without slots and without manual mode, so that those features do
+// not take seeds away from the bugs that the mutants contain.
 type Hunt struct {
 	Root  string // the root directory of the module
 	Dir   string // the directory for the files that the hunt builds
@@ -37,11 +40,12 @@ type Kill struct {
 	// Output is the output of the last simulation, or of the search.
 	Output string
 
+	entries   int   // the length of the log with which the exhaustive search has failed, or 0
 	notSeeded error // why the runs cannot be repeated exactly, or nil
 }
 
 // Killed reports whether the mutant was caught by the property that it should break.
-func (k Kill) Killed() bool { return k.Seed != 0 }
+func (k Kill) Killed() bool { return k.Seed != 0 || 0 < k.entries && k.entries <= k.Mutant.Entries }
 
 var violated = regexp.MustCompile(`(?m)^\s*(P[0-9]+b?|cluster)\s+violated`)
 
@@ -52,12 +56,17 @@ func (h Hunt) Look(ctx context.Context, m Mutant) (Kill, error) {
 	hunter, run := "./torture/sim", h.simulate
 	if m.SearchSeeds > 0 {
 		hunter, run = "./torture/internal/swarm", h.search
+	} else if m.Entries > 0 {
+		hunter, run = "./lease", h.exhaust
 	}
 	overlay, err := m.Overlay(h.Root, h.Dir)
 	if err != nil {
 		return Kill{Mutant: m}, err
 	}
-	notSeeded := replay.AddToOverlay(ctx, h.Root, overlay)
+	var notSeeded error
+	if m.Entries == 0 { // The exhaustive search makes no random choices.
+		notSeeded = replay.AddToOverlay(ctx, h.Root, overlay)
+	}
 	build := exec.CommandContext(ctx, "go", "test", "-c", "-trimpath", "-vet=off", "-ldflags=-w", "-overlay", overlay, "-o", h.binary(), hunter)
 	build.Dir = h.Root
 	if out, err := build.CombinedOutput(); err != nil {
@@ -92,7 +101,7 @@ func (h Hunt) simulate(ctx context.Context, m Mutant) (k Kill, err error) {
 	begun := time.Now()
 	for seed := 1; seed <= h.Seeds && ctx.Err() == nil; seed++ {
 		limited, cancel := context.WithTimeout(ctx, hangsAfter)
-		k.Output, err = h.run(limited, "-test.run=^TestSim$", "-shrink=0", "-seed", strconv.Itoa(seed), "-seeds=1",
+		k.Output, err = h.run(limited, "-test.run=^TestSim$", "-shrink=0", "-slots=false", "-seed", strconv.Itoa(seed), "-seeds=1",
 			"-minutes", strconv.Itoa(m.Minutes), "-out", h.Dir)
 		cancel()
 		if k.Took = time.Since(begun); err != nil {
@@ -117,7 +126,7 @@ var reported = regexp.MustCompile(`seed ([0-9]+) violates ([a-z-]+) `)
 func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
 	k.Mutant = m
 	begun := time.Now()
-	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-workers=2", "-manual=0", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
+	k.Output, err = h.run(ctx, "-test.run=^TestSearch$", "-workers=2", "-manual=0", "-slots=0", "-seeds", strconv.Itoa(m.SearchSeeds), "-oracle", m.Breaks)
 	k.Took = time.Since(begun)
 	if found := reported.FindStringSubmatch(k.Output); err == nil && found != nil && found[2] == m.Breaks {
 		k.Violated = []string{found[2]}
@@ -126,10 +135,23 @@ func (h Hunt) search(ctx context.Context, m Mutant) (k Kill, err error) {
 	return k, cmp.Or(err, ctx.Err())
 }
 
+var logEntry = regexp.MustCompile(`(?m)^\s+[0-9]+ lease\.`)
+
+// exhaust runs the exhaustive search of the lease table, and counts the entries of the log that it prints.
+func (h Hunt) exhaust(ctx context.Context, m Mutant) (k Kill, err error) {
+	k.Mutant = m
+	begun := time.Now()
+	k.Output, err = h.run(ctx, "-test.run=^TestTable_ExhaustiveSearch$")
+	k.Took, k.entries = time.Since(begun), len(logEntry.FindAllString(k.Output, -1))
+	return k, cmp.Or(err, ctx.Err())
+}
+
 // Row formats the result as a row of a Markdown table.
 func (k Kill) Row() string {
 	found, others := "not caught", slices.DeleteFunc(slices.Clone(k.Violated), func(id string) bool { return id == k.Mutant.Breaks })
-	if k.Killed() {
+	if k.entries > 0 {
+		found = fmt.Sprintf("%d entries, %.1f s", k.entries, k.Took.Seconds())
+	} else if k.Killed() {
 		found = fmt.Sprintf("seed %d, %.1f s", k.Seed, k.Took.Seconds())
 	}
 	return fmt.Sprintf("| %s | %s | %s | %s | %s |", k.Mutant.ID, k.Mutant.Name, k.Mutant.Breaks, found, strings.Join(others, " "))

@@ -25,8 +25,11 @@ type Mutant struct {
 	// SearchSeeds is the number of seeds within which the search has to find the mutant. It is 0
 	// for a mutant that the simulation hunts.
 	SearchSeeds int
-	Why         string
-	Edits       []Edit
+	// Entries is the length of the shortest log with which the exhaustive search of the lease table
+	// has to find the mutant. It is 0 for all other mutants.
+	Entries int
+	Why     string
+	Edits   []Edit
 }
 
 // Edit replaces a text that occurs once in a file.
@@ -74,6 +77,10 @@ func All() ([]Mutant, error) {
 // A mutant that the search hunts has a second line such as
 //
 //	breaks wrong-member within 2000 seeds of the search
+//
+// and a mutant that the exhaustive search of the lease table hunts has a second line such as
+//
+//	breaks P7 within 2 entries of the exhaustive search
 const (
 	beginEdit = "\n---- "
 	endEdits  = "\n----\n"
@@ -93,9 +100,11 @@ func parse(text string) (Mutant, error) {
 	format, limit := "breaks %s within %d minutes", &m.Minutes
 	if strings.HasSuffix(head[1], " seeds of the search") {
 		format, limit = "breaks %s within %d seeds of the search", &m.SearchSeeds
+	} else if strings.HasSuffix(head[1], " entries of the exhaustive search") {
+		format, limit = "breaks %s within %d entries of the exhaustive search", &m.Entries
 	}
 	if _, err := fmt.Sscanf(head[1], format, &m.Breaks, limit); err != nil {
-		return m, fmt.Errorf("invalid line %q: must name a property or oracle, and a limit in minutes or seeds: %w", head[1], err)
+		return m, fmt.Errorf("invalid line %q: must name a property or oracle, and a limit in minutes, seeds or entries: %w", head[1], err)
 	}
 	return m, nil
 }

@@ -88,7 +88,9 @@ func TestMutants_AreCaught(t *testing.T) {
 				noteNotSeeded.Do(func() { fmt.Println(k.notSeeded) })
 			}
 			fmt.Println(k.Row())
-			if !k.Killed() {
+			if !k.Killed() && m.Entries > 0 {
+				t.Errorf("%s: the exhaustive search did not fail within %d entries; its output:\n%s", m.Name, m.Entries, k.Output)
+			} else if !k.Killed() {
 				t.Errorf("%s: %d seeds violated %v, but not %s; the last output:\n%s\nTo repeat this hunt: go test ./torture/mutants -count 1 -timeout 0 -v -run AreCaught -hunt %s -seeds %d",
 					m.Name, cmp.Or(m.SearchSeeds, *seeds), k.Violated, m.Breaks, k.Output, m.ID, *seeds)
 			}
@@ -101,11 +103,12 @@ func TestMutants_AreCaught(t *testing.T) {
 
 func TestParse_SecondLine_ChoosesTheHunter(t *testing.T) {
 	for line, want := range map[string]Mutant{
-		"breaks P3 within 2 minutes":                         {Breaks: "P3", Minutes: 2},
-		"breaks wrong-member within 500 seeds of the search": {Breaks: "wrong-member", SearchSeeds: 500},
+		"breaks P3 within 2 minutes":                          {Breaks: "P3", Minutes: 2},
+		"breaks wrong-member within 500 seeds of the search":  {Breaks: "wrong-member", SearchSeeds: 500},
+		"breaks P7 within 2 entries of the exhaustive search": {Breaks: "P7", Entries: 2},
 	} {
 		got, err := parse("name\n" + line + "\n\nwhy\n\n---- a.go\nx\n==== becomes\ny\n----\n")
-		if err != nil || got.Breaks != want.Breaks || got.Minutes != want.Minutes || got.SearchSeeds != want.SearchSeeds {
+		if err != nil || got.Breaks != want.Breaks || got.Minutes != want.Minutes || got.SearchSeeds != want.SearchSeeds || got.Entries != want.Entries {
 			t.Errorf("%q: got %+v, %v; want %+v", line, got, err, want)
 		}
 	}
@@ -120,11 +123,14 @@ func TestMutants_Page(t *testing.T) {
 	var want strings.Builder
 	want.WriteString("# Mutants\n\nA mutant is a version of leasehold with one deliberate bug. " +
 		"The table lists each bug with the [property](VERIFICATION.md#the-properties) that it violates or the [oracle](VERIFICATION.md#oracles) that reports it. " +
-		"`make mutants` [checks](VERIFICATION.md#mutants) that the simulation or the search detects every mutant.\n\n" +
+		"`make mutants` [checks](VERIFICATION.md#mutants) that the simulation, the search or the exhaustive search detects every mutant.\n\n" +
 		"The files in [torture/mutants/testdata](../torture/mutants/testdata) explain each bug and contain its source edits. " +
 		"This page is generated from those files.\n\n" +
 		"| mutant | bug | detected by |\n|---|---|---|\n")
 	for _, m := range all {
+		if m.Entries > 0 {
+			m.Breaks = "exhaustive search"
+		}
 		fmt.Fprintf(&want, "| %s | %s | %s |\n", m.ID, m.Name, m.Breaks)
 	}
 	const page = "../../docs/MUTANTS.md"

@@ -27,6 +27,7 @@ type Config struct {
 	Nodes    int
 	Duration time.Duration // in virtual time
 	Schedule faults.Schedule
+	Slots    bool // whether some clients request slots
 }
 
 // slowHeartbeat is the heartbeat timeout of n1 for odd seeds, because operators may give nodes
@@ -145,6 +146,7 @@ func (s *simulation) run(t testing.TB) {
 	w := work.DefaultConfig()
 	w.Seed, w.Log, w.Until = s.cfg.Seed, s.log, s.cfg.Duration
 	w.Servers, w.Dial = servers(ids), s.dial
+	w.Slots = s.cfg.Slots
 	if err := work.Run(ctx, w); err != nil {
 		t.Error(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"leasehold/faults"
 	"leasehold/internal/replay/seeded"
+	"leasehold/lease"
 	"leasehold/torture/check"
 )
 
@@ -22,6 +23,7 @@ var (
 	seed     = flag.Uint64("seed", 0, "the seed to simulate, or the first seed if -seeds is set")
 	minutes  = flag.Int("minutes", 0, "virtual minutes of each simulation; 0 means 5, or 1 if neither -seeds nor -seed is given")
 	withThem = flag.Bool("faults", true, "inject faults")
+	slots    = flag.Bool("slots", true, "add clients that request slots")
 	schedule = flag.String("schedule", "", "use the schedule in this `FILE` instead of generating one from the seed")
 	shrink   = flag.Duration("shrink", 2*time.Minute, "time limit for finding a smaller schedule that still fails")
 	out      = flag.String("out", "", "save the files of failed runs in this `DIRECTORY`; if empty, a new one is created")
@@ -55,7 +57,7 @@ func TestSim(t *testing.T) {
 // configOf returns the configuration of a seed. An odd seed has three nodes, and an even seed five.
 func configOf(t *testing.T, seed uint64, duration time.Duration) Config {
 	t.Helper()
-	c := Config{Seed: seed, Nodes: 5 - 2*int(seed%2), Duration: duration}
+	c := Config{Seed: seed, Nodes: 5 - 2*int(seed%2), Duration: duration, Slots: *slots}
 	switch {
 	case *schedule != "":
 		file, err := os.Open(*schedule)
@@ -86,6 +88,7 @@ type all struct {
 	planned int // seeds
 	done    int
 	sum     check.Evidence
+	admits  int // entries that admit a waiter to a slot
 }
 
 // simulate simulates one seed.
@@ -95,6 +98,11 @@ func (a *all) simulate(t *testing.T, c Config) {
 	ran := time.Since(begun)
 	v := Judge(o)
 	a.add(v.Evidence)
+	for _, e := range o.History.Merge().Entries {
+		if _, ok := e.Command.(lease.Admit); ok {
+			a.admits++
+		}
+	}
 	t.Logf("%v in %v, checked in %v: %s; %d steps had no target", c.Duration, ran.Round(time.Millisecond), (time.Since(begun) - ran).Round(time.Millisecond), v.Evidence, len(o.Skipped))
 	if v.Report.Verdict == check.Holds {
 		return
@@ -124,7 +132,10 @@ func (a *all) judge() {
 	if a.done > 1 && *withThem && a.sum.Installed == 0 {
 		a.t.Errorf("inconclusive: in %d simulations no snapshot was installed from a leader", a.done)
 	}
-	a.t.Logf("%d seeds: %d operations, %d terms, %d expiries, %d snapshots, %d of them installed from a leader", a.done, a.sum.Operations, a.sum.Terms, a.sum.Expiries, a.sum.Snapshots+a.sum.Installed, a.sum.Installed)
+	if a.done > 1 && *slots && a.admits == 0 {
+		a.t.Errorf("inconclusive: in %d simulations no leader admitted a waiter to a slot", a.done)
+	}
+	a.t.Logf("%d seeds: %d operations, %d terms, %d expiries, %d admits, %d snapshots, %d of them installed from a leader", a.done, a.sum.Operations, a.sum.Terms, a.sum.Expiries, a.admits, a.sum.Snapshots+a.sum.Installed, a.sum.Installed)
 }
 
 // keep saves the files of a failed run, and looks for a smaller schedule that fails too.
@@ -170,6 +181,9 @@ func howToReplay(c Config, file string) string {
 		args += " -schedule " + file
 	} else if !*withThem {
 		args += " -faults=false"
+	}
+	if !c.Slots {
+		args += " -slots=false"
 	}
 	return seeded.Advice(args)
 }

@@ -1,7 +1,7 @@
 // Package work provides the client workload for a cluster under test. Clients hold and renew
-// leases, compete and queue for them, increment registers, renew in batches, run leader elections,
-// read, and probe whether the cluster is available. Some clients pause in the middle of their work
-// and then act on outdated state. Others hold leases without using them.
+// leases, compete and queue for them or their slots, increment registers, renew in batches, run
+// leader elections, read, and probe whether the cluster is available. Some clients pause in the
+// middle of their work and then act on outdated state. Others hold leases without using them.
 //
 //	role ──▶ client.Client, client.API ──▶ recorder ──▶ pauser ──▶ network
 //	  │                                       │

@@ -65,6 +65,11 @@ func TestRecorder_Outcomes(t *testing.T) {
 			server{status: 412, body: `{"code":"renewed","index":8}`},
 			[]history.Operation{{Kind: history.Renew, Name: "l", Outcome: history.Nothing, Code: "renewed", Answer: history.Answer{Index: 9, EndedIndex: 8}}},
 		},
+		{
+			"a member may not understand slots", "POST", "/v1/acquire", acquire,
+			server{status: 409, body: `{"code":"not_upgraded"}`},
+			[]history.Operation{{Kind: history.Acquire, Name: "l", Outcome: history.Nothing, Code: "not_upgraded", Answer: history.Answer{Index: 9}}},
+		},
 		{"a redirect is no operation", "POST", "/v1/acquire", acquire, server{status: 307}, nil},
 		{
 			"but one too many is", "POST", "/v1/acquire?via=n2", acquire,

@@ -25,7 +25,7 @@ func (x *exchange) operations() ([]history.Operation, error) {
 		err := x.decodeRequest(&a)
 		op := history.Operation{
 			Kind: history.Acquire, Name: a.Name, Holder: a.Holder, RequestID: a.RequestID, Reclaim: a.Reclaim, ReclaimToken: a.ReclaimToken,
-			TTL: millis(a.TTLMillis), Wait: millis(a.WaitMillis), LockDelay: millis(a.LockDelayMillis),
+			TTL: millis(a.TTLMillis), Wait: millis(a.WaitMillis), LockDelay: millis(a.LockDelayMillis), Slots: a.Slots,
 		}
 		if a.Value != "" {
 			op.Value = &a.Value

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"leasehold/httpapi/wire"
+	"leasehold/lease"
 	"leasehold/torture/history"
 )
 
@@ -68,6 +69,7 @@ func (x *exchange) answered(op *history.Operation, i int) error {
 		g, err := decodeResponse[wire.Grant](x)
 		a.Term, a.Index, a.Token, a.Holder, a.Replayed = g.Term, g.Index, g.Token, g.Holder, g.Replayed
 		a.TTL, a.RemainingMillis, a.Value = millis(g.TTLMillis), &g.RemainingMillis, &g.Value
+		a.Slot, a.Generation = g.Slot, g.Generation
 		if op.Kind == history.Acquire && op.RequestID == "" {
 			op.RequestID = g.RequestID
 		}
@@ -87,7 +89,7 @@ func (x *exchange) answered(op *history.Operation, i int) error {
 	case history.Lookup:
 		known, err := decodeResponse[[]wire.Request](x)
 		for _, one := range known {
-			if one.Name == op.Name && one.Holder == op.Holder {
+			if name, _ := lease.SplitSlot(one.Name); name == op.Name && one.Holder == op.Holder {
 				a.State, a.Token, a.Holder, a.How = one.State, one.Token, one.Holder, one.How
 			}
 		}
@@ -125,6 +127,7 @@ func (x *exchange) read(op *history.Operation) error {
 	l, err := decodeResponse[wire.Lease](x)
 	a := &op.Answer
 	a.State, a.Holder, a.Token, a.TTL, a.RemainingMillis, a.Value = l.State, l.Holder, l.Token, millis(l.TTLMillis), l.RemainingMillis, &l.Value
+	a.Generation, a.SlotsHeld = l.Generation, l.SlotsHeld
 	if l.Index != 0 {
 		a.Index = l.Index
 	}
@@ -147,9 +150,9 @@ func (x *exchange) refused(op *history.Operation) {
 	if p.Lease != nil {
 		a.State, a.Holder, a.Token, a.RemainingMillis = p.Lease.State, p.Lease.Holder, p.Lease.Token, p.Lease.RemainingMillis
 	}
-	if p.Code == "renewed" {
-		// The leader refused a conditional renewal without a log entry, because a read showed that
-		// the grant had been renewed in the meantime.
+	if p.Code == "renewed" || p.Code == "not_upgraded" {
+		// The leader refused the request without a log entry: either a read showed that the grant had
+		// been renewed in the meantime, or some member may not understand slots.
 		op.Outcome = history.Nothing
 		return
 	}

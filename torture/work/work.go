@@ -22,6 +22,8 @@ type Config struct {
 
 	Names          int           // number of lease names for which the workers compete
 	MinTTL, MaxTTL time.Duration // range of the TTLs of those leases, in whole milliseconds
+	// Slots enables the workers that request slots.
+	Slots bool
 	// LongestTTL and Waiters must match the servers' limits: the longest TTL that they grant, and
 	// the number of requests that may wait for one lease.
 	LongestTTL time.Duration
@@ -33,7 +35,7 @@ type Config struct {
 // DefaultConfig returns the default workload. The caller must set Servers, Dial and Log, and should
 // set Seed.
 func DefaultConfig() Config {
-	return Config{Names: 24, MinTTL: 400 * time.Millisecond, MaxTTL: 2 * time.Second, LongestTTL: time.Duration(math.MaxInt64).Truncate(time.Millisecond), Waiters: 16, Until: time.Minute}
+	return Config{Names: 24, Slots: true, MinTTL: 400 * time.Millisecond, MaxTTL: 2 * time.Second, LongestTTL: time.Duration(math.MaxInt64).Truncate(time.Millisecond), Waiters: 16, Until: time.Minute}
 }
 
 // Validate returns an error if the configuration is invalid.
@@ -66,6 +68,7 @@ func Roles() []Role {
 	hold, contend := Role{"hold", hold}, Role{"contend", contend}
 	queue, count := Role{"queue", queue}, Role{"count", count}
 	batch, elect := Role{"batch", batch}, Role{"elect", elect}
+	pool := Role{poolName, pool}
 	return []Role{
 		hold, hold, hold, contend, contend, queue, queue, count, count, batch, elect, elect,
 		{"read", read},
@@ -78,6 +81,7 @@ func Roles() []Role {
 		{"watch", watch},
 		{"reset", reset},
 		{"retry", retry},
+		pool, pool, pool, pool, pool,
 	}
 }
 
@@ -92,6 +96,9 @@ func Run(ctx context.Context, cfg Config) error {
 	var all sync.WaitGroup
 	errs := make([]error, len(Roles()))
 	for i, role := range Roles() {
+		if role.Name == poolName && !cfg.Slots {
+			continue
+		}
 		all.Go(func() {
 			w, err := newWorker(&cfg, fmt.Sprintf("c%02d-%s", i+1, role.Name), uint64(i))
 			if err == nil {

@@ -13,13 +13,23 @@ import (
 )
 
 // The contenders are clients that compete for one lease with a short TTL. They share the names of two
-// holders and everything that they learn, so their requests often race for the same grant. They only
-// record their calls; ledger.go checks them.
+// holders and everything that they learn, so their requests often race for the same grant. In some
+// plans, they also compete for the slots of the lease. They only record their calls; ledger.go checks them.
 
 // contended is the name of that lease.
 const contended = "short"
 
+// nameOf returns the name of a slot of that lease. Slot 0 stands for the lease itself.
+func nameOf(slot int) string {
+	if slot == 0 {
+		return contended
+	}
+	return lease.SlotName(contended, slot)
+}
+
 const (
+	// maxSlots is the highest slot that the contenders request.
+	maxSlots = 3
 	// maxWaiters is small, so that the queue is sometimes full.
 	maxWaiters = 2
 	// maxContending limits the requests in flight, so that the contenders do not overload a slow cluster.
@@ -38,6 +48,8 @@ type call struct {
 	term           uint64 // of the node that was called
 	sent, returned time.Duration
 	err            error
+
+	granted *lease.Lease // what the response to a successful acquire has shown
 
 	// isFinal is set once the client has been told that the request cannot take effect after finalAt.
 	isFinal bool
@@ -68,11 +80,15 @@ func (w *world) contenders() {
 
 // contend sends one request. A client that then holds the lease often renews it at the last moment.
 func (w *world) contend(r *rand.Rand) {
+	slot := 0
+	if w.plan.Slots {
+		slot = r.IntN(1 + maxSlots)
+	}
 	for draw := drawCommand; ; draw = drawRenewal {
 		c := new(call)
 		w.locked(func() {
 			c.id = fmt.Sprint("c", len(w.ledger.calls))
-			c.command = draw(r, c.id, w.ledger.known)
+			c.command = draw(r, c.id, slot, w.ledger.known[slot])
 			if acquire, ok := c.command.(lease.Acquire); ok && w.ledger.timingOut {
 				// Each reclaim takes a commit of its own, so further reclaims would overload a slow cluster.
 				acquire.Reclaim, acquire.ReclaimToken = false, 0
@@ -87,6 +103,7 @@ func (w *world) contend(r *rand.Rand) {
 		if err != nil || out.Remaining < time.Millisecond || r.IntN(2) == 0 || !w.sleep(out.Remaining-logUniform(r, time.Microsecond, out.Remaining)) {
 			return
 		}
+		_, slot = lease.SplitSlot(out.Result.Name)
 	}
 }
 
@@ -144,14 +161,17 @@ func (w *world) attempt(r *rand.Rand, c *call, command lease.Command) (cluster.O
 	return out, err
 }
 
-// drawCommand draws a request that refers to the latest grant that the contenders know.
-func drawCommand(r *rand.Rand, id string, known lease.Grant) lease.Command {
+// drawCommand draws a request that refers to the latest grant that the contenders know of a slot.
+func drawCommand(r *rand.Rand, id string, slot int, known lease.Grant) lease.Command {
 	duration := func() time.Duration {
 		return logUniform(r, 100*time.Millisecond, 4*time.Second).Round(time.Millisecond)
 	}
 	acquire := lease.Acquire{
 		Name: contended, Holder: pick(r, "alice", "bob"), RequestID: id,
 		TTL: duration(), Wait: pick(r, 0, duration()), LockDelay: pick(r, 0, 0, duration()/time.Millisecond/4*time.Millisecond),
+	}
+	if slot > 0 {
+		acquire.Slots = pick(r, slot, maxSlots)
 	}
 	switch n := r.IntN(10); {
 	case n < 3 || known.Token == 0:
@@ -160,13 +180,13 @@ func drawCommand(r *rand.Rand, id string, known lease.Grant) lease.Command {
 		acquire.Holder, acquire.Reclaim, acquire.ReclaimToken = known.Holder, true, known.Token
 		return acquire
 	case n < 6:
-		return pick[lease.Command](r, lease.Release{Name: contended, Holder: known.Holder, Token: known.Token}, lease.Revoke{Name: contended, Token: known.Token, Reason: "contention"})
+		return pick[lease.Command](r, lease.Release{Name: nameOf(slot), Holder: known.Holder, Token: known.Token}, lease.Revoke{Name: nameOf(slot), Token: known.Token, Reason: "contention"})
 	}
-	return drawRenewal(r, id, known)
+	return drawRenewal(r, id, slot, known)
 }
 
-func drawRenewal(r *rand.Rand, id string, known lease.Grant) lease.Command {
-	return lease.Renew{Name: contended, Holder: known.Holder, Token: known.Token, Value: &id, UnrenewedSince: pick(r, nil, &known.Renewal)}
+func drawRenewal(r *rand.Rand, id string, slot int, known lease.Grant) lease.Command {
+	return lease.Renew{Name: nameOf(slot), Holder: known.Holder, Token: known.Token, Value: &id, UnrenewedSince: pick(r, nil, &known.Renewal)}
 }
 
 // describe shows a command without the addresses of its fields, which differ from run to run.

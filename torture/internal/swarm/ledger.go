@@ -11,6 +11,7 @@ import (
 	"leasehold/cluster/expiry"
 	"leasehold/fsm"
 	"leasehold/lease"
+	"leasehold/torture/internal/oracle"
 )
 
 // ledger is what the contenders have sent, and what they have been told. At the end of a run it is
@@ -18,14 +19,29 @@ import (
 // has appended an entry can be compared with the times of the clients.
 type ledger struct {
 	calls []*call
-	known lease.Grant // the latest grant that a response has shown
+	known [1 + maxSlots]lease.Grant // the latest grant of each slot that a response has shown
 	// promised has the ends of each timer that the responses have announced, oldest first.
 	promised  map[timerInTerm][]time.Duration
 	timingOut bool // the latest response has reported an unknown outcome
 	expiries  int
+	admits    int
 }
 
-// timer is the TTL or the lock delay of the contended lease. Its zero value stands for a free lease.
+// leases has the contended lease, followed by its slots. A free lease is nil.
+type leases [1 + maxSlots]*lease.Lease
+
+// contendedIn returns copies of those leases, which later entries do not change.
+func contendedIn(t *lease.Table) (all leases) {
+	for slot := range all {
+		if l := t.Get(nameOf(slot)); l != nil {
+			all[slot] = new(*l)
+		}
+	}
+	return all
+}
+
+// timer is a TTL or a lock delay. A shared lease has a timer without a duration while a slot is free
+// for its first waiter. The zero value means that no timer runs.
 type timer struct {
 	index    uint64 // of the entry that started it
 	duration time.Duration
@@ -39,6 +55,8 @@ func timerOf(l *lease.Lease) timer {
 		return timer{l.Grant.Renewal, l.Grant.TTL}
 	case lease.Cooling:
 		return timer{l.Cooldown.Since, l.Cooldown.Delay}
+	case lease.Shared:
+		return timer{index: l.Sharing.Ready}
 	}
 	return timer{}
 }
@@ -71,8 +89,11 @@ func (w *world) record(c *call, out cluster.Outcome, err error) {
 	if state == nil {
 		return
 	}
-	if state.Grant != nil && state.Grant.Renewal > l.known.Renewal {
-		l.known = *state.Grant
+	if _, isAcquire := c.command.(lease.Acquire); isAcquire && err == nil {
+		c.granted = state
+	}
+	if _, slot := lease.SplitSlot(state.Name); state.Grant != nil && state.Grant.Renewal > l.known[slot].Renewal {
+		l.known[slot] = *state.Grant
 	}
 	if out.Remaining > 0 {
 		t := timerInTerm{timerOf(state).index, out.Result.Entry.Term}
@@ -86,7 +107,7 @@ func (l *ledger) deadline(index, term uint64) time.Duration {
 }
 
 // checkLedger applies the committed log to a table of its own, and checks each effect on the
-// contended lease.
+// contended lease and its slots.
 func (w *world) checkLedger(log []*raft.Log) {
 	if len(w.ledger.calls) == 0 {
 		return
@@ -96,7 +117,8 @@ func (w *world) checkLedger(log []*raft.Log) {
 		calls[c.id] = c
 	}
 	var table lease.Table
-	var started, ledSince time.Duration // of the current timer, and of the current term
+	var ledSince time.Duration // when the current term began
+	appended := map[uint64]time.Duration{}
 	for _, e := range log {
 		if e.Type != raft.LogCommand {
 			continue
@@ -106,11 +128,14 @@ func (w *world) checkLedger(log []*raft.Log) {
 			w.checker.Report(Crash, "decode entry %d: %v", e.Index, err)
 			return
 		}
-		before, term, at := snapshotOf(table.Get(contended)), table.Applied().Term, e.AppendedAt.Sub(w.begun)
+		all, term, at := contendedIn(&table), table.Applied().Term, e.AppendedAt.Sub(w.begun)
 		result := table.Apply(lease.Entry{Index: e.Index, Term: e.Term}, command)
 		for _, event := range result.Events {
+			name, slot := lease.SplitSlot(event.Name)
+			before := all[slot]
+			started := appended[timerOf(before).index]
 			switch {
-			case event.Name != contended:
+			case name != contended:
 			case event.Kind == lease.KindExpired:
 				w.checkRenewals(before, e, at)
 				w.ledger.expiries++
@@ -123,6 +148,7 @@ func (w *world) checkLedger(log []*raft.Log) {
 				w.checker.Report(WaiterDropped, "entry %d drops %s only %v after the change of leader", e.Index, event.RequestID, at-ledSince)
 			case event.Kind == lease.KindGranted:
 				w.checkEffect(calls[event.RequestID], before, result)
+				w.checkGrant(calls[event.RequestID], slot, all, contendedIn(&table), result)
 			case event.Kind == lease.KindRenewed:
 				w.checkEffect(calls[result.Lease.Grant.Value], before, result)
 			}
@@ -130,18 +156,40 @@ func (w *world) checkLedger(log []*raft.Log) {
 		if e.Term > term {
 			ledSince = at
 		}
-		if timerOf(table.Get(contended)) != timerOf(before) {
-			started = at
+		if _, isAdmit := command.(lease.Admit); isAdmit && result.Err == nil {
+			w.ledger.admits++
 		}
+		appended[e.Index] = at
 	}
 }
 
-// snapshotOf returns a copy of a lease that later entries do not change.
-func snapshotOf(l *lease.Lease) *lease.Lease {
-	if l == nil {
-		return nil
+// checkGrant checks the grant of a slot to a call against the other slots (G2), against the queue, and
+// against the response. Slot 0 stands for the lease itself.
+func (w *world) checkGrant(c *call, slot int, before, after leases, result lease.Result) {
+	g, name := after[slot].Grant, nameOf(slot)
+	reclaims := result.Ended != nil && result.Ended.How == lease.Reclaimed
+	if g.Place == g.Token && !reclaims && before[0] != nil && before[0].Waiters > 0 {
+		w.checker.Report(WaiterDropped, "entry %d grants %s to %s, ahead of a waiter", g.Token, name, c.id)
 	}
-	return new(*l)
+	generation := g.Token
+	if reclaims {
+		generation = before[slot].Grant.Generation
+	}
+	for other, l := range after {
+		switch {
+		case other == slot || l == nil || l.State() == lease.Shared:
+		case slot == 0 || other == 0:
+			w.checker.Report(oracle.TwoHolders, "entry %d grants %s while %s is %s", g.Token, name, l.Name, l.State())
+		case l.Grant != nil:
+			generation = l.Grant.Generation
+		}
+	}
+	if slot != 0 && g.Generation != generation {
+		w.checker.Report(WrongGrant, "entry %d grants %s with generation %d instead of %d", g.Token, name, g.Generation, generation)
+	}
+	if l := c.granted; l != nil && (l.Name != name || l.Live(g.Token) == nil || l.Grant.Generation != g.Generation) {
+		w.checker.Report(WrongGrant, "entry %d grants %s to %s, but the response shows %s with %+v", g.Token, name, c.id, l.Name, l.Grant)
+	}
 }
 
 // checkEnd checks that entry e, which was appended at the given time, may end a timer (G4), and that
@@ -195,13 +243,15 @@ type sighting struct {
 	since time.Duration
 }
 
-// checkTimer checks that a healthy leader ends the current timer in time (G5). A failed transfer
+// checkTimers checks that a healthy leader ends the current timers in time (G5). A failed transfer
 // may delay that.
-func (w *world) checkTimer(leader *process) {
-	t := leader.view.timer
-	if now := (timerInTerm{t.index, leader.view.disk.Term}); now != leader.timer.timerInTerm {
-		leader.timer = sighting{now, w.now()}
-	} else if t.index > 0 && w.overdue(max(leader.timer.since, w.live.calmSince)+t.duration+expiry.RenewalGrace) {
-		w.checker.Report(LateExpiry, "%s has not ended the timer of %v that entry %d started", leader.machine.id, t.duration, t.index)
+func (w *world) checkTimers(leader *process) {
+	for slot, t := range leader.view.timers {
+		seen := &leader.timers[slot]
+		if now := (timerInTerm{t.index, leader.view.disk.Term}); now != seen.timerInTerm {
+			*seen = sighting{now, w.now()}
+		} else if t.index > 0 && w.overdue(max(seen.since, w.live.calmSince)+t.duration+expiry.RenewalGrace) {
+			w.checker.Report(LateExpiry, "%s has not ended the timer of %v that entry %d started for %s", leader.machine.id, t.duration, t.index, nameOf(slot))
+		}
 	}
 }

@@ -146,7 +146,7 @@ func (w *world) checkLiveness() {
 		}
 	}
 	if leader != nil {
-		w.checkTimer(leader)
+		w.checkTimers(leader)
 	}
 	for _, p := range members {
 		w.checkStops(p, leader, members)

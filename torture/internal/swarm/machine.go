@@ -58,7 +58,7 @@ type process struct {
 	witnesses witnesses
 	campaigns campaigns
 	support   support
-	timer     sighting
+	timers    [1 + maxSlots]sighting // of view.timers
 	// corruptAt is the applied index at which a step has changed the node's state, or 0.
 	corruptAt uint64
 	// mustStopSince is since when the node has been able to know that it must stop, or 0.

@@ -40,9 +40,12 @@ const (
 	// StaleRead reports a linearizable read that misses an entry that some node had applied before, or
 	// that the leader serves without asking another voter.
 	StaleRead oracle.Name = "stale-read"
+	// WrongGrant reports a response that differs from the grant in the log, or a wrong generation.
+	WrongGrant oracle.Name = "wrong-grant"
 	// EarlyExpiry reports a TTL or a lock delay that ends before its time.
 	EarlyExpiry oracle.Name = "early-expiry"
-	// LateExpiry reports a TTL or a lock delay that a healthy leader does not end in time.
+	// LateExpiry reports a TTL, a lock delay or a wait for a free slot that a healthy leader does not
+	// end in time.
 	LateExpiry oracle.Name = "late-expiry"
 	// RenewalIgnored reports a grant that expires although its renewal has arrived in time.
 	RenewalIgnored oracle.Name = "renewal-ignored"
@@ -65,8 +68,8 @@ type view struct {
 	started bool // Raft runs
 	leads   bool
 	applied uint64
-	timer   timer // of the contended lease, on a leader
-	voters  int   // by the node's own account; sampled once a second
+	timers  [1 + maxSlots]timer // of the contended lease and its slots, on a leader
+	voters  int                 // by the node's own account; sampled once a second
 }
 
 // monitor samples the nodes and runs the oracles that depend on time, until the run ends.
@@ -117,7 +120,11 @@ func (w *world) sample(p *process, withVoters bool) {
 	}
 	v := view{disk: p.oracle.State(), started: term > 0, leads: leader.ID == p.node.ID(), applied: applied.Index, voters: p.view.voters}
 	if v.leads {
-		p.node.Machine().View(func(t *lease.Table) { v.timer = timerOf(t.Get(contended)) })
+		p.node.Machine().View(func(t *lease.Table) {
+			for slot, l := range contendedIn(t) {
+				v.timers[slot] = timerOf(l)
+			}
+		})
 	}
 	if withVoters {
 		v.voters = p.node.Members().Voters

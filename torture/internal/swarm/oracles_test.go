@@ -164,7 +164,8 @@ func TestLiveness_Members(t *testing.T) {
 			n1.view.applied, n2.view.applied = 5, 5
 			cut(w, n1, n3)
 		}},
-		{"a leader does not end a grant", LateExpiry, func(_ *testing.T, _ *world, n1, _, _ fake) { n1.view.timer = timer{5, time.Millisecond} }},
+		{"a leader does not end a grant", LateExpiry, func(_ *testing.T, _ *world, n1, _, _ fake) { n1.view.timers[0] = timer{5, time.Millisecond} }},
+		{"a leader does not end the grant of a slot", LateExpiry, func(_ *testing.T, _ *world, n1, _, _ fake) { n1.view.timers[2] = timer{5, time.Millisecond} }},
 		{"a diverged member keeps running", NodeRuns, func(_ *testing.T, _ *world, n1, n2, n3 fake) {
 			n1.view.applied, n2.view.applied, n3.view.applied, n3.corruptAt = 5, 5, 5, 4
 		}},

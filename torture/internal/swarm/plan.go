@@ -34,6 +34,7 @@ type Plan struct {
 	// ContendEvery is the typical pause between the requests for a lease with a short TTL. If it is 0,
 	// there are no such requests.
 	ContendEvery time.Duration
+	Slots        bool   `json:",omitempty"` // most of those requests are for slots
 	ClientSeed   uint64 // for the choices of the clients
 
 	Steps []Step
@@ -90,6 +91,9 @@ func (p Plan) Setting() string {
 	contenders := "no contenders"
 	if p.ContendEvery > 0 {
 		contenders = fmt.Sprint("contenders every ", p.ContendEvery.Round(time.Millisecond))
+	}
+	if p.ContendEvery > 0 && p.Slots {
+		contenders += " with slots"
 	}
 	return fmt.Sprintf("%d initial members, %d joiners, latency %v (proxied: %v), flush %v, %s, fast failover %v, manual mode %v, up to %d writes of %d bytes every %v (eager: %v), %s",
 		p.Founders, p.Joiners, p.Latency.Round(time.Microsecond), p.Proxied, p.Flush.Round(time.Microsecond), snapshots, p.FastFailover, p.Manual,
@@ -251,6 +255,13 @@ func (p Plan) WithLeaderCrashes(seed uint64) Plan {
 		steps = append(steps, s)
 	}
 	p.Steps = steps
+	return p
+}
+
+// WithSlots returns the plan with contenders that also request slots.
+func (p Plan) WithSlots(seed uint64) Plan {
+	r := rand.New(rand.NewPCG(seed, 0x5107))
+	p.Slots, p.ContendEvery = true, logUniform(r, 100*time.Millisecond, time.Second)
 	return p
 }
 

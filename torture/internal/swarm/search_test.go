@@ -24,6 +24,7 @@ var (
 	keepGoing = flag.Bool("keep-going", false, "continue the search after a violation")
 	crashes   = flag.Bool("crashes", false, "add crashes of the leader to the plan of each seed")
 	manual    = flag.Uint64("manual", defaultManual, "run every `N`th seed in manual mode; 0 means none")
+	slots     = flag.Uint64("slots", defaultSlots, "request slots in every `N`th seed; 0 means none")
 	only      = flag.String("oracle", "", "consider only the violations that this oracle reports")
 	replay    = flag.Bool("replay", false, "run one plan, and print its trace")
 	shrink    = flag.Bool("shrink", false, "look for a simpler plan with the same violation")
@@ -38,7 +39,11 @@ const (
 	defaultSeeds = 100
 )
 
-const defaultManual = 8
+// These periods are coprime, so that all combinations occur.
+const (
+	defaultManual = 8
+	defaultSlots  = 5
+)
 
 // A search of coveringSeeds or more must have seen every action and every event.
 const coveringSeeds = 1000
@@ -56,6 +61,9 @@ func arguments(test string, seed uint64, file string, name oracle.Name) string {
 	if *manual != defaultManual {
 		args += fmt.Sprint(" -manual ", *manual)
 	}
+	if *slots != defaultSlots {
+		args += fmt.Sprint(" -slots ", *slots)
+	}
 	return args
 }
 
@@ -69,6 +77,9 @@ func planOf(seed uint64) Plan {
 	p := Generate(seed)
 	if *crashes {
 		p = p.WithLeaderCrashes(seed)
+	}
+	if *slots > 0 && seed%*slots == 0 {
+		p = p.WithSlots(seed)
 	}
 	if *manual > 0 && seed%*manual == 0 {
 		p = p.InManualMode(seed)
@@ -105,7 +116,7 @@ func TestSearch(t *testing.T) {
 type summary struct {
 	begun             time.Time
 	seeds, grants     int
-	expiries          int
+	expiries, admits  int
 	duration, claimed time.Duration
 	failed            map[oracle.Name][]uint64 // seeds
 	actions           map[Action]int
@@ -118,7 +129,7 @@ type tally struct{ seeds, earlyElections int }
 // add prints the first violation of each oracle with its trace, and the next few in one line.
 func (s *summary) add(t *testing.T, r result) {
 	s.seeds, s.grants, s.duration, s.claimed = s.seeds+1, s.grants+r.Grants, s.duration+r.Duration, s.claimed+r.Claimed
-	s.expiries += r.Expiries
+	s.expiries, s.admits = s.expiries+r.Expiries, s.admits+r.Admits
 	mode := planOf(r.Seed).FastFailover.mode()
 	s.modes[mode] = tally{s.modes[mode].seeds + 1, s.modes[mode].earlyElections + r.EarlyElections}
 	for action, n := range r.Actions {
@@ -153,8 +164,8 @@ func (s *summary) print(t *testing.T) {
 	for _, mode := range slices.Sorted(maps.Keys(s.modes)) {
 		t.Logf("fast failover %s: %d seeds, %d early elections", mode, s.modes[mode].seeds, s.modes[mode].earlyElections)
 	}
-	t.Logf("%d seeds in %v: %v of virtual time, liveness required during %v, %d grants, %d expiries; %d oracles violated",
-		s.seeds, time.Since(s.begun).Round(time.Second), s.duration.Round(time.Second), s.claimed.Round(time.Second), s.grants, s.expiries, len(s.failed))
+	t.Logf("%d seeds in %v: %v of virtual time, liveness required during %v, %d grants, %d expiries, %d admits; %d oracles violated",
+		s.seeds, time.Since(s.begun).Round(time.Second), s.duration.Round(time.Second), s.claimed.Round(time.Second), s.grants, s.expiries, s.admits, len(s.failed))
 	for _, name := range slices.Sorted(maps.Keys(s.failed)) {
 		failed := slices.Sorted(slices.Values(s.failed[name]))
 		t.Logf("%-18s %5d seeds: %v", name, len(failed), failed[:min(len(failed), listedSeeds)])
@@ -167,6 +178,9 @@ func (s *summary) print(t *testing.T) {
 	}
 	if s.expiries == 0 {
 		t.Error("inconclusive: no grant expired")
+	}
+	if s.admits == 0 && *slots > 0 {
+		t.Error("inconclusive: no leader admitted a waiter to a slot")
 	}
 	for _, action := range allActions() {
 		if s.actions[action] == 0 && (*manual > 0 || !slices.Contains(manualActions, action)) {

@@ -24,6 +24,7 @@ func Shrink(p Plan, fails func(Plan) bool) Plan {
 	}
 	try(func(q *Plan) { q.FastFailover = nil })
 	try(func(q *Plan) { q.ContendEvery = 0 })
+	try(func(q *Plan) { q.Slots = false })
 	try(func(q *Plan) { q.BatchSize = 0 })
 	try(func(q *Plan) { q.Proxied = false })
 	try(func(q *Plan) { q.Joiners = 0 })

@@ -25,6 +25,7 @@ type Outcome struct {
 	Duration, Claimed time.Duration
 	Grants            int            // acknowledged
 	Expiries          int            // of the contenders' grants
+	Admits            int            // entries that admitted a waiter to a slot
 	EarlyElections    int            // that fast failover has started
 	Actions           map[Action]int // that took effect
 	Events            map[Event]int
@@ -93,7 +94,7 @@ func Run(t *testing.T, plan Plan, verbose bool) (out Outcome) {
 		}
 		out.Violations, out.Trace = w.checker.Violations(), w.trace.lines
 		out.Claimed, out.Grants, out.Actions, out.Events = w.live.claimed, w.load.grants, w.actions, w.events
-		out.EarlyElections, out.Expiries = w.earlyElections, w.ledger.expiries
+		out.EarlyElections, out.Expiries, out.Admits = w.earlyElections, w.ledger.expiries, w.ledger.admits
 	}()
 	synctest.Test(t, func(*testing.T) {
 		w = newWorld(plan, verbose)
