@@ -88,7 +88,8 @@ func frontOfQueue(t *lease.Table, name string) (front []*lease.Waiter) {
 	return front
 }
 
-// Leases reads a page of the leases that are not free.
+// Leases reads a page of the leases and slots that are held or in a lock delay. It omits a shared lease
+// itself, because older clients reject a whole page if it contains a state that they do not know.
 func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePage, Read, error) {
 	var page LeasePage
 	if q.Limit < 1 || q.Limit > MaxPage {
@@ -101,6 +102,9 @@ func (n *Node) Leases(ctx context.Context, q LeaseQuery, c Consistency) (LeasePa
 			}
 			if !strings.HasPrefix(held.Name, q.Prefix) {
 				break
+			}
+			if held.State() == lease.Shared {
+				continue
 			}
 			if len(page.Leases) == q.Limit {
 				page.Next = page.Leases[q.Limit-1].Name

@@ -132,6 +132,17 @@ func TestSlots_GaugesCountASharedLeaseOnlyByItsSlots(t *testing.T) {
 	})
 }
 
+func TestSlots_AListHasOnlyTheStatesThatOlderClientsKnow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := clustertest.New(t, 3, clustertest.Options{}).Leader()
+		mustAcquire(t, n, slotRequest("alice", 2))
+		page, _, err := n.Leases(ctx, cluster.LeaseQuery{Limit: 1}, cluster.Linearizable)
+		if err != nil || len(page.Leases) != 1 || page.Leases[0].Name != "db~1" || page.Next != "" {
+			t.Errorf("the list is %+v with the error %v, want only db~1", page, err)
+		}
+	})
+}
+
 func TestSlots_AReclaimWithATokenReplacesOnlyThatSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := clustertest.New(t, 3, clustertest.Options{}).Leader()

@@ -297,8 +297,8 @@ paths:
     get:
       operationId: leases
       tags: [leases]
-      summary: List the leases and slots that are not free.
-      description: The leases are sorted by name. Free leases are not listed.
+      summary: List the leases and slots that are held or cooling (in a lock delay).
+      description: The leases are sorted by name. Free leases are not listed, and a shared lease appears only through its slots.
       parameters:
         - $ref: '#/components/parameters/Via'
         - $ref: '#/components/parameters/Prefix'
