@@ -47,7 +47,7 @@ func (c *Client) AcquireAll(ctx context.Context, names []string, o AcquireOption
 	}
 	all := make(Leases, len(names))
 	for i, name := range names {
-		all[i] = got[slices.IndexFunc(got, func(l *Lease) bool { return l.name == name })]
+		all[i] = got[slices.IndexFunc(got, func(l *Lease) bool { return baseName(l.name) == name })]
 	}
 	return all, nil
 }

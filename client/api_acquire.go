@@ -74,7 +74,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 		return wire.Grant{}, err
 	}
 	r.requestID, r.wait = a.RequestID, wait
-	r.matches = matchJSON(func(g wire.Grant) bool { return g.Name == a.Name && g.Holder == a.Holder && g.Token != 0 })
+	r.matches = matchJSON(func(g wire.Grant) bool { return asksFor(a, g.Name) && g.Holder == a.Holder && g.Token != 0 })
 	if a.WaitMillis == 0 {
 		r.batchKey = "acquire"
 	}
@@ -87,16 +87,24 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 			return body
 		}
 	}
-	after := func(uint64) {}
+	var afters []func(index uint64)
 	if a.Reclaim {
-		after = api.tracker.beforeEnding(ending{
-			name: a.Name, cluster: api.pin.clusterID(), token: a.ReclaimToken,
-			how: wire.HowReclaimed, detail: "this client has reclaimed the lease",
-		}, a.Holder)
+		names := []string{a.Name}
+		if a.Slots != 0 { // the token decides which of the slots ends
+			names = append(names, api.tracker.names(a.Name+"~")...)
+		}
+		for _, name := range names {
+			afters = append(afters, api.tracker.beforeEnding(ending{
+				name: name, cluster: api.pin.clusterID(), token: a.ReclaimToken,
+				how: wire.HowReclaimed, detail: "this client has reclaimed the lease",
+			}, a.Holder))
+		}
 	}
 	g, err := call[wire.Grant](ctx, api, r)
-	after(g.Token) // the same log entry ends the old grant and makes the new grant
-	api.sawGrant(a.Name, g.ClusterID, g.Token)
+	for _, after := range afters {
+		after(g.Token) // the same log entry ends the old grant and makes the new grant
+	}
+	api.sawGrant(g.Name, g.ClusterID, g.Token)
 	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
 		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
@@ -121,6 +129,9 @@ func roundUp(d time.Duration) time.Duration {
 //  3. A node of an older version rejects the token. The client then sends a reclaim without a
 //     token, which ends whichever grant the holder has when the request arrives.
 func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Duration, state *waitState) (wire.Grant, error) {
+	if a.Slots != 0 {
+		return api.reclaimSlot(ctx, a, wait, state)
+	}
 	waitUntil := time.Now().Add(wait)
 	step := a
 	// The subtraction turns a valid wait into 0. An invalid wait remains, and the server rejects it.
@@ -224,7 +235,7 @@ func (api *API) releaseIfGranted(ctx context.Context, a wire.AcquireRequest) (se
 			continue
 		}
 		if r.State != "ended" {
-			_, err = api.Release(ctx, wire.ReleaseRequest{Name: a.Name, Holder: a.Holder, Token: r.Token})
+			_, err = api.Release(ctx, wire.ReleaseRequest{Name: r.Name, Holder: a.Holder, Token: r.Token})
 		}
 		if err == nil || errors.Is(err, ErrLost) {
 			return true, nil

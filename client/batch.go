@@ -381,7 +381,7 @@ var (
 	resultFields  = strictjson.Fields{Names: []string{"acquire", "renew", "release"}}
 	releaseFields = strictjson.Fields{Names: []string{"name", "token", "index", "already"}}
 	grantFields   = strictjson.Fields{Names: []string{
-		"name", "holder", "token", "ttl_ms", "remaining_ms", "value", "request_id", "replayed", "cluster_id", "term", "index",
+		"name", "holder", "token", "ttl_ms", "remaining_ms", "value", "request_id", "replayed", "cluster_id", "term", "index", "slot", "generation",
 	}}
 	anyNumber = strictjson.Bounds{Max: math.MaxUint64}
 )
@@ -435,6 +435,12 @@ func readGrant(r *strictjson.Reader) (*wire.Grant, error) {
 			g.Term, err = r.Uint(anyNumber)
 		case "index":
 			g.Index, err = r.Uint(anyNumber)
+		case "slot":
+			var slot int64
+			slot, err = r.Int(1, Shared)
+			g.Slot = int(slot)
+		case "generation":
+			g.Generation, err = r.Uint(anyNumber)
 		}
 		return err
 	})

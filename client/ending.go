@@ -45,7 +45,7 @@ func (api *API) sawState(l wire.Lease) {
 		api.sawEnded(l.Name, l.ClusterID, *l.Last)
 	}
 	switch l.State {
-	case wire.StateFree, wire.StateCooling:
+	case wire.StateFree, wire.StateCooling, wire.StateShared:
 		api.tracker.sawEnding(ending{name: l.Name, cluster: l.ClusterID, token: l.Index, detail: fmt.Sprintf("nobody held the lease at index %d", l.Index)})
 	default:
 		api.sawGrant(l.Name, l.ClusterID, l.Token)

@@ -24,11 +24,12 @@ import (
 // The nil Lease that is returned with an error behaves like a lease that has ended with
 // [ErrNotAcquired], except that Token panics.
 type Lease struct {
-	client    *Client
-	name      string
-	token     uint64
-	clusterID string
-	cancel    context.CancelCauseFunc
+	client     *Client
+	name       string
+	token      uint64
+	generation uint64
+	clusterID  string
+	cancel     context.CancelCauseFunc
 
 	mu         sync.Mutex // guards the fields from ctx to notifier
 	ctx        context.Context
@@ -51,10 +52,10 @@ type Lease struct {
 
 func newLease(c *Client, values context.Context, g wire.Grant, ttl time.Duration, sent time.Time) *Lease {
 	l := &Lease{
-		client: c, name: g.Name, token: g.Token, clusterID: g.ClusterID,
+		client: c, name: g.Name, token: g.Token, generation: cmp.Or(g.Generation, g.Token), clusterID: g.ClusterID,
 		value: g.Value, validity: validity{confirmed: sent, ttl: ttl, index: g.Index}, changing: make(chan struct{}, 1), released: make(chan struct{}), schedule: schedule{heapIndex: -1},
 	}
-	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(values), leaseKey(l.name), l))
+	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(values), leaseKey(baseName(l.name)), l))
 	return l
 }
 
@@ -72,7 +73,7 @@ func (l *Lease) orNotAcquired() *Lease {
 	return l
 }
 
-// Name returns the name of the lease.
+// Name returns the name of the lease or of its slot.
 func (l *Lease) Name() string { return l.orNotAcquired().name }
 
 // Holder returns the name under which the client holds the lease.

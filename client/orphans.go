@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,17 +28,21 @@ import (
 //
 // A lease that was dropped, or lost and not released, is not an orphan, because its work may still run.
 
-// orphan identifies a grant by the ID of its acquire, or else by its cluster and token.
+// orphan identifies a grant by the ID of its acquire, or else by its cluster and token. The name is
+// never that of a slot, because the slot of a failed acquire is not known.
 type orphan struct {
 	name, requestID string
 	cluster         string
 	token           uint64
 }
 
-func (l *Lease) orphan() orphan { return orphan{name: l.name, cluster: l.clusterID, token: l.token} }
+func (l *Lease) orphan() orphan {
+	return orphan{name: baseName(l.name), cluster: l.clusterID, token: l.token}
+}
 
 // orphansOf returns both ways to identify a grant.
 func orphansOf(name, requestID, cluster string, token uint64) []orphan {
+	name = baseName(name)
 	return []orphan{{name: name, requestID: requestID}, {name: name, cluster: cluster, token: token}}
 }
 
@@ -73,12 +78,21 @@ func (list *orphanList) containsAny(wanted ...orphan) bool {
 	return slices.ContainsFunc(list.all, func(o orphan) bool { return slices.Contains(wanted, o) })
 }
 
+func (list *orphanList) has(name string) bool {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	return list.hasLocked(name)
+}
+
+func (list *orphanList) hasLocked(name string) bool {
+	return slices.ContainsFunc(list.all, func(o orphan) bool { return o.name == name })
+}
+
 // markDue queues a name that has an orphan, and reports whether the caller must start the sweeper.
 func (list *orphanList) markDue(name string) (start bool) {
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	if len(list.due) >= maxOrphans || slices.Contains(list.due, name) ||
-		!slices.ContainsFunc(list.all, func(o orphan) bool { return o.name == name }) {
+	if len(list.due) >= maxOrphans || slices.Contains(list.due, name) || !list.hasLocked(name) {
 		return false
 	}
 	list.due = append(list.due, name)
@@ -121,8 +135,17 @@ func isOutage(err error) bool {
 }
 
 // releaseIfOrphan releases the grant that l shows if it is an orphan, and reports whether that grant
-// has ended.
+// has ended. For a shared lease, it does so for each slot.
 func (c *Client) releaseIfOrphan(ctx context.Context, l wire.Lease) (ended bool, err error) {
+	if l.State == wire.StateShared && c.orphans.has(l.Name) {
+		slots, err := c.api.slotsOf(ctx, l.Name)
+		for _, slot := range slots {
+			slot.ClusterID = l.ClusterID
+			released, releaseErr := c.releaseIfOrphan(ctx, slot)
+			ended, err = ended || released, cmp.Or(err, releaseErr)
+		}
+		return ended, err
+	}
 	same := orphansOf(l.Name, l.RequestID, l.ClusterID, l.Token)
 	if l.Holder != c.holder || !c.orphans.containsAny(same...) {
 		return false, nil

@@ -60,8 +60,8 @@ func (t leaseTracker) renewIfTracked(ctx context.Context, renew wire.RenewReques
 
 func (t leaseTracker) sawEnding(e ending) {
 	t.client.claims.update(e.name, func(k *claim) {
-		if e.token > k.ended.token || e.cluster != k.ended.cluster {
-			k.ended = e
+		if known := k.ended[e.name]; e.token > known.token || e.cluster != known.cluster {
+			k.ended[e.name] = e
 		}
 	})
 	if l := t.client.renewer.find(e.name); l != nil && e.covers(l) {
@@ -118,11 +118,12 @@ func lostToNewer(l *Lease, token uint64) *LostError {
 	return &LostError{Name: l.name, Token: l.token, Detail: fmt.Sprintf("the lease was granted again, with token %d", token)}
 }
 
-// claim is what a client has learned about a name while calls are obtaining a lease of that name.
+// claim is what a client has learned about a name while calls are obtaining a lease of that name, or
+// one of its slots.
 type claim struct {
 	calls     int
-	ended     ending // the sign with the highest token
-	requested ending // the client's latest reclaim or revoke, which concerns only that exact token
+	ended     map[string]ending // the sign with the highest token, for the lease and for each slot
+	requested ending            // the client's latest reclaim or revoke, which concerns only that exact token
 }
 
 // claims holds a claim for each name that has such calls.
@@ -133,10 +134,11 @@ type claims struct {
 
 // open registers a call, which must call done when it has added its lease or has failed.
 func (all *claims) open(name string) (done func()) {
+	name = baseName(name)
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byName[name] == nil {
-		all.byName[name] = new(claim)
+		all.byName[name] = &claim{ended: make(map[string]ending)}
 	}
 	all.byName[name].calls++
 	return func() {
@@ -152,7 +154,7 @@ func (all *claims) open(name string) (done func()) {
 func (all *claims) update(name string, do func(*claim)) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if k := all.byName[name]; k != nil {
+	if k := all.byName[baseName(name)]; k != nil {
 		do(k)
 	}
 }
@@ -163,8 +165,8 @@ func (all *claims) check(l *Lease) (err error) {
 		switch {
 		case k.requested.token == l.token && k.requested.covers(l):
 			err = k.requested.lossOf(l)
-		case k.ended.covers(l):
-			err = k.ended.lossOf(l)
+		case k.ended[l.name].covers(l):
+			err = k.ended[l.name].lossOf(l)
 		}
 	})
 	return err

@@ -124,8 +124,12 @@ func (n *node) apply(c lease.Command) lease.Result {
 			n.restartTimer(ev.Name)
 		}
 		if ev.Kind == lease.KindGranted || ev.Kind == lease.KindAbandoned {
-			n.finishWait(requestKey{ev.Name, ev.Holder, ev.RequestID}, r)
+			name, _ := lease.SplitSlot(ev.Name)
+			n.finishWait(requestKey{name, ev.Holder, ev.RequestID}, r.For(ev.Name))
 		}
+	}
+	if name := lease.ChangedBy(c); n.table.Get(name).State() == lease.Shared {
+		n.restartTimer(name)
 	}
 	n.events.add(r.Events)
 	return r
@@ -142,6 +146,11 @@ func (n *node) restartTimer(name string) {
 		n.leases[name] = n.schedule(time.Now().Add(l.Grant.TTL), expiryOf(name, l.Grant))
 	case lease.Cooling:
 		n.leases[name] = n.schedule(time.Now().Add(l.Cooldown.Delay), lease.Reopen{Name: name, Token: l.Cooldown.Token})
+	case lease.Shared:
+		delete(n.leases, name)
+		if l.Sharing.Ready != 0 {
+			n.leases[name] = n.schedule(time.Now(), lease.Admit{Name: name})
+		}
 	case lease.Free:
 		delete(n.leases, name)
 	}

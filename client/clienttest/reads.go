@@ -21,14 +21,14 @@ const (
 
 func (n *node) getLease(c call) (any, error) {
 	stale, err := n.staleRead(c)
-	if err := cmp.Or(lease.CheckName(c.name), err); err != nil {
+	if err := cmp.Or(lease.CheckNameOrSlot(c.name), err); err != nil {
 		return nil, err
 	}
 	l := n.leaseOf(c.name)
 	l.ClusterID, l.Term, l.Index, l.StaleRead = clusterID, term, n.index(), stale
 	var queue []wire.Waiter
 	for w := range n.table.WaitersOf(c.name) {
-		queue = append(queue, wire.Waiter{Holder: w.Holder, Index: w.Place})
+		queue = append(queue, wire.Waiter{Holder: w.Holder, Index: w.Place, Slots: w.Slots})
 		if l.Queue = &queue; len(queue) == maxQueue {
 			break
 		}
@@ -52,6 +52,9 @@ func (n *node) listLeases(c call) (any, error) {
 		if !strings.HasPrefix(l.Name, prefix) {
 			break
 		}
+		if l.State() == lease.Shared {
+			continue
+		}
 		if len(page.Leases) == int(limit) {
 			page.Next = page.Leases[limit-1].Name
 			break
@@ -65,14 +68,14 @@ func (n *node) lookUpRequest(c call) (any, error) {
 	id, name := c.name, c.URL.Query().Get("name")
 	err := lease.CheckRequestID(id)
 	if name != "" {
-		err = cmp.Or(err, lease.CheckName(name))
+		err = cmp.Or(err, lease.CheckNameOrSlot(name))
 	}
 	if err != nil {
 		return nil, err
 	}
 	known := []wire.Request{}
 	add := func(requestID string, r wire.Request) {
-		if requestID == id && (name == "" || r.Name == name) {
+		if base, _ := lease.SplitSlot(r.Name); requestID == id && (name == "" || name == r.Name || name == base) {
 			known = append(known, r)
 		}
 	}

@@ -1,6 +1,7 @@
 package clienttest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -28,6 +29,7 @@ var refusals = map[error]struct {
 	lease.ErrNotHolder:    {http.StatusConflict, "not_holder"},
 	lease.ErrLost:         {http.StatusGone, "lease_lost"},
 	lease.ErrRequestEnded: {http.StatusGone, "request_ended"},
+	lease.ErrOtherSlots:   {http.StatusBadRequest, "invalid_argument"},
 	lease.ErrStaleToken:   {http.StatusPreconditionFailed, "stale_token"},
 	lease.ErrNotLive:      {http.StatusPreconditionFailed, "stale_token"},
 }
@@ -62,6 +64,9 @@ func problemOf(err error) wire.Problem {
 
 // refusal returns the response to a command that the latest entry has refused.
 func (n *node) refusal(r lease.Result) *problem {
+	if r.Err == lease.ErrOtherSlots {
+		return &problem{problemOf(r.Err)}
+	}
 	p := newProblem(refusals[r.Err].status, refusals[r.Err].code, "%v", r.Err)
 	for _, ev := range r.Events {
 		if ev.Kind == lease.KindRefused || ev.Kind == lease.KindAbandoned {
@@ -77,6 +82,9 @@ func (n *node) refusal(r lease.Result) *problem {
 	switch r.Err {
 	case lease.ErrHeld, lease.ErrCooling, errWaitTimeout:
 		p.RetryAfterMillis = new(ceilMillis(max(n.remaining(r.Name), minRetryAfter)))
+		if r.Lease.State() == lease.Shared {
+			p.RetryAfterMillis = new(time.Second.Milliseconds())
+		}
 	}
 	if e := r.Ended; e != nil {
 		p.How, p.Index, p.Token = string(e.How), e.Index, e.Token
@@ -91,11 +99,12 @@ func (n *node) grantOrRefusal(r lease.Result) (any, error) {
 		return nil, n.refusal(r)
 	}
 	g := r.Lease.Grant
+	_, slot := lease.SplitSlot(r.Name)
 	return wire.Grant{
 		Name: r.Name, Holder: g.Holder, Token: g.Token,
 		TTLMillis: g.TTL.Milliseconds(), RemainingMillis: n.remaining(r.Name).Milliseconds(),
 		Value: g.Value, RequestID: g.RequestID, Replayed: r.Replayed,
-		ClusterID: clusterID, Term: term, Index: r.Entry.Index,
+		ClusterID: clusterID, Term: term, Index: r.Entry.Index, Slot: slot, Generation: cmp.Or(g.Generation, g.Token),
 	}, nil
 }
 
@@ -113,8 +122,10 @@ func (n *node) leaseOf(name string) wire.Lease {
 		g := l.Grant
 		w.Holder, w.Token, w.RequestID, w.Value = g.Holder, g.Token, g.RequestID, g.Value
 		w.TTLMillis, w.LockDelayMillis, w.Renewals = g.TTL.Milliseconds(), g.LockDelay.Milliseconds(), g.Renewals
-		w.GrantedAt, w.RenewedAt = wallTime(g.GrantedAt), wallTime(g.RenewedAt)
+		w.GrantedAt, w.RenewedAt, w.Generation = wallTime(g.GrantedAt), wallTime(g.RenewedAt), g.Generation
 		w.Waiters, w.RemainingMillis = l.Waiters, new(n.remaining(name).Milliseconds())
+	case lease.Shared:
+		w.Waiters, w.Generation, w.SlotsHeld = l.Waiters, l.Sharing.Generation, l.Sharing.Held
 	case lease.Cooling:
 		w.LockDelayMillis, w.CoolingSince = l.Cooldown.Delay.Milliseconds(), l.Cooldown.Since
 		w.Waiters, w.RemainingMillis = l.Waiters, new(ceilMillis(n.remaining(name)))

@@ -58,7 +58,7 @@ func acquireCommand(a wire.AcquireRequest) (lease.Acquire, error) {
 	cmd := lease.Acquire{
 		Name: a.Name, Holder: a.Holder, RequestID: cmp.Or(a.RequestID, "r-"+rand.Text()), Value: a.Value,
 		TTL: millis(a.TTLMillis), Wait: millis(a.WaitMillis), LockDelay: millis(a.LockDelayMillis),
-		Reclaim: a.Reclaim, ReclaimToken: a.ReclaimToken,
+		Reclaim: a.Reclaim, ReclaimToken: a.ReclaimToken, Slots: a.Slots,
 	}
 	return cmd, cmp.Or(
 		lease.CheckName(a.Name), lease.CheckHolder(a.Holder), checkMillis("ttl_ms", a.TTLMillis, minTTL, maxTTL),
@@ -79,7 +79,7 @@ func withRequestID(err error, id string) error {
 }
 
 func (n *node) renew(c call, r wire.RenewRequest) (any, error) {
-	err := cmp.Or(lease.CheckName(r.Name), lease.CheckHolder(r.Holder), checkToken(r.Token))
+	err := cmp.Or(lease.CheckNameOrSlot(r.Name), lease.CheckHolder(r.Holder), checkToken(r.Token))
 	if r.TTLMillis != 0 {
 		err = cmp.Or(err, checkMillis("ttl_ms", r.TTLMillis, minTTL, maxTTL))
 	}
@@ -110,7 +110,7 @@ func (n *node) renewMany(_ call, many wire.RenewManyRequest) (any, error) {
 	cmd := lease.RenewMany{Holder: many.Holder}
 	seen := make(map[string]bool)
 	for i, r := range many.Renewals {
-		err := lease.CheckName(r.Name)
+		err := lease.CheckNameOrSlot(r.Name)
 		if seen[r.Name] {
 			err = invalid("name", "%s is given twice", r.Name)
 		}
@@ -136,7 +136,7 @@ func (n *node) renewMany(_ call, many wire.RenewManyRequest) (any, error) {
 }
 
 func (n *node) release(_ call, release wire.ReleaseRequest) (any, error) {
-	if err := cmp.Or(lease.CheckName(release.Name), lease.CheckHolder(release.Holder), checkToken(release.Token)); err != nil {
+	if err := cmp.Or(lease.CheckNameOrSlot(release.Name), lease.CheckHolder(release.Holder), checkToken(release.Token)); err != nil {
 		return nil, err
 	}
 	r := n.apply(lease.Release(release))
@@ -147,7 +147,7 @@ func (n *node) release(_ call, release wire.ReleaseRequest) (any, error) {
 }
 
 func (n *node) revoke(_ call, revoke wire.RevokeRequest) (any, error) {
-	if err := cmp.Or(lease.CheckName(revoke.Name), checkToken(revoke.Token), lease.CheckReason(revoke.Reason)); err != nil {
+	if err := cmp.Or(lease.CheckNameOrSlot(revoke.Name), checkToken(revoke.Token), lease.CheckReason(revoke.Reason)); err != nil {
 		return nil, err
 	}
 	r := n.apply(lease.Revoke{Name: revoke.Name, Token: revoke.Token, Reason: revoke.Reason})

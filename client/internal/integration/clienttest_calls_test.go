@@ -103,12 +103,16 @@ func (g *callGenerator) acquire() wire.AcquireRequest {
 		Name: pickOne(g, generatedNames...), Holder: pickOne(g, generatedHolders...), RequestID: fmt.Sprint("r", len(g.acquires)),
 		TTLMillis: g.ttl(), Value: g.value(), LockDelayMillis: pickOne(g, 0, 0, 1+g.Int64N(1000)), Reclaim: g.IntN(4) == 0,
 	}
+	if a.Name == "jobs/b" {
+		a.Slots = g.IntN(4)
+	}
 	if g.IntN(3) == 0 {
 		return pickRecent(g, g.acquires, a)
 	}
 	if a.Reclaim && g.IntN(2) == 0 {
 		grant := g.grant()
-		a.Name, a.Holder, a.ReclaimToken = grant.Name, grant.Holder, grant.Token
+		a.Name, a.Slots = lease.SplitSlot(grant.Name)
+		a.Holder, a.ReclaimToken = grant.Holder, grant.Token
 	}
 	g.acquires = append(g.acquires, a)
 	return a
@@ -126,7 +130,7 @@ func (g *callGenerator) renew(grant wire.Grant) wire.RenewRequest {
 func (g *callGenerator) batch() (batch wire.BatchRequest) {
 	used := make(map[string]bool)
 	add := func(name string, c wire.BatchCall) {
-		if !used[name] {
+		if name, _ = lease.SplitSlot(name); !used[name] {
 			used[name], batch.Calls = true, append(batch.Calls, c)
 		}
 	}
