@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	urfave "github.com/urfave/cli/v2"
@@ -26,6 +27,7 @@ type acquireFlags struct {
 	holder, value, requestID string
 	ttl, wait, lockDelay     millis
 	reclaim                  bool
+	slots                    slotFlags
 }
 
 func (p *program) acquireCommand() *urfave.Command {
@@ -35,13 +37,16 @@ func (p *program) acquireCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "acquire",
 		Usage:     "acquire a lease",
-		UsageText: "leasehold acquire [--holder HOLDER] [--ttl DURATION] [--wait DURATION] [--value TEXT] [--request-id ID] [--lock-delay DURATION] [--reclaim] NAME",
+		UsageText: "leasehold acquire [--holder HOLDER] [--ttl DURATION] [--wait DURATION] [--value TEXT] [--request-id ID] [--lock-delay DURATION] [--reclaim] [--slots N | --shared] NAME",
 		Description: `Prints the grant and its fencing token. The lease stays held after the command exits, so
 renew it before its TTL expires. With --wait, the request joins the lease's first-come,
 first-served queue, and keeps its position across a leader change.
 
+With --slots or --shared, the grant has the name of a slot, such as NAME~2. Use that name to
+renew and release the grant.
+
 Exits with 75 if the lease is not available, or does not become available within --wait.`,
-		Flags: append([]urfave.Flag{
+		Flags: slices.Concat([]urfave.Flag{
 			holderFlag(&f.holder),
 			ttlFlag(&f.ttl),
 			wait,
@@ -49,13 +54,17 @@ Exits with 75 if the lease is not available, or does not become available within
 			&urfave.StringFlag{Name: "request-id", Destination: &f.requestID, DefaultText: "random", Usage: "use `ID` as the request ID; if the outcome is unknown, run the command again with the same ID"},
 			lockDelayFlag(&f.lockDelay),
 			&urfave.BoolFlag{Name: "reclaim", Destination: &f.reclaim, Usage: "if this holder already holds the lease, replace that grant with a new one"},
-		}, f.flags()...),
+		}, f.slots.flags(), f.flags()),
 		Action: func(c *urfave.Context) error { return p.acquire(c, f) },
 	}
 }
 
 func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 	name, err := oneName(c)
+	if err != nil {
+		return err
+	}
+	slots, err := f.slots.count(c, name)
 	if err != nil {
 		return err
 	}
@@ -80,7 +89,7 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 	request := wire.AcquireRequest{
 		Name: name, Holder: f.holder, TTLMillis: int64(f.ttl),
 		WaitMillis: int64(f.wait), LockDelayMillis: int64(f.lockDelay),
-		Value: f.value, RequestID: f.requestID, Reclaim: f.reclaim,
+		Value: f.value, RequestID: f.requestID, Reclaim: f.reclaim, Slots: slots,
 	}
 	grant, err := cl.Acquire(c.Context, request)
 	if failure, ok := errors.AsType[*client.Error](err); ok && c.Context.Err() != nil && !c.IsSet("request-id") {
@@ -100,7 +109,7 @@ func (p *program) acquire(c *urfave.Context, f *acquireFlags) error {
 			// The user has seen neither the token nor the request ID, and so cannot use the grant.
 			ctx, cancel := context.WithTimeout(context.Background(), f.timeout.duration())
 			defer cancel()
-			_, _ = cl.Release(ctx, wire.ReleaseRequest{Name: name, Holder: grant.Holder, Token: grant.Token})
+			_, _ = cl.Release(ctx, wire.ReleaseRequest{Name: grant.Name, Holder: grant.Holder, Token: grant.Token})
 		}
 		return err
 	}

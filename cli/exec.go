@@ -21,7 +21,8 @@ type runFlags struct {
 	holder, value        string
 	ttl, wait, lockDelay millis
 	grace                millisOrZero
-	observe              bool // elect only
+	observe              bool      // elect only
+	slots                slotFlags // exec only
 }
 
 func newRunFlags() *runFlags {
@@ -70,8 +71,13 @@ func (p *program) execCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:      "exec",
 		Usage:     "run a command while holding a lease",
-		UsageText: "leasehold exec [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]",
+		UsageText: "leasehold exec [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] [--slots N | --shared] NAME -- COMMAND [ARGUMENT…]",
 		Description: `Acquires the lease NAME, runs COMMAND, and renews the lease until COMMAND has finished.
+
+With --slots 3, up to three commands run at a time. LEASEHOLD_SLOT is then 1, 2 or 3, and
+LEASEHOLD_NAME is the name of that slot, such as NAME~2. A command without --slots or --shared
+runs alone, and its LEASEHOLD_SLOT is 0. A resource that readers and writers have in common
+checks LEASEHOLD_GENERATION in place of the token.
 
 ` + supervisionHelp + `
 
@@ -82,7 +88,7 @@ Exits with the exit code of COMMAND, or:
             or the API key was rejected
   126, 127  COMMAND could not be started
   128+n     signal n ended COMMAND`,
-		Flags:  f.flags(noWait),
+		Flags:  append(f.slots.flags(), f.flags(noWait)...),
 		Action: func(c *urfave.Context) error { return p.exec(c, f) },
 	}
 }
@@ -90,6 +96,10 @@ Exits with the exit code of COMMAND, or:
 func (p *program) exec(c *urfave.Context, f *runFlags) error {
 	name, command, err := p.runArguments(c, f)
 	if err != nil {
+		return err
+	}
+	options := f.options()
+	if options.Slots, err = f.slots.count(c, name); err != nil {
 		return err
 	}
 	p.signals.Forward()
@@ -100,7 +110,7 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 	if f.wait.duration() > 0 {
 		defer p.warnIfUnavailable(c.Context, cl)()
 	}
-	l, err := cl.Acquire(c.Context, name, f.options())
+	l, err := cl.Acquire(c.Context, name, options)
 	if err == nil {
 		err = p.runOnce(l, command, f)
 	}

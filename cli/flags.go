@@ -17,9 +17,14 @@ import (
 )
 
 // oneName returns the only argument of a command, which names a lease.
-func oneName(c *urfave.Context) (string, error) { return oneNameOf(c, "lease") }
+func oneName(c *urfave.Context) (string, error) { return oneNameOf(c, "lease", lease.CheckName) }
 
-func oneNameOf(c *urfave.Context, what string) (string, error) {
+// oneNameOrSlot is like oneName, for a command that also accepts the name of a slot.
+func oneNameOrSlot(c *urfave.Context) (string, error) {
+	return oneNameOf(c, "lease", lease.CheckNameOrSlot)
+}
+
+func oneNameOf(c *urfave.Context, what string, check func(string) error) (string, error) {
 	switch c.NArg() {
 	case 1:
 	case 0:
@@ -28,7 +33,7 @@ func oneNameOf(c *urfave.Context, what string) (string, error) {
 		return "", usagef(c, "expected one NAME, got %d: %q", c.NArg(), c.Args().Slice())
 	}
 	name := c.Args().First()
-	return name, asUsageError(c, lease.CheckName(name))
+	return name, asUsageError(c, check(name))
 }
 
 // noArguments returns a usage error if the command was given arguments.
@@ -216,7 +221,7 @@ func (g *grantFlags) check(c *urfave.Context) (name string, err error) {
 	if err := cmp.Or(required(c, "holder"), requiredToken(c)); err != nil {
 		return "", err
 	}
-	if name, err = oneName(c); err != nil {
+	if name, err = oneNameOrSlot(c); err != nil {
 		return "", err
 	}
 	return name, asUsageError(c, lease.CheckHolder(g.holder))

@@ -27,7 +27,7 @@ func (p *program) getCommand() *urfave.Command {
 }
 
 func (p *program) get(c *urfave.Context, f *getFlags) error {
-	name, err := oneName(c)
+	name, err := oneNameOrSlot(c)
 	if err != nil {
 		return err
 	}
@@ -52,6 +52,12 @@ func (p *program) printLease(l wire.Lease, now time.Time) error {
 	t.row("state", l.State)
 	if l.CoolingSince != 0 {
 		t.row("reopens", fmt.Sprintf("%s: a lock delay of %v started at index %d", reopens(l), millis(l.LockDelayMillis), l.CoolingSince))
+	}
+	if l.State == wire.StateShared {
+		t.row("slots", fmt.Sprintf("%d held; to see them, run: leasehold list --prefix '%s~'", l.SlotsHeld, l.Name))
+	}
+	if l.Generation != 0 {
+		t.row("generation", number(l.Generation))
 	}
 	if l.Token != 0 {
 		t.row("holder", l.Holder)

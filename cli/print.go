@@ -91,6 +91,9 @@ func (p *program) printGrant(a *access, g wire.Grant) error {
 	t := newTable(p.stdout)
 	t.row("name", g.Name)
 	t.row("token", number(g.Token))
+	if g.Slot != 0 {
+		t.row("generation", number(g.Generation))
+	}
 	t.row("holder", g.Holder)
 	t.row("ttl", millis(g.TTLMillis).String())
 	t.row("remaining", remaining(&g.RemainingMillis))

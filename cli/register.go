@@ -67,7 +67,7 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 		if !c.IsSet("token") {
 			return usagef(c, "--lease needs the --token of its grant")
 		}
-		if err := lease.CheckName(f.lease); err != nil {
+		if err := lease.CheckNameOrSlot(f.lease); err != nil {
 			return usagef(c, "--lease: %v", err)
 		}
 	}
@@ -148,7 +148,7 @@ func (p *program) registerGetCommand() *urfave.Command {
 }
 
 func (p *program) registerGet(c *urfave.Context, f *getFlags) error {
-	name, err := oneNameOf(c, "register")
+	name, err := oneNameOf(c, "register", lease.CheckName)
 	if err != nil {
 		return err
 	}

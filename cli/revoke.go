@@ -37,7 +37,7 @@ another way, for example by expiry, or is unknown.`,
 }
 
 func (p *program) revoke(c *urfave.Context, f *revokeFlags) error {
-	name, err := oneName(c)
+	name, err := oneNameOrSlot(c)
 	err = cmp.Or(requiredToken(c), required(c, "reason"), err, asUsageError(c, lease.CheckReason(f.reason)))
 	if err != nil {
 		return err

@@ -29,7 +29,8 @@ func startJob(l *client.Lease, command []string) (*job, error) {
 	if err == nil {
 		j.monitor.Env = append(os.Environ(),
 			"LEASEHOLD_NAME="+l.Name(), "LEASEHOLD_TOKEN="+strconv.FormatUint(l.Token(), 10),
-			"LEASEHOLD_HOLDER="+l.Holder(), "LEASEHOLD_CLUSTER_ID="+l.ClusterID())
+			"LEASEHOLD_HOLDER="+l.Holder(), "LEASEHOLD_CLUSTER_ID="+l.ClusterID(),
+			"LEASEHOLD_SLOT="+strconv.Itoa(l.Slot()), "LEASEHOLD_GENERATION="+strconv.FormatUint(l.Generation(), 10))
 		err = j.monitor.Start()
 	}
 	closeAll(questions.r, orders.r, reports.w)
