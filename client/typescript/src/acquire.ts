@@ -22,11 +22,14 @@ import { InvalidArgument, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } 
 import type { Claim } from "./holdings.js";
 import { deadline, HeldLease } from "./lease.js";
 import { RESTORED } from "./pin.js";
+import { list } from "./read.js";
 import { Renewer } from "./renewer.js";
 import { count, refusalOf, text } from "./response.js";
 import type { Session } from "./session.js";
+import { asksFor, splitSlot } from "./slots.js";
 import { backoff, now, sleep } from "./time.js";
 import { describe } from "./transport.js";
+import type { LeaseInfo } from "./types.js";
 import { waitInQueue } from "./wait.js";
 
 /**
@@ -39,6 +42,7 @@ const LOOKUPS_BEFORE_CLOSE = 2;
 const LOOKUP_TIMEOUT_MS = 4000;
 /** Bounds the memory for abandoned requests. The grant of a forgotten request expires by itself. */
 const MAX_ABANDONED = 1000;
+const RECLAIMED = "this client has reclaimed it";
 
 export class Acquirer {
   /** The names of the requests that may have a grant that nobody uses, by request ID. */
@@ -62,6 +66,7 @@ export class Acquirer {
         ttl_ms: terms.ttlMs,
         value: terms.value,
         lock_delay_ms: terms.lockDelayMs,
+        ...(terms.slots > 0 && { slots: terms.slots }),
       };
       let grant: api.Grant | undefined;
       using claim = this.session.holdings.claim(name);
@@ -70,7 +75,7 @@ export class Acquirer {
         const reclaim = terms.reclaim && round === 0;
         const reply = await this.#request(call, claim, body, reclaim, waitUntil);
         grant = reply.value;
-        this.session.holdings.sawGrant(name, grant.token, claim);
+        this.session.holdings.sawGrant(grant.name, grant.token, claim);
         // A wait may span several attempts, so it counts from before the first. That is always
         // safe, but may leave too little time.
         const sentAt = waitUntil === undefined ? reply.sentAt : begun;
@@ -105,7 +110,12 @@ export class Acquirer {
     const { holdings } = this.session;
     const { name } = body;
     const looksFirst = reclaim || [...this.#abandoned.values()].includes(name);
-    let queueUntil = looksFirst ? undefined : waitUntil;
+    let queueUntil = looksFirst && !body.slots ? undefined : waitUntil;
+    // With slots, there may be no such refusal, because the acquire would just get another slot.
+    if (looksFirst && body.slots) {
+      await this.#releaseAbandoned(call, body);
+      if (reclaim) body = await this.#reclaimSlot(call, claim, body);
+    }
     for (let round = 0; ; round++) {
       try {
         return await (queueUntil === undefined
@@ -120,12 +130,13 @@ export class Acquirer {
         if (info?.name === name) holdings.sawState(info, claim);
 
         if (token && reclaim && !body.reclaim) {
-          const reason = "this client has reclaimed it";
-          holdings.end({ name, token, code: "reclaimed", reason }, claim);
+          holdings.end({ name, token, code: "reclaimed", reason: RECLAIMED }, claim);
           body = { ...body, reclaim: true, reclaim_token: token };
         } else if (token && this.#abandoned.has(text(lease.request_id))) {
           await this.#release({ ...call }, { ...body, token });
           this.#abandoned.delete(text(lease.request_id));
+        } else if (lease.state === "shared" && (await this.#releaseAbandoned(call, body))) {
+          continue; // a slot of this client may have been in the way
         } else if (queueUntil !== waitUntil && (code === "held" || code === "cooling")) {
           queueUntil = waitUntil; // there is nothing to reclaim
         } else if (code === "wait_timeout" && now() < (waitUntil ?? 0) - 1000) {
@@ -138,6 +149,33 @@ export class Acquirer {
         }
       }
     }
+  }
+
+  /** Releases the grants of a lease's abandoned requests, and reports whether there were any. */
+  async #releaseAbandoned(call: Call, { name, holder }: api.AcquireBody): Promise<boolean> {
+    let released = false;
+    for (const [request_id] of [...this.#abandoned].filter((entry) => entry[1] === name)) {
+      const lookUp = api.lookUp({ name, holder, request_id });
+      const known = (await this.session.cluster.call({ ...call }, lookUp)).value;
+      if (known.state !== "granted") continue;
+      await this.#release({ ...call }, { ...known, holder });
+      this.#abandoned.delete(request_id);
+      released = true;
+    }
+    return released;
+  }
+
+  /** Returns the acquire that replaces the holder's lowest slot, or `body` if there is no such slot. */
+  async #reclaimSlot(call: Call, claim: Claim, body: api.AcquireBody): Promise<api.AcquireBody> {
+    let lowest: LeaseInfo | undefined;
+    for await (const slot of list(this.session, `${body.name}~`, call.signal)) {
+      if (slot.holder !== body.holder || !asksFor(body, slot.name)) continue;
+      if (!lowest || splitSlot(slot.name).slot < splitSlot(lowest.name).slot) lowest = slot;
+    }
+    if (!lowest) return body;
+    const { name, token } = lowest;
+    this.session.holdings.end({ name, token, code: "reclaimed", reason: RECLAIMED }, claim);
+    return { ...body, reclaim: true, reclaim_token: token };
   }
 
   /** Renews a grant of unknown age, so that its deadline can count from the renewal. */
@@ -154,7 +192,7 @@ export class Acquirer {
   /** Turns a grant into a lease, unless the call has ended or the grant is known to have ended. */
   #adopt(
     reply: Reply<api.Grant>,
-    { ending }: Claim,
+    { endings }: Claim,
     body: api.AcquireBody,
     signal: AbortSignal,
   ): HeldLease {
@@ -162,6 +200,7 @@ export class Acquirer {
     const lost = (code: string, reason: string) =>
       new LeaseLost(code, `${name} (token ${token}) is lost: ${reason}`);
     signal.throwIfAborted();
+    const ending = endings.get(name);
     if (ending && ending.token >= token) throw lost(ending.code, ending.reason);
     if (reply.life !== this.session.cluster.pin.identity?.life) throw lost("restored", RESTORED);
     if (now() >= deadline(reply.sentAt, ttlMs)) throw lost("deadline_passed", "it came too late");
@@ -188,14 +227,14 @@ export class Acquirer {
       try {
         if (i > 0 || !grant) await sleep(pause, signal);
         const call = { signal: stopped, until: now() + LOOKUP_TIMEOUT_MS };
-        const { state, token } = grant
-          ? { state: "held", token: grant.token }
+        const { name, state, token } = grant
+          ? { ...grant, state: "held" }
           : (await cluster.call(call, api.lookUp(body))).value;
         if (state === "queued") {
           throw new OutcomeUnknown("outcome_unknown", "it is still in the queue");
         }
-        this.session.holdings.sawGrant(body.name, token);
-        if (token && state !== "ended") await this.#release(call, { ...body, token });
+        this.session.holdings.sawGrant(name, token);
+        if (token && state !== "ended") await this.#release(call, { ...body, name, token });
         failure = undefined;
         if (token) break;
       } catch (error) {

@@ -3,6 +3,7 @@
 
 import type { Request } from "./cluster.js";
 import { count, type Fields, fields, text } from "./response.js";
+import { asksFor, splitSlot } from "./slots.js";
 import type { LeaseInfo } from "./types.js";
 
 /** Identifies a grant. */
@@ -16,6 +17,7 @@ export interface Grant extends GrantId {
   ttlMs: number;
   remainingMs: number;
   replayed: boolean;
+  generation: number;
   /** The index of the log entry that made or renewed the grant. */
   index: number;
 }
@@ -30,6 +32,7 @@ export interface AcquireBody {
   wait_ms?: number;
   reclaim?: true;
   reclaim_token?: number;
+  slots?: number;
 }
 
 function parseGrant(body: unknown, name: string, holder: string): Grant | undefined {
@@ -37,14 +40,16 @@ function parseGrant(body: unknown, name: string, holder: string): Grant | undefi
   const [token, ttlMs, index] = [count(grant.token), count(grant.ttl_ms), count(grant.index)];
   if (grant.name !== name || grant.holder !== holder || !token || !ttlMs) return undefined;
   const [remainingMs, replayed] = [count(grant.remaining_ms), grant.replayed === true];
-  return { name, holder, token, ttlMs, index, remainingMs, replayed };
+  const generation = count(grant.generation) || token;
+  return { name, holder, token, ttlMs, index, remainingMs, replayed, generation };
 }
 
 export function acquire(body: AcquireBody): Request<Grant> {
-  const parse = (reply: unknown) =>
-    fields(reply).request_id === body.request_id
-      ? parseGrant(reply, body.name, body.holder)
-      : undefined;
+  const parse = (reply: unknown) => {
+    const name = text(fields(reply).name);
+    const fits = fields(reply).request_id === body.request_id && asksFor(body, name);
+    return fits ? parseGrant(reply, name, body.holder) : undefined;
+  };
   return { path: "/v1/acquire", body, parse };
 }
 
@@ -79,14 +84,24 @@ export function release({ name, holder, token }: GrantId): Request<true> {
 }
 
 /** Returns what became of an acquire. The state is "" if the cluster does not know the request. */
-export function lookUp(acquire: AcquireBody): Request<{ state: string; token: number }> {
+export function lookUp(
+  acquire: Pick<AcquireBody, "name" | "holder" | "request_id">,
+): Request<{ name: string; state: string; token: number }> {
   const { name, holder, request_id } = acquire;
   return {
     path: `/v1/requests/${request_id}?name=${encodeURIComponent(name)}`,
     parse(reply) {
       const known = objects(reply);
-      const own = known?.find((each) => each.name === name && each.holder === holder);
-      return known && { state: text(own?.state), token: count(own?.token) };
+      const own = known?.find(
+        (each) => splitSlot(text(each.name)).base === name && each.holder === holder,
+      );
+      return (
+        known && {
+          name: text(own?.name) || name,
+          state: text(own?.state),
+          token: count(own?.token),
+        }
+      );
     },
   };
 }
@@ -121,7 +136,8 @@ export function list(
 
 export function parseInfo(lease: Fields, index: number): LeaseInfo | undefined {
   const { state } = lease;
-  if (state !== "free" && state !== "held" && state !== "cooling") return undefined;
+  if (state !== "free" && state !== "held" && state !== "cooling" && state !== "shared")
+    return undefined;
   return {
     name: text(lease.name),
     state,

@@ -135,7 +135,7 @@ export class Client implements AsyncDisposable {
 
   /** Reads the current state of a lease. */
   async get(name: string, options: types.CallOptions = {}): Promise<types.LeaseInfo> {
-    config.checkName(name);
+    config.checkNameOrSlot(name);
     config.checkOptions(options, "signal");
     return this.#run(options.signal, async (signal) => {
       const reply = await get(this.#session, this.#session.newCall(signal), name);
@@ -155,7 +155,7 @@ export class Client implements AsyncDisposable {
    * already passed when the client reads it is skipped. The loop continues through outages.
    */
   observe(name: string, options: types.CallOptions = {}): AsyncIterableIterator<types.LeaseInfo> {
-    config.checkName(name);
+    config.checkNameOrSlot(name);
     config.checkOptions(options, "signal");
     return this.#iterate(options.signal, (signal) => observe(this.#session, name, signal));
   }

@@ -5,6 +5,7 @@ import { randomBytes, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { InvalidArgument } from "./errors.js";
+import { SHARED, splitSlot } from "./slots.js";
 import type { AcquireOptions, ClientOptions } from "./types.js";
 
 const DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003";
@@ -99,12 +100,16 @@ export interface Terms {
   value: string;
   lockDelayMs: number;
   reclaim: boolean;
+  slots: number;
 }
 
 export function readTerms(options: AcquireOptions, defaultWaitMs = 0): Terms {
-  checkOptions(options, "ttlMs waitMs value lockDelayMs reclaim signal");
+  checkOptions(options, "ttlMs waitMs value lockDelayMs reclaim slots signal");
   const { ttlMs = 10_000, waitMs = defaultWaitMs, value = "", lockDelayMs = 0 } = options;
-  const { reclaim = false } = options;
+  const { reclaim = false, slots = 0 } = options;
+  if (!Number.isInteger(slots) || slots < 0 || slots > SHARED) {
+    throw invalid(`slots must be a whole number from 1 to ${SHARED}`);
+  }
   if (typeof reclaim !== "boolean") throw invalid("reclaim must be true or false");
   return {
     // The servers have limits of their own. Below 25 ms, the safety margin would be most of the TTL.
@@ -113,6 +118,7 @@ export function readTerms(options: AcquireOptions, defaultWaitMs = 0): Terms {
     value: checkValue(value),
     lockDelayMs: checkMillis("lockDelayMs", lockDelayMs, 0, 60_000),
     reclaim,
+    slots,
   };
 }
 
@@ -142,6 +148,10 @@ export function checkName(name: unknown): string {
     );
   }
   return text;
+}
+
+export function checkNameOrSlot(name: unknown): void {
+  checkName(splitSlot(checkText("name", name, 255)).base);
 }
 
 export function checkNames(names: unknown): void {

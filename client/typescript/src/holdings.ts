@@ -9,6 +9,7 @@
 //     which remembers the sign, so that the grant never becomes a lease.
 
 import type { HeldLease } from "./lease.js";
+import { splitSlot } from "./slots.js";
 import { onAbort } from "./time.js";
 import type { LeaseEvent, LeaseInfo } from "./types.js";
 
@@ -22,8 +23,8 @@ export interface Ending {
 
 /** Stands for an acquire in flight. */
 export interface Claim extends Disposable {
-  /** The ending with the highest token since the acquire began. */
-  ending?: Ending;
+  /** For the lease and each of its slots, the ending with the highest token since the acquire began. */
+  endings: Map<string, Ending>;
 }
 
 export class Holdings {
@@ -44,6 +45,7 @@ export class Holdings {
   claim(name: string): Claim {
     const claims = this.#claims.get(name) ?? new Set();
     const claim: Claim = {
+      endings: new Map(),
       [Symbol.dispose]: () => {
         claims.delete(claim);
         if (claims.size === 0) this.#claims.delete(name);
@@ -55,8 +57,9 @@ export class Holdings {
 
   /** Applies an ending to the lease of its name, and to all claims but the one that found it. */
   end(ending: Ending, finder?: Claim): void {
-    for (const claim of this.#claims.get(ending.name) ?? []) {
-      if (claim !== finder && ending.token > (claim.ending?.token ?? 0)) claim.ending = ending;
+    for (const claim of this.#claims.get(splitSlot(ending.name).base) ?? []) {
+      const known = claim.endings.get(ending.name)?.token ?? 0;
+      if (claim !== finder && ending.token > known) claim.endings.set(ending.name, ending);
     }
     const lease = this.#leases.get(ending.name);
     if (lease && lease.token <= ending.token) lease.lose(ending.code, ending.reason);

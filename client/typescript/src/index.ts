@@ -7,4 +7,5 @@
 
 export { Client } from "./client.js";
 export * from "./errors.js";
+export { SHARED } from "./slots.js";
 export type * from "./types.js";

@@ -26,6 +26,7 @@ import { checkValue } from "./config.js";
 import { LeaseLost, OutcomeUnknown } from "./errors.js";
 import { refusalOf } from "./response.js";
 import type { Session } from "./session.js";
+import { splitSlot } from "./slots.js";
 import { at, backoff, keepAlive, now, sleep, waitFor } from "./time.js";
 import type { Lease, LeaseState } from "./types.js";
 
@@ -38,6 +39,8 @@ export class HeldLease implements Lease {
   readonly name: string;
   readonly holder: string;
   readonly token: number;
+  readonly slot: number;
+  readonly generation: number;
   readonly clusterId: string;
   /** The shortest TTL that the server has reported. */
   ttlMs = Infinity;
@@ -70,6 +73,8 @@ export class HeldLease implements Lease {
     this.name = grant.name;
     this.holder = grant.holder;
     this.token = grant.token;
+    this.slot = splitSlot(grant.name).slot;
+    this.generation = grant.generation;
     this.clusterId = cluster;
     this.#extend(sentAt, grant.ttlMs, grant.index);
   }

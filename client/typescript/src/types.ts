@@ -51,6 +51,12 @@ export interface AcquireOptions extends CallOptions {
    * stop. It is meant for a process that has restarted. A call, even of `elect`, reclaims only once.
    */
   reclaim?: boolean | undefined;
+  /**
+   * Acquires one of this many slots, so that up to this many clients hold the lease at a time. A
+   * reader uses `SHARED`. A call without `slots` is granted only when no slot is in use. The lease has
+   * the name of its slot, such as "db~2", and `reclaim` replaces the holder's lowest slot.
+   */
+  slots?: number | undefined;
 }
 
 export interface ListOptions extends CallOptions {
@@ -75,6 +81,13 @@ export interface Lease extends AsyncDisposable {
   readonly holder: string;
   /** The fencing token. Send it with every write to the resource that the lease protects. */
   readonly token: number;
+  /** The number of the slot, or 0 if the lease is exclusive. */
+  readonly slot: number;
+  /**
+   * Replaces the token for a resource that readers and writers have in common. All simultaneous
+   * holders of slots have the same generation. For an exclusive lease, it is the token.
+   */
+  readonly generation: number;
   /** The cluster that made the token. Tokens of different clusters are not comparable. */
   readonly clusterId: string;
   /** The state at this moment, according to the clock. */
@@ -105,8 +118,8 @@ export interface Lease extends AsyncDisposable {
 /** The state of a lease as of a log index. It may be outdated when the program sees it. */
 export interface LeaseInfo {
   name: string;
-  /** A lease is `cooling` during a lock delay. */
-  state: "free" | "held" | "cooling";
+  /** A lease is `cooling` during a lock delay, and `shared` while its slots are in use. */
+  state: "free" | "held" | "cooling" | "shared";
   /** The holder, or "" if the lease is not held. */
   holder: string;
   /** The token, or 0 if the lease is not held. */

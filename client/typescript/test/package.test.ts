@@ -270,3 +270,20 @@ test("a client with the same holder reclaims a lease", async () => {
     console.log(newer.token > older.token, await older.release().catch((error) => error.name));`);
   assert.equal(output, "true LeaseLost");
 });
+
+test("readers share a generation, and a reclaim replaces only the lowest slot", async () => {
+  const output = await runWithClient(`import { SHARED } from "leasehold";
+    const quiet = new Client({ onError() {} });
+    const first = await quiet.acquire("rw", { slots: 2 });
+    const second = await quiet.acquire("rw", { slots: SHARED });
+    console.log(second.name, second.slot, second.generation === first.token);
+    console.log((await client.get("rw")).state, (await client.get("rw~2")).state);
+    console.log(await client.tryAcquire("rw", { slots: 2 }), await client.tryAcquire("rw"));
+    const third = await quiet.acquire("rw", { slots: 3, reclaim: true });
+    console.log(third.name, first.state, second.state);
+    const waiting = client.acquire("rw", { waitMs: 60_000 });
+    await quiet.close();
+    const writer = await waiting;
+    console.log(writer.slot, writer.generation === writer.token);`);
+  assert.equal(output, "rw~2 2 true\nshared held\nnull null\nrw~1 lost held\n0 true");
+});

@@ -24,7 +24,7 @@ Only the names that this module exports are public.
 """
 
 from .aio import AsyncClient, AsyncLease, AsyncStream
-from .config import FOREVER, AcquireOptions
+from .config import FOREVER, SHARED, AcquireOptions
 from .errors import (
     Cancelled,
     Closed,
@@ -43,6 +43,7 @@ from .watch import Event, LeaseInfo
 
 __all__ = [
     "FOREVER",
+    "SHARED",
     "AcquireOptions",
     "AsyncClient",
     "AsyncLease",

@@ -31,7 +31,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
-from .config import FOREVER, Options, millis
+from .config import FOREVER, Options, millis, split_slot
 from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
 from .holdings import Claim
 from .interrupt import cancel_on_loss
@@ -39,6 +39,7 @@ from .lease import RECLAIMED, RESTORED, Grant
 from .session import Session
 from .tasks import backoff, discard, first_of, now
 from .transport import URL, Failure
+from .watch import read_leases
 
 OVERLAP = 5.0  # how long both connections of a long wait are open
 LIMIT_CODES = ("too_many_waiters", "too_many_leases", "quota_exceeded")
@@ -119,14 +120,21 @@ class Acquisition:
             "value": options.value,
             "lock_delay_ms": options.lock_delay_ms,
         }
+        if options.slots:
+            self._body["slots"] = options.slots
         self._request = Request("/v1/acquire", self._body, self._fits)
 
     def _fits(self, body: Any) -> bool:
         return (
             field(body, "token", 0) > 0
             and field(body, "ttl_ms", 0) > 0
-            and all(body.get(key) == self._body[key] for key in ("name", "holder", "request_id"))
+            and all(body.get(key) == self._body[key] for key in ("holder", "request_id"))
+            and self._asks_for(field(body, "name", ""))
         )
+
+    def _asks_for(self, name: str) -> bool:
+        base, slot = split_slot(name)
+        return base == self._name and slot <= self._options.slots and bool(slot) == bool(self._options.slots)
 
     async def run(self, claim: Claim) -> Grant:
         response = None
@@ -146,7 +154,7 @@ class Acquisition:
         except BaseException as error:
             self.may_have_grant = not isinstance(error, LeaseLost)
             self._session.abandon(self._id, self._name)
-            self._session.cleanups.spawn(self._session.release_token(self._name, granted["token"], self._id))
+            self._session.cleanups.spawn(self._session.release_token(granted["name"], granted["token"], self._id))
             raise
 
     async def _negotiate(self) -> Response:
@@ -158,6 +166,9 @@ class Acquisition:
         """
         waits = self._options.wait > 0
         looks_first = self._reclaim or self._name in self._session.abandoned.values()
+        if looks_first and self._options.slots:
+            await self._settle_slots()
+            return await self._send(queue=waits)
         response = await self._send(queue=waits and not looks_first)
         lease: dict[str, Any] = field(response.body, "lease", {})
         token, request_id = field(lease, "token", 0), field(lease, "request_id", "")
@@ -170,9 +181,31 @@ class Acquisition:
             if request_id in self._session.abandoned:
                 await self._session.release_token(self._name, token, request_id)
                 return await self._send(queue=waits)
+        if lease.get("state") == "shared" and self._name in self._session.abandoned.values():
+            await self._settle_slots()
+            return await self._send(queue=waits)
         if response.code in ("held", "cooling") and waits and looks_first:
             return await self._send(queue=True)
         return response
+
+    async def _settle_slots(self) -> None:
+        """Release the abandoned grants of the lease and its slots, and name the slot that a reclaim replaces.
+
+        A refusal cannot reveal these grants, because an acquire with slots would just get another slot.
+        """
+        own: dict[str, int] = {}
+        async for lease, _ in read_leases(self._cluster, self._name):
+            name, token, request_id = field(lease, "name", ""), field(lease, "token", 0), field(lease, "request_id", "")
+            if lease.get("holder") != self._session.holder or split_slot(name)[0] != self._name:
+                continue
+            if request_id in self._session.abandoned:
+                await self._session.release_token(name, token, request_id)
+            elif self._reclaim and self._asks_for(name):
+                own[name] = token
+        if own:
+            lowest = min(own, key=split_slot)
+            self._session.holdings.end(lowest, own[lowest], RECLAIMED)
+            self._body.update(reclaim=True, reclaim_token=own[lowest])
 
     async def _send(self, queue: bool) -> Response:
         if self._options.wait:
@@ -183,7 +216,7 @@ class Acquisition:
             response = await self._cluster.call(self._request)
         if self._cluster.is_current(response):
             if response.status == 200:
-                self._session.holdings.saw_grant(self._name, response.body["token"])
+                self._session.holdings.saw_grant(response.body["name"], response.body["token"])
             elif lease := field(response.body, "lease", dict[str, Any]()):
                 self._session.holdings.saw_lease(lease, field(lease, "index", 0))
         return response
@@ -243,20 +276,19 @@ class Acquisition:
         """
         granted, life, sent_at = response.body, response.life, self._request.first_sent_at
         assert sent_at is not None
-        ttl = min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
+        name, ttl = granted["name"], min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
         if now() - sent_at > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
-            renewal = self._session.renewal(self._name, granted["token"])
+            renewal = self._session.renewal(name, granted["token"])
             deadline = now() + self._session.config.timeout
             response = await self._cluster.retry(renewal, partial(self._cluster.attempt, renewal), deadline)
             granted, sent_at = response.result(), response.sent_at
             ttl = min(ttl, granted["ttl_ms"] / 1000)
         clock = asyncio.get_running_loop().time
-        grant = Grant(self._name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
+        grant = Grant(name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
         if not life == response.life == self._cluster.identity.life:
             grant.end(RESTORED)
-        if claim.end and claim.token >= grant.token:
-            grant.end(claim.end)
-        grant.request_id = self._id
+        claim.apply(grant)
+        grant.request_id, grant.generation = self._id, field(granted, "generation", grant.token)
         self._session.keep(grant)
         return grant
 
@@ -292,11 +324,12 @@ class Acquisition:
             if known.get("state") == "queued":
                 raise OutcomeUnknown("the request is still in the queue")
             if field(known, "token", 0):
+                name = field(known, "name", self._name)
                 if self._cluster.is_current(response):
-                    self._session.holdings.saw_grant(self._name, known["token"])
+                    self._session.holdings.saw_grant(name, known["token"])
                 if known.get("state") == "ended":
                     self._session.abandoned.pop(self._id, None)
                 else:
-                    await self._session.release_token(self._name, known["token"], self._id)
+                    await self._session.release_token(name, known["token"], self._id)
                 return True
         return False

@@ -192,7 +192,7 @@ class AsyncClient(BaseClient):
 
     async def get(self, name: str) -> LeaseInfo:
         """Read a lease."""
-        config.lease_name(name)
+        config.lease_or_slot(name)
         return await run_async(self._engine, Call(lambda session: watch.get(session.cluster, name)))
 
     def list(self, prefix: str = "") -> AsyncStream[LeaseInfo]:
@@ -202,7 +202,7 @@ class AsyncClient(BaseClient):
 
     def observe(self, name: str) -> AsyncStream[LeaseInfo]:
         """Yield the current holder and value, and then each change. Very short-lived states may be skipped."""
-        config.lease_name(name)
+        config.lease_or_slot(name)
         return AsyncStream(self._engine, lambda cluster, put: watch.observe(cluster, name, put))
 
     def watch(self, prefix: str = "", since: int | None = None) -> AsyncStream[Event]:

@@ -17,6 +17,8 @@ from .errors import InvalidArgument
 
 FOREVER: Final = math.inf
 """A wait without limit. It continues through outages and while the queue is full."""
+SHARED = 1024
+"""The value of `slots` for a reader. A writer passes no `slots`."""
 
 DEFAULT_SERVERS = "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003"
 DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -38,6 +40,12 @@ class AcquireOptions(TypedDict, total=False):
     """How long nobody gets the lease after this grant has expired or was revoked."""
     reclaim: bool
     """Replace a live grant of the same holder. This is for a restarted process with a fixed `holder`."""
+    slots: int
+    """Acquire one of this many slots, so that up to this many clients hold the lease at a time.
+
+    A reader uses `SHARED`. A call without `slots` is granted only when no slot is in use. The lease has the
+    name of its slot, such as "db~2", and `reclaim` replaces the holder's lowest slot.
+    """
 
 
 class Options:
@@ -51,6 +59,7 @@ class Options:
         value: str = "",
         lock_delay: Duration = 0,
         reclaim: bool = False,
+        slots: int = 0,
         **unknown: object,
     ) -> None:
         if unknown:
@@ -63,6 +72,9 @@ class Options:
         if not isinstance(reclaim, bool):
             raise InvalidArgument(f"reclaim must be True or False, not {type(reclaim).__name__}")
         self.reclaim = reclaim
+        if type(slots) is not int or not 0 <= slots <= SHARED:
+            raise InvalidArgument(f"slots must be a whole number from 1 to {SHARED}, not {slots!r}")
+        self.slots = slots
 
 
 @dataclass(frozen=True)
@@ -196,6 +208,18 @@ def lease_name(name: str) -> str:
                 f"invalid name {name!r}: use segments of A-Z a-z 0-9 . _ : @ = + - that are joined by single "
                 "slashes, and no segment . or .."
             )
+    return name
+
+
+def split_slot(name: str) -> tuple[str, int]:
+    """Return the lease and the number of a slot. For any other name, return that name and 0."""
+    match = re.fullmatch(r"(.+)~([1-9][0-9]{0,3})", name)
+    return (match[1], int(match[2])) if match and int(match[2]) <= SHARED else (name, 0)
+
+
+def lease_or_slot(name: str) -> str:
+    """Validate the name of a lease or of a slot."""
+    lease_name(split_slot(text("name", name, 255))[0])
     return name
 
 

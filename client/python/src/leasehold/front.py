@@ -86,6 +86,19 @@ class BaseLease:
         return self._grant.token
 
     @property
+    def slot(self) -> int:
+        """The number of the slot, or 0 if the lease is exclusive."""
+        return config.split_slot(self._grant.name)[1]
+
+    @property
+    def generation(self) -> int:
+        """The number that replaces the token for a resource that readers and writers have in common.
+
+        All simultaneous holders of slots have the same generation. For an exclusive lease, it is the token.
+        """
+        return self._grant.generation
+
+    @property
     def cluster_id(self) -> str:
         """The cluster that made the token. Tokens of different clusters are not comparable."""
         return self._threads.session.cluster.identity.cluster

@@ -11,19 +11,23 @@ sign says the same thing: the grants of this name have ended, up to some token. 
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import Any
 
+from .config import split_slot
 from .errors import field
 from .lease import RESTORED, End, Grant, State
 
 
-@dataclass(eq=False)
 class Claim:
-    """What an acquire in flight has learned: the grants of its name have ended, up to `token`."""
+    """What an acquire in flight has learned about its lease and each slot: up to which token grants have ended."""
 
-    token: int = 0
-    end: End | None = None
+    def __init__(self) -> None:
+        self.ends: dict[str, tuple[int, End]] = {}
+
+    def apply(self, grant: Grant) -> None:
+        """End a new grant if a sign has overtaken it."""
+        if (known := self.ends.get(grant.name)) and known[0] >= grant.token:
+            grant.end(known[1])
 
 
 class Holdings:
@@ -50,9 +54,9 @@ class Holdings:
 
     def end(self, name: str, token: int, end: End) -> None:
         """End the grants of a name, up to and including a token."""
-        for claim in self._claims.get(name, ()):
-            if token > claim.token:
-                claim.token, claim.end = token, end
+        for claim in self._claims.get(split_slot(name)[0], ()):
+            if token > claim.ends.get(name, (0,))[0]:
+                claim.ends[name] = token, end
         if (grant := self.grants.get(name)) and grant.token <= token:
             grant.end(end)
 
@@ -67,7 +71,7 @@ class Holdings:
         name, state = field(lease, "name", ""), field(lease, "state", "")
         if state == "held":
             self.saw_grant(name, field(lease, "token", 0))
-        elif state in ("free", "cooling"):
+        elif state in ("free", "cooling", "shared"):
             self.saw_vacancy(name, index)
 
     def saw_event(self, kind: str, name: str, token: int, why: str) -> None:
@@ -81,4 +85,4 @@ class Holdings:
             self.grants.popitem()[1].end(RESTORED)
         for claims in self._claims.values():  # the log indexes of the earlier life no longer mean anything
             for claim in claims:
-                claim.token, claim.end = 0, None
+                claim.ends.clear()

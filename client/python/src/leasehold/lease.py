@@ -77,6 +77,7 @@ class Grant:
         self._pid = os.getpid()
 
         self.request_id = ""
+        self.generation = token
         self.keeper: Callable[[], object] = lambda: True  # a weak reference, which tenure.py explains
 
         # Only the background thread uses these three fields.

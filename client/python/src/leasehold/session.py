@@ -17,7 +17,7 @@ from functools import partial
 from typing import Any
 
 from .cluster import Cluster, Request, Response
-from .config import Config
+from .config import Config, split_slot
 from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
 from .holdings import Holdings
 from .interrupt import cancel_on_loss
@@ -57,7 +57,7 @@ class Session:
 
     def abandon(self, request_id: str, name: str) -> None:
         """Remember a request, so that the next acquire of its name releases its grant instead of waiting for it."""
-        self.abandoned[request_id] = name
+        self.abandoned[request_id] = split_slot(name)[0]
         if len(self.abandoned) > MAX_ABANDONED:
             del self.abandoned[next(iter(self.abandoned))]
 

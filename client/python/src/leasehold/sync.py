@@ -193,7 +193,7 @@ class Client(BaseClient):
 
     def get(self, name: str) -> LeaseInfo:
         """Read a lease."""
-        config.lease_name(name)
+        config.lease_or_slot(name)
         return run(self._engine, Call(lambda session: watch.get(session.cluster, name)))
 
     def list(self, prefix: str = "") -> Stream[LeaseInfo]:
@@ -203,7 +203,7 @@ class Client(BaseClient):
 
     def observe(self, name: str) -> Stream[LeaseInfo]:
         """Yield the current holder and value, and then each change. Very short-lived states may be skipped."""
-        config.lease_name(name)
+        config.lease_or_slot(name)
         return Stream(self._engine, lambda cluster, put: watch.observe(cluster, name, put))
 
     def watch(self, prefix: str = "", since: int | None = None) -> Stream[Event]:

@@ -31,7 +31,7 @@ class LeaseInfo:
     """A lease as of the log index `index`. It may have changed since. Times are in seconds."""
 
     name: str
-    state: str  # "held", "cooling" or "free"
+    state: str  # "held", "cooling", "shared" or "free"
     holder: str  # empty unless the lease is held
     token: int  # 0 unless the lease is held
     value: str
@@ -39,6 +39,8 @@ class LeaseInfo:
     remaining: float  # what is left of the TTL or of the lock delay
     waiters: int
     index: int
+    generation: int = 0  # of a held slot, or of the held slots of a shared lease
+    slots_held: int = 0  # of a shared lease
 
 
 @dataclass(frozen=True)
@@ -81,6 +83,8 @@ def _lease_info(lease: Any, index: int) -> LeaseInfo:
         remaining=field(lease, "remaining_ms", 0) / 1000,
         waiters=field(lease, "waiters", 0),
         index=index,
+        generation=field(lease, "generation", 0),
+        slots_held=field(lease, "slots_held", 0),
     )
 
 
@@ -102,6 +106,12 @@ def _read(cluster: Cluster, response: Response) -> LeaseInfo:
 
 async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
     """Deliver the leases that are held or cooling, page by page."""
+    async for lease, index in read_leases(cluster, prefix):
+        await deliver(_lease_info(lease, index))
+
+
+async def read_leases(cluster: Cluster, prefix: str) -> AsyncIterator[tuple[Any, int]]:
+    """Yield each lease of a list as the server has sent it, with the log index of its page."""
     after = ""
 
     def fits(body: Any) -> bool:
@@ -121,7 +131,7 @@ async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInf
                 if name.startswith(prefix) and name > after and (not last or name <= last):  # the page omits it
                     cluster.holdings.saw_vacancy(name, index)
         for lease in leases:
-            await deliver(_lease_info(lease, index))
+            yield lease, index
         if not (after := last):
             return
 
