@@ -40,7 +40,7 @@
 //	lab mode            lab.go, trace.go
 //
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.
-// docs/RAFT.md lists all of them, and relates this package to the Raft paper.
+// Its package comment lists the exceptions. docs/RAFT.md relates this package to the Raft paper.
 //
 // # Time
 //

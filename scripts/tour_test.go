@@ -28,7 +28,7 @@ func TestReadme_PrintsWhatThePageShows(t *testing.T) {
 
 func TestTour_PrintsWhatThePageShows(t *testing.T) {
 	if testing.Short() {
-		t.Skip("waits for three elections and an expiry")
+		t.Skip("starts three nodes and waits for an expiry")
 	}
 	followPage(t, "../docs/TOUR.md")
 }

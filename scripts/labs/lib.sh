@@ -7,7 +7,7 @@
 #
 #   begin_lab "$@"                 parses the options and arranges the cleanup
 #   lab_cluster 3 [FLAG...]        starts three nodes with these flags for `leasehold serve`
-#   chapter "Kill the leader"      waits for Enter and prints a heading, which the lab's page repeats
+#   chapter "Kill the leader"      waits for Enter and prints a heading
 #   predict "…?" "no" "*yes"       asks for a prediction; the star marks the correct answer
 #   showing "holder token" curl …  shows a command, runs it and prints these fields of the response
 #   your_turn …                    lets the student type the decisive command; see prompts.sh

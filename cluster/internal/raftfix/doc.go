@@ -1,6 +1,6 @@
 // Package raftfix holds the workarounds for hashicorp/raft v1.8.0, which leasehold uses without
-// forking it. docs/RAFT.md summarizes them, together with the few workarounds in other packages. A
-// [Shim] sits between the library and its network and log:
+// forking it. docs/RAFT.md relates the library to the Raft paper. A [Shim] sits between the library
+// and its network and log:
 //
 //	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk
 //	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ◀─▶ apply.go, futures.go ◀─▶ callers
@@ -26,6 +26,24 @@
 //
 // A connection belongs to a member, not to an address, because an address can pass from one node to
 // another (routes.go).
+//
+// The diagram omits the workarounds for leadership transfer (transfer.go), for an election on demand
+// (campaign.go), and for a restart (recovery.go, backlog.go). A few workarounds are in other packages:
+//
+//   - transport/progress.go lets a request take as long as it makes progress, because the library's
+//     fixed timeout would end the same request forever on a slow link. With TLS, the link must carry
+//     about 8 kB/s, because the receiver sees only whole records.
+//   - transport/dial.go names the intended member when it connects, and any other node refuses the
+//     connection.
+//   - cluster/watchdog.go withdraws a leader whose disk hangs. The library would continue its
+//     heartbeats, so the followers would never replace a leader that cannot commit.
+//   - cluster/bootstrap.go completes an interrupted bootstrap. The library writes term 1 and entry 1
+//     separately, and refuses to start over after a crash between the two writes.
+//   - cluster/disk/guard.go stops the node when a write fails. The library would panic, ignore the
+//     error, or win the next election and fail again.
+//   - cluster/disk/recovery.go repairs a saved term that an older release has lowered.
+//   - fsm/persist.go keeps a node from saving and installing snapshots concurrently, because the
+//     library assumes that the snapshot that finishes last is the newest.
 //
 // Three files are not workarounds. tap.go lets package trace observe the messages on the wire,
 // followers.go records what the followers have stored, and manual.go lets a student drive Raft by hand.
