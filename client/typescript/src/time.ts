@@ -1,6 +1,13 @@
 // Timers and cancellation. No timer or socket of this package keeps the process alive, except for
 // the timer of keepAlive, which every pending call holds.
 
+// Node.js 20 defines the symbols of `using` only in its main context, so the sandbox of Jest 29 lacks
+// them. Every module that defines a method with these symbols imports this module.
+for (const name of ["dispose", "asyncDispose"]) {
+  if (name in Symbol) continue;
+  Object.defineProperty(Symbol, name, { value: Symbol.for(`nodejs.${name}`) });
+}
+
 /** Returns the time of the monotonic clock, in milliseconds. */
 export function now(): number {
   return performance.now();

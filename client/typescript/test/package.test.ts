@@ -137,6 +137,14 @@ test("require loads the same classes as import, without loading an ES module", a
   assert.equal(stdout, "true []\n");
 });
 
+test("the package works without the symbols of using, as in the sandbox of Jest 29", async () => {
+  const code = `const { for: lookUp, iterator, asyncIterator } = Symbol;
+    globalThis.Symbol = Object.assign(() => {}, { for: lookUp, iterator, asyncIterator });
+    const client = new (require("leasehold").Client)();
+    client.withLease("sandbox", (lease) => console.log(lease.state, Symbol.asyncDispose in lease));`;
+  assert.equal(await runFile("sandbox.cjs", code), "held true");
+});
+
 test("the build for bundlers is an ES module that works", async () => {
   const code = `import * as all from "leasehold";
     console.log("default" in all, (await new all.Client().get("taken")).holder);`;
