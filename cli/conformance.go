@@ -35,10 +35,10 @@ starts the driver, injects faults, and checks what the client sends and believes
 Levels:
   1  hold and release a lease, and stop in time
   2  failover and lost responses
-  3  waiting, electing, watching, and secure connections
+  3  waiting, electing, watching, secure connections, and optionally slots
 
 Exit codes:
-  0  the client passed every scenario
+  0  the client passed every scenario, except those for optional features that it lacks
   1  the client failed a scenario
   2  invalid command line
   3  a scenario was inconclusive and none failed, or the scenarios could not be run`,
@@ -76,6 +76,7 @@ func (p *program) conformance(c *urfave.Context, f *conformanceFlags) error {
 		return noVerdict(fmt.Errorf("find the leasehold binary: %w", err))
 	}
 	var failed, inconclusive []string
+	counted := len(scenarios)
 	config := conformance.Config{Program: program, Driver: c.Args().Slice(), Parallel: f.parallel}
 	err = conformance.Run(c.Context, config, scenarios, func(r conformance.Result) {
 		// One mistake often fails many scenarios, so only the first failure gets a timeline.
@@ -84,12 +85,14 @@ func (p *program) conformance(c *urfave.Context, f *conformanceFlags) error {
 			failed = append(failed, r.Scenario.Name)
 		} else if r.Inconclusive != "" {
 			inconclusive = append(inconclusive, r.Scenario.Name)
+		} else if r.Skipped != "" {
+			counted--
 		}
 	})
 	if err != nil {
 		return noVerdict(err)
 	}
-	plain.Fprintf(p.stdout, "\n%d of %d scenarios passed.\n", len(scenarios)-len(failed)-len(inconclusive), len(scenarios))
+	plain.Fprintf(p.stdout, "\n%d of %d scenarios passed.\n", counted-len(failed)-len(inconclusive), counted)
 	if len(inconclusive) > 0 {
 		plain.Fprintf(p.stdout, "To repeat the inconclusive scenarios, close other programs and use the flags --only %s --parallel 1.\n", strings.Join(inconclusive, ","))
 		err = &exitStatus{code: exitNoVerdict}
@@ -132,6 +135,8 @@ func (p *program) printScenario(r conformance.Result, verbose, explain bool) {
 		verdict = "FAIL"
 	} else if r.Inconclusive != "" {
 		verdict = "?"
+	} else if r.Skipped != "" {
+		verdict = "skip"
 	}
 	plain.Fprintf(p.stdout, "%-4s  %d %-22s %5v  %s\n", verdict, r.Scenario.Level, r.Scenario.Name, r.Took.Round(100*time.Millisecond), r.Scenario.About)
 	section := func(title string, lines ...string) {
@@ -154,6 +159,7 @@ func (p *program) printScenario(r conformance.Result, verbose, explain bool) {
 		section("What went wrong:", wrapWords(r.Failure, 92)...)
 	}
 	section("Inconclusive:", wrapWords(r.Inconclusive, 92)...)
+	section("Skipped:", wrapWords(r.Skipped, 92)...)
 }
 
 // wrapWords breaks text into lines, which are longer than width only if a single word is.

@@ -27,6 +27,7 @@ type driver struct {
 	states  map[int]string
 
 	renewsWhileBlocked bool
+	supportsSlots      bool
 
 	mu      sync.Mutex // guards the fields below
 	partial []byte     // the beginning of the next line
@@ -73,7 +74,8 @@ func (t *trial) launchDriver(argv []string, open command, variables ...string) *
 	if !ok {
 		t.failf("The driver did not reply to %s within %v. It must read its input line by line, and flush its output after each line.", d.describe(id), startTimeout)
 	}
-	d.renewsWhileBlocked = d.mustHaveType(r, "ready").RenewsWhileBlocked
+	d.mustHaveType(r, "ready")
+	d.renewsWhileBlocked, d.supportsSlots = r.RenewsWhileBlocked, r.Slots
 	return d
 }
 

@@ -47,7 +47,12 @@ func (d *driver) confirm(r reply) grant {
 }
 
 func (d *driver) grantOf(r reply) grant {
-	return grant{d: d, id: r.ID, name: d.sent[r.ID-1].Name, token: r.Token}
+	c := d.sent[r.ID-1]
+	g := grant{d: d, id: r.ID, name: c.Name, token: r.Token}
+	if c.Slots != 0 {
+		g.name = r.Name // the server chooses the slot
+	}
+	return g
 }
 
 // state asks the driver for the state of the grant.

@@ -97,6 +97,10 @@ var mistakes = []struct {
 		"elect.go", "func() { cancel(context.Cause(ctx)) }", "func() { _ = l.Release() }",
 	},
 	{
+		"believes a grant of any slot", "slots", "a forged grant of slot 3",
+		"slots.go", " && slot <= a.Slots", "",
+	},
+	{
 		"changes a value unconditionally", "set-value", "X-Leasehold-Unrenewed-Since",
 		"request.go", "if r.unrenewedSince != 0 {", "if false {",
 	},

@@ -13,6 +13,7 @@ type command struct {
 	TTLMillis  int64  `json:"ttl_ms,omitempty"`
 	WaitMillis *int64 `json:"wait_ms,omitempty"` // always set in an acquire
 	Value      string `json:"value,omitempty"`
+	Slots      int    `json:"slots,omitempty"`
 
 	Prefix    string `json:"prefix,omitempty"`
 	Since     uint64 `json:"since,omitempty"`
@@ -28,11 +29,13 @@ type reply struct {
 	Type string `json:"type"`
 
 	RenewsWhileBlocked bool `json:"renews_while_blocked"`
+	Slots              bool `json:"slots"`
 
-	Token  uint64 `json:"token"`
-	Holder string `json:"holder"`
-	Value  string `json:"value"`
-	State  string `json:"state"`
+	Token      uint64 `json:"token"`
+	Generation uint64 `json:"generation"`
+	Holder     string `json:"holder"`
+	Value      string `json:"value"`
+	State      string `json:"state"`
 
 	Error   string `json:"error"`
 	Code    string `json:"code"`

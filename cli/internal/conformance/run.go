@@ -28,9 +28,11 @@ type Result struct {
 	Scenario Scenario
 	// Failure explains which rule the client has broken.
 	Failure string
-	// Inconclusive says why the scenario could not be measured. The client has passed if both Failure
-	// and Inconclusive are empty, and at most one of them is set.
+	// Inconclusive says why the scenario could not be measured.
 	Inconclusive string
+	// Skipped says which optional feature the driver lacks. At most one of Failure, Inconclusive and
+	// Skipped is set, and the client has passed if all are empty.
+	Skipped string
 	// Violation and Evidence describe the failure for a caller that explains it in its own words.
 	Violation Violation
 	Evidence  Evidence

@@ -64,6 +64,7 @@ func Scenarios() []Scenario {
 		{Level: 3, Name: "blocked", run: blocked, About: "the state is true after the program has blocked its event loop"},
 		{Level: 3, Name: "known-end", run: knownEnd, About: "a lease is lost once a refusal, a read or an event shows its end"},
 		{Level: 3, Name: "restore", run: restore, About: "a lease is lost once its client uses a restored cluster"},
+		{Level: 3, Name: "slots", run: slots, About: "a slot is checked, renewed and released by its own name"},
 		{Level: 3, Name: "other-cluster", run: otherCluster, About: "a node of another cluster among the servers is ignored"},
 		{Level: 3, Name: "tls-and-keys", run: tlsAndKeys, startsCluster: true, About: "TLS and keys work through a follower, and mistakes are named"},
 	}

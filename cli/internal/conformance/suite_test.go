@@ -119,10 +119,17 @@ func TestClients_PassEveryScenario(t *testing.T) {
 			t.Run(filepath.Base(driver)+"/"+s.Name, func(t *testing.T) {
 				sample.OneIn(t, len(drivers), i+j) // a sample runs each scenario with one driver
 				t.Parallel()
-				if r := runScenario(t, s, driver); r.Failure != "" {
-					t.Error(explain(r))
+				if r := runScenario(t, s, driver); r.Failure != "" || r.Skipped != "" {
+					t.Error(r.Skipped + explain(r))
 				}
 			})
 		}
+	}
+}
+
+func TestSlots_AreSkippedUnlessTheDriverOffersThem(t *testing.T) {
+	r := runScenario(t, scenario(t, "slots"), "sh", "-c", `read -r line; echo '{"id":1,"type":"ready"}'; read -r line`)
+	if r.Skipped == "" || r.Failure != "" {
+		t.Errorf("the scenario was not skipped:\n%s", explain(r))
 	}
 }

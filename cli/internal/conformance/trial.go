@@ -98,6 +98,12 @@ func (t *trial) violatef(v Violation, format string, args ...any) {
 	t.failf(format, args...)
 }
 
+// skip ends the trial because the driver lacks an optional feature.
+func (t *trial) skip(reason string) {
+	t.result.Skipped = reason
+	runtime.Goexit()
+}
+
 // missf records that the trial came too late to see a mistake, so that it cannot pass. The trial
 // continues, because it may still prove another mistake.
 func (t *trial) missf(format string, args ...any) {

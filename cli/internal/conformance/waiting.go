@@ -145,13 +145,20 @@ func cancelWait(t *trial) {
 func cancelRace(t *trial) {
 	d := t.startDriver(command{})
 	rival, id, _ := startWaiting(d, longTTL)
+	cancelAfterGrant(d, id, rival)
+}
+
+// cancelAfterGrant lets a waiting acquire succeed the rival, and cancels the acquire before the
+// client has received that grant.
+func cancelAfterGrant(d *driver, id int, rival wire.Grant) {
+	t := d.t
 	d.network.inject("the response to the wait will not arrive", func(r request) fate { return fate{swallow: r.succeeded("acquire")} })
 	t.rivalReleases(rival)
 	t.awaitFault(d.network, "waiting acquire")
 	d.send(command{Op: "cancel", Of: id})
 	d.expect(id, "cancelled")
-	if !t.poll(patience, func() bool { return t.lease(job).Token == 0 }) {
-		t.failf("The cluster granted %s just before the cancellation, and the grant is still live although nobody uses it. After giving up an acquire, look it up with GET /v1/requests/{request_id}, and release its grant.", job)
+	if !t.poll(patience, func() bool { return t.lease(rival.Name).Token == 0 }) {
+		t.failf("The cluster granted %s just before the cancellation, and the grant is still live although nobody uses it. After giving up an acquire, look it up with GET /v1/requests/{request_id}, and release its grant.", rival.Name)
 	}
 }
 

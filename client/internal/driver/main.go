@@ -26,7 +26,7 @@ import (
 )
 
 type command struct {
-	ID, Of                  int
+	ID, Of, Slots           int
 	Op, Name, Value, Prefix string
 	Since                   uint64
 	TTL                     millis `json:"ttl_ms"`
@@ -87,14 +87,14 @@ func (k *call) open() (err error) {
 		config.TLS.RootCAs.AppendCertsFromPEM(pem)
 	}
 	if c, err = client.New(config); err == nil {
-		k.reply("ready", fields{"renews_while_blocked": true})
+		k.reply("ready", fields{"renews_while_blocked": true, "slots": true})
 	}
 	return err
 }
 
 // run carries out a command. of is the command to which it refers, if any.
 func (k *call) run(of *call) error {
-	options := client.AcquireOptions{TTL: k.TTL.duration(), Wait: k.Wait.duration(), Value: k.Value}
+	options := client.AcquireOptions{TTL: k.TTL.duration(), Wait: k.Wait.duration(), Value: k.Value, Slots: k.Slots}
 	switch k.Op {
 	case "acquire":
 		l, err := c.Acquire(k.ctx, k.Name, options)
@@ -102,7 +102,7 @@ func (k *call) run(of *call) error {
 			return err
 		}
 		k.lease.Store(l)
-		k.reply("acquired", fields{"token": l.Token(), "holder": l.Holder()})
+		k.reply("acquired", fields{"token": l.Token(), "holder": l.Holder(), "name": l.Name(), "generation": l.Generation()})
 		if <-l.Done(); l.State() == client.Lost {
 			k.reply("lost", fields{"message": l.Err().Error()})
 		}

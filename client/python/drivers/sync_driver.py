@@ -45,12 +45,14 @@ class Command:
         client, name, value = self.client, self.fields.get("name", ""), self.fields.get("value", "")
         match self.fields["op"]:
             case "open":
-                self.reply("ready", renews_while_blocked=True)
+                self.reply("ready", renews_while_blocked=True, slots=True)
             case "acquire":
-                ttl, wait = self.seconds("ttl_ms"), self.seconds("wait_ms")
-                self.lease = client.acquire(name, ttl=ttl, wait=wait, cancel=self.cancel)
-                self.reply("acquired", token=self.lease.token, holder=self.lease.holder)
-                self.lease.on_lost(lambda error: self.reply("lost", message=str(error)))
+                ttl, wait, slots = self.seconds("ttl_ms"), self.seconds("wait_ms"), self.fields.get("slots", 0)
+                lease = self.lease = client.acquire(name, ttl=ttl, wait=wait, slots=slots, cancel=self.cancel)
+                self.reply(
+                    "acquired", token=lease.token, holder=lease.holder, name=lease.name, generation=lease.generation
+                )
+                lease.on_lost(lambda error: self.reply("lost", message=str(error)))
             case "state" | "block":
                 time.sleep(self.seconds("for_ms"))
                 self.reply("state", state=of.lease.state)

@@ -15,6 +15,7 @@ interface Command {
   since?: number;
   ttl_ms?: number;
   wait_ms?: number;
+  slots?: number;
   for_ms?: number;
   timeout_ms?: number;
   max_request_wait_ms?: number;
@@ -45,19 +46,20 @@ async function aborted(signal: AbortSignal): Promise<void> {
 }
 
 async function run(command: Command, call: Call): Promise<void> {
-  const { name, value, prefix, since } = command;
+  const { name, value, prefix, since, slots } = command;
   const { signal } = call.cancel;
-  const options = { ttlMs: command.ttl_ms, waitMs: command.wait_ms, value, signal };
+  const options = { ttlMs: command.ttl_ms, waitMs: command.wait_ms, value, slots, signal };
   switch (command.op) {
     case "open":
       client = new Client({
         timeoutMs: command.timeout_ms,
         maxRequestWaitMs: command.max_request_wait_ms,
       });
-      return reply(command, "ready");
+      return reply(command, "ready", { slots: true });
     case "acquire": {
       const lease = (call.lease = await client.acquire(name, options));
-      reply(command, "acquired", { token: lease.token, holder: lease.holder });
+      const { token, holder, generation } = lease;
+      reply(command, "acquired", { token, holder, name: lease.name, generation });
       await aborted(lease.signal);
       const { message } = lease.signal.reason as Error;
       if (lease.state === "lost") reply(command, "lost", { message });
