@@ -30,14 +30,26 @@ type Config struct {
 	// client still works when that server is down.
 	//
 	// If a name has several IP addresses, each address counts as a server, unless HTTPClient is
-	// set.
+	// set. A name with just one IPv4 address and one IPv6 address counts as a single server. TLS and
+	// the Host header still use the name. The client remembers the addresses, so a slow DNS server
+	// delays only the first connection to a name.
 	Servers []string
 	// ClusterID, if set, is the only cluster that the client uses, from its first request on. Calls
 	// fail with [ErrUnavailable] while no server belongs to it.
+	//
+	// A client accepts responses from only one cluster in any case. Without ClusterID, it starts with
+	// the cluster to which most of the responding Servers belong. If no known member of that cluster
+	// responds within 2 s, the client moves to another cluster to which a majority of Servers belong.
+	// Under the same condition, and even with ClusterID, it moves to a cluster that was restored from
+	// a backup, as soon as one node of that cluster responds. A move ends all leases of the client.
 	ClusterID string
 	// DisableDiscovery restricts the client to Servers: it does not learn the other members, and
 	// follows no redirect to any other address. Servers must then lead to every node that may
 	// become the leader, directly or through a load balancer.
+	//
+	// If the client may not follow a redirect, it sends the request to the same address again, until
+	// the load balancer chooses the leader or Timeout ends. The load balancer must therefore choose
+	// a node for each request, not once for each connection.
 	DisableDiscovery bool
 	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that keeps
 	// connections open. The redirect policy of HTTPClient is not used. Its Timeout limits one
@@ -45,7 +57,8 @@ type Config struct {
 	HTTPClient *http.Client
 	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
 	// starts when the client has the IP address of a server; the client also waits at most this
-	// long for that address.
+	// long for that address. Time spent in the queue of a lease does not count. For a strict limit,
+	// give the call a context with a deadline.
 	Timeout time.Duration
 	// TryTimeout limits one attempt at one server, so that a server that accepts a request and
 	// never responds does not use up the whole Timeout. 0 means [DefaultTryTimeout].
@@ -63,11 +76,14 @@ type Config struct {
 	TLS *tls.Config
 	// Key is the API key that is sent with every request, for servers that require a key.
 	// [API.SetKey] replaces it. It may be the contents of a key file: a byte-order mark and
-	// surrounding white space are ignored.
+	// surrounding white space are ignored. A client that has a key never follows a redirect from
+	// https to http, because that would send the key unencrypted.
 	Key string
 	// OnError, if set, receives the errors that no call of a [Client] returns: a renewal that
 	// failed, a lease that was lost, a wait for a lease that no server can serve, and a grant from
-	// a failed Acquire that could not be released. An [API] ignores it.
+	// a failed Acquire that could not be released. An [API] ignores it. A failed renewal is
+	// reported once for each request, even if the request renews many leases. A wait that makes no
+	// progress is reported about every 5 s.
 	//
 	// OnError is called from a separate goroutine, one error at a time, so it may block or call the
 	// client, including Close. While it blocks, the latest 64 errors are kept. Errors from before

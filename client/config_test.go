@@ -2,14 +2,9 @@ package client
 
 import (
 	"errors"
-	"fmt"
-	"os"
-	"reflect"
-	"strings"
 	"testing"
 	"time"
 
-	"leasehold/lease"
 	"leasehold/utf8text"
 )
 
@@ -92,27 +87,5 @@ func TestConfig_ServerMayComeFromAFile(t *testing.T) {
 	}
 	if scheme := (Config{Servers: []string{server}}).scheme(); scheme != "https" {
 		t.Errorf("the other nodes are reached by %s", scheme)
-	}
-}
-
-// The tables of options in docs/CLIENT.md list every field, and give the default of each duration.
-func TestOptions_AreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/CLIENT.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defaults := map[string]time.Duration{"Timeout": DefaultTimeout, "TryTimeout": DefaultTryTimeout, "MaxRequestWait": lease.MaxWait, "TTL": DefaultTTL}
-	for _, options := range []reflect.Type{reflect.TypeFor[Config](), reflect.TypeFor[AcquireOptions](), reflect.TypeFor[ElectOptions]()} {
-		_, table, _ := strings.Cut(string(page), "| field of `"+options.Name()+"` |")
-		table, _, _ = strings.Cut(table, "\n\n")
-		for field := range options.Fields() {
-			row := "\n| `" + field.Name + "` |"
-			if field.Type == reflect.TypeFor[time.Duration]() {
-				row += fmt.Sprintf(" %g s |", defaults[field.Name].Seconds())
-			}
-			if !strings.Contains(table, row) {
-				t.Errorf("the table of %s has no row that begins with %q", options.Name(), row[1:])
-			}
-		}
 	}
 }

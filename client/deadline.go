@@ -114,7 +114,19 @@ func later(a, b time.Time) time.Time {
 // suit slower clusters. There are at most six, so they add little load to a cluster that is merely
 // slow. From the first final renewal on, every renewal goes to all servers concurrently.
 //
-// docs/CLIENT.md has a table of the outages that a lease survives. It follows from these numbers.
+// The table of TTLs in docs/CLIENT.md follows from these numbers:
+//
+//   - A holder renews after at most a third of the TTL, so between two thirds of the TTL and the
+//     whole TTL is left when it crashes. The expiry itself, a lock delay or a failover adds to that
+//     takeover time.
+//   - In the worst case, an outage begins just before a renewal. With a TTL of 10 s, that renewal is
+//     due at 3.33 s, the deadline is at 9.49 s, and the last final renewal is sent at 9.45 s. The
+//     lease therefore survives an outage of 6.1 s, or in general 0.61 × TTL - 10 ms. A longer outage
+//     may or may not cost the lease, depending on when it begins.
+//   - With exec, the outage must be a quarter of the TTL shorter: 0.36 × TTL - 10 ms.
+//   - The response must arrive in time too. These limits hold if the cluster responds within
+//     TTL/400. If it responds within TTL/60, subtract 2 % of the TTL. If it responds within TTL/12
+//     and at most 2 s, subtract 10 % of the TTL.
 
 // finalRenewals returns the times of the final renewals of a lease, in ascending order.
 func finalRenewals(from time.Time, ttl time.Duration) [6]time.Time {

@@ -75,7 +75,7 @@ func mustAcquire(t *testing.T, c *Client, name string, o AcquireOptions) *Lease 
 	return l
 }
 
-// The table "Choose a TTL" is true, with the corrections for slower responses that follow it.
+// The table "Choose a TTL" is true, with the corrections for slower responses in deadline.go.
 func TestClient_Renew_SurvivesTheDocumentedSilences(t *testing.T) {
 	page, err := os.ReadFile("../docs/CLIENT.md")
 	if err != nil {

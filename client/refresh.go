@@ -22,6 +22,8 @@ const codeRenewed = "renewed"
 // it sends the request. Even after an error, the client uses the new TTL until a later Refresh or
 // [Lease.SetValue] succeeds. The reason is that a proxy may have duplicated the request, and the
 // server may have applied one copy and refused the other.
+//
+// Refresh rejects a TTL below 25 ms without sending a request.
 func (l *Lease) Refresh(ctx context.Context, ttl time.Duration) error {
 	if err := checkNewTTL(ttl); err != nil {
 		return err

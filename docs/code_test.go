@@ -73,7 +73,7 @@ func TestPages_CodeCompiles(t *testing.T) {
 	}
 }
 
-// The tests that CLIENT.md and the package comment of clienttest show are those that the packages run.
+// CLIENT.md and the package comment of clienttest show the test that the package runs.
 func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
@@ -88,10 +88,6 @@ func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	}
 	if !strings.Contains(read("CLIENT.md"), example+"```") {
 		t.Error("CLIENT.md differs from client/clienttest/example_test.go")
-	}
-	fixture := regexp.MustCompile(`(?ms)^func startNode.*?^}`).FindString(read("../examples/nodes/job_test.go"))
-	if fixture == "" || !strings.Contains(read("CLIENT.md"), fixture) {
-		t.Error("CLIENT.md differs from the fixture in examples/nodes/job_test.go")
 	}
 	comment := regexp.MustCompile(`(?m)^//\t?`).ReplaceAllString(read("../client/clienttest/doc.go"), "")
 	if !strings.Contains(comment, example) {

@@ -1,4 +1,21 @@
-"""A leasehold client in plain Python 3. It follows the rules in docs/OTHER_LANGUAGES.md."""
+"""A leasehold client that needs only Python's standard library. It follows the rules in docs/CONFORMANCE.md.
+
+    from lease import Lease, Lost
+
+    lease = Lease(["127.0.0.1:8001", "127.0.0.1:8002", "127.0.0.1:8003"], "jobs/nightly", ttl=10, wait=60)
+    for row in rows:
+        if not lease.held():
+            break
+        write(row, token=lease.token)
+    lease.release()
+
+Lease(...) acquires the lease. It raises Lost if the lease is taken or the grant has already ended.
+It raises ValueError if the request is invalid, and TimeoutError if no node returns a valid response.
+An acquire that ends with a timeout or a KeyboardInterrupt may still have made a grant. In that case,
+the client looks for that grant and tries to release it.
+
+The client does not compare cluster IDs, so give it the nodes of one cluster only.
+"""
 import collections, contextlib, http.client, json, selectors, threading, time, urllib.parse, uuid
 
 

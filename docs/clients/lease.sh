@@ -1,11 +1,27 @@
 #!/usr/bin/env bash
 # Runs a command while holding a leasehold lease. This client needs bash, curl and Linux, and
-# follows the rules in docs/OTHER_LANGUAGES.md.
+# follows the rules in docs/CONFORMANCE.md.
 #
 #   LEASEHOLD_SERVER=127.0.0.1:8001,127.0.0.1:8002 lease.sh NAME TTL_SECONDS COMMAND…
 #
-# If this script is killed with kill -9 or suspended, the command keeps running without the lease. A
-# bash script cannot prevent that, but `leasehold exec` can.
+# The command, called the job, gets the token in LEASEHOLD_TOKEN. When the job exits, the script
+# stops the job's background processes and then releases the lease. If the script receives a signal,
+# it stops the job before it releases the lease. To stop the job, the script sends SIGTERM. It sends
+# SIGKILL five seconds later, or at the lease's deadline if that is earlier. The script has the same
+# exit codes as `leasehold exec`.
+#
+# The script has these limits:
+#
+# - If the script is killed with kill -9 or paused with kill -STOP, the job keeps running without
+#   the lease. A bash script cannot prevent that, but `leasehold exec` can.
+# - The script stops only the job's process group, so a daemon that has left the group keeps running.
+#   The script may also be unable to stop a process in the group, for example a process that sudo
+#   has started. In that case, the script lets the lease expire instead of releasing it.
+# - The job has no controlling terminal, so ssh cannot ask for a password.
+# - The margin is a twentieth of the TTL plus 50 ms, so the script is not suitable for a TTL below
+#   half a second.
+# - The script does not wait in the queue. If the lease is taken, it exits immediately.
+# - The script does not compare cluster IDs, so give it the nodes of one cluster only.
 set -u
 signal=0 ended_by=0 # a trap only records its signal, so that the grant of an acquire in flight can still be released
 trap signal=1 HUP; trap signal=2 INT; trap signal=3 QUIT; trap signal=15 TERM
