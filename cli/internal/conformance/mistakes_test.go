@@ -54,7 +54,7 @@ var mistakes = []struct {
 	},
 	{
 		"believes any grant", "false-grant", "Believe a 200 only if",
-		"api_acquire.go", "g.Name == a.Name && g.Holder == a.Holder && g.Token != 0", "g.Token != 0",
+		"api_acquire.go", "asksFor(a, g.Name) && g.Holder == a.Holder && g.Token != 0", "g.Token != 0",
 	},
 	{
 		"believes any renewal", "false-renewal", "Believe a 200 only if",
