@@ -13,6 +13,7 @@
  * @property {string} holder
  * @property {string} requestID
  * @property {number} token 0 unless the lease is held.
+ * @property {number} generation 0 unless the lease is a slot that has been read.
  * @property {number} since The index of the entry that granted the lease or began the lock delay.
  * @property {number} ttl The length of the timer, which is the lock delay while cooling. NaN if unknown.
  * @property {number} startedAt When the timer last started. NaN if unknown.
@@ -41,7 +42,7 @@ const recentKept = 64;
 
 /** @type {Omit<LeaseState, 'name'>} */
 const free = {
-  state: 'free', holder: '', requestID: '', token: 0, since: 0, ttl: NaN, startedAt: NaN,
+  state: 'free', holder: '', requestID: '', token: 0, generation: 0, since: 0, ttl: NaN, startedAt: NaN,
   lockDelay: 0, value: null, grantedAt: '', renewedAt: '', renewals: 0, waiters: 0, queue: [],
 };
 
@@ -99,6 +100,8 @@ function afterEvent(lease, event) {
  * @returns {LeaseState}
  */
 function fromWire(lease, { at, single }) {
+  // A shared lease has no holder of its own. As in a list, it appears only through its slots.
+  if (lease.state === 'shared') return { name: lease.name, ...free };
   const held = lease.state === 'held';
   const ttl = (held ? lease.ttl_ms : lease.lock_delay_ms) ?? NaN;
   return {
@@ -107,6 +110,7 @@ function fromWire(lease, { at, single }) {
     holder: lease.holder ?? '',
     requestID: lease.request_id ?? '',
     token: held ? lease.token ?? 0 : 0,
+    generation: lease.generation ?? 0,
     since: (held ? lease.token : lease.cooling_since) ?? 0,
     ttl,
     startedAt: at + (lease.remaining_ms ?? NaN) - ttl,

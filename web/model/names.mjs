@@ -12,4 +12,10 @@ export const isName = (name) => name.length <= 255 && name.split('/').every((par
  * Reports whether a name can start with the text. The server refuses to list any other prefix.
  * @param {string} text
  */
-export const isValidPrefix = (text) => isName(text) || isName(`${text}x`);
+export const isValidPrefix = (text) => isName(text.replace(/~([1-9]\d{0,2})?$/, '')) || isName(`${text}x`);
+
+/**
+ * Returns the lease that a slot such as "db~2" belongs to, or '' for any other name.
+ * @param {string} name
+ */
+export const leaseOfSlot = (name) => /^(.+)~\d+$/.exec(name)?.[1] ?? '';

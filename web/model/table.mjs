@@ -132,12 +132,13 @@ export function describeEntry(entry) {
     case 'configuration': return `The members are ${list(members.map(({ id }) => id))}.`;
     case 'noop': return 'A no-op, the first entry of every new leader. Committing it also commits all earlier entries.';
     case 'lead': return `${node?.id} now keeps the lease timers, and every TTL restarts.`;
-    case 'acquire': return `${holder} asks for ${name}${wait ? ', and is willing to wait' : ''}.`;
+    case 'acquire': return `${holder} asks for ${entry.slots ? `one of ${count(entry.slots, 'slot')} of ` : ''}${name}${wait ? ', and is willing to wait' : ''}.`;
     case 'renew': return `${holder} asks to renew ${name} with token ${token}.`;
     case 'renew-many': return `${holder} asks to renew ${count(renewalCount, 'lease')}.`;
     case 'release': return `${holder} releases ${name} with token ${token}.`;
     case 'expire': return `The leader reports that the TTL of ${name} with token ${token} has run out.`;
     case 'reopen': return `The leader reports that the lock delay of ${name} has ended.`;
+    case 'admit': return `The leader reports that a slot of ${name} is free for the first waiter.`;
     case 'abandon': return `A client leaves the queue for ${name}.`;
     case 'revoke': return `An operator revokes ${name} with token ${token}.`;
     case 'write': return `A client writes to the register ${register} ${token ? `with token ${token}` : 'without a token'}.`;

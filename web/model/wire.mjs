@@ -54,6 +54,7 @@
  * @property {string} [holder]
  * @property {number} [token]
  * @property {number} [wait_ms]
+ * @property {number} [slots]
  * @property {string} [register]
  * @property {Address} [node]
  * @property {Member[]} [members]
@@ -106,13 +107,14 @@
 /**
  * @typedef {object} Lease
  * @property {string} name
- * @property {'held' | 'cooling' | 'free'} state
+ * @property {'held' | 'cooling' | 'shared' | 'free'} state
  * @property {string} [holder]
  * @property {number} [token]
  * @property {number} [ttl_ms]
  * @property {number} [remaining_ms]
  * @property {number} [lock_delay_ms]
  * @property {number} [cooling_since]
+ * @property {number} [generation]
  * @property {string} [request_id]
  * @property {string} [value]
  * @property {string} [granted_at]

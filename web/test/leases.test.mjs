@@ -151,3 +151,12 @@ test('a prefix is valid if a name can start with it', () => {
   for (const prefix of ['', 'a', 'a/', 'a/..', 'a+b=c@d:e', 'x'.repeat(255)]) assert.ok(isValidPrefix(prefix), prefix);
   for (const prefix of ['/', 'a//', 'a/../', 'a b', 'é', 'x'.repeat(256), `${'x'.repeat(254)}/`]) assert.ok(!isValidPrefix(prefix), prefix);
 });
+
+test('a shared lease appears only through its slots', () => {
+  const table = tableOf(4, held('db', 4));
+  table.applyEntry([event(5, 'queued', 'db')]);
+  table.applyEntry([event(6, 'released', 'db'), event(6, 'granted', 'db~1', { place: 5 })]);
+  assert.deepEqual([...table.leases.keys()], ['db~1']);
+  table.applyRead(listed(6, [{ name: 'db', state: 'shared', renewals: 0, waiters: 0 }, { ...held('db~1', 6), generation: 6 }]), []);
+  assert.deepEqual([...table.leases.values()].map(({ name, generation }) => [name, generation]), [['db~1', 6]]);
+});

@@ -1,6 +1,7 @@
 // The details of the selected lease: its timer, grant, queue and recent activity, and the actions on it.
 
 import { describe, plainText } from '../../model/journal.mjs';
+import { leaseOfSlot } from '../../model/names.mjs';
 import { formatRoute } from '../../model/route.mjs';
 import { clip, duration, number } from '../../model/words.mjs';
 import { button, iconButton, ttlBar, userText } from '../controls.mjs';
@@ -34,14 +35,16 @@ export function leaseDetails(app, name, clock, close) {
   }
   const lease = app.leases.table.leases.get(name);
   const events = app.events.recent.about(name);
-  const state = { held: 'Held', cooling: 'Cooling', free: 'Free' }[lease?.state ?? 'free'];
+  const shared = !lease && [...app.leases.table.leases.keys()].some((other) => other.startsWith(`${name}~`));
+  const state = shared ? 'Shared' : { held: 'Held', cooling: 'Cooling', free: 'Free' }[lease?.state ?? 'free'];
+  const vacancy = shared ? 'Slots of this lease are in use. The list shows each of them.' : 'Nobody holds this lease.';
   return h('section.card.details', props,
     h('div.head', null,
       h('h2', null, userText(name)), app.leases.ready && h('span.chip', null, state), iconButton('close', 'Close the details', close, { class: 'push' })),
     h('div.scrolling', { key: name, tabindex: 0, role: 'group', 'aria-label': 'State of the lease' },
-      lease ? timer(lease, clock) : h('section', null, h('p', null, app.leases.ready ? 'Nobody holds this lease.' : 'Loading…')),
+      lease ? timer(lease, clock) : h('section', null, h('p', null, app.leases.ready ? vacancy : 'Loading…')),
       lease?.state === 'held' && grant(app, lease),
-      lease && queue(app, lease, events),
+      lease && (leaseOfSlot(name) ? slotNote(name) : queue(app, lease, events)),
       activity(lease, events)),
     actions(app, name, lease));
 }
@@ -62,6 +65,9 @@ function timer(lease, clock) {
     h('p', null, clock.running ? outlook(lease) : noLeaderNote));
 }
 
+/** @param {string} name */
+const slotNote = (name) => h('section', null, h('p', null, 'This is a slot of ', userText(leaseOfSlot(name)), '. Requests wait in the queue of that lease.'));
+
 /**
  * Says what happens when the timer ends.
  * @param {LeaseState} lease
@@ -79,7 +85,7 @@ function outlook(lease) {
  * @param {App} app
  * @param {LeaseState} lease
  */
-function grant(app, { holder, token, grantedAt, value, lockDelay }) {
+function grant(app, { holder, token, generation, grantedAt, value, lockDelay }) {
   const copyButton = (/** @type {string} */ what, /** @type {string} */ text) =>
     iconButton('copy', `Copy the ${what}`, async () => await copy(text) && app.notify(`Copied the ${what}.`));
   const shownValue = clip(value ?? '', maxValue);
@@ -88,6 +94,7 @@ function grant(app, { holder, token, grantedAt, value, lockDelay }) {
   return h('section', null, h('dl', null,
     fact('Holder', h('b', null, userText(holder))),
     fact('Token', h('span.row', null, h('span.token.on', null, token), copyButton('token', String(token)))),
+    generation > 0 && fact('Generation', h('span.token', null, generation)),
     fact('Granted', `${timeOfDay(Date.parse(grantedAt))}, ${age(grantedAt)} ago`),
     fact('Value', value ? [h('code', null, userText(shownValue)), shownValue !== value && copyButton('whole value', value)] : isRead ? 'None' : '…'),
     fact('Lock delay', lockDelay > 0 ? duration(lockDelay) : isRead ? 'None' : '…')));
@@ -178,5 +185,5 @@ function actions(app, name, lease) {
     own && [holderButton(app, 'Renew', 'renew', lease), holderButton(app, 'Release', 'release', lease)],
     h('a.btn', { href: formatRoute('events', { filter: name }) }, own ? 'Events' : 'Show all events'),
     lease?.state === 'held' && button('Revoke…', () => askToRevoke(app, lease), { key: 'revoke', class: 'danger push' }),
-    !lease && button('Acquire…', () => askToAcquire(app, () => {}, name), { key: 'acquire', class: 'push' }));
+    !lease && button('Acquire…', () => askToAcquire(app, () => {}, leaseOfSlot(name) || name), { key: 'acquire', class: 'push' }));
 }
