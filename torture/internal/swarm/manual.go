@@ -88,7 +88,8 @@ func (a *act) timeout() bool {
 
 func (a *act) compact() bool {
 	p, controls := a.controls()
-	if controls == nil {
+	isCorrupt := false // A snapshot could spread an injected corruption to a majority; see act.corrupt.
+	if a.locked(func() { isCorrupt = a.target.corrupt }); controls == nil || isCorrupt {
 		return false
 	}
 	_, err := controls.Compact(a.ctx)
