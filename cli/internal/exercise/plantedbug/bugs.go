@@ -40,10 +40,10 @@ var bugs = [][]edit{
 `},
 	},
 	{
-		{"cluster/expiry/takeover.go", `	if _, freed := k.freed[l.Name]; !freed {
+		{"cluster/expiry/takeover.go", `	if _, freed := k.freed[l.Name]; !freed && hasTimer(l) {
 		k.armLocked(l, k.beganAt)
 	}
-`, `	if _, freed := k.freed[l.Name]; freed {
+`, `	if _, freed := k.freed[l.Name]; freed || !hasTimer(l) {
 		return
 	}
 	if l.Grant != nil {
