@@ -257,3 +257,24 @@ async def test_acquire_all_stops_waiting_when_an_earlier_lease_is_lost(world):
     with pytest.raises(LeaseLost) as raised:
         await acquire_all(world.session, ["a", "b"], Options(wait=FOREVER))
     assert raised.value.name == "a"
+
+
+@on_fake_clock
+async def test_reclaim_of_an_abandoned_slot_spares_the_slot_that_is_in_use(world):
+    async def grant(request):
+        name = "job~1" if request.body["value"] == "first" else "job~2"
+        return 200, world.normal(request)[1] | {"name": name}
+
+    world.handlers["/v1/acquire"] = grant
+    abandoned, kept = await world.acquire(slots=2, value="first"), await world.acquire(slots=2)
+    world.script("/v1/release", problem(403, "forbidden"))
+    await world.session.release([abandoned])
+    slots = [
+        {"name": slot.name, "state": "held", "holder": "me", "token": slot.token, "request_id": slot.request_id}
+        for slot in (abandoned, kept)
+    ]
+    world.script("/v1/leases", (200, {"leases": slots, "index": world.index}))
+    await world.acquire(slots=2, value="first", reclaim=True)
+    assert kept.state() == "held"
+    assert world.sent("/v1/acquire")[-1].body["reclaim_token"] == abandoned.token
+    assert not world.session.abandoned

@@ -113,8 +113,9 @@ export class Acquirer {
     let queueUntil = looksFirst && !body.slots ? undefined : waitUntil;
     // With slots, there may be no such refusal, because the acquire would just get another slot.
     if (looksFirst && body.slots) {
-      await this.#releaseAbandoned(call, body);
+      // The lowest slot is chosen first. If it is abandoned, no slot that is in use takes its place.
       if (reclaim) body = await this.#reclaimSlot(call, claim, body);
+      await this.#releaseAbandoned(call, body);
     }
     for (let round = 0; ; round++) {
       try {
@@ -129,7 +130,7 @@ export class Acquirer {
         const info = api.parseInfo(lease, count(lease.index));
         if (info?.name === name) holdings.sawState(info, claim);
 
-        if (token && reclaim && !body.reclaim) {
+        if (token && reclaim && !body.reclaim && asksFor(body, name)) {
           holdings.end({ name, token, code: "reclaimed", reason: RECLAIMED }, claim);
           body = { ...body, reclaim: true, reclaim_token: token };
         } else if (token && this.#abandoned.has(text(lease.request_id))) {

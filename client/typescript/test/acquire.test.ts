@@ -257,3 +257,38 @@ for (const [what, leave] of Object.entries(leftovers)) {
     });
   }
 }
+
+test("a reclaim with slots spares the client's exclusive lease", async (t) => {
+  const world = new World(t);
+  const writer = await world.settle(world.client.acquire("job"));
+  world.rule = ({ op }) =>
+    op === "leases" ? { body: { leases: [] } } : held({ holder: "me", token: writer.token });
+  const reader = world.client.acquire("job", { slots: 2, reclaim: true });
+  await assert.rejects(world.settle(reader), NotAcquired);
+  assert.equal(writer.state, "held");
+  assert.ok(world.of("acquire").every(({ body }) => !body.reclaim));
+});
+
+test("a reclaim of an abandoned slot spares the slot that is in use", async (t) => {
+  const world = new World(t);
+  const acquire = (name: string, reclaim = false) => {
+    const others = world.rule;
+    world.rule = (r) =>
+      r.op === "acquire" ? world.success({ ...r, body: { ...r.body, name } }) : others(r);
+    return world.settle(world.client.acquire("job", { slots: 2, reclaim }));
+  };
+  const [abandoned, kept] = [await acquire("job~1"), await acquire("job~2")];
+  world.rule = always("release", problem(403, "forbidden"));
+  await world.settle(abandoned.release());
+
+  const leases = [abandoned, kept].map(({ name, token }) => ({ name, token, holder: "me" }));
+  world.rule = ({ op }) => {
+    if (op === "release") leases.shift();
+    if (op === "requests") return { body: [{ ...leases[0], state: "granted" }] };
+    const page = { leases: leases.map((lease) => ({ ...lease, state: "held" })) };
+    return op === "leases" ? { body: page } : undefined;
+  };
+  await acquire("job~1", true);
+  assert.equal(kept.state, "held");
+  assert.equal(world.of("acquire").at(-1)?.body.reclaim_token, abandoned.token);
+});

@@ -192,6 +192,7 @@ class Acquisition:
         """Release the abandoned grants of the lease and its slots, and name the slot that a reclaim replaces.
 
         A refusal cannot reveal these grants, because an acquire with slots would just get another slot.
+        The lowest slot counts even if it is released here. Otherwise the reclaim would end a slot that is in use.
         """
         own: dict[str, int] = {}
         async for lease, _ in read_leases(self._cluster, self._name):
@@ -200,7 +201,7 @@ class Acquisition:
                 continue
             if request_id in self._session.abandoned:
                 await self._session.release_token(name, token, request_id)
-            elif self._reclaim and self._asks_for(name):
+            if self._reclaim and self._asks_for(name):
                 own[name] = token
         if own:
             lowest = min(own, key=split_slot)
