@@ -278,3 +278,26 @@ async def test_reclaim_of_an_abandoned_slot_spares_the_slot_that_is_in_use(world
     assert kept.state() == "held"
     assert world.sent("/v1/acquire")[-1].body["reclaim_token"] == abandoned.token
     assert not world.session.abandoned
+
+
+@pytest.mark.parametrize(("older_slots", "newer_slots"), [(0, 2), (2, 0), (2, 2)])
+@pytest.mark.parametrize("delay", [0, 0.5])
+@on_fake_clock
+async def test_grant_ends_the_older_grants_that_it_excludes(world, older_slots, newer_slots, delay):
+    async def grant(request):
+        body = world.normal(request)[1]
+        body["name"] += f"~{body['value']}" if "slots" in body else ""
+        return await asyncio.sleep(delay if body["value"] == "1" else 0, (200, body))
+
+    world.handlers["/v1/acquire"] = grant
+    older = asyncio.create_task(world.acquire(slots=older_slots, value="1"))
+    await asyncio.sleep(0.1)
+    newer = await world.acquire(slots=newer_slots, value="2")
+    if older_slots == newer_slots:
+        (await older).check()
+    elif delay:
+        with pytest.raises(LeaseLost):
+            await older
+    else:
+        assert (await older).state() == "lost"
+    newer.check()

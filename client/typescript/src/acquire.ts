@@ -19,7 +19,7 @@ import * as api from "./api.js";
 import type { Call, Reply } from "./cluster.js";
 import type { Terms } from "./config.js";
 import { InvalidArgument, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable } from "./errors.js";
-import type { Claim } from "./holdings.js";
+import { type Claim, kindOf } from "./holdings.js";
 import { deadline, HeldLease } from "./lease.js";
 import { RESTORED } from "./pin.js";
 import { list } from "./read.js";
@@ -201,8 +201,9 @@ export class Acquirer {
     const lost = (code: string, reason: string) =>
       new LeaseLost(code, `${name} (token ${token}) is lost: ${reason}`);
     signal.throwIfAborted();
-    const ending = endings.get(name);
-    if (ending && ending.token >= token) throw lost(ending.code, ending.reason);
+    for (const ending of [endings.get(name), endings.get(kindOf(name))]) {
+      if (ending && ending.token >= token) throw lost(ending.code, ending.reason);
+    }
     if (reply.life !== this.session.cluster.pin.identity?.life) throw lost("restored", RESTORED);
     if (now() >= deadline(reply.sentAt, ttlMs)) throw lost("deadline_passed", "it came too late");
 

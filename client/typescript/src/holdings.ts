@@ -7,6 +7,9 @@
 //   - The sign is older than the lease. Its token is then lower, so it has no effect.
 //   - The sign overtakes the response that carries the grant. Each acquire in flight has a claim,
 //     which remembers the sign, so that the grant never becomes a lease.
+//
+// A lease and its slots exclude each other, so a grant of either kind also ends the older grants of
+// the other kind. In such a sign, the name NAME~ stands for all slots.
 
 import type { HeldLease } from "./lease.js";
 import { splitSlot } from "./slots.js";
@@ -27,8 +30,16 @@ export interface Claim extends Disposable {
   endings: Map<string, Ending>;
 }
 
+/** Returns NAME~ for a slot, and the name itself for an exclusive lease. */
+export function kindOf(name: string): string {
+  const { base, slot } = splitSlot(name);
+  return slot ? `${base}~` : name;
+}
+
 export class Holdings {
   readonly #leases = new Map<string, HeldLease>();
+  /** The same leases, by `kindOf`. */
+  readonly #kinds = new Map<string, Set<HeldLease>>();
   readonly #claims = new Map<string, Set<Claim>>();
 
   /** Returns the live leases. */
@@ -39,7 +50,14 @@ export class Holdings {
   /** Keeps a lease until it ends. */
   add(lease: HeldLease): void {
     this.#leases.set(lease.name, lease);
-    onAbort(lease.signal, () => this.#leases.delete(lease.name));
+    const kind = kindOf(lease.name);
+    const leases = this.#kinds.get(kind) ?? new Set();
+    this.#kinds.set(kind, leases.add(lease));
+    onAbort(lease.signal, () => {
+      this.#leases.delete(lease.name);
+      leases.delete(lease);
+      if (leases.size === 0) this.#kinds.delete(kind);
+    });
   }
 
   claim(name: string): Claim {
@@ -57,17 +75,21 @@ export class Holdings {
 
   /** Applies an ending to the lease of its name, and to all claims but the one that found it. */
   end(ending: Ending, finder?: Claim): void {
-    for (const claim of this.#claims.get(splitSlot(ending.name).base) ?? []) {
+    for (const claim of this.#claims.get(ending.name.replace(/~.*/, "")) ?? []) {
       const known = claim.endings.get(ending.name)?.token ?? 0;
       if (claim !== finder && ending.token > known) claim.endings.set(ending.name, ending);
     }
-    const lease = this.#leases.get(ending.name);
-    if (lease && lease.token <= ending.token) lease.lose(ending.code, ending.reason);
+    for (const lease of this.#kinds.get(ending.name) ?? [this.#leases.get(ending.name)]) {
+      if (lease && lease.token <= ending.token) lease.lose(ending.code, ending.reason);
+    }
   }
 
   sawGrant(name: string, token: number, finder?: Claim): void {
     const reason = `the cluster has made a newer grant, with token ${token}`;
-    this.end({ name, token: token - 1, code: "lease_lost", reason }, finder);
+    const { base, slot } = splitSlot(name);
+    for (const rival of [name, slot ? base : `${base}~`]) {
+      this.end({ name: rival, token: token - 1, code: "lease_lost", reason }, finder);
+    }
   }
 
   sawState(info: Pick<LeaseInfo, "name" | "state" | "token" | "index">, finder?: Claim): void {

@@ -92,3 +92,28 @@ test("the move to a restored cluster ends the leases before their renewal", asyn
   assert.equal(world.of("renew-many").length, 0);
   assert.throws(() => lease.check(), { code: "restored" });
 });
+
+for (const [olderName, newerName, expected] of [
+  ["job", "job~1", "lost"],
+  ["job~1", "job", "lost"],
+  ["job~1", "job~2", "held"],
+] as const) {
+  for (const delayMs of [0, 500]) {
+    test(`${olderName}, delayed by ${delayMs} ms, is ${expected} after a grant of ${newerName}`, async (t) => {
+      const world = new World(t);
+      const acquire = (name: string, delayMs: number) => {
+        world.rule = (r) =>
+          r.op === "acquire"
+            ? { ...world.success({ ...r, body: { ...r.body, name } }), delayMs }
+            : undefined;
+        return world.client.acquire("job", { slots: name === "job" ? undefined : 2 });
+      };
+      const older = acquire(olderName, delayMs);
+      await world.advance(10);
+      const newer = await world.settle(acquire(newerName, 0));
+      if (delayMs && expected === "lost") await assert.rejects(world.settle(older), LeaseLost);
+      else assert.equal((await world.settle(older)).state, expected);
+      newer.check();
+    });
+  }
+}

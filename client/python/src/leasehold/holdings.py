@@ -7,6 +7,9 @@ sign says the same thing: the grants of this name have ended, up to some token. 
 * The sign is older than the grant. Its token is then lower, and it has no effect.
 * The sign overtakes the response that carries the grant. So each acquire in flight has a `Claim`, which
   remembers the sign with the highest token.
+
+A lease and its slots exclude each other, so a grant of either kind also ends the older grants of the other
+kind. In such a sign, the name `NAME~` stands for all slots.
 """
 
 from collections.abc import Iterator
@@ -18,6 +21,12 @@ from .errors import field
 from .lease import RESTORED, End, Grant, State
 
 
+def _kind(name: str) -> str:
+    """Return `NAME~` for a slot, and the name itself for an exclusive lease."""
+    base, slot = split_slot(name)
+    return f"{base}~" if slot else name
+
+
 class Claim:
     """What an acquire in flight has learned about its lease and each slot: up to which token grants have ended."""
 
@@ -26,8 +35,9 @@ class Claim:
 
     def apply(self, grant: Grant) -> None:
         """End a new grant if a sign has overtaken it."""
-        if (known := self.ends.get(grant.name)) and known[0] >= grant.token:
-            grant.end(known[1])
+        for name in (grant.name, _kind(grant.name)):
+            if (known := self.ends.get(name)) and known[0] >= grant.token:
+                grant.end(known[1])
 
 
 class Holdings:
@@ -35,7 +45,20 @@ class Holdings:
 
     def __init__(self) -> None:
         self.grants: dict[str, Grant] = {}  # by name; neither lost, nor is their release in flight
+        self._kinds: dict[str, set[Grant]] = {}  # the same grants, by `_kind`
         self._claims: dict[str, set[Claim]] = {}
+
+    def add(self, grant: Grant) -> None:
+        self.grants[grant.name] = grant
+        self._kinds.setdefault(_kind(grant.name), set()).add(grant)
+
+    def forget(self, grant: Grant) -> None:
+        if self.grants.get(grant.name) is grant:
+            del self.grants[grant.name]
+        if grants := self._kinds.get(kind := _kind(grant.name)):
+            grants.discard(grant)
+            if not grants:
+                del self._kinds[kind]
 
     def names(self) -> set[str]:
         """Return the names that the client holds or is acquiring."""
@@ -54,14 +77,18 @@ class Holdings:
 
     def end(self, name: str, token: int, end: End) -> None:
         """End the grants of a name, up to and including a token."""
-        for claim in self._claims.get(split_slot(name)[0], ()):
+        for claim in self._claims.get(name.partition("~")[0], ()):
             if token > claim.ends.get(name, (0,))[0]:
                 claim.ends[name] = token, end
-        if (grant := self.grants.get(name)) and grant.token <= token:
-            grant.end(end)
+        for grant in [self.grants.get(name), *self._kinds.get(name, ())]:
+            if grant and grant.token <= token:
+                grant.end(end)
 
     def saw_grant(self, name: str, token: int) -> None:
-        self.end(name, token - 1, End(State.LOST, f"the lease was granted again, with token {token}", "lease_lost"))
+        base, slot = split_slot(name)
+        end = End(State.LOST, f"the lease was granted again, with token {token}", "lease_lost")
+        for rival in (name, base if slot else f"{base}~"):
+            self.end(rival, token - 1, end)
 
     def saw_vacancy(self, name: str, index: int) -> None:
         self.end(name, index, End(State.LOST, f"nobody held the lease at the log index {index}", "lease_lost"))

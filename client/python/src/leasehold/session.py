@@ -51,7 +51,7 @@ class Session:
     def keep(self, grant: Grant) -> None:
         """Renew a new grant from now on. Raise LeaseLost if it has already ended."""
         grant.check()
-        self.grants[grant.name] = grant
+        self.holdings.add(grant)
         self._renewer.add(grant)
         grant.listen(partial(post, asyncio.get_running_loop(), partial(self._on_end, grant)))
 
@@ -63,14 +63,10 @@ class Session:
 
     def _on_end(self, grant: Grant) -> None:
         if (end := grant.ended()) and end.state is State.LOST:
-            self._forget(grant)
+            self.holdings.forget(grant)
             if not grant.in_use():
                 self.blocks.pop(grant, None)
             self.warn(str(grant.error(end)))
-
-    def _forget(self, grant: Grant) -> None:
-        if self.grants.get(grant.name) is grant:
-            del self.grants[grant.name]
 
     def renewal(self, grant_name: str, token: int, **changes: Any) -> Request:
         """Return a request that renews one grant."""
@@ -118,7 +114,7 @@ class Session:
         """End grants locally, and release them in the background. Each is released only once."""
         for grant in grants:
             grant.end(RELEASED)
-            self._forget(grant)
+            self.holdings.forget(grant)
             self.blocks.pop(grant, None)
             self._block_ended.set()
             if grant.releasing is None and not self._closed:
