@@ -325,6 +325,7 @@ func TestReadResults_KnowsEveryField(t *testing.T) {
 	for seed := range 50 {
 		grant, release := rapid.Make[wire.Grant]().Example(seed), rapid.Make[wire.Release]().Example(seed)
 		grant.TTLMillis, grant.RemainingMillis = max(grant.TTLMillis, 1), max(grant.RemainingMillis, 0)
+		grant.Slot = min(max(grant.Slot, 1), Shared)
 		sent := []wire.BatchResult{{Acquire: &grant}, {Release: &release}, {Renew: &grant}}
 		body, err := json.Marshal(wire.Batch{Results: sent})
 		if err != nil {
