@@ -66,6 +66,9 @@ func awaitDelivery() {}
 // signalGroup sends a signal to the group, and to the command if it has left it.
 func (g *guard) signalGroup(sig syscall.Signal) {
 	_ = syscall.Kill(0, sig)
+	if closed(g.ended) {
+		return // the command's process ID may now belong to an unrelated process
+	}
 	if group, err := syscall.Getpgid(g.command.Process.Pid); err == nil && group != syscall.Getpgrp() {
 		_ = g.command.Process.Signal(sig)
 	}

@@ -136,7 +136,8 @@ func (g *guard) reap() {
 			g.waitForOrphans()
 			return
 		}
-		if pid == g.command.Process.Pid && (status.Exited() || status.Signaled()) {
+		// After the command's end, its process ID may belong to another process of the job.
+		if pid == g.command.Process.Pid && !closed(g.ended) && (status.Exited() || status.Signaled()) {
 			close(g.ended) // before exec can respond to the report
 			message{word: reportEnded, number: int64(status)}.send(g.reports)
 		}
