@@ -79,9 +79,7 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 // It clears o.Reclaim once the lease has been granted.
 func (c *Client) term(ctx context.Context, name string, o *ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
 	l, err := c.Acquire(ctx, name, o.AcquireOptions)
-	if err == nil || grantEnded(err) {
-		o.Reclaim = false
-	}
+	o.Reclaim = err != nil && o.reclaimsAfter(err)
 	if err != nil {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
@@ -145,5 +143,5 @@ func isRetryable(err error) bool {
 		http.StatusMethodNotAllowed, http.StatusRequestEntityTooLarge:
 		return false
 	}
-	return true
+	return e.Code != "not_upgraded"
 }

@@ -13,11 +13,15 @@ import (
 // A name has at most one live grant, and a token is the log index of its grant. Every sign therefore
 // has the same form: all grants of a name up to some token have ended. A sign from a stale read or an
 // old event is still true. It has no effect on a later grant, whose token is higher.
+//
+// A lease and its slots exclude each other, so a grant of one kind also shows that the older grants of
+// the other kind have ended.
 
 // ending says that the grants of a name in one cluster have ended, up to and including a token.
 type ending struct {
 	name, cluster string
 	token         uint64
+	slots         bool // the ending concerns all slots of the name, and not the name itself
 
 	// The remaining fields become those of the [LostError]. how and index describe only the grant with
 	// exactly that token.
@@ -30,7 +34,9 @@ type ending struct {
 // sawGrant reports that a grant was made, so every older grant of the lease has ended.
 func (api *API) sawGrant(name, cluster string, token uint64) {
 	if token > 0 {
+		base := baseName(name)
 		api.tracker.sawEnding(ending{name: name, cluster: cluster, token: token - 1})
+		api.tracker.sawEnding(ending{name: base, cluster: cluster, token: token - 1, slots: base == name})
 	}
 }
 
@@ -45,11 +51,21 @@ func (api *API) sawState(l wire.Lease) {
 		api.sawEnded(l.Name, l.ClusterID, *l.Last)
 	}
 	switch l.State {
-	case wire.StateFree, wire.StateCooling, wire.StateShared:
-		api.tracker.sawEnding(ending{name: l.Name, cluster: l.ClusterID, token: l.Index, detail: fmt.Sprintf("nobody held the lease at index %d", l.Index)})
+	case wire.StateFree, wire.StateCooling:
+		e := vacancy(l.Name, l.ClusterID, l.Index)
+		api.tracker.sawEnding(e)
+		e.slots = true
+		api.tracker.sawEnding(e)
+	case wire.StateShared:
+		api.tracker.sawEnding(vacancy(l.Name, l.ClusterID, l.Index))
 	default:
 		api.sawGrant(l.Name, l.ClusterID, l.Token)
 	}
+}
+
+// vacancy returns the ending for a name that had no grant of its own at an index.
+func vacancy(name, cluster string, index uint64) ending {
+	return ending{name: name, cluster: cluster, token: index, detail: fmt.Sprintf("nobody held the lease at index %d", index)}
 }
 
 // sawRefusal reports what the error of a call reveals about the lease of that call.
@@ -64,14 +80,14 @@ func (api *API) sawRefusal(name string, err error) {
 	}
 	if refusal.How != "" {
 		cause := *refusal // the call may still change its error
-		api.tracker.sawEnding(ending{name, cluster, refusal.Token, refusal.How, refusal.Index, refusal.Detail, &cause})
+		api.tracker.sawEnding(ending{name: name, cluster: cluster, token: refusal.Token, how: refusal.How, index: refusal.Index, detail: refusal.Detail, cause: &cause})
 	}
 	if refusal.Lease != nil {
 		api.sawState(*refusal.Lease)
 	}
 }
 
-// sawPage reports a page of a list. A name that the page covers but omits is free.
+// sawPage reports a page of a list. A name that the page covers but omits is free or shared.
 func (api *API) sawPage(cluster string, q LeasesQuery, page wire.Leases) {
 	listed := make(map[string]bool, len(page.Leases))
 	for _, l := range page.Leases {
@@ -81,7 +97,7 @@ func (api *API) sawPage(cluster string, q LeasesQuery, page wire.Leases) {
 	}
 	for _, name := range api.tracker.names(q.Prefix) {
 		if !listed[name] && name > q.After && (page.Next == "" || name <= page.Next) {
-			api.sawState(wire.Lease{Name: name, State: wire.StateFree, ClusterID: cluster, Index: page.Index})
+			api.tracker.sawEnding(vacancy(name, cluster, page.Index))
 		}
 	}
 }

@@ -37,7 +37,8 @@ type renewer struct {
 
 	mu      sync.Mutex // guards the fields below, and the schedule of each lease
 	leases  leaseHeap
-	byName  map[string]*Lease // the same leases; only the newest grant of each name is kept
+	byName  map[string]*Lease   // the same leases; only the newest grant of each name is kept
+	slots   map[string][]*Lease // the slots among them, by the name of their lease
 	running bool
 	closed  bool
 }
@@ -54,7 +55,7 @@ type schedule struct {
 }
 
 func newRenewer(c *Client) *renewer {
-	return &renewer{client: c, wake: make(chan struct{}, 1), byName: make(map[string]*Lease)}
+	return &renewer{client: c, wake: make(chan struct{}, 1), byName: make(map[string]*Lease), slots: make(map[string][]*Lease)}
 }
 
 // renewAt returns when to renew a lease whose latest confirmed request was sent at sent. The
@@ -97,6 +98,9 @@ func (r *renewer) replace(l *Lease) (older *Lease, err error) {
 	}
 	r.removeLocked(older)
 	r.byName[l.name] = l
+	if base := baseName(l.name); base != l.name {
+		r.slots[base] = append(r.slots[base], l)
+	}
 	l.schedule.at, l.schedule.added = renewAt(l.basis()), true
 	heap.Push(&r.leases, l)
 	if !r.running {
@@ -130,6 +134,11 @@ func (r *renewer) removeLocked(l *Lease) {
 	}
 	if r.byName[l.name] == l {
 		delete(r.byName, l.name)
+		if base := baseName(l.name); len(r.slots[base]) > 0 {
+			if r.slots[base] = slices.DeleteFunc(r.slots[base], func(slot *Lease) bool { return slot == l }); len(r.slots[base]) == 0 {
+				delete(r.slots, base)
+			}
+		}
 	}
 	for _, b := range l.schedule.batches {
 		if b.live--; b.live == 0 {
@@ -299,6 +308,13 @@ func (r *renewer) find(name string) *Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.byName[name]
+}
+
+// findSlots returns the slots of that lease that are being renewed.
+func (r *renewer) findSlots(name string) []*Lease {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.slots[name])
 }
 
 // all returns the leases that are being renewed.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,7 +28,7 @@ func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index ui
 	if holder != "" && holder != c.holder {
 		return func(uint64) {}
 	}
-	c.claims.update(e.name, func(k *claim) { k.requested = e })
+	c.claims.update(e.name, func(k *claim) { k.requested[e.name] = e })
 	l := c.ownLease(e.name, e.token)
 	if l == nil {
 		return func(uint64) {}
@@ -45,6 +46,13 @@ func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index ui
 }
 
 func (t leaseTracker) beforeRelease(cluster string, release wire.ReleaseRequest) {
+	if c := t.client; release.Holder == c.holder {
+		e := ending{
+			name: release.Name, cluster: cmp.Or(cluster, c.api.pin.clusterID()), token: release.Token,
+			detail: "this client has sent a release of the grant",
+		}
+		c.claims.update(e.name, func(k *claim) { k.requested[e.name] = e })
+	}
 	if l := t.client.ownLease(release.Name, release.Token); l != nil && l.Holder() == release.Holder && (cluster == "" || cluster == l.clusterID) {
 		l.end(ErrReleased)
 	}
@@ -60,12 +68,18 @@ func (t leaseTracker) renewIfTracked(ctx context.Context, renew wire.RenewReques
 
 func (t leaseTracker) sawEnding(e ending) {
 	t.client.claims.update(e.name, func(k *claim) {
-		if known := k.ended[e.name]; e.token > known.token || e.cluster != known.cluster {
-			k.ended[e.name] = e
+		if known := k.ended[scope{e.name, e.slots}]; e.token > known.token || e.cluster != known.cluster {
+			k.ended[scope{e.name, e.slots}] = e
 		}
 	})
-	if l := t.client.renewer.find(e.name); l != nil && e.covers(l) {
-		l.end(e.lossOf(l))
+	leases := []*Lease{t.client.renewer.find(e.name)}
+	if e.slots {
+		leases = t.client.renewer.findSlots(e.name)
+	}
+	for _, l := range leases {
+		if l != nil && e.covers(l) {
+			l.end(e.lossOf(l))
+		}
 	}
 }
 
@@ -122,8 +136,14 @@ func lostToNewer(l *Lease, token uint64) *LostError {
 // one of its slots.
 type claim struct {
 	calls     int
-	ended     map[string]ending // the sign with the highest token, for the lease and for each slot
-	requested ending            // the client's latest reclaim or revoke, which concerns only that exact token
+	ended     map[scope]ending  // the sign with the highest token
+	requested map[string]ending // the client's latest request to end a grant, which concerns only that exact token
+}
+
+// scope is one lease or slot, or else all slots of a lease.
+type scope struct {
+	name  string
+	slots bool
 }
 
 // claims holds a claim for each name that has such calls.
@@ -138,7 +158,7 @@ func (all *claims) open(name string) (done func()) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byName[name] == nil {
-		all.byName[name] = &claim{ended: make(map[string]ending)}
+		all.byName[name] = &claim{ended: make(map[scope]ending), requested: make(map[string]ending)}
 	}
 	all.byName[name].calls++
 	return func() {
@@ -162,11 +182,16 @@ func (all *claims) update(name string, do func(*claim)) {
 // check returns the loss of a new lease if its grant has ended since the claim was opened.
 func (all *claims) check(l *Lease) (err error) {
 	all.update(l.name, func(k *claim) {
-		switch {
-		case k.requested.token == l.token && k.requested.covers(l):
-			err = k.requested.lossOf(l)
-		case k.ended[l.name].covers(l):
-			err = k.ended[l.name].lossOf(l)
+		base := baseName(l.name)
+		for _, e := range []ending{k.ended[scope{base, base != l.name}], k.ended[scope{name: l.name}]} {
+			if e.covers(l) {
+				err = e.lossOf(l)
+			}
+		}
+		for _, e := range []ending{k.requested[base], k.requested[l.name]} { // a reclaim does not name its slot
+			if e.token == l.token && e.covers(l) {
+				err = e.lossOf(l)
+			}
 		}
 	})
 	return err

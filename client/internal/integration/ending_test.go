@@ -211,3 +211,45 @@ func TestLease_EndsWhenItsClientMovesToARestoredCluster(t *testing.T) {
 		}
 	})
 }
+
+// The server applies the renewal of Keep, and then a release or revoke of the same client.
+func TestKeep_DoesNotHoldAGrantThatItsClientEndsConcurrently(t *testing.T) {
+	for path, end := range map[string]func(context.Context, *client.API, uint64){
+		"/v1/release": func(ctx context.Context, api *client.API, token uint64) {
+			_, _ = api.Release(ctx, wire.ReleaseRequest{Name: "x", Holder: "a", Token: token})
+		},
+		"/v1/revoke": func(ctx context.Context, api *client.API, token uint64) {
+			_, _ = api.Revoke(ctx, wire.RevokeRequest{Name: "x", Token: token, Reason: "test"})
+		},
+	} {
+		for _, keepIsFirst := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				const step = 100 * time.Millisecond
+				c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
+					switch {
+					case r.URL.Path == "/v1/renew" && keepIsFirst:
+						defer time.Sleep(2 * step)
+					case r.URL.Path == path && keepIsFirst:
+						defer time.Sleep(3 * step)
+					case r.URL.Path == path:
+						time.Sleep(3 * step)
+					}
+					return pass()
+				})
+				first := holdForAnHour(t, c, "x")
+				first.Drop()
+				time.AfterFunc(step, func() { end(t.Context(), c.API(), first.Token()) })
+				if !keepIsFirst {
+					time.Sleep(2 * step)
+				}
+				kept, _ := c.Keep(t.Context(), "x", first.Token())
+				if !keepIsFirst {
+					time.Sleep(3 * step)
+				}
+				if kept.Err() == nil {
+					t.Errorf("the lease is held after %s; Keep was first: %v", path, keepIsFirst)
+				}
+			})
+		}
+	}
+}

@@ -148,6 +148,30 @@ func TestOrphan_OfAFailedReleaseDoesNotBlockItsClient(t *testing.T) {
 	}
 }
 
+func TestOrphan_DoesNotBlockItsClientIfTheSweeperIsFaster(t *testing.T) {
+	for _, slots := range []int{0, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			o := noLeader()
+			o.lose = true
+			c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, body string, pass func() (*http.Response, error)) (*http.Response, error) {
+				response, err := o.intercept(r, body, pass)
+				if err == nil && response.StatusCode == http.StatusConflict {
+					time.Sleep(1500 * time.Millisecond) // The sweeper releases the orphan meanwhile.
+				}
+				return response, err
+			})
+			options := client.AcquireOptions{TTL: time.Hour, Slots: slots}
+			_, err := c.Acquire(t.Context(), "x", options)
+			mustBeUnknown(t, err)
+			time.Sleep(time.Minute) // The cleanup gives up.
+			o.down.Store(false)
+			if _, err := c.Acquire(t.Context(), "x", options); err != nil {
+				t.Errorf("with %d slots: %v", slots, err)
+			}
+		})
+	}
+}
+
 func TestOrphan_IsNotReleasedOnceItIsKeptAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := noLeader()

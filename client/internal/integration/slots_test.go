@@ -1,9 +1,12 @@
 package integration
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,6 +92,131 @@ func TestSlots_ARevokeThatOvertakesTheGrantEndsTheSlot(t *testing.T) {
 		})
 		if _, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour, Slots: 2}); !errors.Is(err, client.ErrLost) {
 			t.Errorf("got %v, want ErrLost", err)
+		}
+	})
+}
+
+func TestSlots_ARevokeOfAnotherSlotDoesNotHideAnEarlierRevoke(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, o := clienttest.NewServer(t), client.AcquireOptions{TTL: time.Hour, Slots: 2}
+		other := holdSlot(t, s.Client("b"), o, "x~1")
+		var c *client.Client
+		c = interceptedClient(t, s, nil, func(r *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
+			response, err := pass()
+			switch r.URL.Path {
+			case "/v1/revoke":
+				return problem(r, http.StatusForbidden, "forbidden") // only the request is a sign
+			case "/v1/acquire":
+				l, _ := c.API().Lease(t.Context(), "x~2", client.Linearizable)
+				_, _ = c.API().Revoke(t.Context(), wire.RevokeRequest{Name: l.Name, Token: l.Token, Reason: "test"})
+				_, _ = c.API().Revoke(t.Context(), wire.RevokeRequest{Name: other.Name(), Token: other.Token(), Reason: "test"})
+			}
+			return response, err
+		})
+		if _, err := c.Acquire(t.Context(), "x", o); !errors.Is(err, client.ErrLost) {
+			t.Errorf("got %v, want ErrLost", err)
+		}
+	})
+}
+
+func TestSlots_OneCallReclaimsAtMostOneSlot(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *client.Client, client.AcquireOptions){
+		"Acquire": func(ctx context.Context, c *client.Client, o client.AcquireOptions) { _, _ = c.Acquire(ctx, "x", o) },
+		"Elect": func(ctx context.Context, c *client.Client, o client.AcquireOptions) {
+			o.Wait = time.Millisecond // each campaign has one round
+			_ = c.Elect(ctx, "x", client.ElectOptions{AcquireOptions: o}, func(context.Context, *client.Lease) error { return io.EOF })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, o := clienttest.NewServer(t), client.AcquireOptions{TTL: time.Hour, Slots: 2}
+				var reclaimed atomic.Bool
+				c := interceptedClient(t, s, nil, func(r *http.Request, body string, pass func() (*http.Response, error)) (*http.Response, error) {
+					switch {
+					case strings.Contains(body, "reclaim_token") && reclaimed.CompareAndSwap(false, true):
+						defer time.Sleep(200 * time.Millisecond) // The late grant needs a renewal, which fails.
+					case r.URL.Path == "/v1/renew":
+						return problem(r, http.StatusServiceUnavailable, "no_leader")
+					case r.URL.Path == "/v1/leases":
+						time.Sleep(100 * time.Millisecond) // The cleanup is faster than the next round.
+					}
+					return pass()
+				})
+				holdSlot(t, c, o, "x~1")
+				inUse := holdSlot(t, c, o, "x~2")
+				o.Reclaim, o.TTL, o.Wait = true, 2*time.Second, time.Minute
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if call(ctx, c, o); !reclaimed.Load() || inUse.Err() != nil {
+					t.Errorf("a reclaim was sent: %v; the second slot has the error %v", reclaimed.Load(), inUse.Err())
+				}
+			})
+		})
+	}
+}
+
+func TestSlots_ASlotAndTheWholeLeaseAreNeverBothHeld(t *testing.T) {
+	for _, slots := range [][2]int{{2, 0}, {0, 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := clienttest.NewServer(t)
+			c := s.Client("a")
+			old, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour, Slots: slots[0]})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Revoke(old.Name(), "test")
+			next, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour, Slots: slots[1]})
+			if err != nil || !errors.Is(old.Err(), client.ErrLost) {
+				t.Errorf("%s is %v after the acquire of %s has returned %v", old.Name(), old.State(), next.Name(), err)
+			}
+		})
+	}
+}
+
+func TestSlots_EndWhenTheirLeaseIsReadAsFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.NewServer(t)
+		c := s.Client("a")
+		l := holdSlot(t, c, client.AcquireOptions{Slots: 2}, "x~1")
+		signsOfAnEnd["read"](t.Context(), c, wire.Lease{})
+		if l.Err() != nil {
+			t.Fatalf("the read of a shared lease has ended its slot: %v", l.Err())
+		}
+		s.Revoke("x~1", "test")
+		if signsOfAnEnd["read"](t.Context(), c, wire.Lease{}); !errors.Is(l.Err(), client.ErrLost) {
+			t.Errorf("the slot is %v", l.State())
+		}
+	})
+}
+
+func TestSlots_AWaitThatTheCallersOwnGrantBlocksIsRefused(t *testing.T) {
+	for _, tt := range []struct {
+		held, wanted int
+		reclaim      bool
+	}{{1, 1, false}, {2, 0, true}, {0, 2, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clienttest.NewServer(t).Client("a")
+			l, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour, Slots: tt.held})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := c.Acquire(l.Context(), "x", client.AcquireOptions{Slots: tt.wanted, Reclaim: tt.reclaim, Wait: time.Minute}); !errors.Is(err, client.ErrHeld) {
+				t.Errorf("%+v: got %v, want ErrHeld", tt, err)
+			}
+		})
+	}
+}
+
+func TestSlots_ElectEndsIfTheClusterIsNotUpgraded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, _ string, _ func() (*http.Response, error)) (*http.Response, error) {
+			return problem(r, http.StatusConflict, "not_upgraded")
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := c.Elect(ctx, "x", client.ElectOptions{AcquireOptions: client.AcquireOptions{Slots: 2}}, func(context.Context, *client.Lease) error { return nil })
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != "not_upgraded" {
+			t.Errorf("got %v, want not_upgraded", err)
 		}
 	})
 }
