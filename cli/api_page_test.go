@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated parts of the pages in docs, and the output of their examples")
 
-const apiPage = "../docs/API.md"
+const apiPage = "../docs/use/api.md"
 
 // varying matches the values that differ from run to run. The first group of each pattern is the
 // name of the value. The rest of the pattern still checks the value's format.
@@ -66,7 +66,7 @@ func sameForm(text string) string {
 	})
 }
 
-// Every example in docs/API.md prints the output that the page shows. The examples run in reverse
+// Every example in docs/use/api.md prints the output that the page shows. The examples run in reverse
 // order, each in a new shell, so an example that needs an earlier example fails.
 func TestAPIPage(t *testing.T) {
 	t.Parallel()

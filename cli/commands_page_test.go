@@ -11,7 +11,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 )
 
-const commandsPage = "../docs/COMMANDS.md"
+const commandsPage = "../docs/use/commands.md"
 
 func TestCommandsPage_GeneratedIndex(t *testing.T) {
 	table := "| command | what it does |\n|---|---|\n"
@@ -45,7 +45,7 @@ func commandSection(heading string, c *urfave.Command) string {
 	})
 	switch {
 	case c.Name == "serve":
-		summary += " [OPERATIONS](OPERATIONS.md#flags-of-serve) lists the flags."
+		summary += " [Operations](../operate/README.md#flags-of-serve) lists the flags."
 		flags = nil
 	case c.Name == "cluster":
 		summary += " See [the cluster script](#the-cluster-script)."

@@ -29,7 +29,7 @@ func (p *program) conformanceCommand() *urfave.Command {
 		Usage:     "check a client in any language against real nodes under faults",
 		UsageText: "leasehold conformance [--level N | --only NAME,…] [--verbose] -- DRIVER [ARGUMENT…]\nleasehold conformance --list",
 		Description: `DRIVER is a small program that reads commands as JSON lines and carries them out with your
-client; docs/CONFORMANCE.md defines it. Each scenario starts three nodes on free loopback ports,
+client; docs/use/write-a-client.md defines it. Each scenario starts three nodes on free loopback ports,
 starts the driver, injects faults, and checks what the client sends and believes.
 
 Levels:

@@ -25,7 +25,7 @@ func (p *program) faultCommand() *urfave.Command {
 		Usage:     "inject a fault into a node that was started with --lab",
 		UsageText: "leasehold fault KIND --server HOST:PORT --for DURATION …\nleasehold fault list | heal [ID]\nleasehold fault --schedule FILE",
 		Description: `A fault is injected into one node, and heals (ends) automatically after the time given by
---for. docs/FAULTS.md describes each kind of fault.
+--for. docs/use/faults.md describes each kind of fault.
 
 With --schedule, the command injects a series of faults into the whole cluster. Each line of
 the schedule is one fault, with a start time and a node.`,

@@ -11,8 +11,8 @@ import (
 	urfave "github.com/urfave/cli/v2"
 )
 
-// This file has the helpers with which the reference parts of docs/COMMANDS.md and
-// docs/OPERATIONS.md are generated from the code.
+// This file has the helpers with which the reference parts of docs/use/commands.md and
+// docs/operate/README.md are generated from the code.
 
 // checkGenerated compares a marked region of a page with want. With -update, it rewrites the region
 // instead. Its callers must not be parallel tests, because several regions share a page.

@@ -28,7 +28,7 @@ func (p *program) gradeCommand() *urfave.Command {
 		UsageText: "leasehold grade [--run] [--csv | --json] DIR…",
 		Description: `Each DIR is the submission of one student, and is named after the student. A submission is
 the extracted archive of "make submission", a copy of the student's repository, or a copy of
-data/labs. docs/INSTRUCTORS.md explains the points.
+data/labs. docs/labs/instructors.md explains the points.
 
 Students can edit their result files. With --run, the command ignores the submitted results of the
 exercises and checks the submitted code instead. That runs the students' code with your

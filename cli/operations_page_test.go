@@ -15,7 +15,7 @@ import (
 	"leasehold/metrics"
 )
 
-const operationsPage = "../docs/OPERATIONS.md"
+const operationsPage = "../docs/operate/README.md"
 
 func TestOperationsPage_GeneratedFlags(t *testing.T) {
 	serve := documentedApp().Command("serve")

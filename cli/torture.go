@@ -47,7 +47,7 @@ func (p *program) tortureCommand() *urfave.Command {
 paused, partitioned and so on. The last 15 s are free of faults. The command then checks the
 history that the clients observed against leasehold's guarantees.
 
-The history and a report are saved in a directory; docs/VERIFICATION.md explains how to read
+The history and a report are saved in a directory; docs/develop/testing.md explains how to read
 them. To test other systems, such as etcd and Redis, use examples/torture-against.
 
 Fault sets:

@@ -114,7 +114,7 @@ func later(a, b time.Time) time.Time {
 // suit slower clusters. There are at most six, so they add little load to a cluster that is merely
 // slow. From the first final renewal on, every renewal goes to all servers concurrently.
 //
-// The table of TTLs in docs/CLIENT.md follows from these numbers:
+// The table of TTLs in docs/use/go-client.md follows from these numbers:
 //
 //   - A holder renews after at most a third of the TTL, so between two thirds of the TTL and the
 //     whole TTL is left when it crashes. The expiry itself, a lock delay or a failover adds to that

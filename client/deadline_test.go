@@ -77,7 +77,7 @@ func mustAcquire(t *testing.T, c *Client, name string, o AcquireOptions) *Lease 
 
 // The table "Choose a TTL" is true, with the corrections for slower responses in deadline.go.
 func TestClient_Renew_SurvivesTheDocumentedSilences(t *testing.T) {
-	page, err := os.ReadFile("../docs/CLIENT.md")
+	page, err := os.ReadFile("../docs/use/go-client.md")
 	if err != nil {
 		t.Fatal(err)
 	}

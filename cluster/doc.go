@@ -40,7 +40,7 @@
 //	lab mode            lab.go, trace.go
 //
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.
-// Its package comment lists the exceptions. docs/RAFT.md relates this package to the Raft paper.
+// Its package comment lists the exceptions. docs/guide/raft.md relates this package to the Raft paper.
 //
 // # Time
 //

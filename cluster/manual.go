@@ -14,7 +14,7 @@ import (
 )
 
 // Manual drives a node in manual mode, in which the node neither starts an election nor gives up its
-// leadership by itself. Its methods are safe for concurrent use. docs/FAULTS.md describes the mode.
+// leadership by itself. Its methods are safe for concurrent use. docs/use/faults.md describes the mode.
 type Manual struct {
 	node     *Node
 	raft     *raftfix.Manual

@@ -28,7 +28,7 @@ var (
 func TestArchitecture_NamesExist(t *testing.T) {
 	code, checked := readCodeIndex(t), 0
 	for page, text := range texts(t, ".md") {
-		if !quotesCode(page) && page != filepath.Join("..", "docs", "ARCHITECTURE.md") {
+		if !quotesCode(page) && page != filepath.Join("..", "docs", "develop", "architecture.md") {
 			continue
 		}
 		for _, word := range inCode.FindAllStringSubmatch(fences.ReplaceAllString(text, ""), -1) {

@@ -23,13 +23,13 @@ import (
 // pages lists the pages whose Go blocks are compiled, with declarations of the names that those
 // blocks use without declaring them.
 var pages = map[string]string{
-	"CLIENT.md": `
+	"use/go-client.md": `
 		import ("context"; "leasehold/client")
 		var (ctx context.Context; c *client.Client; l *client.Lease; result any)
 		func save(any)
 		func serve(context.Context, uint64) error
 		func connect(string)`,
-	"FENCING.md": `
+	"use/fencing.md": `
 		import ("context"; "database/sql"; "leasehold/fence"; "net/http"; "leasehold/httpapi/wire")
 		var (ctx context.Context; db *sql.DB; mux *http.ServeMux; grant wire.Grant; value, text string; day any; token uint64)
 		var (guard *fence.Guard; putDocument http.Handler)
@@ -52,7 +52,7 @@ func TestPages_CodeCompiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for page, text := range texts(t, ".md") {
-		if _, known := pages[filepath.Base(page)]; !known && !quotesCode(page) && strings.Contains(text, "```go") {
+		if _, known := pages[strings.TrimPrefix(filepath.ToSlash(page), "../docs/")]; !known && !quotesCode(page) && strings.Contains(text, "```go") {
 			t.Errorf("%s has Go code, so add it to the variable pages", page)
 		}
 	}
@@ -73,7 +73,7 @@ func TestPages_CodeCompiles(t *testing.T) {
 	}
 }
 
-// CLIENT.md and the package comment of clienttest show the test that the package runs.
+// docs/use/go-client.md and the package comment of clienttest show the test that the package runs.
 func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)
@@ -86,8 +86,8 @@ func TestPages_ShowTheExampleOfClienttest(t *testing.T) {
 	if !strings.Contains(example, "func Test") {
 		t.Fatal("example_test.go contains no test")
 	}
-	if !strings.Contains(read("CLIENT.md"), example+"```") {
-		t.Error("CLIENT.md differs from client/clienttest/example_test.go")
+	if !strings.Contains(read("use/go-client.md"), example+"```") {
+		t.Error("docs/use/go-client.md differs from client/clienttest/example_test.go")
 	}
 	comment := regexp.MustCompile(`(?m)^//\t?`).ReplaceAllString(read("../client/clienttest/doc.go"), "")
 	if !strings.Contains(comment, example) {
@@ -111,11 +111,11 @@ func TestPages_MistakesAreFound(t *testing.T) {
 		"func f() { unused := 1 }",
 		"package p\nimport \"time\"",
 	} {
-		if err := c.check(wrong, pages["CLIENT.md"]); err == nil {
+		if err := c.check(wrong, pages["use/go-client.md"]); err == nil {
 			t.Errorf("not found: %s", wrong)
 		}
 	}
-	if err := c.check("defer l.Release()", pages["CLIENT.md"]); err != nil {
+	if err := c.check("defer l.Release()", pages["use/go-client.md"]); err != nil {
 		t.Error(err)
 	}
 }

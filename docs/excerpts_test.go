@@ -18,7 +18,7 @@ var omission = regexp.MustCompile(`(?m)^\s*(//|#) …$`)
 
 // quotesCode reports whether the Go blocks of a page are excerpts, rather than code to compile.
 func quotesCode(page string) bool {
-	return page == filepath.Join("..", "docs", "RAFT.md") || filepath.Dir(page) == filepath.Join("..", "docs", "guide")
+	return filepath.Dir(page) == filepath.Join("..", "docs", "guide")
 }
 
 func TestExcerpts_MatchTheirFiles(t *testing.T) {

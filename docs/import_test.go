@@ -12,14 +12,14 @@ import (
 	"leasehold/internal/sample"
 )
 
-// The commands in "Install and import" of CLIENT.md work. A local directory stands in for the git
+// The commands in "Install and import" of docs/use/go-client.md work. A local directory stands in for the git
 // server, and the test changes none of the user's settings.
 func TestClientPage_InstallAndImport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program twice")
 	}
 	sample.OneIn(t, 4, 0)
-	page, err := os.ReadFile("CLIENT.md")
+	page, err := os.ReadFile("use/go-client.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ var (
 	fences  = regexp.MustCompile("(?ms)^```.*?^```")
 	marks   = regexp.MustCompile(`[^\p{L}\p{N}\- _]`)
 	proof   = regexp.MustCompile("\\[`(Test\\w+)`\\]\\(([^)]+)\\)")
-	named   = regexp.MustCompile(`docs/[A-Z_]+\.md`)
+	named   = regexp.MustCompile(`docs/[\w/-]+\.md`)
 )
 
 // anchors are what the headings of a page can be linked by.
@@ -84,7 +84,7 @@ func TestPages_LinksLeadSomewhere(t *testing.T) {
 
 // Each test that the guarantees name is in the file that they name.
 func TestGuarantees_NamedTestsExist(t *testing.T) {
-	page, err := os.ReadFile("GUARANTEES.md")
+	page, err := os.ReadFile("use/guarantees.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestGuarantees_NamedTestsExist(t *testing.T) {
 		t.Errorf("%d tests found", len(tests))
 	}
 	for _, name := range tests {
-		if file, err := os.ReadFile(name[2]); err != nil || !strings.Contains(string(file), "func "+name[1]+"(") {
+		if file, err := os.ReadFile(filepath.Join("use", name[2])); err != nil || !strings.Contains(string(file), "func "+name[1]+"(") {
 			t.Errorf("%s is not in %s (%v)", name[1], name[2], err)
 		}
 	}
@@ -102,7 +102,7 @@ func TestGuarantees_NamedTestsExist(t *testing.T) {
 // Each page that a program, a script or a comment names is there.
 func TestPages_NamedByPrograms(t *testing.T) {
 	names := 0
-	for file, text := range texts(t, ".go", ".sh", ".py", ".yaml") {
+	for file, text := range texts(t, ".go", ".sh", ".py", ".yaml", ".ts", ".mjs", ".txt") {
 		for _, page := range named.FindAllString(text, -1) {
 			names++
 			if _, err := os.Stat(filepath.Join("..", page)); err != nil {

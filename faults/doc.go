@@ -1,6 +1,6 @@
 // Package faults defines the faults that can be injected into a cluster. The same JSON object
 // describes a fault in a schedule file, in POST /v1/faults, on the command line and in the web UI.
-// docs/FAULTS.md is the user documentation.
+// docs/use/faults.md is the user documentation.
 //
 //	{"at_ms":4000,"node":"leader","fault":"cut","peers":["n2"],"direction":"both","duration_ms":2500}
 //	└───── a Step has these ────┘ └──────────────────── a Fault ───────────────────┘

@@ -8,10 +8,10 @@ import (
 	"leasehold/faults"
 )
 
-// docs/FAULTS.md has a row for every kind that a node can have, with its fields, and
+// docs/use/faults.md has a row for every kind that a node can have, with its fields, and
 // its schedule can be played.
 func TestPage(t *testing.T) {
-	source, err := os.ReadFile("../docs/FAULTS.md")
+	source, err := os.ReadFile("../docs/use/faults.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ info:
       whose key does not allow the endpoint or the name gets `components/responses/Forbidden`.
     * A body has at most 64 KiB, and must arrive within 30 seconds. Headers above about 64 KiB get a 431 response in
       plain text.
-    * `docs/API.md` shows how to use these calls. `examples/kube-elector/README.md` describes the Kubernetes routes under
+    * `docs/use/api.md` shows how to use these calls. `examples/kube-elector/README.md` describes the Kubernetes routes under
       `/api` and `/apis`.
 security: [{}, {key: [read]}, {bearer: [read]}] # the default for all endpoints
 servers:
@@ -43,7 +43,7 @@ tags:
   - {name: registers, description: Registers are stored values that fencing tokens protect. They are built in so that you can try out fencing.}
   - {name: events, description: The stream of changes to leases and registers.}
   - {name: node, description: 'The status of a node, health checks and cluster administration.'}
-  - {name: faults, description: 'Fault injection in the node that receives the request, which must run in lab mode (`--lab`). `docs/FAULTS.md` describes each fault.'}
+  - {name: faults, description: 'Fault injection in the node that receives the request, which must run in lab mode (`--lab`). `docs/use/faults.md` describes each fault.'}
 
 paths:
   /v1/acquire:
@@ -1989,7 +1989,7 @@ components:
       properties:
         fault:
           enum: [cut, jam, delay, loss, entry_limit, drop_reply, slow_fsync, disk_full, clock_rate, clock_stall, wall_shift, late_expiry, late_proposal]
-          description: The kind of fault. `docs/FAULTS.md` describes each kind.
+          description: The kind of fault. `docs/use/faults.md` describes each kind.
         duration_ms: {type: integer, minimum: 1, maximum: 86400000, description: How long the fault lasts before it ends automatically.}
         peers:
           type: array

@@ -14,7 +14,7 @@ import (
 // The tests in this file compare the tables of two pages with the code. A test in package cli runs the
 // examples of the first page.
 const (
-	apiPage  = "../docs/API.md"
+	apiPage  = "../docs/use/api.md"
 	kubePage = "../examples/kube-elector/README.md"
 )
 

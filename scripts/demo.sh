@@ -119,4 +119,4 @@ say "" "This is fencing. A lease cannot stop a frozen client from acting late, b
 
 next_step "Stop the cluster"
 must scripts/cluster.sh stop
-printf '\nAll %d steps passed. Next, run "make cluster" and follow docs/TOUR.md.\n' "$heading"
+printf '\nAll %d steps passed. Next, run "make cluster" and follow docs/tour.md.\n' "$heading"

@@ -30,7 +30,7 @@ func TestTour_PrintsWhatThePageShows(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts three nodes and waits for an expiry")
 	}
-	followPage(t, "../docs/TOUR.md")
+	followPage(t, "../docs/tour.md")
 }
 
 // followPage runs the sh blocks of a page in one shell. Each text block must appear in the output

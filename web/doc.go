@@ -1,4 +1,4 @@
-// Package web embeds the web UI that a node serves to browsers; docs/WEB.md describes it. The UI
+// Package web embeds the web UI that a node serves to browsers; docs/guide/web-ui.md describes it. The UI
 // consists of plain ES modules with JSDoc types. It has no build step and no external resources.
 // The only Go declaration is [Files].
 //

@@ -1,4 +1,4 @@
-"""A leasehold client that needs only Python's standard library. It follows the rules in docs/CONFORMANCE.md.
+"""A leasehold client that needs only Python's standard library. It follows the rules in docs/use/write-a-client.md.
 
     from lease import Lease, Lost
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command while holding a leasehold lease. This client needs bash, curl and Linux, and
-# follows the rules in docs/CONFORMANCE.md.
+# follows the rules in docs/use/write-a-client.md.
 #
 #   LEASEHOLD_SERVER=127.0.0.1:8001,127.0.0.1:8002 lease.sh NAME TTL_SECONDS COMMAND…
 #

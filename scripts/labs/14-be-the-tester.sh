@@ -164,7 +164,7 @@ printf '  - %s\n' "${suspects[@]#\*}"
 chapter "Run the torture test"
 port=$((LEASEHOLD_BASE_PORT + 1))
 say "The torture test starts three nodes and many clients, and injects faults for 40 s. It then checks" \
-  "the responses and the log against the properties in docs/VERIFICATION.md. These are some of its" \
+  "the responses and the log against the properties in docs/develop/testing.md. These are some of its" \
   "fault sets:" "" \
   "  kill      Nodes crash and restart." \
   "  pause     Nodes are frozen for a few seconds." \

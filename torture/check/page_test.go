@@ -18,9 +18,9 @@ func readPage(t *testing.T, name string) string {
 	return string(page)
 }
 
-// docs/VERIFICATION.md describes each property with the same sentence as the report.
+// docs/develop/testing.md describes each property with the same sentence as the report.
 func TestProperties_Page(t *testing.T) {
-	page := readPage(t, "VERIFICATION.md")
+	page := readPage(t, "develop/testing.md")
 	for _, p := range Properties() {
 		if row := fmt.Sprintf("\n| %s | %s |\n", p.ID, p.Sentence); !strings.Contains(page, row) {
 			t.Errorf("the page lacks this row:%s", row)
@@ -28,10 +28,10 @@ func TestProperties_Page(t *testing.T) {
 	}
 }
 
-// In docs/GUARANTEES.md, each guarantee lists its properties, and a table explains the properties
+// In docs/use/guarantees.md, each guarantee lists its properties, and a table explains the properties
 // that belong to no guarantee.
 func TestProperties_AreMappedToGuarantees(t *testing.T) {
-	page := readPage(t, "GUARANTEES.md")
+	page := readPage(t, "use/guarantees.md")
 	id := regexp.MustCompile(`\bP\d+[a-z]?\b`)
 	for _, named := range id.FindAllString(page, -1) {
 		if !slices.ContainsFunc(properties, func(p Property) bool { return p.ID == named }) {

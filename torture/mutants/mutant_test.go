@@ -122,8 +122,8 @@ func TestMutants_Page(t *testing.T) {
 	}
 	var want strings.Builder
 	want.WriteString("# Mutants\n\nA mutant is a version of leasehold with one deliberate bug. " +
-		"The table lists each bug with the [property](VERIFICATION.md#the-properties) that it violates or the [oracle](VERIFICATION.md#oracles) that reports it. " +
-		"`make mutants` [checks](VERIFICATION.md#mutants) that the simulation, the search or the exhaustive search detects every mutant.\n\n" +
+		"The table lists each bug with the [property](develop/testing.md#the-properties) that it violates or the [oracle](develop/testing.md#oracles) that reports it. " +
+		"`make mutants` [checks](develop/testing.md#mutants) that the simulation, the search or the exhaustive search detects every mutant.\n\n" +
 		"The files in [torture/mutants/testdata](../torture/mutants/testdata) explain each bug and contain its source edits. " +
 		"This page is generated from those files.\n\n" +
 		"| mutant | bug | detected by |\n|---|---|---|\n")

@@ -1,5 +1,5 @@
 // Package conformance checks whether a leasehold client, in any language, follows the rules that
-// make a lease safe. docs/CONFORMANCE.md describes it for the authors of clients.
+// make a lease safe. docs/use/write-a-client.md describes it for the authors of clients.
 //
 // Each scenario runs as a trial, with processes of its own:
 //

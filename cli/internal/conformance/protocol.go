@@ -2,7 +2,7 @@ package conformance
 
 import "time"
 
-// command is one line of a driver's standard input. docs/CONFORMANCE.md defines the protocol.
+// command is one line of a driver's standard input. docs/use/write-a-client.md defines the protocol.
 type command struct {
 	ID int    `json:"id"`
 	Op string `json:"op"`

@@ -21,7 +21,7 @@ type Summary struct {
 	Fast         int     `json:"fast_failovers,omitempty"`
 	FastMedian   float64 `json:"fast_median_ms,omitempty"`
 	TimersMedian float64 `json:"timers_median_ms,omitempty"`
-	// Bound is the failover time that docs/GUARANTEES.md guarantees. Beyond is the number of
+	// Bound is the failover time that docs/use/guarantees.md guarantees. Beyond is the number of
 	// outages that took longer.
 	Bound  int64 `json:"bound_ms"`
 	Beyond int   `json:"beyond_bound"`

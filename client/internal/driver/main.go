@@ -1,5 +1,5 @@
 // Command driver connects package client to the conformance suite. It uses only the client's public
-// API, and can serve as a model for drivers in other languages. docs/CONFORMANCE.md defines the
+// API, and can serve as a model for drivers in other languages. docs/use/write-a-client.md defines the
 // protocol.
 //
 //	go build -o bin/driver ./client/internal/driver

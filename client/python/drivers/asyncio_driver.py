@@ -1,4 +1,4 @@
-"""Connects leasehold.AsyncClient to the conformance suite. docs/CONFORMANCE.md defines the protocol."""
+"""Connects leasehold.AsyncClient to the conformance suite. docs/use/write-a-client.md defines the protocol."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""Connects leasehold.Client to the conformance suite. docs/CONFORMANCE.md defines the protocol."""
+"""Connects leasehold.Client to the conformance suite. docs/use/write-a-client.md defines the protocol."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-// Connects the package to the conformance suite, whose protocol docs/CONFORMANCE.md defines. It
+// Connects the package to the conformance suite, whose protocol docs/use/write-a-client.md defines. It
 // uses only the public interface, and still works when it is copied next to an installed package.
 
 import { once } from "node:events";

@@ -1,5 +1,5 @@
 // Package raftfix holds the workarounds for hashicorp/raft v1.8.0, which leasehold uses without
-// forking it. docs/RAFT.md relates the library to the Raft paper. A [Shim] sits between the library
+// forking it. docs/guide/raft.md relates the library to the Raft paper. A [Shim] sits between the library
 // and its network and log:
 //
 //	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk

@@ -20,5 +20,5 @@
 //
 // A seed fixes the plan. In a build with package leasehold/internal/replay, it fixes the whole run.
 //
-// Start reading at plan.go. docs/VERIFICATION.md describes how to run the search.
+// Start reading at plan.go. docs/develop/testing.md describes how to run the search.
 package swarm

@@ -10,7 +10,7 @@ import (
 )
 
 // The operator makes every mistake that leasehold promises to survive, and none of those that
-// docs/GUARANTEES.md excludes, such as putting an older copy of a directory in a member's place.
+// docs/use/guarantees.md excludes, such as putting an older copy of a directory in a member's place.
 
 const (
 	commandAttempts = 3

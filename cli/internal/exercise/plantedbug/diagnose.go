@@ -171,7 +171,7 @@ func (r *run) logText() []byte {
 
 // reportText is the file report.txt.
 func (r *run) reportText() []byte {
-	text := bytes.NewBufferString("This is the report of torture/check; docs/VERIFICATION.md describes its properties. It replays the log\n" +
+	text := bytes.NewBufferString("This is the report of torture/check; docs/develop/testing.md describes its properties. It replays the log\n" +
 		"with the correct lease table, and it tolerates some errors in timing that the exercise does not.\n\n")
 	for _, failure := range r.Failures {
 		fmt.Fprintln(text, "simulation:", failure)

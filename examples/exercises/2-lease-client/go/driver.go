@@ -1,5 +1,5 @@
 // This program connects the client in client.go to the check, which sends it one JSON command per
-// line. docs/CONFORMANCE.md defines the protocol. You do not need to read or change this file.
+// line. docs/use/write-a-client.md defines the protocol. You do not need to read or change this file.
 package main
 
 import (

@@ -1,6 +1,6 @@
 """Connects the client in client.py to the check, which sends it one JSON command per line.
 
-docs/CONFORMANCE.md defines the protocol. You do not need to read or change this file.
+docs/use/write-a-client.md defines the protocol. You do not need to read or change this file.
 """
 
 from __future__ import annotations
