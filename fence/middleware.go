@@ -59,11 +59,14 @@ func (c Config) Validate() error {
 // Middleware returns a wrapper for HTTP handlers that write to a resource. It gives the same
 // guarantee as [Guard.Do]: a request reaches the handler only if its token is at least the highest
 // token that the resource has seen, and no older write is in progress while the handler runs. The
-// write must be complete when the handler returns.
+// write must be complete when the handler returns, so do not put an http.TimeoutHandler between the
+// middleware and the handler: it returns while the handler is still running.
 //
 // If a newer token arrives while the handler runs, the request's context is canceled with a
 // [*StaleError] as its cause, and reading the request body fails. Interrupting a blocked read
-// requires a ResponseWriter that http.ResponseController supports. A handler that is blocked in
+// requires a ResponseWriter that http.ResponseController supports. An http.TimeoutHandler around
+// the middleware prevents that, and so does any wrapper without an Unwrap method. A client that is
+// paused while it sends its body then delays the newer requests. A handler that is blocked in
 // sending its response, because the client does not read, is interrupted only by the server's
 // WriteTimeout.
 //

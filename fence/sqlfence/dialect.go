@@ -38,8 +38,11 @@ func (d Dialect) validate() error {
 // migration. A mark must never be deleted while anyone may hold a token for its resource, because
 // the next token would be accepted as the first.
 //
-// PostgreSQL resolves the name through each session's search_path. If the writers of a resource
-// may have different paths, set [Fence.Table] and use [Fence.CreateTable] instead.
+// PostgreSQL resolves the name through each session's search_path, which by default begins with the
+// schema of the session's role. If the role can already update a shared table, the statement creates
+// no second table in the role's schema. A duplicate can still arise if the shared table does not
+// exist yet, or if the paths differ in other ways. So if the writers of a resource may have
+// different paths, set [Fence.Table] and use [Fence.CreateTable] instead.
 //
 // If two PostgreSQL sessions create the table concurrently, one of them may get an error.
 func (d Dialect) FenceTable() string {

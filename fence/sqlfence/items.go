@@ -22,7 +22,11 @@ type Items[K any] struct {
 	// RandomFences makes the fences of each row start at a random number instead of 1. Set it in
 	// every worker if a new row can get the key of a deleted row, as it does with SQLite's integer
 	// PRIMARY KEY. Otherwise a claim on the deleted row and a claim on the new row can have the
-	// same fence, and only their owners distinguish them.
+	// same fence, and only their owners distinguish them. The old claim is then refused only if the
+	// owners differ and the caller passes the Item that Claim returned, which records the owner.
+	//
+	// The option needs no change to the table. Its disadvantage is that a fence does not show how
+	// often the row was claimed.
 	RandomFences bool
 }
 
@@ -94,7 +98,7 @@ const (
 
 // Claim claims up to limit rows that are not completed and have no unexpired claim. The new claims
 // last for ttl, measured on the database's clock. If no row is available, Claim returns no items
-// and no error.
+// and no error. On PostgreSQL, it skips locked rows, so workers do not wait for each other.
 //
 // Pass a database instead of a transaction, because other workers see a claim only after it is
 // committed. Claim can return [ErrRetry] or a database error.
