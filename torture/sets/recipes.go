@@ -106,7 +106,7 @@ var all = []Set{
 	{"blackout", "a majority or all nodes are killed at the same time", blackout},
 	{"pause", "nodes are paused with SIGSTOP, for longer or shorter than an election", pause},
 	{"isolate", "one node is cut off from the other nodes, and sometimes from clients too; includes the fault late_expiry", isolate},
-	{"split", "a minority is partitioned from the rest, or single links are cut so that each node can contact a different majority", split},
+	{"split", "a minority is partitioned from the rest, or single links are cut so that every node reaches a majority, but no two nodes reach the same majority", split},
 	{"one-way", "a node can send but not receive, or receive but not send", oneWay},
 	{"slow-links", "messages are delayed, arrive with jitter, or are lost intermittently", slowLinks},
 	{"jam", "messages are held back and then delivered in a burst", jam},
