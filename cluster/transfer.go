@@ -14,8 +14,10 @@ import (
 	"leasehold/cluster/internal/raftfix"
 )
 
-// A leadership transfer (Raft thesis, section 3.10) has three steps. The leader refuses writes only
-// after a successor has shown that it is working:
+// A leadership transfer (Raft thesis, section 3.10) starts when an operator requests it, when the
+// leader shuts down gracefully, or when the leader is removed from the cluster. It has three steps.
+// The leader refuses writes only after a successor has shown that it is working, so the confirmation
+// in step 1 must come after the transfer was requested:
 //
 //	step                                                   writes     if it fails
 //	1  wait until a voter confirms the committed entries   accepted   nothing has changed

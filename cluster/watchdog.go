@@ -16,11 +16,16 @@ import (
 //	cause                               withdrawn until
 //	diverged (divergence.go)            the node exits; it never leads again
 //	unreachable (reachability.go)       a majority reaches it, or no other voter can lead
-//	stalled or too slow (stall.go)      the other voters have had time for an election
+//	stalled or too slow (stall.go)      twice the failover time has passed, or no other voter can lead
 //
-// Unless it has diverged, a node withdraws only while the other voters can lead without it, and
-// never in manual mode. A withdrawal always lasts until Raft has stepped down. The watchdog measures
-// time by counting its own ticks, so a pause of the process counts as a single tick.
+// Unless it has diverged, a node never withdraws in manual mode, and withdraws only while it can be
+// replaced: enough of the other voters to form a quorum must all be able to connect to each other.
+// For a stalled leader, it is also enough that a voter with the leader's whole log reaches a quorum.
+// For a slow leader, the other voters must have stored the late entries in less than slowCommit, and
+// twice as fast as the leader.
+//
+// A withdrawal always lasts until Raft has stepped down. The watchdog measures time by counting its
+// own ticks, so a pause of the process counts as a single tick.
 type watchdog struct {
 	node         *Node
 	divergence   divergence

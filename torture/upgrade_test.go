@@ -34,7 +34,8 @@ const (
 )
 
 // TestUpgrade_NodeByNode_LosesNothing replaces the nodes of a released version under load. Each
-// version leads the mixed cluster for a while, and each installs a snapshot of the other.
+// version leads the mixed cluster for a while, both under load and while idle, and each installs a
+// snapshot of the other.
 func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
 	if !*upgrade {
 		t.Skip("needs -upgrade, because it builds the released commits and takes most of a minute")

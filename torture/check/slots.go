@@ -122,7 +122,8 @@ func (f family) step(a act, step func(leaseState, act) (bool, leaseState)) (ok b
 	return ok, f
 }
 
-// exact extends [leaseState.exact] to a lease with slots.
+// exact extends [leaseState.exact] to a lease with slots. It allows the refusal of a free slot only
+// while other requests wait.
 func (f family) exact(a act) (bool, family) {
 	isFree := func(l leaseState) bool { return l.phase == lease.Free }
 	slots := f.leases[1:]

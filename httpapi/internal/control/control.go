@@ -3,10 +3,14 @@
 //
 //	SCRIPT control ACTION NODE [SECONDS]
 //
-// where SECONDS limits a pause. On success, the script exits with 0, and the last line of its output
-// is the state of the node's process. The variable LEASEHOLD_CALLER_PID identifies the process that
-// runs the script, because node IDs repeat between clusters. "leasehold cluster" implements this
-// interface.
+// where ACTION is one of [Actions], and SECONDS is the time after which the script must resume a node
+// that it pauses. The script has the working directory and the environment of the calling node. The
+// variable LEASEHOLD_CALLER_PID contains the process ID of that node, because node IDs repeat between
+// clusters. On success, the script exits with 0, and the last line of its output is the state of the
+// node's process, which is one of [States].
+//
+// "leasehold cluster" implements this interface, but only for the nodes that it has started. Nodes
+// that are started in another way need a script of their own.
 package control
 
 import (

@@ -55,7 +55,8 @@ const (
 
 // The oracles for what clients see.
 const (
-	// TwoHolders reports a lease that is granted while it is held.
+	// TwoHolders reports a lease that is granted while it is held. The search also reports a lease and
+	// one of its slots that are in use together under this name.
 	TwoHolders Name = "two-holders"
 	// TokenFalls reports a token that is not above those acknowledged before it was requested.
 	TokenFalls Name = "token-falls"

@@ -10,7 +10,8 @@ import (
 // Action is one thing that can happen to a machine or to the network, or one command of an operator.
 type Action string
 
-// The faults. Each lasts for the duration of its step.
+// The faults. Each lasts for the duration of its step. After a kill, the peers see that connections
+// are closed and new connections are refused, whereas after a power cut the machine is just silent.
 const (
 	Kill           Action = "kill"            // kill -9
 	Stop           Action = "stop"            // an orderly stop

@@ -18,7 +18,29 @@
 //
 // It uses only a node's exported API, its network traffic and its disk writes.
 //
+// # What a seed contains
+//
 // A seed fixes the plan. In a build with package leasehold/internal/replay, it fixes the whole run.
+//
+//   - The cluster has one, three or five initial members, and more nodes may join it, some of them as
+//     nonvoters. The seed also chooses the snapshot settings, a round trip of up to 100 ms, a flush
+//     time of up to 280 ms, and the nodes that use fast failover (switches.go).
+//   - The load ranges from one write every 50 ms to one write per hour, and a write may be a large
+//     batch. Every node that believes that it leads gets writes and reads. In a third of the seeds,
+//     clients also compete for a lease with a short TTL: they wait, renew at the last moment, reclaim,
+//     disconnect and retry.
+//   - A step performs one action, which is a single fault or a single command of an operator
+//     (actions.go). Each seed uses only a random subset of the actions. Addresses are reused, and an
+//     old address may still lead to a node that has moved.
+//   - A step can wait for an event before it begins or ends its action (events.go).
+//   - A quiet period follows every few steps. Nothing changes for at least 6 s, and sometimes for
+//     minutes. The faults often stay active during this period, so the oracles can check that a healthy
+//     majority makes progress despite them.
+//
+// By default, every eighth seed runs in manual mode (manual.go), and in every fifth seed the clients
+// also compete for three slots of their lease.
+//
+// # Where to start
 //
 // Start reading at plan.go. docs/develop/testing.md describes how to run the search.
 package swarm

@@ -10,6 +10,15 @@ import (
 // Liveness is checked while faults are on. Whenever some voter could be elected, a write must commit
 // within a bound, and every member that is connected to the leader must apply it as quickly. Each
 // change of the world restarts the clock.
+//
+// A voter could be elected if it is connected to a majority of the voters, and its log is at least as
+// up to date as each of their logs. The bound is the failover time plus about 1 s. Under a fault that
+// makes a leader step down, the bound also includes the time that the leader needs for that decision.
+// Time does not count while a link carries bytes that it has not carried before.
+//
+// No progress is required while a fault delays a link, a connection or the state machine, or while the
+// majority needs a node whose disk was slowed down or whose entries are lost. Nor is it required if
+// there are several such nodes, or if one such node coincides with a cut link.
 type liveness struct {
 	// calmSince is since when nothing has changed and a majority has been healthy. It is in the
 	// future while the effects of a slow link or disk linger.

@@ -9,15 +9,18 @@ import (
 
 // The oracles of this package, which need to know the faults. Package oracle has the others.
 const (
-	// NoWrite reports a healthy majority that commits no write in time.
+	// NoWrite reports that no write commits in time, although some voter could be elected. The type
+	// liveness defines these terms.
 	NoWrite oracle.Name = "no-write"
 	// MemberBehind reports a member that is connected to the leader and does not catch up in time.
 	MemberBehind oracle.Name = "member-behind"
-	// RequestRepeats reports a leader that sends a member the same entries or snapshot in a loop.
+	// RequestRepeats reports a leader that sends a member the same entries or snapshot in a loop, or
+	// that goes back in its log entry by entry.
 	RequestRepeats oracle.Name = "request-repeats"
 	// NodeStops reports a healthy node that stops by itself, or refuses to start.
 	NodeStops oracle.Name = "node-stops"
-	// UnsafeChange reports a change of members that relies on nodes that the leader cannot reach.
+	// UnsafeChange reports a change of members that relies on nodes that the leader cannot reach,
+	// promotes a node too soon, or removes a voter without a reason.
 	UnsafeChange oracle.Name = "unsafe-change"
 	// StaleDirectory reports a leader that gives a member's place to an old copy of its directory.
 	StaleDirectory oracle.Name = "stale-directory"
@@ -31,11 +34,12 @@ const (
 	SlowFailover oracle.Name = "slow-failover"
 	// TransferFails reports a transfer that fails in a healthy cluster.
 	TransferFails oracle.Name = "transfer-fails"
-	// NodeRuns reports a node that keeps running, or starts, although it must stay down.
+	// NodeRuns reports a node that keeps running, or starts, although it was removed, has diverged
+	// or has lost its log.
 	NodeRuns oracle.Name = "node-runs"
 	// SlowResponse reports a request that gets no response within 2 s.
 	SlowResponse oracle.Name = "slow-response"
-	// WaiterDropped reports a waiter that loses its position before its time.
+	// WaiterDropped reports a waiter that loses its position before its time, or is overtaken.
 	WaiterDropped oracle.Name = "waiter-dropped"
 	// StaleRead reports a linearizable read that misses an entry that some node had applied before, or
 	// that the leader serves without asking another voter.

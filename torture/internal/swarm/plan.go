@@ -240,6 +240,8 @@ func (p Plan) drawRound(r *rand.Rand, at time.Duration, kinds []Action, triggere
 
 // WithLeaderCrashes returns the plan with a further kill near about half of its steps. Most of the
 // kills hit the leader. The others hit the node that causes the next event, such as a candidate.
+// Leaders then crash more often during transfers, snapshots and membership changes, and just after
+// they were elected.
 func (p Plan) WithLeaderCrashes(seed uint64) Plan {
 	r := rand.New(rand.NewPCG(seed, 0xc7a5))
 	var steps []Step

@@ -45,7 +45,8 @@ const (
 	defaultSlots  = 5
 )
 
-// A search of coveringSeeds or more must have seen every action and every event.
+// A search of coveringSeeds or more is inconclusive unless it has seen every action, every event, an
+// expiry, the admission of a waiter to a slot, and an election that fast failover started.
 const coveringSeeds = 1000
 
 // arguments returns the arguments of "go test" that run a test with a seed, and with the plan in a
