@@ -18,7 +18,7 @@ import (
 	"leasehold/lease"
 )
 
-// TestOperationsPage_ReverseProxy runs the HAProxy configuration of docs/operate/README.md in front of real
+// TestOperationsPage_ReverseProxy runs the HAProxy configuration of docs/operate/security.md in front of real
 // nodes. Each case has a cluster of its own.
 func TestOperationsPage_ReverseProxy(t *testing.T) {
 	if testing.Short() {
@@ -53,7 +53,7 @@ func TestOperationsPage_ReverseProxy(t *testing.T) {
 		_, section := proxyConfig(t)
 		options := regexp.MustCompile("add `(.*)` to the `default-server` line").FindStringSubmatch(section)
 		if options == nil {
-			t.Fatal("docs/operate/README.md does not say what nodes with TLS need")
+			t.Fatal("docs/operate/security.md does not say what nodes with TLS need")
 		}
 		d := deploy(t, haproxy, program, true)
 		d.awaitRouting(t, d.startProxy(t, "default-server", "default-server "+options[1]))

@@ -21,7 +21,7 @@ import (
 	"leasehold/internal/process"
 )
 
-// deployment is three real nodes with keys, for the reverse proxy of docs/operate/README.md.
+// deployment is three real nodes with keys, for the reverse proxy of docs/operate/security.md.
 type deployment struct {
 	haproxy, dir       string
 	adminKey, proxyKey string
@@ -39,9 +39,9 @@ func needHAProxy(t *testing.T) string {
 		}
 	}
 	if os.Getenv("CI") != "" {
-		t.Fatal("haproxy is not installed, and CI must test the reverse proxy of docs/operate/README.md")
+		t.Fatal("haproxy is not installed, and CI must test the reverse proxy of docs/operate/security.md")
 	}
-	t.Skip("NOT TESTED: the reverse proxy of docs/operate/README.md, because haproxy is not installed")
+	t.Skip("NOT TESTED: the reverse proxy of docs/operate/security.md, because haproxy is not installed")
 	return ""
 }
 
@@ -107,10 +107,10 @@ func logOnFailure(t *testing.T, name string, p *process.Process) {
 	})
 }
 
-// proxyConfig returns the configuration as docs/operate/README.md prints it, and the whole section.
+// proxyConfig returns the configuration as docs/operate/security.md prints it, and the whole section.
 func proxyConfig(t *testing.T) (config, section string) {
 	t.Helper()
-	page, err := os.ReadFile("operate/README.md")
+	page, err := os.ReadFile("operate/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func proxyConfig(t *testing.T) (config, section string) {
 	_, config, _ = strings.Cut(section, "```haproxy\n")
 	config, _, found := strings.Cut(config, "```")
 	if !found {
-		t.Fatal("docs/operate/README.md has no HAProxy configuration")
+		t.Fatal("docs/operate/security.md has no HAProxy configuration")
 	}
 	return config, section
 }

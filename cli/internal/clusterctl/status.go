@@ -56,7 +56,7 @@ func (c *cluster) lostDataAdvice(statuses map[string]wire.Status) (lines string)
 	if 2*len(lost) >= len(c.nodes) {
 		return fmt.Sprintf(`The data of %s is lost. The other nodes are not a majority, so they can neither elect a leader nor replace a member.
 To start again with an empty cluster: %s
-To keep the remaining data: see "Back up and restore" in docs/operate/README.md
+To keep the remaining data: see "Back up and restore" in docs/operate/recovery.md
 `, lost, c.startOver(len(c.nodes)))
 	}
 	for _, node := range lost {
