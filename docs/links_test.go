@@ -82,9 +82,9 @@ func TestPages_LinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-// Each test that the guarantees name is in the file that they name.
+// Each test that is cited as evidence for a guarantee is in the file that the link names.
 func TestGuarantees_NamedTestsExist(t *testing.T) {
-	page, err := os.ReadFile("use/guarantees.md")
+	page, err := os.ReadFile("develop/testing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestGuarantees_NamedTestsExist(t *testing.T) {
 		t.Errorf("%d tests found", len(tests))
 	}
 	for _, name := range tests {
-		if file, err := os.ReadFile(filepath.Join("use", name[2])); err != nil || !strings.Contains(string(file), "func "+name[1]+"(") {
+		if file, err := os.ReadFile(filepath.Join("develop", name[2])); err != nil || !strings.Contains(string(file), "func "+name[1]+"(") {
 			t.Errorf("%s is not in %s (%v)", name[1], name[2], err)
 		}
 	}

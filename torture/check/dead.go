@@ -119,7 +119,8 @@ func (r *run) endProofs() map[uint64]endProof {
 }
 
 // checkWaitsOver checks that a request is not granted after its client was told that the wait had
-// timed out, unless the client sent the request again.
+// timed out, unless the client sent the request again. A wait is the time that an acquire spends in
+// the queue.
 func (r *run) checkWaitsOver(f *finding) {
 	if r.replay == nil {
 		return

@@ -28,30 +28,25 @@ func TestProperties_Page(t *testing.T) {
 	}
 }
 
-// In docs/use/guarantees.md, each guarantee lists its properties, and a table explains the properties
-// that belong to no guarantee.
+// docs/develop/testing.md lists the properties of each guarantee, and leaves no property out.
 func TestProperties_AreMappedToGuarantees(t *testing.T) {
-	page := readPage(t, "use/guarantees.md")
-	id := regexp.MustCompile(`\bP\d+[a-z]?\b`)
-	for _, named := range id.FindAllString(page, -1) {
+	_, section, _ := strings.Cut(readPage(t, "develop/testing.md"), "\n## Evidence for each guarantee\n")
+	section, _, _ = strings.Cut(section, "\n#")
+	for n := 1; n <= 10; n++ {
+		if !regexp.MustCompile(fmt.Sprintf(`\n\| G%d: [^|]+\| P\d`, n)).MatchString(section) {
+			t.Errorf("G%d has no row with a list of properties", n)
+		}
+	}
+
+	mapped := regexp.MustCompile(`\bP\d+[a-z]?\b`).FindAllString(section, -1)
+	for _, named := range mapped {
 		if !slices.ContainsFunc(properties, func(p Property) bool { return p.ID == named }) {
 			t.Errorf("the page names %s, which the checker does not have", named)
 		}
 	}
-
-	var mapped []string
-	for n := 1; n <= 10; n++ {
-		_, section, _ := strings.Cut(page, fmt.Sprintf("\n### G%d: ", n))
-		section, _, _ = strings.Cut(section, "\n#")
-		_, list, found := strings.Cut(section, "\n* Properties: ")
-		if !found {
-			t.Errorf("G%d has no section with a list of properties", n)
-		}
-		mapped = append(mapped, id.FindAllString(list, -1)...)
-	}
 	for _, p := range properties {
-		if !slices.Contains(mapped, p.ID) && !strings.Contains(page, "\n| "+p.ID+" | ") {
-			t.Errorf("%s belongs to no guarantee, and is not in the table of other properties", p.ID)
+		if !slices.Contains(mapped, p.ID) {
+			t.Errorf("%s belongs to no guarantee", p.ID)
 		}
 	}
 }
