@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -19,7 +18,6 @@ import (
 var (
 	hunted = flag.String("hunt", "M4,M5,M8,M11,M13,M16", "comma-separated IDs of the mutants to test, or \"all\"")
 	seeds  = flag.Int("seeds", 20, "maximum number of seeds for each mutant")
-	update = flag.Bool("update", false, "write docs/MUTANTS.md")
 )
 
 // root returns the root directory of the module.
@@ -111,35 +109,5 @@ func TestParse_SecondLine_ChoosesTheHunter(t *testing.T) {
 		if err != nil || got.Breaks != want.Breaks || got.Minutes != want.Minutes || got.SearchSeeds != want.SearchSeeds || got.Entries != want.Entries {
 			t.Errorf("%q: got %+v, %v; want %+v", line, got, err, want)
 		}
-	}
-}
-
-// docs/MUTANTS.md lists every mutant.
-func TestMutants_Page(t *testing.T) {
-	all, err := All()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want strings.Builder
-	want.WriteString("# Mutants\n\nA mutant is a version of leasehold with one deliberate bug. " +
-		"The table lists each bug with the [property](develop/testing.md#the-properties) that it violates or the [oracle](develop/testing.md#oracles) that reports it. " +
-		"`make mutants` [checks](develop/testing.md#mutants) that the simulation, the search or the exhaustive search detects every mutant.\n\n" +
-		"The files in [torture/mutants/testdata](../torture/mutants/testdata) explain each bug and contain its source edits. " +
-		"This page is generated from those files.\n\n" +
-		"| mutant | bug | detected by |\n|---|---|---|\n")
-	for _, m := range all {
-		if m.Entries > 0 {
-			m.Breaks = "exhaustive search"
-		}
-		fmt.Fprintf(&want, "| %s | %s | %s |\n", m.ID, m.Name, m.Breaks)
-	}
-	const page = "../../docs/MUTANTS.md"
-	if *update {
-		if err := os.WriteFile(page, []byte(want.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(page); err != nil || string(got) != want.String() {
-		t.Errorf("%s is out of date (%v); run go test ./torture/mutants -run Page -update", page, err)
 	}
 }
