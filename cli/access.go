@@ -160,3 +160,21 @@ func (p *program) holderClient(c *urfave.Context, a *access, holder string) (*cl
 	cl, err := client.New(cfg)
 	return cl, asUsageError(c, err)
 }
+
+// call runs a command that sends one request. It prints the response as JSON if --json is set, and
+// otherwise with printText.
+func call[T any](p *program, c *urfave.Context, a *access, send func(*client.API) (T, error), printText func(T) error) error {
+	cl, err := p.client(c, a)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	response, err := send(cl)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return p.printJSON(response)
+	}
+	return printText(response)
+}

@@ -45,6 +45,5 @@ func (p *program) cert(c *urfave.Context, dir string) error {
 		plain.Fprintf(p.stderr, "leasehold: the certificate is valid for less than a year, because its CA expires at %s. Replace the CA before then.\n",
 			issued.NotAfter.Format(time.RFC3339))
 	}
-	_, err = plain.Fprintf(p.stdout, "%s\n%s-key.pem\n", issued.File, strings.TrimSuffix(issued.File, ".pem"))
-	return err
+	return p.printf("%s\n%s-key.pem\n", issued.File, strings.TrimSuffix(issued.File, ".pem"))
 }

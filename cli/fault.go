@@ -13,6 +13,7 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/cli/internal/schedule"
+	"leasehold/client"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
 	"leasehold/internal/plain"
@@ -180,20 +181,10 @@ func (p *program) beginFault(c *urfave.Context, f *faultFlags, kind faults.Kind,
 	if err != nil {
 		return err
 	}
-	cl, err := p.client(c, f.access)
-	if err != nil {
-		return err
+	send := func(cl *client.API) (wire.Fault, error) {
+		return cl.BeginFault(c.Context, server, wire.FaultRequest{Fault: fault})
 	}
-	defer cl.Close()
-	begun, err := cl.BeginFault(c.Context, server, wire.FaultRequest{Fault: fault})
-	if err != nil {
-		return err
-	}
-	if f.json {
-		return p.printJSON(begun)
-	}
-	_, err = plain.Fprintf(p.stdout, "%s: %s\n", begun.ID, begun.Fault)
-	return err
+	return call(p, c, f.access, send, func(begun wire.Fault) error { return p.printf("%s: %s\n", begun.ID, begun.Fault) })
 }
 
 // oneServer returns the node that a fault applies to, or an error if several are named.
@@ -312,8 +303,7 @@ func (p *program) printHealed(a *access, healed wire.Faults) error {
 		return p.printJSON(healed)
 	}
 	if len(healed.Faults) == 0 {
-		_, err := plain.Fprintf(p.stdout, "%s: nothing to heal\n", healed.Node)
-		return err
+		return p.printf("%s: nothing to heal\n", healed.Node)
 	}
 	for _, f := range healed.Faults {
 		if _, err := plain.Fprintf(p.stdout, "%s: healed %s, %s\n", healed.Node, f.ID, f.Fault); err != nil {
@@ -396,6 +386,5 @@ func (p *program) printStep(a *access, step faults.Step, id string, begun wire.F
 			wire.Fault
 		}{step.AtMillis, id, begun})
 	}
-	_, err := plain.Fprintf(p.stdout, "%8v  %s: %s %s\n", step.At(), id, begun.ID, begun.Fault)
-	return err
+	return p.printf("%8v  %s: %s %s\n", step.At(), id, begun.ID, begun.Fault)
 }

@@ -6,6 +6,7 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/client"
 	"leasehold/httpapi/wire"
 )
 
@@ -31,23 +32,12 @@ func (p *program) get(c *urfave.Context, f *getFlags) error {
 	if err != nil {
 		return err
 	}
-	cl, err := p.client(c, f.access)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	l, err := cl.Lease(c.Context, name, consistency(f.stale))
-	if err != nil {
-		return err
-	}
-	if f.json {
-		return p.printJSON(l)
-	}
-	return p.printLease(l, time.Now())
+	send := func(cl *client.API) (wire.Lease, error) { return cl.Lease(c.Context, name, consistency(f.stale)) }
+	return call(p, c, f.access, send, p.printLease)
 }
 
-func (p *program) printLease(l wire.Lease, now time.Time) error {
-	t := newTable(p.stdout)
+func (p *program) printLease(l wire.Lease) error {
+	t, now := newTable(p.stdout), time.Now()
 	t.row("name", l.Name)
 	t.row("state", l.State)
 	if l.CoolingSince != 0 {

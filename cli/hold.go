@@ -7,7 +7,6 @@ import (
 
 	"leasehold/cli/internal/hold"
 	"leasehold/client"
-	"leasehold/internal/plain"
 	"leasehold/lease"
 	"leasehold/timeline"
 )
@@ -112,6 +111,5 @@ func (p *program) printHoldLine(f *holdFlags, l timeline.Line) error {
 		return p.printJSON(l)
 	}
 	at, _ := time.Parse(time.RFC3339, l.At)
-	_, err := plain.Fprintf(p.stdout, "%s  %s\n", at.Local().Format("15:04:05.000"), printable(l.Sentence()))
-	return err
+	return p.printf("%s  %s\n", at.Local().Format("15:04:05.000"), printable(l.Sentence()))
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/internal/plain"
 	"leasehold/keys"
 )
 
@@ -42,6 +41,5 @@ func (p *program) key(c *urfave.Context, file string) error {
 	if err != nil {
 		return asUsageError(c, err)
 	}
-	_, err = plain.Fprintf(p.stdout, "%s\n", secret)
-	return err
+	return p.printf("%s\n", secret)
 }

@@ -9,7 +9,6 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/plain"
 )
 
 // pageSize is the largest number of leases that a server returns in one response.
@@ -70,8 +69,7 @@ func (p *program) printPage(f *listFlags, page wire.Leases, first bool) error {
 		return printLines(p, page.Leases)
 	}
 	if first && len(page.Leases) == 0 {
-		_, err := plain.Fprintf(p.stdout, "no leases are held\n")
-		return err
+		return p.printf("no leases are held\n")
 	}
 	t := newTable(p.stdout)
 	if first {

@@ -10,7 +10,6 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -169,18 +168,6 @@ func (p *program) removeMember(c *urfave.Context, a *access) error {
 	if c.NArg() != 1 {
 		return usagef(c, "expected the ID of one member; \"leasehold members\" lists the IDs")
 	}
-	cl, err := p.client(c, a)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	removed, err := cl.RemoveNode(c.Context, c.Args().First())
-	if err != nil {
-		return err
-	}
-	if a.json {
-		return p.printJSON(removed)
-	}
-	_, err = plain.Fprintf(p.stdout, "%s: removed at index %d\n", removed.ID, removed.Index)
-	return err
+	send := func(cl *client.API) (wire.RemoveNode, error) { return cl.RemoveNode(c.Context, c.Args().First()) }
+	return call(p, c, a, send, func(r wire.RemoveNode) error { return p.printf("%s: removed at index %d\n", r.ID, r.Index) })
 }

@@ -13,7 +13,14 @@ import (
 	"unicode/utf8"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/plain"
 )
+
+// printf writes to the standard output, and escapes control characters in its arguments.
+func (p *program) printf(format string, args ...any) error {
+	_, err := plain.Fprintf(p.stdout, format, args...)
+	return err
+}
 
 // printJSON writes a value as one line of JSON.
 func (p *program) printJSON(v any) error { return printLines(p, []any{v}) }
@@ -106,6 +113,14 @@ func (p *program) printGrant(a *access, g wire.Grant) error {
 	t.row("term", number(g.Term))
 	t.row("index", number(g.Index))
 	return t.flush()
+}
+
+// printEnded prints the response to a release or a revoke.
+func (p *program) printEnded(name string, token uint64, how string, index uint64, already bool) error {
+	if already {
+		how = "already " + how
+	}
+	return p.printf("%s: token %d %s at index %d\n", name, token, how, index)
 }
 
 func number[N ~uint64 | ~int](n N) string { return fmt.Sprint(n) }

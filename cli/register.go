@@ -80,22 +80,14 @@ func (p *program) registerPut(c *urfave.Context, f *registerPutFlags) error {
 	if err := asUsageError(c, lease.CheckValue(value)); err != nil {
 		return err
 	}
-	cl, err := p.client(c, f.access)
-	if err != nil {
-		return err
+	send := func(cl *client.API) (wire.Write, error) {
+		return cl.PutRegister(c.Context, name, wire.WriteRequest{Value: value, Token: uint64(f.token), Lease: f.lease})
 	}
-	defer cl.Close()
-	written, err := cl.PutRegister(c.Context, name, wire.WriteRequest{Value: value, Token: uint64(f.token), Lease: f.lease})
+	err := call(p, c, f.access, send, p.printWritten)
 	if errors.Is(err, client.ErrUnknown) {
 		return errors.Join(err, fmt.Errorf("to see whether the value was written, run: leasehold register get %s", name))
 	}
-	if err != nil {
-		return err
-	}
-	if f.json {
-		return p.printJSON(written)
-	}
-	return p.printWritten(written)
+	return err
 }
 
 // readValue reads a value from standard input. It reads one byte more than the limit, so that the
@@ -152,23 +144,12 @@ func (p *program) registerGet(c *urfave.Context, f *getFlags) error {
 	if err != nil {
 		return err
 	}
-	cl, err := p.client(c, f.access)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	reg, err := cl.Register(c.Context, name, consistency(f.stale))
-	if err != nil {
-		return err
-	}
-	if f.json {
-		return p.printJSON(reg)
-	}
-	return p.printRegister(reg, time.Now())
+	send := func(cl *client.API) (wire.Register, error) { return cl.Register(c.Context, name, consistency(f.stale)) }
+	return call(p, c, f.access, send, p.printRegister)
 }
 
-func (p *program) printRegister(reg wire.Register, now time.Time) error {
-	t := newTable(p.stdout)
+func (p *program) printRegister(reg wire.Register) error {
+	t, now := newTable(p.stdout), time.Now()
 	t.row("name", reg.Name)
 	if reg.Accepted == 0 {
 		t.row("value", "(never written)")

@@ -3,8 +3,8 @@ package cli
 import (
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/client"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/plain"
 )
 
 type releaseFlags struct {
@@ -30,24 +30,10 @@ func (p *program) release(c *urfave.Context, f *releaseFlags) error {
 	if err != nil {
 		return err
 	}
-	cl, err := p.client(c, f.access)
-	if err != nil {
-		return err
+	send := func(cl *client.API) (wire.Release, error) {
+		return cl.Release(c.Context, wire.ReleaseRequest{Name: name, Holder: f.grant.holder, Token: uint64(f.grant.token)})
 	}
-	defer cl.Close()
-	released, err := cl.Release(c.Context, wire.ReleaseRequest{
-		Name: name, Holder: f.grant.holder, Token: uint64(f.grant.token),
+	return call(p, c, f.access, send, func(r wire.Release) error {
+		return p.printEnded(r.Name, r.Token, "released", r.Index, r.Already)
 	})
-	if err != nil {
-		return err
-	}
-	if f.json {
-		return p.printJSON(released)
-	}
-	when := ""
-	if released.Already {
-		when = "already "
-	}
-	_, err = plain.Fprintf(p.stdout, "%s: token %d %sreleased at index %d\n", released.Name, released.Token, when, released.Index)
-	return err
 }

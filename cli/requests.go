@@ -6,7 +6,6 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -52,8 +51,7 @@ func (p *program) requests(c *urfave.Context, a *access) error {
 
 func (p *program) printRequests(known []wire.Request) error {
 	if len(known) == 0 {
-		_, err := plain.Fprintf(p.stdout, "unknown request: it holds no lease, is in no queue, and created none of the last %d grants that ended\n", lease.EndedKept)
-		return err
+		return p.printf("unknown request: it holds no lease, is in no queue, and created none of the last %d grants that ended\n", lease.EndedKept)
 	}
 	t := newTable(p.stdout)
 	t.row("NAME", "HOLDER", "STATE", "TOKEN", "INDEX", "REASON")

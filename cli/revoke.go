@@ -5,8 +5,8 @@ import (
 
 	urfave "github.com/urfave/cli/v2"
 
+	"leasehold/client"
 	"leasehold/httpapi/wire"
-	"leasehold/internal/plain"
 	"leasehold/lease"
 )
 
@@ -42,22 +42,10 @@ func (p *program) revoke(c *urfave.Context, f *revokeFlags) error {
 	if err != nil {
 		return err
 	}
-	cl, err := p.client(c, f.access)
-	if err != nil {
-		return err
+	send := func(cl *client.API) (wire.Revoke, error) {
+		return cl.Revoke(c.Context, wire.RevokeRequest{Name: name, Token: uint64(f.token), Reason: f.reason})
 	}
-	defer cl.Close()
-	revoked, err := cl.Revoke(c.Context, wire.RevokeRequest{Name: name, Token: uint64(f.token), Reason: f.reason})
-	if err != nil {
-		return err
-	}
-	if f.json {
-		return p.printJSON(revoked)
-	}
-	when := ""
-	if revoked.Already {
-		when = "already "
-	}
-	_, err = plain.Fprintf(p.stdout, "%s: token %d %srevoked at index %d\n", revoked.Name, revoked.Token, when, revoked.Index)
-	return err
+	return call(p, c, f.access, send, func(r wire.Revoke) error {
+		return p.printEnded(r.Name, r.Token, "revoked", r.Index, r.Already)
+	})
 }

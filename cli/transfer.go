@@ -3,7 +3,8 @@ package cli
 import (
 	urfave "github.com/urfave/cli/v2"
 
-	"leasehold/internal/plain"
+	"leasehold/client"
+	"leasehold/httpapi/wire"
 )
 
 func (p *program) transferCommand() *urfave.Command {
@@ -23,18 +24,6 @@ func (p *program) transfer(c *urfave.Context, a *access) error {
 	if c.NArg() > 1 || c.NArg() == 1 && c.Args().First() == "" { // probably an unset variable in a script
 		return usagef(c, "expected one node ID, or no argument")
 	}
-	cl, err := p.client(c, a)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	done, err := cl.Transfer(c.Context, c.Args().First())
-	if err != nil {
-		return err
-	}
-	if a.json {
-		return p.printJSON(done)
-	}
-	_, err = plain.Fprintf(p.stdout, "%s at %s leads\n", done.Leader.ID, done.Leader.Address)
-	return err
+	send := func(cl *client.API) (wire.Transfer, error) { return cl.Transfer(c.Context, c.Args().First()) }
+	return call(p, c, a, send, func(t wire.Transfer) error { return p.printf("%s at %s leads\n", t.Leader.ID, t.Leader.Address) })
 }

@@ -7,7 +7,6 @@ import (
 	urfave "github.com/urfave/cli/v2"
 
 	"leasehold/httpapi/wire"
-	"leasehold/internal/plain"
 )
 
 // released is the version, set when a release is built:
@@ -74,6 +73,5 @@ func (p *program) printVersion(a *access, of string, v wire.Version) error {
 	if a.json {
 		return p.printJSON(v)
 	}
-	_, err := plain.Fprintf(p.stdout, "%s %s %s\n", of, v.Version, v.Go)
-	return err
+	return p.printf("%s %s %s\n", of, v.Version, v.Go)
 }
