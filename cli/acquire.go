@@ -45,6 +45,8 @@ first-served queue, and keeps its position across a leader change.
 With --slots or --shared, the grant has the name of a slot, such as NAME~2. Use that name to
 renew and release the grant.
 
+` + slotCountHelp + `
+
 Exits with 75 if the lease is not available, or does not become available within --wait.`,
 		Flags: slices.Concat([]urfave.Flag{
 			holderFlag(&f.holder),

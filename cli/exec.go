@@ -54,7 +54,8 @@ processes.
 
 When COMMAND exits, leasehold keeps the lease until COMMAND's remaining processes have
 finished. If that takes longer than --grace, they get SIGTERM, and SIGKILL 2s later, and
-leasehold prints a message. Ctrl-C or SIGTERM ends the grace period early.
+leasehold prints a message. SIGINT (Ctrl-C), SIGQUIT or SIGTERM ends the grace period early.
+The job was then interrupted, so leasehold ends by that signal even if COMMAND exited with 0.
 
 If the lease is lost or about to expire, COMMAND's processes get SIGTERM, and then SIGKILL
 early enough to be gone before the lease expires. If leasehold itself is paused or killed, a
@@ -78,6 +79,8 @@ With --slots 3, up to three commands run at a time. LEASEHOLD_SLOT is then 1, 2 
 LEASEHOLD_NAME is the name of that slot, such as NAME~2. A command without --slots or --shared
 runs alone, and its LEASEHOLD_SLOT is 0. A resource that readers and writers have in common
 checks LEASEHOLD_GENERATION in place of the token.
+
+` + slotCountHelp + `
 
 ` + supervisionHelp + `
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,12 +43,15 @@ func noArguments(c *urfave.Context) error {
 		return nil
 	}
 	hint := ""
-	switch c.Args().First() {
-	case "false", "off", "no", "0": // a boolean flag does not consume the next word
+	if isOff(c.Args().First()) {
 		hint = "; to turn a flag off, write --FLAG=false"
 	}
 	return usagef(c, "unexpected arguments: %q%s", c.Args().Slice(), hint)
 }
+
+// isOff reports whether an argument was probably meant as the value of a boolean flag, which does not
+// consume the next word.
+func isOff(word string) bool { return slices.Contains([]string{"false", "off", "no", "0"}, word) }
 
 // required returns a usage error if the flag is not set. The library's own check would print the
 // whole help text.

@@ -8,6 +8,7 @@ import (
 
 	"leasehold/client"
 	"leasehold/httpapi/wire"
+	"leasehold/lease"
 )
 
 type getFlags struct {
@@ -18,12 +19,17 @@ type getFlags struct {
 func (p *program) getCommand() *urfave.Command {
 	f := &getFlags{access: newAccess()}
 	return &urfave.Command{
-		Name:        "get",
-		Usage:       "show a lease",
-		UsageText:   "leasehold get [--stale] NAME",
-		Description: `For a free lease, the output shows how its last grant ended, if the cluster still remembers.`,
-		Flags:       append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
-		Action:      func(c *urfave.Context) error { return p.get(c, f) },
+		Name:      "get",
+		Usage:     "show a lease",
+		UsageText: "leasehold get [--stale] NAME",
+		Description: `NAME is a lease, or one of its slots, such as db~2. The output also shows how the last grant
+with this name ended, if the cluster still remembers it. The grant of a slot has the name of
+that slot, so a lease that was used only through slots has no last grant.
+
+The state "free" of a slot means only that nobody holds this slot. The slot cannot be granted
+while a writer holds the whole lease, so check the lease itself too.`,
+		Flags:  append([]urfave.Flag{staleFlag(&f.stale)}, f.flags()...),
+		Action: func(c *urfave.Context) error { return p.get(c, f) },
 	}
 }
 
@@ -44,7 +50,7 @@ func (p *program) printLease(l wire.Lease) error {
 		t.row("reopens", fmt.Sprintf("%s: a lock delay of %v started at index %d", reopens(l), millis(l.LockDelayMillis), l.CoolingSince))
 	}
 	if l.State == wire.StateShared {
-		t.row("slots", fmt.Sprintf("%d held; to see them, run: leasehold list --prefix '%s~'", l.SlotsHeld, l.Name))
+		t.row("slots", fmt.Sprintf("%d held; to see them, run: %s", l.SlotsHeld, listSlotsCommand(l.Name)))
 	}
 	if l.Generation != 0 {
 		t.row("generation", number(l.Generation))
@@ -69,7 +75,9 @@ func (p *program) printLease(l wire.Lease) error {
 	}
 	if last := l.Last; last != nil {
 		t.row("last", lastGrant(*last, now))
-		t.field("", last.Why)
+		if last.How != string(lease.Released) || last.Reason != "" { // an ordinary release needs no explanation
+			t.field("", last.Why)
+		}
 	}
 	if l.Index != 0 {
 		t.row("index", number(l.Index))

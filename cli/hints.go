@@ -3,7 +3,9 @@ package cli
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	urfave "github.com/urfave/cli/v2"
 )
@@ -77,4 +79,35 @@ func requiredToken(c *urfave.Context) error {
 		return usagef(c, `--token is missing; "leasehold acquire" prints the token, and "leasehold get NAME" shows it`)
 	}
 	return nil
+}
+
+// millisOutOfRange matches the message with which a server or package faults refuses a duration.
+var millisOutOfRange = regexp.MustCompile(`^(?:invalid_argument: )?(\w+)_ms must be a whole number (?:of milliseconds )?from (-?\d+) to (\d+), not (-?\d+)$`)
+
+// inTermsOfFlags rewrites a usage error about a JSON field in milliseconds, such as wait_ms, so that
+// it names the flag that set the field. The limits come from the message, because a server can
+// configure some of them. Any other error is returned unchanged.
+func inTermsOfFlags(c *urfave.Context, err error) error {
+	if exitCode(err) != exitUsage {
+		return err
+	}
+	match := millisOutOfRange.FindStringSubmatch(err.Error())
+	if match == nil {
+		return err
+	}
+	flag := strings.ReplaceAll(match[1], "_", "-")
+	if flag == "duration" { // of a fault
+		flag = "for"
+	}
+	if !slices.ContainsFunc(c.Command.Flags, func(f urfave.Flag) bool { return f.Names()[0] == flag }) {
+		return err
+	}
+	var durations [3]time.Duration
+	for i, text := range match[2:] {
+		var overflow error
+		if durations[i], overflow = time.ParseDuration(text + "ms"); overflow != nil {
+			return err
+		}
+	}
+	return usagef(c, "--%s is %v, but must be from %v to %v", flag, durations[2], durations[0], durations[1])
 }

@@ -42,6 +42,9 @@ between two pages.`,
 }
 
 func (p *program) list(c *urfave.Context, f *listFlags) error {
+	if c.NArg() == 1 && !isOff(c.Args().First()) {
+		return usagef(c, "unexpected argument %q; to list the leases whose names start with it, use --prefix %[1]q", c.Args().First())
+	}
 	if err := noArguments(c); err != nil {
 		return err
 	}

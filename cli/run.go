@@ -148,6 +148,9 @@ func configure(c *urfave.Command, above ...string) {
 	c.OnUsageError = func(_ *urfave.Context, err error, _ bool) error {
 		return &usageError{command: strings.Join(path, " "), message: plainFlagError(err)}
 	}
+	if action := c.Action; action != nil {
+		c.Action = func(c *urfave.Context) error { return inTermsOfFlags(c, action(c)) }
+	}
 	for _, sub := range c.Subcommands {
 		configure(sub, path...)
 	}

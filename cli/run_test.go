@@ -101,7 +101,9 @@ func TestRun_UsageErrors(t *testing.T) {
 		{"release a --holder h --token 0", "flag --token: must be a positive whole number"},
 		{"release a --holder h --token 0x7", "flag --token: must be a positive whole number"},
 		{"release a --holder h --token -7", "flag --token: must be a positive whole number"},
-		{"list a", "leasehold list: unexpected arguments"},
+		{"list db", `use --prefix "db"`},
+		{"list a b", "leasehold list: unexpected arguments"},
+		{"list --stale false", "to turn a flag off"},
 		{"list --json=off", `invalid value "off" for flag --json: must be true or false`},
 		{"serve --fast-failover=", `invalid value "" for flag --fast-failover: must be true or false`},
 		{"serve --fast-failover false --id n1", `["false"]; to turn a flag off, write --FLAG=false`},
@@ -141,6 +143,32 @@ func TestRun_InvalidArgumentOfTheServer_IsAUsageError(t *testing.T) {
 		answer(w, 400, wire.Problem{Code: "invalid_argument", Detail: "ttl_ms is below 100", Field: "ttl_ms"})
 	})
 	run(t, server, "acquire", "a", "--ttl", "1ms").expect(t, exitUsage, "", "leasehold: invalid_argument: ttl_ms is below 100\n")
+}
+
+func TestRun_DurationOutOfRange_NamesTheFlag(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	for line, want := range map[string]string{
+		"acquire --wait 24h a":                   "leasehold acquire: --wait is 24h0m0s, but must be from 0s to 10m0s\n",
+		"acquire --lock-delay 2m a":              "--lock-delay is 2m0s, but must be from 0s to 1m0s\n",
+		"hold --ttl 48h a":                       "leasehold hold: --ttl is 48h0m0s, but must be from ",
+		"renew --holder h --token 1 --ttl 48h a": "--ttl is 48h0m0s",
+	} {
+		run(t, s.address, strings.Fields(line)...).expect(t, exitUsage, "", want)
+	}
+}
+
+func TestRun_Help_ExplainsSurprisingBehavior(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ command, want string }{
+		{"acquire", "does not store the number of slots"},
+		{"exec", "does not store the number of slots"},
+		{"exec", "ends by that signal even if COMMAND exited with 0"},
+		{"get", "used only through slots has no last grant"},
+		{"get", "only that nobody holds this slot"},
+	} {
+		run(t, "", tt.command, "--help").expect(t, exitDone, tt.want, "")
+	}
 }
 
 // Errors that have no exit code of their own end with 1, and say their code.

@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"encoding/json"
 	"strings"
 	"syscall"
 	"testing"
+
+	"leasehold/httpapi/wire"
 )
 
 func TestExec_Slots(t *testing.T) {
@@ -50,5 +53,52 @@ func TestSlots_BadInputIsAUsageError(t *testing.T) {
 		"get db~01":                                    "without leading zeros",
 	} {
 		run(t, dead(t), strings.Fields(args)...).expect(t, exitUsage, "", want)
+	}
+}
+
+// acquireSlot acquires one of two slots of db for the holder c, and returns the token.
+func acquireSlot(t *testing.T, s *server) string {
+	t.Helper()
+	r := run(t, s.address, "acquire", "--slots", "2", "--holder", "c", "--ttl", "1h", "--json", "db")
+	var g wire.Grant
+	if err := json.Unmarshal([]byte(r.stdout), &g); err != nil {
+		t.Fatalf("%v: %+v", err, r)
+	}
+	return number(g.Token)
+}
+
+func TestSlots_TokenWithTheWrongName_PointsToItsSlot(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	acquireSlot(t, s)
+	token := acquireSlot(t, s)
+	for _, command := range []string{"release --holder c", "renew --holder c", "revoke --reason stuck"} {
+		for _, name := range []string{"db", "db~1", "db~3"} {
+			r := expectLine(t, s.address, command+" --token "+token+" "+name, exitLost, "", "run the command again with the name db~2\n")
+			if strings.Contains(r.stderr, "acquire") {
+				t.Errorf("%s %s advises a new acquire: %s", command, name, r.stderr)
+			}
+		}
+	}
+	expectLine(t, s.address, "release --holder c --token "+token+" db~2", exitDone, "released", "")
+	// No slot has the token now, so the server's advice is right.
+	expectLine(t, s.address, "renew --holder c --token "+token+" db", exitLost, "", "acquire it again")
+}
+
+func TestSlots_Refusal_SaysHowToFindTheHolders(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	acquireSlot(t, s)
+	for _, line := range []string{"acquire --slots 1 db", "acquire db", "acquire --wait 10ms db", "exec --slots 1 db -- true"} {
+		expectLine(t, s.address, line, exitNotAcquired, "", "run: leasehold list --prefix 'db~'\n")
+	}
+}
+
+func TestSlots_Get_ReportsAReleaseOnce(t *testing.T) {
+	t.Parallel()
+	s := alone(t)
+	expectLine(t, s.address, "release --holder c --token "+acquireSlot(t, s)+" db~1", exitDone, "", "")
+	if r := run(t, s.address, "get", "db~1"); strings.Count(r.stdout, "released") != 1 {
+		t.Errorf("want one line about the release:\n%s", r.stdout)
 	}
 }
