@@ -47,6 +47,10 @@ renew and release the grant.
 
 ` + slotCountHelp + `
 
+A signal can interrupt this command just as the lease is granted, so the command then tries
+for up to 2s to release such a grant. With --request-id it does not, because a retry with the
+same ID may be using the grant.
+
 Exits with 75 if the lease is not available, or does not become available within --wait.`,
 		Flags: slices.Concat([]urfave.Flag{
 			holderFlag(&f.holder),

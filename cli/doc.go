@@ -16,21 +16,6 @@
 // node, serve_process.go handles logging, memory limits and systemd, and serve_control.go checks
 // the flag --lab-control.
 //
-// Exit codes:
-//
-//	0      success
-//	1      error, including a request that may or may not have been applied
-//	2      invalid command line
-//	75     the lease was not acquired, because it is held
-//	78     serve: the node was removed, is a stale copy, has diverged, or has found a conflict
-//	123    the lease was lost: the grant with this token or request ID has ended
-//	125    no server was reachable, or none could serve the request
-//	128+n  ended by signal n
-//
-// exec and elect exit with the code of the command that they run, 128+n if signal n ended it, 126
-// or 127 if it could not be started, 123 if its lease was lost, and 125 for any failure of
-// leasehold itself. Package supervise runs that command.
-//
-// torture, conformance and exercise report their verdicts with exit codes of their own, which
-// their help texts list.
+// The help texts are the reference for commands, flags and exit codes. The exit codes that all
+// commands share are listed in run.go. Package supervise runs the command of exec and elect.
 package cli

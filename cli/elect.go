@@ -24,8 +24,8 @@ func (p *program) electCommand() *urfave.Command {
 holding the lease. If the lease is lost or COMMAND exits with 0, elect campaigns again. If no
 server responds, elect keeps retrying, and prints a warning after --timeout.
 
-With --observe, elect runs nothing. It prints the current holder and value of the lease, and
-then every change.
+With --observe, elect runs nothing. It prints the log index and the lease's holder, token and
+value, and then a new line for every change.
 
 ` + supervisionHelp + `
 

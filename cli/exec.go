@@ -47,10 +47,13 @@ func (f *runFlags) options() client.AcquireOptions {
 
 // supervisionHelp is the part of the help that exec and elect share.
 const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEHOLD_NAME, LEASEHOLD_TOKEN,
-LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A signal that is sent only
-to leasehold is forwarded to COMMAND. A signal from the terminal, such as Ctrl-C, reaches
-COMMAND directly and is not sent again. A second SIGTERM or SIGINT kills all of COMMAND's
-processes.
+LEASEHOLD_HOLDER and LEASEHOLD_CLUSTER_ID added to its environment. A script without a #! line
+is run by /bin/sh.
+
+A signal that is sent only to leasehold is forwarded to COMMAND, and a second such SIGTERM or
+SIGINT kills all of COMMAND's processes. A signal from the terminal, such as Ctrl-C, reaches
+COMMAND directly and is not sent again. If a signal ends the wait for the lease just as the
+lease is granted, leasehold tries for up to 2s to release that grant.
 
 When COMMAND exits, leasehold keeps the lease until COMMAND's remaining processes have
 finished. If that takes longer than --grace, they get SIGTERM, and SIGKILL 2s later, and

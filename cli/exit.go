@@ -17,7 +17,7 @@ import (
 	"leasehold/supervise"
 )
 
-// Exit codes; see doc.go.
+// Exit codes. The help explains them (see program.app and program.serveCommand).
 const (
 	exitDone        = 0
 	exitError       = 1

@@ -36,7 +36,8 @@ longer than its TTL, and then resume it (kill -CONT).
 With --count, the holder increments a counter in rounds: it reads a number from a register,
 works for a while, and writes the number plus one. Like many real programs, it checks its
 lease only between rounds, so a round that has started its work always ends with a write.
-The write carries the fencing token and the lease name, unless --unfenced is given.
+The write carries the fencing token and the lease name, so the register rejects it if the
+grant has expired. With --unfenced, the register accepts every write.
 
 Writes can be printed out of order: a holder that is paused just after it sends a write prints
 that write only when it resumes. The log index on each line gives the true order.

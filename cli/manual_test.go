@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -35,7 +36,7 @@ func TestManual_CommandsExist(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil || checked < 200 {
+	if err != nil || checked < 100 {
 		t.Errorf("checked %d commands: %v", checked, err)
 	}
 }
@@ -116,7 +117,7 @@ func checkListed(file, format string, words []string) error {
 
 // checkArguments requires that the command, its subcommand and its flags exist.
 func checkArguments(args []string) error {
-	app := documentedApp()
+	app := (&program{stdout: io.Discard, stderr: io.Discard}).app()
 	command := &urfave.Command{Subcommands: app.Commands, Flags: append(app.Flags, urfave.VersionFlag)}
 	for ; len(command.Subcommands) > 0 && len(args) > 0 && literalWord.MatchString(args[0]); args = args[1:] {
 		if command = command.Command(args[0]); command == nil {

@@ -72,17 +72,24 @@ func (p *program) app() *urfave.App {
 or expiry. Each grant has a fencing token, a number that is higher than all earlier
 tokens. A database can use the token to reject the writes of an earlier holder.
 
-Run "leasehold COMMAND --help" for the details of a command.
+Run "leasehold COMMAND --help" for the details of a command. Write a DURATION with its unit, as
+in 500ms, 10s or 1m30s. To turn off a flag that takes no value, write --FLAG=false.
+
+Control characters and invisible formatting characters in text from a file or a server are
+printed as escape sequences, such as \u001b. With --json, a JSON parser restores the original
+text. The output of a command under exec or elect is never changed, and neither is a backup
+that you send to a pipe or a file.
 
 Exit codes:
   0      success
   1      error, including a request that may or may not have been applied
   2      invalid command line
-  75     the lease was not acquired, because it is held
+  75     the lease was not acquired, because it is held or in a lock delay
   123    the lease was lost
   125    no server was reachable, or none could serve the request
   128+n  ended by signal n
-The commands exec, elect, serve and torture list their own exit codes in their help.`,
+The commands exec, elect, serve, torture, conformance and exercise have exit codes of their
+own, which their help lists.`,
 		Version: version(),
 		Commands: []*urfave.Command{
 			p.serveCommand(p.serve),

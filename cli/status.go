@@ -18,7 +18,21 @@ func (p *program) statusCommand() *urfave.Command {
 		Usage:     "show the status that each node reports",
 		UsageText: "leasehold status [--server HOST:PORT,…]",
 		Description: `Queries the given nodes and all members that they know. A node that does not respond also
-gets a row. Nodes that have applied the same log index have the same state hash.
+gets a row. These columns follow the ID and the address of each node:
+
+  ROLE          the node's Raft role, such as leader or follower; "unreachable" if the node
+                did not respond, and "refuses" if it refused the request
+  TERM          the node's current term
+  LEADER        the node that this node believes to be the leader
+  COMMIT        the highest log index that the node knows to be committed; a follower is
+                often one entry behind the leader
+  APPLIED       the index of the last entry that the node has applied to its lease table;
+                entries that the Raft library writes for itself, such as changes of the
+                members, advance COMMIT but not APPLIED
+  SNAPSHOT      the log index of the node's latest snapshot
+  HASH          the state hash; nodes with the same APPLIED must have the same hash
+  LAST CONTACT  the time since the node last heard from a leader
+  LEASES        the number of leases that are held or in a lock delay
 
 Restoring a backup creates an independent copy of the cluster, called a "life". Two lives can
 grant the same lease, so the command exits with 1 if it finds more than one. Otherwise it

@@ -22,16 +22,34 @@
 //
 // # Signals
 //
-//	from the terminal     The kernel sends these to the whole group: the caller, exec and the
-//	(Control-C, -\, -Z,   command. Each process handles them as usual. Exec waits for the command
-//	resize, hang-up)      and does not forward them, or the command would receive them twice.
-//	to exec alone         Exec forwards these to the command's processes in its group.
-//	(kill, terminate())   A second INT or TERM kills the whole job.
+//	event                   what happens
+//	Control-C, Control-\,   The kernel sends the signal to the whole group: the caller, exec and
+//	or the terminal is      the command. Exec does not forward it, or the command would receive it
+//	resized or closed       twice. Exec waits for the command.
 //
-// The monitor distinguishes the two cases: a signal that the monitor also received was sent to the
-// group. Control-Z stops exec too, and therefore the renewals. If exec is resumed in time, for
-// example by fg, it still holds the lease. Otherwise the guard kills the stopped command at the
-// deadline.
+//	Control-Z               Both exec and the command stop, and so do the renewals. If they are
+//	                        resumed in time, for example by fg, they keep the lease. Otherwise the
+//	                        guard kills the stopped command at the deadline, and exec exits with 123.
+//
+//	a signal to exec        Exec forwards HUP, INT, QUIT, TERM, USR1, USR2 and WINCH to the command
+//	alone, as from kill     and to its descendants in the same group. After the first four of these
+//	                        signals, it also resumes any of these processes that are stopped. It
+//	                        keeps renewing the lease until the job has ended.
+//
+//	a second INT or TERM    Exec kills the whole job. A signal that arrives twice within 0.2 s
+//	to exec alone           counts only once. Control-C does not count, because the command
+//	                        receives it too.
+//
+//	INT, QUIT or TERM in    The grace period ends immediately. If the command had exited with 0,
+//	the grace period        exec ends by that signal, because the job was interrupted. On macOS,
+//	                        Control-C reaches the remaining processes but does not end the period.
+//
+//	HUP during the wait     Exec ends. Elect ignores the signal if it has no terminal, so that
+//	for the lease           reloading a service does not end the instances that are waiting.
+//
+// The monitor finds out who received a signal: a signal that the monitor also received was sent to
+// the group. If the helpers and the command were paused too, and the deadline has passed, the guard
+// kills the command immediately after they resume.
 //
 // # Termination
 //
@@ -40,7 +58,8 @@
 // Exec then terminates in the same way as the command: with the same exit code, or by the same
 // signal. A shell uses that status to decide whether Control-C should also abort its script. For
 // the same reason, all other leasehold commands clean up after a signal and then terminate by that
-// signal (see [EndBy]).
+// signal (see [EndBy]). If exec has stopped the command because the lease was lost, it restores the
+// previous settings of the terminal and exits with 123.
 //
 // The monitor and the guard exist because exec itself may be stopped or killed while the command
 // continues. A parent-death signal alone would reach only the command's first process, and would
