@@ -190,9 +190,16 @@ type stream struct {
 
 // progress is what a stream has sent.
 type progress struct {
-	sent      map[uint64]int // the number of requests that continue the log from each index
-	latest    uint64         // that index in the latest request
-	stepsBack int            // consecutive requests with a lower index than the previous request
+	sent      map[position]int // the number of requests for each position
+	latest    uint64           // the index of the latest request
+	stepsBack int              // consecutive requests with a lower index than the previous request
+}
+
+// position identifies what a request carries: the entries after an index, or the snapshot up to an
+// index. The entries that follow a snapshot have the same index, but they do not repeat the snapshot.
+type position struct {
+	index      uint64
+	isSnapshot bool
 }
 
 // A leader is in a loop if it sends one request repeatLimit times, or needs twice as many steps to find an
@@ -203,29 +210,29 @@ const (
 	abortLimit  = 40
 )
 
-// checkProgress checks a request that would move the log of its receiver on from an index.
-func (w *world) checkProgress(c *conn, term, index uint64) {
+// checkProgress checks a request that would extend the log of its receiver.
+func (w *world) checkProgress(c *conn, term uint64, at position) {
 	if c.peer == nil || c.peer.process == nil || c.peer.diskDelay > 0 || c.p.machine.blackHoles > 0 {
 		return
 	}
 	s := stream{c.p, c.peer.process, term, w.live.calmSince}
 	p := w.live.streams[s]
 	if p == nil {
-		p = &progress{sent: map[uint64]int{}}
+		p = &progress{sent: map[position]int{}}
 		w.live.streams[s] = p
 	}
-	if p.stepsBack++; index >= p.latest {
+	if p.stepsBack++; at.index >= p.latest {
 		p.stepsBack = 0
 	}
-	p.sent[index]++
-	p.latest, c.request.isRepeat = index, p.sent[index] > 1
+	p.sent[at]++
+	p.latest, c.request.isRepeat = at.index, p.sent[at] > 1
 	if !c.request.isRepeat && c.limit() > 0 { // Small requests need many round trips, and some of them fail.
 		w.excuse(8*w.plan.Latency + 2*w.plan.Flush + 50*time.Millisecond)
 	}
-	switch max(p.sent[index], p.stepsBack/2) {
+	switch max(p.sent[at], p.stepsBack/2) {
 	case repeatLimit:
 		w.checker.Report(RequestRepeats, "%s has gone back %d times for %s in term %d, and has sent the request at index %d %d times",
-			c.p.machine.id, p.stepsBack, c.peer.id, term, index, p.sent[index])
+			c.p.machine.id, p.stepsBack, c.peer.id, term, at.index, p.sent[at])
 	case abortLimit:
 		w.logf("the run ends, because %s is in a loop", c.p.machine.id)
 		w.abort()

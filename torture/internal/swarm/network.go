@@ -229,7 +229,7 @@ func (c *conn) sends(request any) (e Event) {
 	case *raft.AppendEntriesRequest:
 		if len(r.Entries) > 0 {
 			e, c.request.hasEntries = SendsEntries, true
-			w.checkProgress(c, r.Term, r.PrevLogEntry)
+			w.checkProgress(c, r.Term, position{index: r.PrevLogEntry})
 			w.verbosef("%s sends %s entries %d to %d in term %d, commit index %d", c.p.machine.id, c.to, r.PrevLogEntry+1, r.PrevLogEntry+uint64(len(r.Entries)), r.Term, r.LeaderCommitIndex)
 		}
 		if r.Term > c.p.ledTerm {
@@ -243,7 +243,7 @@ func (c *conn) sends(request any) (e Event) {
 		}
 	case *raft.InstallSnapshotRequest:
 		e, c.request.isSnapshot = SendsSnapshot, true
-		w.checkProgress(c, r.Term, r.LastLogIndex)
+		w.checkProgress(c, r.Term, position{index: r.LastLogIndex, isSnapshot: true})
 		w.verbosef("%s sends %s the snapshot at %d in term %d", c.p.machine.id, c.to, r.LastLogIndex, r.Term)
 	case *raft.RequestVoteRequest:
 		e = SendsVote

@@ -155,7 +155,7 @@ func TestLiveness_Writes(t *testing.T) {
 func TestLiveness_Members(t *testing.T) {
 	repeatTimes := func(w *world, from, to fake, count int) {
 		for range count {
-			w.checkProgress(&conn{p: from.process, peer: to.machine}, 1, 5)
+			w.checkProgress(&conn{p: from.process, peer: to.machine}, 1, position{index: 5})
 		}
 	}
 	check(t, []scenario{
@@ -172,8 +172,14 @@ func TestLiveness_Members(t *testing.T) {
 		{"a request repeats", RequestRepeats, func(_ *testing.T, w *world, n1, n2, _ fake) { repeatTimes(w, n1, n2, repeatLimit) }},
 		{"a leader goes back entry by entry", RequestRepeats, func(_ *testing.T, w *world, n1, n2, _ fake) {
 			for back := range uint64(3 * repeatLimit) {
-				w.checkProgress(&conn{p: n1.process, peer: n2.machine}, 1, 100-back)
+				w.checkProgress(&conn{p: n1.process, peer: n2.machine}, 1, position{index: 100 - back})
 			}
+		}},
+		{"entries follow a snapshot that needed several attempts", "", func(_ *testing.T, w *world, n1, n2, _ fake) {
+			for range repeatLimit - 1 {
+				w.checkProgress(&conn{p: n1.process, peer: n2.machine}, 1, position{index: 5, isSnapshot: true})
+			}
+			repeatTimes(w, n1, n2, 1)
 		}},
 		{"a request repeats after each fault", "", func(_ *testing.T, w *world, n1, n2, n3 fake) {
 			repeatTimes(w, n1, n2, repeatLimit-1)
