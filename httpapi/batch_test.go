@@ -42,44 +42,6 @@ func TestServer_Batch(t *testing.T) {
 	}
 }
 
-// A call that is wrong gets the problem that it would get alone. The whole is refused only if
-// it cannot be told where a call ends.
-func TestServer_Batch_Hostile(t *testing.T) {
-	const good = `{"renew":{"name":"a","holder":"h","token":1}}`
-	for _, tc := range []struct{ call, field, says string }{
-		{`{}`, "body", "has no call"},
-		{`{"revoke":{}}`, "revoke", "is not a field"},
-		{`{"renew":7}`, "renew", "must be an object, not a number"},
-		{`{"renew":{}}`, "name", "is missing"},
-		{`{"renew":{"name":{"x":{}},"holder":"h","token":1}}`, "name", "must be a string"},
-		{`{"release":{"name":"a","holder":"h","token":1},"renew":{"name":"a","holder":"h","token":1}}`, "renew", "second call"},
-		{`{"acquire":{"name":"a","holder":"h","ttl_ms":1000,"wait_ms":1}}`, "wait_ms", "must be 0 in a batch"},
-		{`{"acquire":{"name":"a" "holder":"h"}}`, "body", "a comma or a closing brace is missing"},
-	} {
-		calls, err := decodeBatch([]byte(`{"calls":[`+good+","+tc.call+","+good+`]}`), defaultTTL)
-		if err != nil || len(calls) != 3 || calls[0].err != nil || calls[2].err != nil {
-			t.Errorf("%s spoils the others: %+v, %v", tc.call, calls, err)
-		} else if field, detail := fieldOf(calls[1].err); field != tc.field || !strings.Contains(detail, tc.says) {
-			t.Errorf("%s: got %s %s, want %s … %s", tc.call, field, detail, tc.field, tc.says)
-		}
-	}
-	for body, says := range map[string]string{
-		`{}`:                           "calls is missing",
-		`{"calls":[]}`:                 "is empty",
-		`{"calls":{}}`:                 "a list of 1 to 256 objects, not an object",
-		`{"calls":[7]}`:                "must be an object, not a number",
-		`{"calls":[` + good:            "a comma or a closing bracket is missing",
-		`{"calls":[{"renew":{]}`:       "unterminated object",
-		`{"calls":[{"renew":{"a\`:      "unterminated object",
-		`{"calls":[` + good + `]}}`:    "extra data",
-		`{"calls":` + calls(257) + `}`: "more than 256",
-	} {
-		if _, err := decodeBatch([]byte(body), defaultTTL); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%.80s: got %v, want %s", body, err, says)
-		}
-	}
-}
-
 // A key counts for each call of a batch by itself.
 func TestServer_Batch_Keys(t *testing.T) {
 	b := newFake()

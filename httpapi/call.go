@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leasehold/cluster"
+	"leasehold/internal/decode"
 	"leasehold/keys"
 	"leasehold/lease"
 	"leasehold/strictjson"
@@ -127,34 +128,11 @@ func (c *call) integer(name string, bounds strictjson.Bounds, fallback uint64) (
 	if !ok {
 		return fallback, nil
 	}
-	return parseInteger(name, text, bounds)
-}
-
-// parseInteger parses the value of a query parameter or a header as an integer within bounds.
-func parseInteger(name, text string, bounds strictjson.Bounds) (uint64, error) {
-	n, ok := bounds.Parse(text)
-	if !ok {
-		return 0, &lease.FieldError{Field: name, Detail: fmt.Sprintf("must be %v, not %q", bounds, utf8text.Clip(text))}
-	}
-	return n, nil
+	return decode.Integer(name, text, bounds)
 }
 
 // pageSize returns the limit parameter of a list request.
 func (c *call) pageSize() (int, error) {
 	n, err := c.integer("limit", strictjson.Bounds{What: "a whole number", Min: 1, Max: cluster.MaxPage}, 100)
 	return int(n), err
-}
-
-// namePrefix returns a query parameter that holds a prefix of a lease name. It may be empty.
-func (c *call) namePrefix(param string) (string, error) {
-	text := c.query[param]
-	if text == "" {
-		return "", nil
-	}
-	err := lease.CheckPrefix(text)
-	if err == nil {
-		return text, nil
-	}
-	_, detail := fieldOf(err)
-	return "", &lease.FieldError{Field: param, Detail: detail}
 }

@@ -8,10 +8,11 @@ import (
 	"unicode/utf8"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
 	"leasehold/lease"
 )
 
-var defaultTTL = millisBounds(DefaultConfig().MinTTL, DefaultConfig().MaxTTL)
+var defaultTTL = decode.MillisBounds(DefaultConfig().MinTTL, DefaultConfig().MaxTTL)
 
 // FuzzDecode: whatever is accepted is valid UTF-8 and means to encoding/json
 // just what it meant to us, with every field of it legal. Whatever is refused
@@ -27,7 +28,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"value":"v","token":7,"lease":"jobs/a"}`))
 	f.Add([]byte(`{"name":"a","token":7,"reason":"stuck since noon"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		a, errA := decodeAcquire(body, defaultTTL)
+		a, errA := decode.Acquire(body, defaultTTL)
 		var wa wire.AcquireRequest
 		if judge(t, body, errA, &wa) {
 			want := lease.Acquire{
@@ -38,7 +39,7 @@ func FuzzDecode(f *testing.F) {
 				t.Errorf("%q: got %+v, want %+v", body, a, want)
 			}
 		}
-		r, errR := decodeRenew(body, defaultTTL)
+		r, errR := decode.Renew(body, defaultTTL)
 		var wr wire.RenewRequest
 		if judge(t, body, errR, &wr) {
 			value := r.Value
@@ -48,17 +49,17 @@ func FuzzDecode(f *testing.F) {
 				t.Errorf("%q: got %+v, want %+v", body, r, want)
 			}
 		}
-		rel, errRel := decodeRelease(body)
+		rel, errRel := decode.Release(body)
 		var wrel wire.ReleaseRequest
 		if judge(t, body, errRel, &wrel) && (rel != lease.Release(wrel) || rel.Token == 0) {
 			t.Errorf("%q: got %+v, want %+v", body, rel, wrel)
 		}
-		rev, errRev := decodeRevoke(body)
+		rev, errRev := decode.Revoke(body)
 		var wrev wire.RevokeRequest
 		if judge(t, body, errRev, &wrev) && (rev != (lease.Revoke{Name: wrev.Name, Token: wrev.Token, Reason: wrev.Reason}) || rev.Token == 0 || rev.Check() != nil) {
 			t.Errorf("%q: got %+v, want %+v", body, rev, wrev)
 		}
-		w, errW := decodeWrite("a", body)
+		w, errW := decode.Write("a", body)
 		var ww wire.WriteRequest
 		if judge(t, body, errW, &ww) {
 			want := lease.Write{Register: "a", Value: ww.Value, Token: ww.Token, Lease: ww.Lease}
@@ -96,7 +97,7 @@ func BenchmarkDecodeAcquire(b *testing.B) {
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := decodeAcquire(body, defaultTTL); err != nil {
+		if _, err := decode.Acquire(body, defaultTTL); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -12,8 +12,8 @@
 //
 //   - routes.go lists the endpoints. [Server.ServeHTTP] finds the route of a request, and
 //     Server.run checks the API key, reads the body and calls the handler.
-//   - leases.go has the handler, Server.acquire. It decodes the body (decode.go) and calls the
-//     [Backend], which is a *cluster.Node. The path to Raft continues in cluster/acquire.go.
+//   - leases.go has the handler, Server.acquire. It decodes the body and calls the [Backend],
+//     which is a *cluster.Node. The path to Raft continues in cluster/acquire.go.
 //   - response.go sends the result if the handler succeeds.
 //   - problem.go sends the error if the handler fails. Its table is the only place that maps errors
 //     to codes and statuses.
@@ -21,7 +21,9 @@
 // The other handlers are in files that are named after their subject. conn.go, conn_write.go and
 // stream.go protect the node from slow clients. lab.go injects faults in lab mode (--lab), in which
 // a user can cause failures on purpose. Package wire defines the JSON bodies, and internal/kubeapi
-// implements the Kubernetes API.
+// implements the Kubernetes API. Two packages at the root of the module are shared with package
+// clienttest: internal/decode reads the requests for leases and registers, and internal/render
+// builds the responses.
 //
 // # Terms
 //

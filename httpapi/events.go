@@ -12,6 +12,8 @@ import (
 
 	"leasehold/fsm"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
+	"leasehold/internal/render"
 	"leasehold/lease"
 )
 
@@ -46,7 +48,7 @@ type subscription struct {
 // events streams the events of the entries that this node has applied. Any node can serve the
 // stream, because applied entries are committed and therefore identical on all nodes.
 func (s *Server) events(c *call) (response, error) {
-	prefix, err := c.namePrefix("prefix")
+	prefix, err := decode.Prefix("prefix", c.query["prefix"])
 	if err != nil {
 		return response{}, err
 	}
@@ -73,7 +75,7 @@ const lastEventID = "Last-Event-Id"
 // since returns the index after which the client wants events, and whether the request specifies
 // that index.
 func (c *call) since() (index uint64, given bool, err error) {
-	index, err = c.integer("since", anyIndex, 0)
+	index, err = c.integer("since", decode.AnyIndex, 0)
 	if err != nil {
 		return 0, false, err
 	}
@@ -83,7 +85,7 @@ func (c *call) since() (index uint64, given bool, err error) {
 	case 0:
 		return index, given, nil
 	case 1:
-		index, err = parseInteger("Last-Event-ID", textproto.TrimString(header[0]), anyIndex)
+		index, err = decode.Integer("Last-Event-ID", textproto.TrimString(header[0]), decode.AnyIndex)
 		return index, err == nil, err
 	}
 	return 0, false, &lease.FieldError{Field: "Last-Event-ID", Detail: "is given twice"}
@@ -208,7 +210,7 @@ func (sub *subscription) compacted(page fsm.EventPage) []byte {
 func eventFrames(events []lease.Event) []byte {
 	var b []byte
 	for i, ev := range events {
-		data := eventOf(ev)
+		data := render.Event(ev, causeOf(ev.Cause))
 		data.More = i < len(events)-1
 		b = appendFrame(b, strconv.FormatUint(ev.Index, 10), data.Kind, data)
 	}
@@ -228,30 +230,13 @@ func appendFrame(b []byte, id, kind string, data any) []byte {
 	return w.Bytes()
 }
 
-func eventOf(ev lease.Event) wire.Event {
-	w := wire.Event{
-		Index: ev.Index, Term: ev.Term, At: wallTime(ev.At), Kind: string(ev.Kind),
-		Holder: ev.Holder, RequestID: ev.RequestID, Token: ev.Token, Place: ev.Place,
-		LockDelayMillis: ev.Delay.Milliseconds(), Why: ev.Why(),
-	}
-	w.Reason, w.By = lease.ReadReason(ev.Reason)
-	switch {
-	case ev.Kind == lease.KindLeader:
-		w.Node = ev.Name
-	case ev.Register:
-		w.Register = ev.Name
-	default:
-		w.Name = ev.Name
-	}
-	if ev.Cause != nil {
-		w.Cause = causeOf(ev.Cause)
-	}
-	return w
-}
-
-// causeOf returns the code of a refusal. For a client's command, this is the code that the client
-// received. For a command that the leader proposed on its own, the code comes from leaderCauses.
+// causeOf returns the code of a refusal, or "" for nil. For a client's command, this is the code that
+// the client received. For a command that the leader proposed on its own, the code comes from
+// leaderCauses.
 func causeOf(err error) string {
+	if err == nil {
+		return ""
+	}
 	for _, c := range leaderCauses {
 		if errors.Is(err, c.err) {
 			return c.code

@@ -6,6 +6,7 @@ import (
 	"leasehold/faults"
 	"leasehold/faults/lab"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/render"
 	"leasehold/lease"
 	"leasehold/utf8text"
 )
@@ -96,5 +97,5 @@ func (s *Server) faultsOf(list []*lab.Active) wire.Faults {
 }
 
 func faultOf(a *lab.Active) wire.Fault {
-	return wire.Fault{ID: a.ID, RemainingMillis: ceilMillis(a.Remaining()), Fault: a.Fault}
+	return wire.Fault{ID: a.ID, RemainingMillis: render.CeilMillis(a.Remaining()), Fault: a.Fault}
 }

@@ -5,19 +5,18 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
-	"strconv"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
+	"leasehold/internal/render"
 	"leasehold/lease"
-	"leasehold/strictjson"
-	"leasehold/utf8text"
 )
 
 // acquire handles POST /v1/acquire. With wait_ms, it blocks until the lease is granted or the wait
 // ends.
 func (s *Server) acquire(c *call) (response, error) {
-	cmd, err := decodeAcquire(c.body, s.ttl)
+	cmd, err := decode.Acquire(c.body, s.ttl)
 	if err != nil {
 		return response{}, err
 	}
@@ -72,14 +71,14 @@ func requestID(c *call, inBody string) (string, error) {
 
 // renew handles POST /v1/renew.
 func (s *Server) renew(c *call) (response, error) {
-	cmd, err := decodeRenew(c.body, s.ttl)
+	cmd, err := decode.Renew(c.body, s.ttl)
 	if err != nil {
 		return response{}, err
 	}
 	if err := c.checkWrite(cmd.Name); err != nil {
 		return response{}, err
 	}
-	if cmd.UnrenewedSince, err = c.unrenewedSince(); err != nil {
+	if cmd.UnrenewedSince, err = decode.UnrenewedSince(c.r.Header); err != nil {
 		return response{}, err
 	}
 	if err := c.checkConnected(); err != nil {
@@ -94,7 +93,7 @@ func (s *Server) renew(c *call) (response, error) {
 
 // release handles POST /v1/release.
 func (s *Server) release(c *call) (response, error) {
-	cmd, err := decodeRelease(c.body)
+	cmd, err := decode.Release(c.body)
 	if err != nil {
 		return response{}, err
 	}
@@ -105,7 +104,7 @@ func (s *Server) release(c *call) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return response{body: releaseOf(cmd, out), at: positionOf(out.Result.Entry)}, nil
+	return response{body: render.Release(cmd, out.Result), at: positionOf(out.Result.Entry)}, nil
 }
 
 // lease handles GET /v1/leases/{name}.
@@ -134,10 +133,10 @@ func (s *Server) lease(c *call) (response, error) {
 func (s *Server) leases(c *call) (response, error) {
 	var q cluster.LeaseQuery
 	var err error
-	if q.Prefix, err = c.namePrefix("prefix"); err != nil {
+	if q.Prefix, err = decode.Prefix("prefix", c.query["prefix"]); err != nil {
 		return response{}, err
 	}
-	if q.After, err = c.namePrefix("after"); err != nil {
+	if q.After, err = decode.Prefix("after", c.query["after"]); err != nil {
 		return response{}, err
 	}
 	if q.Limit, err = c.pageSize(); err != nil {
@@ -178,48 +177,21 @@ func (s *Server) requests(c *call) (response, error) {
 	return viewsResponse([]wire.Request{}, views, requestOf, position{read.Term, read.Index}), nil
 }
 
-// unrenewedHeader makes a renewal conditional. Its value is a log index, which the client takes
-// from an earlier response about the grant. The renewal is refused if the grant was renewed after
-// that index. Without the condition, an attempt that the network has delayed could restore an old
-// value or TTL. This package only parses the header; package cluster checks the condition.
-const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
-
 const renewPath = "/v1/renew"
 
-// refuseUnsupportedCondition refuses a request that has unrenewedHeader on a route that would
-// ignore the header. Otherwise the client would rely on a check that is never made.
+// refuseUnsupportedCondition refuses a request that has the header of a conditional renewal on a
+// route that would ignore it. Otherwise the client would rely on a check that is never made.
 func refuseUnsupportedCondition(r *http.Request, rt route) error {
-	if _, given := r.Header[unrenewedHeader]; given && rt.pattern != renewPath {
-		return &lease.FieldError{Field: unrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renewal as a separate request"}
+	if _, given := r.Header[decode.UnrenewedHeader]; given && rt.pattern != renewPath {
+		return &lease.FieldError{Field: decode.UnrenewedHeader, Detail: "is supported only by POST " + renewPath + "; send a conditional renewal as a separate request"}
 	}
 	return nil
 }
 
-// unrenewedSince returns the index in the header, or nil if the request has no such header.
-func (c *call) unrenewedSince() (*uint64, error) {
-	values := c.r.Header[unrenewedHeader]
-	if len(values) == 0 {
-		return nil, nil
-	}
-	if len(values) > 1 {
-		return nil, &lease.FieldError{Field: unrenewedHeader, Detail: "is given twice"}
-	}
-	since, err := strconv.ParseUint(values[0], 10, 64)
-	if err != nil {
-		return nil, &lease.FieldError{Field: unrenewedHeader, Detail: fmt.Sprintf("must be an index, not %q", utf8text.Clip(values[0]))}
-	}
-	return &since, nil
-}
-
-var (
-	renewManyFields = strictjson.Fields{Names: []string{"holder", "renewals"}, Required: 2}
-	renewalFields   = strictjson.Fields{Names: []string{"name", "token"}, Required: 2}
-)
-
 // renewMany handles POST /v1/renew-many, which renews many grants of one holder with a single log
 // entry. Each renewal has its own result.
 func (s *Server) renewMany(c *call) (response, error) {
-	cmd, err := decodeRenewMany(c.body)
+	cmd, err := decode.RenewMany(c.body)
 	if err != nil {
 		return response{}, err
 	}
@@ -245,51 +217,16 @@ func (s *Server) renewMany(c *call) (response, error) {
 }
 
 func renewResultOf(renewal lease.Renewal, r cluster.Answer) wire.RenewResult {
-	w := wire.RenewResult{Name: renewal.Name, Token: renewal.Token, Renewed: r.Err == nil}
 	if r.Err != nil {
 		p, _ := problem(r.Err)
-		w.Code, w.Detail, w.How, w.By, w.Index = p.Code, p.Detail, p.How, p.By, p.Index
-		return w
+		return render.RefusedRenewal(renewal, p)
 	}
-	ttl := r.Result.Lease.Grant.TTL
-	w.TTLMillis, w.RemainingMillis = ttl.Milliseconds(), remaining(r.Remaining, ttl)
-	return w
-}
-
-// decodeRenewMany reads the body of POST /v1/renew-many.
-func decodeRenewMany(body []byte) (lease.RenewMany, error) {
-	var cmd lease.RenewMany
-	names := make(map[string]bool)
-	err := strictjson.ReadObject(body, renewManyFields, func(r *strictjson.Reader, field string) (err error) {
-		if field == "holder" {
-			cmd.Holder, err = checkedString(r, lease.CheckHolder)
-			return err
-		}
-		return r.Objects(lease.MaxRenewals, renewalFields, func() func(string) error {
-			cmd.Renewals = append(cmd.Renewals, lease.Renewal{})
-			renewal := &cmd.Renewals[len(cmd.Renewals)-1]
-			return func(field string) (err error) {
-				if field == "token" {
-					renewal.Token, err = r.Uint(anyToken)
-					return err
-				}
-				if renewal.Name, err = checkedString(r, lease.CheckNameOrSlot); err != nil {
-					return err
-				}
-				if names[renewal.Name] {
-					return r.Refuse("%s is given twice", renewal.Name)
-				}
-				names[renewal.Name] = true
-				return nil
-			}
-		})
-	})
-	return cmd, err
+	return render.Renewal(renewal, r.Result, r.Remaining)
 }
 
 // revoke handles POST /v1/revoke.
 func (s *Server) revoke(c *call) (response, error) {
-	cmd, err := decodeRevoke(c.body)
+	cmd, err := decode.Revoke(c.body)
 	if err != nil {
 		return response{}, err
 	}
@@ -301,10 +238,7 @@ func (s *Server) revoke(c *call) (response, error) {
 	if err != nil {
 		return response{}, &revokeError{err}
 	}
-	return response{
-		body: wire.Revoke{Name: cmd.Name, Token: cmd.Token, Index: endedAt(out.Result), Already: out.Result.Already},
-		at:   positionOf(out.Result.Entry),
-	}, nil
+	return response{body: render.Revoke(cmd, out.Result), at: positionOf(out.Result.Entry)}, nil
 }
 
 // revokeError wraps the error of a revoke. The sender is an operator and not the holder, so
@@ -313,22 +247,3 @@ type revokeError struct{ err error }
 
 func (e *revokeError) Error() string { return e.err.Error() }
 func (e *revokeError) Unwrap() error { return e.err }
-
-var revokeFields = strictjson.Fields{Names: []string{"name", "token", "reason"}, Required: 3}
-
-// decodeRevoke reads the body of a revoke.
-func decodeRevoke(body []byte) (lease.Revoke, error) {
-	var cmd lease.Revoke
-	err := strictjson.ReadObject(body, revokeFields, func(r *strictjson.Reader, name string) (err error) {
-		switch name {
-		case "name":
-			cmd.Name, err = checkedString(r, lease.CheckNameOrSlot)
-		case "token":
-			cmd.Token, err = r.Uint(anyToken)
-		case "reason":
-			cmd.Reason, err = checkedString(r, lease.CheckReason)
-		}
-		return err
-	})
-	return cmd, err
-}

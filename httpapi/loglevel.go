@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
 	"leasehold/strictjson"
 )
 
@@ -76,7 +77,7 @@ func (s *Server) setLogLevel(c *call) (response, error) {
 
 var (
 	logLevelFields = strictjson.Fields{Names: []string{"level", "for_ms"}, Required: 2}
-	logLevelBounds = millisBounds(time.Second, 24*time.Hour)
+	logLevelBounds = decode.MillisBounds(time.Second, 24*time.Hour)
 )
 
 func decodeLogLevel(body []byte) (wire.LogLevelRequest, error) {

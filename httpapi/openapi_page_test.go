@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leasehold/internal/decode"
 	"leasehold/lease"
 )
 
@@ -77,7 +78,7 @@ func TestOpenAPI_PageNamesExistingCodes(t *testing.T) {
 // The page lists every field of an acquire, and its limits have the numbers of the code.
 func TestOpenAPI_PageHasTheFieldsAndLimits(t *testing.T) {
 	sections := pageSections(t, apiPage)
-	for _, name := range acquireFields.Names {
+	for _, name := range decode.AcquireFields.Names {
 		if rowOf(sections["Acquire"], name) == nil {
 			t.Errorf("%s has no row for the field %s", apiPage, name)
 		}

@@ -24,6 +24,7 @@ import (
 	"leasehold/cluster/clustertest"
 	"leasehold/faults"
 	"leasehold/faults/lab"
+	"leasehold/internal/decode"
 	"leasehold/lease"
 )
 
@@ -177,7 +178,7 @@ func playInPeace(t *testing.T) []answered {
 	x.say(leader, "POST /v1/renew", by("h", first), 200)
 	x.say(leader, "POST /v1/renew", by("g", first), 409)
 	late := request("POST /v1/renew", by("h", first))
-	late.Header.Set(unrenewedHeader, strconv.FormatUint(first, 10))
+	late.Header.Set(decode.UnrenewedHeader, strconv.FormatUint(first, 10))
 	if a := x.ask(x.servers[leader], late); a.status != 412 {
 		x.t.Errorf("a renew that was overtaken: %d %s", a.status, a.body)
 	}

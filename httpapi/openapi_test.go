@@ -12,6 +12,7 @@ import (
 	"leasehold/cluster"
 	"leasehold/faults"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
 	"leasehold/lease"
 	"leasehold/strictjson"
 )
@@ -80,13 +81,13 @@ func routeFaults(_ testing.TB, d *document) []string {
 // parameters.
 var (
 	intBoundsOf = map[string]strictjson.Bounds{
-		"ttl_ms": defaultTTL, "wait_ms": waitBounds, "lock_delay_ms": lockDelayBounds, "token": anyToken, "reclaim_token": anyToken, "slots": slotsBounds,
+		"ttl_ms": defaultTTL, "wait_ms": decode.WaitBounds, "lock_delay_ms": decode.LockDelayBounds, "token": decode.AnyToken, "reclaim_token": decode.AnyToken, "slots": decode.SlotsBounds,
 		"duration_ms": {Min: 1, Max: uint64(faults.DurationLimit.Milliseconds())}, "delay_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())},
 		"jitter_ms": {Min: 1, Max: uint64(faults.MaxDelay.Milliseconds())}, "percent": {Min: 1, Max: 200}, "for_ms": logLevelBounds, "count": {Min: 1, Max: faults.MaxCount}, "index": {Min: 1, Max: 1<<53 - 1},
-		"limit": {Min: 1, Max: cluster.MaxPage}, "since": anyIndex, "from": anyIndex, "Last-Event-ID": anyIndex, unrenewedHeader: anyIndex,
+		"limit": {Min: 1, Max: cluster.MaxPage}, "since": decode.AnyIndex, "from": decode.AnyIndex, "Last-Event-ID": decode.AnyIndex, decode.UnrenewedHeader: decode.AnyIndex,
 	}
 	// ownBoundsOf has the parameters whose name means something else in other calls.
-	ownBoundsOf  = map[string]map[string]strictjson.Bounds{"GET " + tracePath: {"after": anyIndex, "limit": traceLimit}}
+	ownBoundsOf  = map[string]map[string]strictjson.Bounds{"GET " + tracePath: {"after": decode.AnyIndex, "limit": traceLimit}}
 	textBoundsOf = map[string][2]int{
 		"name": {1, lease.MaxNameLen}, "lease": {1, lease.MaxNameLen}, "prefix": {0, lease.MaxNameLen}, "after": {0, lease.MaxNameLen},
 		"holder": {1, lease.MaxHolderLen}, "request_id": {1, lease.MaxRequestIDLen}, "value": {0, lease.MaxValueLen}, "reason": {1, lease.MaxReasonLen},
@@ -132,13 +133,13 @@ func boundFaults(d *document, where, name string, schema map[string]any) (faults
 		check("minItems", 1)
 		check("maxItems", lease.MaxRenewals)
 		items := d.resolved(s["items"].(map[string]any))
-		return append(faults, bodyFaults(d, where+": renewals", items, renewalFields)...)
+		return append(faults, bodyFaults(d, where+": renewals", items, decode.RenewalFields)...)
 	case name == "calls":
 		check("type", "array")
 		check("minItems", 1)
 		check("maxItems", wire.MaxCalls)
 		items := d.resolved(s["items"].(map[string]any))
-		return append(faults, bodyFaults(d, where+": calls", items, callFields)...)
+		return append(faults, bodyFaults(d, where+": calls", items, decode.CallFields)...)
 	case name == "acquire", name == "renew", name == "release": // the bodies of other calls
 	case name == "consistency":
 		return differ(where+": consistency", texts(s["enum"]), []string{string(cluster.Linearizable), string(cluster.Stale)})
@@ -175,7 +176,7 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 			actual = append(actual, "header Last-Event-ID")
 		}
 		if rt.pattern == renewPath {
-			actual = append(actual, "header "+unrenewedHeader)
+			actual = append(actual, "header "+decode.UnrenewedHeader)
 		}
 		faults = append(faults, differ(keyOf(rt)+": parameters", slices.Collect(maps.Keys(o.parameters)), actual)...)
 		faults = append(faults, differ(keyOf(rt)+": required parameters", o.required, required)...)
@@ -186,7 +187,7 @@ func parameterFaults(_ testing.TB, d *document) (faults []string) {
 	}
 	// What a parameter is worth that is not there.
 	size, _ := new(call).pageSize()
-	from, _ := new(call).integer("from", anyIndex, 0)
+	from, _ := new(call).integer("from", decode.AnyIndex, 0)
 	as, _ := new(call).consistency()
 	for key, want := range map[string]any{"GET /v1/leases query limit": size, "GET /v1/log query from": from, "GET /v1/trace query limit": defaultTraceLimit, "GET /v1/leases/{name} query consistency": as} {
 		call, name, _ := strings.Cut(key, " query ")
@@ -209,22 +210,22 @@ var requestTypes = map[string]struct {
 	"POST /v1/faults":     {faultFields, "FaultRequest", func(b []byte) error { _, err := faults.Parse(b); return err }},
 	"POST /v1/control":    {controlFields, "ControlRequest", func(b []byte) error { _, err := decodeControl(b); return err }},
 	"POST /v1/log-level":  {logLevelFields, "LogLevelRequest", func(b []byte) error { _, err := decodeLogLevel(b); return err }},
-	"POST /v1/acquire":    {acquireFields, "AcquireRequest", func(b []byte) error { _, err := decodeAcquire(b, defaultTTL); return err }},
-	"POST /v1/renew":      {renewFields, "RenewRequest", func(b []byte) error { _, err := decodeRenew(b, defaultTTL); return err }},
-	"POST /v1/renew-many": {renewManyFields, "RenewManyRequest", func(b []byte) error { _, err := decodeRenewMany(b); return err }},
-	"POST /v1/batch": {batchFields, "BatchRequest", func(b []byte) error {
-		calls, err := decodeBatch(b, defaultTTL)
+	"POST /v1/acquire":    {decode.AcquireFields, "AcquireRequest", func(b []byte) error { _, err := decode.Acquire(b, defaultTTL); return err }},
+	"POST /v1/renew":      {decode.RenewFields, "RenewRequest", func(b []byte) error { _, err := decode.Renew(b, defaultTTL); return err }},
+	"POST /v1/renew-many": {decode.RenewManyFields, "RenewManyRequest", func(b []byte) error { _, err := decode.RenewMany(b); return err }},
+	"POST /v1/batch": {decode.BatchFields, "BatchRequest", func(b []byte) error {
+		calls, err := decode.Batch(b, defaultTTL)
 		for _, one := range calls {
-			err = cmp.Or(err, one.err)
+			err = cmp.Or(err, one.Err)
 		}
 		return err
 	}},
-	"POST /v1/release":     {releaseFields, "ReleaseRequest", func(b []byte) error { _, err := decodeRelease(b); return err }},
-	"POST /v1/revoke":      {revokeFields, "RevokeRequest", func(b []byte) error { _, err := decodeRevoke(b); return err }},
+	"POST /v1/release":     {decode.ReleaseFields, "ReleaseRequest", func(b []byte) error { _, err := decode.Release(b); return err }},
+	"POST /v1/revoke":      {decode.RevokeFields, "RevokeRequest", func(b []byte) error { _, err := decode.Revoke(b); return err }},
 	"POST /v1/remove-node": {removeNodeFields, "RemoveNodeRequest", func(b []byte) error { _, err := decodeNodeID(b, removeNodeFields); return err }},
 	"POST /v1/transfer":    {transferFields, "TransferRequest", func(b []byte) error { _, err := decodeNodeID(b, transferFields); return err }},
-	"PUT /v1/registers/{name}": {writeFields, "WriteRequest", func(b []byte) error {
-		_, err := decodeWrite("a", b)
+	"PUT /v1/registers/{name}": {decode.WriteFields, "WriteRequest", func(b []byte) error {
+		_, err := decode.Write("a", b)
 		return err
 	}},
 }

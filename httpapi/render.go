@@ -1,59 +1,27 @@
 package httpapi
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/render"
 	"leasehold/lease"
 )
 
 // This file converts the types of packages cluster and lease into the JSON types of package wire.
+// The conversions that package clienttest also needs are in internal/render.
 
 func grantOf(out cluster.Outcome) wire.Grant {
-	r, g := out.Result, out.Result.Lease.Grant
-	_, slot := lease.SplitSlot(r.Name)
-	return wire.Grant{
-		Name: r.Name, Holder: g.Holder, Token: g.Token,
-		TTLMillis: g.TTL.Milliseconds(), RemainingMillis: remaining(out.Remaining, g.TTL),
-		Value: g.Value, RequestID: g.RequestID, Replayed: r.Replayed,
-		ClusterID: out.ClusterID, Term: r.Entry.Term, Index: r.Entry.Index,
-		Slot: slot, Generation: cmp.Or(g.Generation, g.Token),
-	}
-}
-
-// releaseOf returns the response to a release. It reports the index of the entry that ended the
-// grant, which for a repeated release is earlier than the request's own entry.
-func releaseOf(cmd lease.Release, out cluster.Outcome) wire.Release {
-	return wire.Release{Name: cmd.Name, Token: cmd.Token, Index: endedAt(out.Result), Already: out.Result.Already}
-}
-
-func endedAt(r lease.Result) uint64 {
-	if r.Ended != nil {
-		return r.Ended.Index
-	}
-	return r.Entry.Index
+	return render.Grant(out.Result, out.Remaining, out.ClusterID)
 }
 
 // LeaseOf converts a lease to its JSON form, without the log position of the read.
 func LeaseOf(v cluster.LeaseView) wire.Lease {
-	l := wire.Lease{Name: v.Name, State: string(v.Lease.State()), Last: lastOf(v.Last)}
-	if v.Lease == nil {
-		return l
-	}
-	l.Waiters = v.Lease.Waiters
-	if v.Queue != nil {
+	l := render.Lease(v.Name, v.Lease, v.Last, v.Remaining)
+	if v.Lease != nil && v.Queue != nil {
 		l.Queue = new(queueOf(*v.Queue))
-	}
-	switch v.Lease.State() {
-	case lease.Held:
-		addGrant(&l, v.Lease.Grant, v.Remaining)
-	case lease.Cooling:
-		addCooldown(&l, v.Lease.Cooldown, v.Remaining)
-	case lease.Shared:
-		l.Generation, l.SlotsHeld = v.Lease.Sharing.Generation, v.Lease.Sharing.Held
 	}
 	return l
 }
@@ -64,54 +32,6 @@ func queueOf(waiters []*lease.Waiter) []wire.Waiter {
 		queue[i] = wire.Waiter{Holder: w.Holder, Index: w.Place, Slots: w.Slots}
 	}
 	return queue
-}
-
-func addGrant(l *wire.Lease, g *lease.Grant, left time.Duration) {
-	l.Holder, l.Token, l.RequestID, l.Value = g.Holder, g.Token, g.RequestID, g.Value
-	l.TTLMillis, l.LockDelayMillis, l.Renewals = g.TTL.Milliseconds(), g.LockDelay.Milliseconds(), g.Renewals
-	l.GrantedAt, l.RenewedAt, l.Generation = wallTime(g.GrantedAt), wallTime(g.RenewedAt), g.Generation
-	if left >= 0 {
-		l.RemainingMillis = new(remaining(left, g.TTL))
-	}
-}
-
-func addCooldown(l *wire.Lease, c *lease.Cooldown, left time.Duration) {
-	l.LockDelayMillis, l.CoolingSince = c.Delay.Milliseconds(), c.Since
-	if left >= 0 {
-		l.RemainingMillis = new(min(ceilMillis(left), c.Delay.Milliseconds())) // rounded up, so that a client does not retry too early
-	}
-	if l.Last == nil { // the record of the grant has been dropped to make room for newer records
-		l.Last = &wire.Last{
-			Token: c.Token, Index: c.Since, At: wallTime(c.At),
-			Why: fmt.Sprintf("the grant expired or was revoked at index %d; the details are no longer kept", c.Since),
-		}
-	}
-}
-
-// remaining returns the remaining time of a grant in milliseconds. It rounds down, because a client
-// must never overestimate how long it holds a lease.
-func remaining(d, ttl time.Duration) int64 {
-	return min(max(d, 0), ttl).Milliseconds()
-}
-
-// ceilMillis converts d to milliseconds and rounds up. It is used for times that clients must wait.
-func ceilMillis(d time.Duration) int64 {
-	ms := d.Milliseconds()
-	if time.Duration(ms)*time.Millisecond < d {
-		ms++
-	}
-	return ms
-}
-
-func lastOf(e *lease.Ended) *wire.Last {
-	if e == nil {
-		return nil
-	}
-	reason, by := lease.ReadReason(e.Reason)
-	return &wire.Last{
-		Token: e.Token, Holder: e.Holder, How: string(e.How), Reason: reason, By: by,
-		Index: e.Index, At: wallTime(e.At), Why: e.Why(),
-	}
 }
 
 // staleRead returns the fields that mark a stale read, or nil for a linearizable read.
@@ -186,7 +106,7 @@ func LogOf(page cluster.LogPage) wire.Log {
 }
 
 func logEntryOf(e cluster.LogEntry) wire.LogEntry {
-	w := wire.LogEntry{Index: e.Index, Term: e.Term, At: wallTime(e.At), Kind: e.Kind}
+	w := wire.LogEntry{Index: e.Index, Term: e.Term, At: render.WallTime(e.At), Kind: e.Kind}
 	if e.Members != nil {
 		for _, m := range e.Members {
 			w.Members = append(w.Members, memberOf(m))
@@ -228,15 +148,6 @@ func logEntryOf(e cluster.LogEntry) wire.LogEntry {
 		w.Register, w.Token, w.Lease, w.Value = c.Register, c.Token, c.Lease, &c.Value
 	}
 	return w
-}
-
-// wallTime formats a Unix time in milliseconds. It returns "" for 0, because Raft's own entries may
-// have no timestamp.
-func wallTime(ms int64) string {
-	if ms == 0 {
-		return ""
-	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
 // age converts a duration to milliseconds. It returns nil for a negative duration, which means

@@ -9,6 +9,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/fsm"
+	"leasehold/internal/decode"
 	"leasehold/lease"
 	"leasehold/strictjson"
 )
@@ -93,17 +94,6 @@ func TestServer_RequestID(t *testing.T) {
 	}
 	if len(ids) != 3 || ids[0] == ids[1] || !strings.HasPrefix(ids[0], "r-") || ids[2] != "mine" {
 		t.Errorf("request ids are %q", ids)
-	}
-}
-
-// Remaining time is rounded down and stays within 0 and the TTL.
-func TestRemaining(t *testing.T) {
-	for d, want := range map[time.Duration]int64{
-		-time.Second: 0, 0: 0, time.Microsecond: 0, 1999 * time.Microsecond: 1, time.Second: 1000, time.Second + 1: 1000, time.Hour: 1000,
-	} {
-		if got := remaining(d, time.Second); got != want {
-			t.Errorf("remaining(%v) is %d, want %d", d, got, want)
-		}
 	}
 }
 
@@ -271,7 +261,7 @@ func TestConfig_Validate(t *testing.T) {
 	}
 	// Bounds that are no whole milliseconds are rounded inwards.
 	want := strictjson.Bounds{What: "a whole number of milliseconds", Min: 2, Max: 3}
-	if got := millisBounds(1500*time.Microsecond, 3999*time.Microsecond); got != want {
+	if got := decode.MillisBounds(1500*time.Microsecond, 3999*time.Microsecond); got != want {
 		t.Errorf("bounds are %v, want %v", got, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
 	"leasehold/strictjson"
 )
 
@@ -25,7 +26,7 @@ func (s *Server) setUpTrace(trace *cluster.Trace) {
 
 // readTrace handles GET /v1/trace. It is never redirected, because each node has its own trace.
 func (s *Server) readTrace(c *call) (response, error) {
-	after, err := c.integer("after", anyIndex, 0)
+	after, err := c.integer("after", decode.AnyIndex, 0)
 	if err != nil {
 		return response{}, err
 	}

@@ -64,8 +64,8 @@
 //   - TTLs have the default bounds, 100 ms to 24 h. The numbers of leases, waiters and registers
 //     have no limits.
 //   - Error messages omit the advice that a real server appends.
-//   - The server expects the requests of package client, and is more tolerant of other requests
-//     than a real server.
+//   - The server expects the requests of package client. It checks bodies as a real server does,
+//     but is more tolerant of unknown query parameters and misplaced headers.
 //
 // # Reading the code
 //

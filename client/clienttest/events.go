@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/render"
 	"leasehold/lease"
 )
 
@@ -117,7 +118,7 @@ func (s *eventStream) fetch() <-chan struct{} {
 		var matching []wire.Event
 		for _, ev := range entry {
 			if ev.Kind == lease.KindLeader || strings.HasPrefix(ev.Name, s.prefix) {
-				matching = append(matching, eventOf(ev))
+				matching = append(matching, render.Event(ev, refusals[ev.Cause].code))
 			}
 		}
 		for i, ev := range matching {

@@ -9,13 +9,18 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
 	"leasehold/lease"
 )
 
 // maxBody is the largest request body that a real server accepts, in bytes.
 const maxBody = 64 << 10
+
+// A real server accepts these TTLs by default.
+var ttlBounds = decode.MillisBounds(100*time.Millisecond, 24*time.Hour)
 
 // errDisconnected ends a request that gets no response, because its context has ended.
 var errDisconnected = errors.New("the connection is closed")
@@ -38,13 +43,13 @@ type call struct {
 // routes are the endpoints that the server has. A handler runs with the node's mutex held, and
 // returns a body to encode as JSON, or an *eventStream.
 var routes = map[string]func(*node, call) (any, error){
-	"POST /v1/acquire":    withBody((*node).acquire),
-	"POST /v1/renew":      withBody((*node).renew),
-	"POST /v1/renew-many": withBody((*node).renewMany),
-	"POST /v1/release":    withBody((*node).release),
-	"POST /v1/batch":      withBody((*node).batch),
-	"POST /v1/revoke":     withBody((*node).revoke),
-	"PUT /v1/registers/":  withBody((*node).putRegister),
+	"POST /v1/acquire":    withBody((*node).acquire, func(c call) (lease.Acquire, error) { return decode.Acquire(c.body, ttlBounds) }),
+	"POST /v1/renew":      withBody((*node).renew, func(c call) (lease.Renew, error) { return decode.Renew(c.body, ttlBounds) }),
+	"POST /v1/renew-many": withBody((*node).renewMany, func(c call) (lease.RenewMany, error) { return decode.RenewMany(c.body) }),
+	"POST /v1/release":    withBody((*node).release, func(c call) (lease.Release, error) { return decode.Release(c.body) }),
+	"POST /v1/batch":      withBody((*node).batch, func(c call) ([]decode.Call, error) { return decode.Batch(c.body, ttlBounds) }),
+	"POST /v1/revoke":     withBody((*node).revoke, func(c call) (lease.Revoke, error) { return decode.Revoke(c.body) }),
+	"PUT /v1/registers/":  withBody((*node).putRegister, func(c call) (lease.Write, error) { return decode.Write(c.name, c.body) }),
 	"GET /v1/registers/":  (*node).getRegister,
 	"GET /v1/leases/":     (*node).getLease,
 	"GET /v1/leases":      (*node).listLeases,
@@ -55,16 +60,14 @@ var routes = map[string]func(*node, call) (any, error){
 }
 
 // withBody adapts a handler that takes the decoded body of its request.
-func withBody[Body any](handle func(*node, call, Body) (any, error)) func(*node, call) (any, error) {
+func withBody[Body any](handle func(*node, call, Body) (any, error), read func(call) (Body, error)) func(*node, call) (any, error) {
 	return func(n *node, c call) (any, error) {
 		if len(c.body) > maxBody {
 			return nil, newProblem(http.StatusRequestEntityTooLarge, "body_too_large", "the body is too large: the limit is %d bytes", maxBody)
 		}
-		var body Body
-		d := json.NewDecoder(bytes.NewReader(c.body))
-		d.DisallowUnknownFields()
-		if err := d.Decode(&body); err != nil {
-			return nil, &lease.FieldError{Field: "body", Detail: "is invalid: " + err.Error()}
+		body, err := read(c)
+		if err != nil {
+			return nil, err
 		}
 		return handle(n, c, body)
 	}

@@ -2,12 +2,13 @@ package clienttest
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"strings"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
+	"leasehold/internal/render"
 	"leasehold/lease"
 	"leasehold/strictjson"
 )
@@ -96,16 +97,8 @@ func (n *node) getRegister(c call) (any, error) {
 	if err := cmp.Or(lease.CheckName(c.name), err); err != nil {
 		return nil, err
 	}
-	reg := cmp.Or(n.table.Register(c.name), new(lease.Register))
-	body := wire.Register{
-		Name: c.name, Value: reg.Value, HighestToken: reg.HighestToken, Accepted: reg.Accepted, Refused: reg.Refused,
-		Writes: []wire.RegisterWrite{}, ClusterID: clusterID, Term: term, Index: n.index(), StaleRead: stale,
-	}
-	for _, w := range reg.Writes {
-		body.Writes = append(body.Writes, wire.RegisterWrite{
-			Index: w.Index, Token: w.Token, Lease: w.Lease, Verdict: string(w.Verdict), At: wallTime(w.At),
-		})
-	}
+	body := render.Register(c.name, n.table.Register(c.name))
+	body.ClusterID, body.Term, body.Index, body.StaleRead = clusterID, term, n.index(), stale
 	return body, nil
 }
 
@@ -134,11 +127,7 @@ func (n *node) staleRead(c call) (*wire.StaleRead, error) {
 
 // prefix returns a query parameter that is empty or the start of a name.
 func (c call) prefix(param string) (string, error) {
-	text := c.URL.Query().Get(param)
-	if bad, ok := errors.AsType[*lease.FieldError](lease.CheckPrefix(text)); ok {
-		return "", invalid(param, "%s", bad.Detail)
-	}
-	return text, nil
+	return decode.Prefix(param, c.URL.Query().Get(param))
 }
 
 // number returns a numeric query parameter, or fallback if the parameter is absent.
@@ -147,12 +136,7 @@ func (c call) number(param string, least, most, fallback uint64) (uint64, error)
 	if text == "" {
 		return fallback, nil
 	}
-	bounds := strictjson.Bounds{What: "a whole number", Min: least, Max: most}
-	value, ok := bounds.Parse(text)
-	if !ok {
-		return 0, invalid(param, "must be %v, not %q", bounds, text)
-	}
-	return value, nil
+	return decode.Integer(param, text, strictjson.Bounds{What: "a whole number", Min: least, Max: most})
 }
 
 func (n *node) watch(c call) (any, error) {

@@ -3,28 +3,16 @@ package clienttest
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
-	"fmt"
-	"math"
 	"net/http"
-	"strconv"
-	"time"
 
 	"leasehold/httpapi/wire"
+	"leasehold/internal/decode"
+	"leasehold/internal/render"
 	"leasehold/lease"
 )
 
-// A real server accepts these TTLs by default.
-const minTTL, maxTTL = 100 * time.Millisecond, 24 * time.Hour
-
-// unrenewedHeader makes a renewal fail if the grant was renewed after the index in the header.
-const unrenewedHeader = "X-Leasehold-Unrenewed-Since"
-
-func (n *node) acquire(c call, a wire.AcquireRequest) (any, error) {
-	cmd, err := acquireCommand(a)
-	if err != nil {
-		return nil, err
-	}
+func (n *node) acquire(c call, cmd lease.Acquire) (any, error) {
+	cmd.RequestID = cmp.Or(cmd.RequestID, "r-"+rand.Text())
 	grant, err := n.applyAcquire(c, cmd)
 	return grant, withRequestID(err, cmd.RequestID)
 }
@@ -53,21 +41,6 @@ func (n *node) applyAcquire(c call, cmd lease.Acquire) (any, error) {
 	return n.awaitTurn(c.Context(), c.from, r.Waiter, cmd.Wait)
 }
 
-// acquireCommand checks the fields of an acquire in the order in which the client sends them.
-func acquireCommand(a wire.AcquireRequest) (lease.Acquire, error) {
-	cmd := lease.Acquire{
-		Name: a.Name, Holder: a.Holder, RequestID: cmp.Or(a.RequestID, "r-"+rand.Text()), Value: a.Value,
-		TTL: millis(a.TTLMillis), Wait: millis(a.WaitMillis), LockDelay: millis(a.LockDelayMillis),
-		Reclaim: a.Reclaim, ReclaimToken: a.ReclaimToken, Slots: a.Slots,
-	}
-	return cmd, cmp.Or(
-		lease.CheckName(a.Name), lease.CheckHolder(a.Holder), checkMillis("ttl_ms", a.TTLMillis, minTTL, maxTTL),
-		lease.CheckRequestID(cmd.RequestID), lease.CheckValue(a.Value),
-		checkMillis("wait_ms", a.WaitMillis, 0, lease.MaxWait),
-		checkMillis("lock_delay_ms", a.LockDelayMillis, 0, lease.MaxLockDelay),
-	)
-}
-
 // withRequestID adds the request ID of an acquire to its error, if there is an error.
 func withRequestID(err error, id string) error {
 	if err == nil {
@@ -78,98 +51,58 @@ func withRequestID(err error, id string) error {
 	return &problem{p}
 }
 
-func (n *node) renew(c call, r wire.RenewRequest) (any, error) {
-	err := cmp.Or(lease.CheckNameOrSlot(r.Name), lease.CheckHolder(r.Holder), checkToken(r.Token))
-	if r.TTLMillis != 0 {
-		err = cmp.Or(err, checkMillis("ttl_ms", r.TTLMillis, minTTL, maxTTL))
-	}
-	if r.Value != nil {
-		err = cmp.Or(err, lease.CheckValue(*r.Value))
-	}
+func (n *node) renew(c call, cmd lease.Renew) (any, error) {
+	since, err := decode.UnrenewedSince(c.Header)
 	if err != nil {
 		return nil, err
 	}
-	if header := c.Header.Get(unrenewedHeader); header != "" {
-		since, err := strconv.ParseUint(header, 10, 64)
-		if err != nil {
-			return nil, invalid(unrenewedHeader, "must be an index, not %q", header)
-		}
-		if g := n.table.Get(r.Name).Live(r.Token); g != nil && g.Renewal > since {
-			p := newProblem(http.StatusPreconditionFailed, "renewed", "the grant was renewed at index %d, after %d", g.Renewal, since)
-			p.Index = g.Renewal
-			return nil, p
-		}
+	if g := n.table.Get(cmd.Name).Live(cmd.Token); since != nil && g != nil && g.Renewal > *since {
+		p := newProblem(http.StatusPreconditionFailed, "renewed", "the grant was renewed at index %d, after %d", g.Renewal, *since)
+		p.Index = g.Renewal
+		return nil, p
 	}
-	return n.grantOrRefusal(n.apply(lease.Renew{Name: r.Name, Holder: r.Holder, Token: r.Token, TTL: millis(r.TTLMillis), Value: r.Value}))
+	return n.grantOrRefusal(n.apply(cmd))
 }
 
-func (n *node) renewMany(_ call, many wire.RenewManyRequest) (any, error) {
-	if err := cmp.Or(lease.CheckHolder(many.Holder), checkCount("renewals", len(many.Renewals), lease.MaxRenewals)); err != nil {
-		return nil, err
-	}
-	cmd := lease.RenewMany{Holder: many.Holder}
-	seen := make(map[string]bool)
-	for i, r := range many.Renewals {
-		err := lease.CheckNameOrSlot(r.Name)
-		if seen[r.Name] {
-			err = invalid("name", "%s is given twice", r.Name)
-		}
-		if bad, ok := errors.AsType[*lease.FieldError](cmp.Or(err, checkToken(r.Token))); ok {
-			return nil, invalid(fmt.Sprintf("renewals[%d].%s", i, bad.Field), "%s", bad.Detail)
-		}
-		seen[r.Name] = true
-		cmd.Renewals = append(cmd.Renewals, lease.Renewal(r))
-	}
+func (n *node) renewMany(_ call, cmd lease.RenewMany) (any, error) {
 	all := n.apply(cmd)
 	body := wire.RenewMany{Term: term, Index: all.Entry.Index}
 	for i, r := range all.Each {
-		one := wire.RenewResult{Name: r.Name, Token: cmd.Renewals[i].Token, Renewed: r.Err == nil}
-		if r.Err == nil {
-			one.TTLMillis, one.RemainingMillis = r.Lease.Grant.TTL.Milliseconds(), n.remaining(r.Name).Milliseconds()
+		if r.Err != nil {
+			body.Results = append(body.Results, render.RefusedRenewal(cmd.Renewals[i], n.refusal(r).Problem))
 		} else {
-			p := n.refusal(r)
-			one.Code, one.Detail, one.How, one.Index = p.Code, p.Detail, p.How, p.Index
+			body.Results = append(body.Results, render.Renewal(cmd.Renewals[i], r, n.remaining(r.Name)))
 		}
-		body.Results = append(body.Results, one)
 	}
 	return body, nil
 }
 
-func (n *node) release(_ call, release wire.ReleaseRequest) (any, error) {
-	if err := cmp.Or(lease.CheckNameOrSlot(release.Name), lease.CheckHolder(release.Holder), checkToken(release.Token)); err != nil {
-		return nil, err
-	}
-	r := n.apply(lease.Release(release))
+func (n *node) release(_ call, cmd lease.Release) (any, error) {
+	r := n.apply(cmd)
 	if r.Err != nil {
 		return nil, n.refusal(r)
 	}
-	return wire.Release{Name: r.Name, Token: release.Token, Index: r.Ended.Index, Already: r.Already}, nil
+	return render.Release(cmd, r), nil
 }
 
-func (n *node) revoke(_ call, revoke wire.RevokeRequest) (any, error) {
-	if err := cmp.Or(lease.CheckNameOrSlot(revoke.Name), checkToken(revoke.Token), lease.CheckReason(revoke.Reason)); err != nil {
-		return nil, err
-	}
-	r := n.apply(lease.Revoke{Name: revoke.Name, Token: revoke.Token, Reason: revoke.Reason})
+func (n *node) revoke(_ call, cmd lease.Revoke) (any, error) {
+	r := n.apply(cmd)
 	if r.Err != nil {
 		return nil, n.refusal(r)
 	}
-	return wire.Revoke{Name: r.Name, Token: revoke.Token, Index: r.Ended.Index, Already: r.Already}, nil
+	return render.Revoke(cmd, r), nil
 }
 
-func (n *node) batch(c call, batch wire.BatchRequest) (any, error) {
-	if err := checkCount("calls", len(batch.Calls), wire.MaxCalls); err != nil {
-		return nil, err
-	}
-	results := make([]wire.BatchResult, len(batch.Calls))
-	for i, item := range batch.Calls {
+func (n *node) batch(c call, calls []decode.Call) (any, error) {
+	results := make([]wire.BatchResult, len(calls))
+	for i, item := range calls {
 		body, err := n.batchCall(c, item)
 		switch {
 		case err != nil:
 			results[i].Problem = new(problemOf(err))
-		case item.Acquire != nil:
+		case item.Kind == "acquire":
 			results[i].Acquire = new(body.(wire.Grant))
-		case item.Renew != nil:
+		case item.Kind == "renew":
 			results[i].Renew = new(body.(wire.Grant))
 		default:
 			results[i].Release = new(body.(wire.Release))
@@ -178,35 +111,25 @@ func (n *node) batch(c call, batch wire.BatchRequest) (any, error) {
 	return wire.Batch{Results: results}, nil
 }
 
-func (n *node) batchCall(c call, item wire.BatchCall) (any, error) {
-	switch {
-	case item.Acquire != nil:
-		cmd, err := acquireCommand(*item.Acquire)
-		if err != nil {
-			return nil, err
-		}
-		if cmd.Wait > 0 {
-			return nil, invalid("wait_ms", "must be 0 in a batch")
-		}
+func (n *node) batchCall(c call, item decode.Call) (any, error) {
+	if item.Err != nil {
+		return nil, item.Err
+	}
+	switch cmd := item.Command.(type) {
+	case lease.Acquire:
 		if n.table.Waiting(cmd.Name, cmd.Holder, cmd.RequestID) != nil {
 			n.apply(cmd) // changes nothing, but takes an index as on a real server
 			return nil, withRequestID(newProblem(http.StatusGatewayTimeout, "outcome_unknown",
 				"the request may or may not be applied: an earlier attempt of this request is still waiting in the queue"), cmd.RequestID)
 		}
-		return n.acquire(c, *item.Acquire)
-	case item.Renew != nil:
-		return n.renew(c, *item.Renew)
-	case item.Release != nil:
-		return n.release(c, *item.Release)
+		return n.acquire(c, cmd)
+	case lease.Renew:
+		return n.renew(c, cmd)
 	}
-	return nil, invalid("body", "has no call")
+	return n.release(c, item.Command.(lease.Release))
 }
 
-func (n *node) putRegister(c call, write wire.WriteRequest) (any, error) {
-	cmd := lease.Write{Register: c.name, Value: write.Value, Token: write.Token, Lease: write.Lease}
-	if err := cmd.Check(); err != nil {
-		return nil, err
-	}
+func (n *node) putRegister(_ call, cmd lease.Write) (any, error) {
 	if cmd.Lease == "" && cmd.Token > n.index() {
 		return nil, invalid("token", "is %d, but no grant has such a token: a token is a log index, and the log ends at index %d", cmd.Token, n.index())
 	}
@@ -217,36 +140,5 @@ func (n *node) putRegister(c call, write wire.WriteRequest) (any, error) {
 	if r.Err != nil {
 		return nil, n.refusal(r)
 	}
-	reg := r.Register
-	return wire.Write{
-		Name: reg.Name, Value: reg.Value, Index: r.Entry.Index, Token: cmd.Token, Lease: cmd.Lease,
-		Fenced: cmd.Token != 0, Verdict: string(lease.Accepted), HighestToken: reg.HighestToken,
-		Accepted: reg.Accepted, Refused: reg.Refused, ClusterID: clusterID, Term: term,
-	}, nil
-}
-
-func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
-
-func checkMillis(field string, ms int64, least, most time.Duration) error {
-	if ms < least.Milliseconds() || ms > most.Milliseconds() {
-		return invalid(field, "must be a whole number of milliseconds from %d to %d, not %d", least.Milliseconds(), most.Milliseconds(), ms)
-	}
-	return nil
-}
-
-func checkToken(token uint64) error {
-	if token == 0 {
-		return invalid("token", "must be a whole number from 1 to %d, not 0", uint64(math.MaxUint64))
-	}
-	return nil
-}
-
-func checkCount(field string, count, most int) error {
-	switch {
-	case count == 0:
-		return invalid(field, "is empty; it must have 1 to %d objects", most)
-	case count > most:
-		return invalid(field, "has more than %d objects", most)
-	}
-	return nil
+	return render.Write(cmd, r, clusterID), nil
 }

@@ -20,7 +20,7 @@ import (
 var arrows = map[string][]string{
 	"main":         {"cli"},
 	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
-	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "cluster", "keys", "web"},
+	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "internal/decode", "cluster", "keys", "web"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
@@ -32,7 +32,11 @@ var arrows = map[string][]string{
 	"client":       {"httpapi/wire", "lease", "strictjson"},
 
 	// The in-memory server for the tests of programs that use the client.
-	"client/clienttest": {"client"},
+	"client/clienttest": {"client", "internal/decode"},
+
+	// What httpapi shares with clienttest. These packages must not lead to Raft.
+	"internal/decode": {"internal/render", "strictjson"},
+	"internal/render": {"httpapi/wire", "lease"},
 
 	// Tests of the client against real nodes. The package contains nothing else.
 	"client/internal/integration": {},
