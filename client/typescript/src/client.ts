@@ -162,7 +162,7 @@ export class Client implements AsyncDisposable {
 
   /**
    * Yields every event once and in order. The loop continues through outages, and throws
-   * `Compacted` if the next events are no longer kept.
+   * `Compacted` if the next events are no longer kept. Leaving the loop closes the connection.
    */
   watch(options: types.WatchOptions = {}): AsyncIterableIterator<types.LeaseEvent> {
     config.checkOptions(options, "prefix since signal");
@@ -177,6 +177,7 @@ export class Client implements AsyncDisposable {
    * Ends all calls and releases all leases, within `timeoutMs`. Work that runs under `withLease`,
    * `elect` or `await using` loses its lease, which is released when the work has ended. If that
    * takes too long, the lease expires instead. The work itself must therefore not wait for `close`.
+   * Pending and later calls reject with the code `closed`.
    */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());

@@ -40,7 +40,10 @@ export interface CallOptions {
 export interface AcquireOptions extends CallOptions {
   /** How long the grant lasts if this process stops renewing it. The default is 10 s. */
   ttlMs?: number | undefined;
-  /** How long to wait in the queue, or `Infinity`. The default is 0, except in `elect`. */
+  /**
+   * How long to wait in the queue. With `Infinity`, the call also keeps trying during an outage or
+   * while the queue is full. The default is 0, but `Infinity` in `elect`.
+   */
   waitMs?: number | undefined;
   /** A text of at most 4,096 bytes that is published with the lease. */
   value?: string | undefined;

@@ -39,7 +39,10 @@ class AcquireOptions(TypedDict, total=False):
     lock_delay: Duration
     """How long nobody gets the lease after this grant has expired or was revoked."""
     reclaim: bool
-    """Replace a live grant of the same holder. This is for a restarted process with a fixed `holder`."""
+    """Replace a live grant of the same holder. This is for a restarted process with a fixed `holder`.
+
+    Each call reclaims at most once, so `elect` does not reclaim again in later rounds.
+    """
     slots: int
     """Acquire one of this many slots, so that up to this many clients hold the lease at a time.
 
