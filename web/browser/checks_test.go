@@ -127,10 +127,28 @@ func (p *page) checkAccessibility(state string) {
 	}
 }
 
-// checkWidth reports an error if the page scrolls horizontally.
+// checkDialog reports the parts of an open dialog that extend into its padding or beyond the window.
+// Every click calls it, so it covers each dialog that a test uses.
+func (p *page) checkDialog() {
+	p.t.Helper()
+	// The evaluation fails while the browser follows a link, and then no dialog is open.
+	outside, _ := evaluate[[]string](p, `[...document.querySelectorAll('dialog:modal form')].flatMap((form) => {
+	  const { left, right } = form.getBoundingClientRect();
+	  return [...form.querySelectorAll(':is(h2, p, code, input, .btn, .pick-text)')].filter((e) => {
+	    const box = e.getBoundingClientRect();
+	    return box.left < Math.max(0, left) - 1 || box.right > Math.min(innerWidth, right) + 1;
+	  }).map((e) => e.textContent || e.name);
+	})`)
+	if len(outside) > 0 {
+		p.t.Errorf("these parts of a dialog do not fit into it: %.80q", outside)
+	}
+}
+
+// checkWidth reports an error if the page or a dialog is too wide.
 func (p *page) checkWidth(state string) {
 	p.t.Helper()
 	p.waitForFrame()
+	p.checkDialog()
 	if excess := eval[int](p, "document.documentElement.scrollWidth - document.documentElement.clientWidth"); excess > 0 {
 		outside := eval[[]string](p, `[...document.body.querySelectorAll('*')].filter((e) => e.getBoundingClientRect().right > innerWidth)
 		  .slice(0, 5).map((e) => e.cloneNode().outerHTML)`)

@@ -274,6 +274,7 @@ func (p *page) clickElement(description, expression string) {
 		if err != nil {
 			return fmt.Errorf("click %q: %w", description, err)
 		}
+		p.checkDialog()
 		p.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, point[0], point[1]), chromedp.MouseClickXY(point[0], point[1]))
 		// The evaluation fails if the click has followed a link to another page.
 		if missed, _ := evaluate[bool](p, "removeEventListener('click', window.clickGuard, true), window.clickMissed === true"); missed {
