@@ -57,9 +57,16 @@ func (s *student) shifted(text string) string {
 	})
 }
 
-// step makes a prediction, compares everything that the page then states with the nodes, and continues.
-// The guide must contain the wanted texts.
+// step calls predict, and continues.
 func (s *student) step(name, choice string, want ...string) {
+	s.t.Helper()
+	s.predict(name, choice, want...)
+	s.clickOn(".guide .main")
+}
+
+// predict makes a prediction, and compares everything that the page then states with the nodes.
+// The guide must contain the wanted texts.
+func (s *student) predict(name, choice string, want ...string) {
 	s.t.Helper()
 	s.waitForText(".guide .aside", "After your prediction")
 	s.linger()
@@ -84,7 +91,6 @@ func (s *student) step(name, choice string, want ...string) {
 	}
 	s.checkGuideFits(name)
 	s.checkLogs(s.c, name+"-result")
-	s.clickOn(".guide .main")
 }
 
 // checkGuideFits reports a guide that pushes the other cards out of the window.
@@ -187,22 +193,24 @@ func TestFigure8Scenario_PlaysBothEndings(t *testing.T) {
 	s.submitDialog("Switch to manual mode", nil)
 	s.begin()
 	s.waitForText(".guide .aside", s.shifted("scripts/cluster.sh limit n1 #3 n3,n4,n5"))
-	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "Entry #4 of term @2")
+	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "n1 and n2 store entry #4 of term @2")
 	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
-	s.step("figure-8-3", "No", "n3 and n4 refused n1 in term @3: each has already voted for n5")
-	s.step("figure-8-4", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4")
+	s.step("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4", "commit index of n1 is 0")
+	if status, err := c.nodes[0].status(); err != nil || status.CommitIndex != 0 {
+		t.Errorf("the restarted n1 has the commit index %d, error %v; the guide says 0", status.CommitIndex, err)
+	}
 	s.waitForText(".options", "(d)")
 	s.saveThemes("figure-8-fork")
 	s.click("(d)")
-	s.step("figure-8-5d", "Yes", "n5 leads term @5")
-	s.step("figure-8-6d", "It is overwritten", "n1, n2, n3, n4 and n5 store entry #4 of term @3")
-	s.step("figure-8-7d", "Yes", "bob holds demo/db with token #8")
+	s.step("figure-8-4d", "Yes", "n5 leads term @5")
+	s.step("figure-8-5d", "It is overwritten", "n1, n2, n3, n4 and n5 store entry #4 of term @3")
+	s.predict("figure-8-6d", "Yes", "bob holds demo/db with token #8")
 
 	s.click("Play the other ending")
 	s.term, s.index = s.term+4, s.index+8 // n1 has won another term, and bob's lease has been released
-	s.step("figure-8-5e", "The no-op and", "n1, n2 and n3 have committed entry #5")
-	s.step("figure-8-6e", "No", "n2 and n3 refused n5 in term @5: each has a more recent log")
-	s.step("figure-8-7e", "No", "bob was told 409 held", "alice holds demo/db with token #4")
+	s.step("figure-8-4e", "The no-op and", "n1, n2 and n3 have committed entry #5")
+	s.step("figure-8-5e", "No", "n2 and n3 refused n5 in term @5: each has a more recent log")
+	s.step("figure-8-6e", "No", "bob was told 409 held", "alice holds demo/db with token #4")
 	s.submitDialog("Switch to automatic mode", nil)
 	s.waitForText("header .mode", "Automatic")
 	checkHealthy(t, c, s.page)
@@ -221,6 +229,10 @@ func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
 	s.begin()
 	s.step("split-vote-1", "It steps down", "n1 voted for n2 in term @3")
 	s.step("split-vote-2", "Both in term @3", "n2, n3 and n5 are candidates in term @3")
+	s.waitForText(".guide h2", "Who wins")
+	if note := s.texts(".logs .foot")[0]; strings.Contains(note, "leader") {
+		t.Errorf("the footnote %q gives away the answer", note)
+	}
 	s.step("split-vote-3", "Nobody", "n4 refused n2 in term @3: it has already voted for n3")
 	s.step("split-vote-4", "Yes, in term @4", "n3 leads term @4")
 	s.stay()

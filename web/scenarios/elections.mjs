@@ -6,7 +6,7 @@ export const splitVote = scripted({
   name: 'Split vote',
   icon: 'unequal',
   teaser: '§5.2',
-  pitch: 'Three candidates share the votes, and a term ends without a leader.',
+  pitch: 'Three candidates compete.',
   steps: [{
     ask: ['What does the leader n1 do when n2 asks for its vote?', 'Cuts divide the nodes into three groups, so that vote requests between the groups are late. Then n2 times out. It can reach only n1.'],
     choices: ['It refuses, and stays the leader', '*It steps down, and votes for n2'],
@@ -38,7 +38,7 @@ export const staleCandidate = scripted({
   name: 'Stale candidate',
   icon: 'timer',
   teaser: '§5.4.1',
-  pitch: 'A node with an outdated log cannot win, but it deposes the leader.',
+  pitch: 'An outdated node starts an election.',
   steps: [{
     ask: ['Does alice get the lease?', 'n5 is cut off from all other nodes. Then alice asks the leader n1 for the lease demo/db.'],
     choices: ['*Yes', 'Only when n5 is back'],

@@ -27,7 +27,7 @@ import { sleep } from '../net/api.mjs';
  * @typedef {{title: string, lines: string[], code?: boolean, current?: number}} Aside
  */
 
-/** @typedef {Partial<Pick<Run, 'choices' | 'prediction' | 'aside'>>} Extras */
+/** @typedef {Partial<Pick<Run, 'alternative' | 'choices' | 'prediction' | 'aside'>>} Extras */
 
 /** Ends a scenario with a message for the user. */
 export class ScenarioError extends Error {}
@@ -50,6 +50,9 @@ export class Run {
 
   /** The label of the button that continues, or '' while the scenario is working. */
   action = '';
+
+  /** The label of a second button beside it, or ''. Its position is 1. */
+  alternative = '';
 
   /** @type {string[]} The labels of the buttons that continue instead, if the step asks a question. */
   choices = [];
@@ -102,7 +105,7 @@ export class Run {
    */
   async show(step, title, text, action = 'Next', extras = {}) {
     this.working(step, title, text, extras);
-    Object.assign(this, { action, choices: extras.choices ?? [] });
+    Object.assign(this, { action, alternative: extras.alternative ?? '', choices: extras.choices ?? [] });
     /** @type {number} */
     const choice = await new Promise((resolve) => { this.#proceed = resolve; });
     this.signal.throwIfAborted();

@@ -22,7 +22,7 @@ import { releaseLeases, Stage } from './stage.mjs';
  * @typedef {object} Step
  * @property {[question: string, situation: string]} ask
  * @property {string[]} choices The right choice begins with an asterisk.
- * @property {string[]} commands See Stage.perform.
+ * @property {string[]} commands See Stage.perform. Commands that are joined by "; " share a line on the screen.
  * @property {string[]} facts See facts.mjs. They must hold together, and imply everything that the next step relies on.
  * @property {[outcome: string, explanation: string]} tell
  */
@@ -30,7 +30,7 @@ import { releaseLeases, Stage } from './stage.mjs';
 /**
  * @typedef {object} Script
  * @property {Step[]} steps
- * @property {{name: string, steps: Step[]}[]} [endings] The user chooses one after the steps. All have the same length.
+ * @property {{name: string, steps: Step[]}[]} [endings] The user chooses one of two after the steps. Both have the same length.
  * @property {[question: string, situation: string]} [fork] Introduces the endings.
  * @property {boolean} [anySize] Whether three voters are enough. Otherwise the script needs exactly five nodes.
  */
@@ -100,17 +100,15 @@ class Performance {
   async play({ steps, endings = [], fork = ['', ''] }) {
     const { app, run } = this;
     await this.#prepare();
-    await this.#playSteps(steps, 1, endings.length > 0 ? 'Next' : 'Finish');
+    await this.#playSteps(steps, 1, [endings.length > 0 ? 'Next' : 'Finish']);
     if (endings.length > 0) {
       const [question, situation] = fork.map(this.#translate);
       const first = endings[await this.#ask(steps.length, question, situation, endings.map(({ name }) => this.#translate(name)))];
-      await this.#playSteps(first.steps, steps.length + 1, 'Next');
-      for (const other of endings.filter((ending) => ending !== first)) {
-        const text = 'The scenario can repeat the first steps without questions, and then play the other ending.';
-        if (await this.#ask(run.step, 'Do you want to see the other ending?', text, ['Play the other ending', 'Finish']) > 0) break;
+      const other = endings.find((ending) => ending !== first);
+      if (await this.#playSteps(first.steps, steps.length + 1, ['Finish', 'Play the other ending']) > 0 && other) {
         await this.#prepare();
         for (const [i, step] of steps.entries()) await this.#act(step, i + 1, 'Repeating the first steps');
-        await this.#playSteps(other.steps, steps.length + 1, 'Finish');
+        await this.#playSteps(other.steps, steps.length + 1, ['Finish']);
       }
     }
     // If the user leaves earlier, the cluster stays as it is, so that the user can continue by hand.
@@ -146,12 +144,14 @@ class Performance {
   }
 
   /**
+   * Plays steps, and returns the position of the button with which the user has left the last step.
    * @param {Step[]} steps
    * @param {number} first The number of the first step.
-   * @param {string} lastAction
+   * @param {string[]} lastActions
    */
-  async #playSteps(steps, first, lastAction) {
+  async #playSteps(steps, first, lastActions) {
     const { app, run } = this;
+    let pressed = 0;
     for (const [i, step] of steps.entries()) {
       const [question, situation] = step.ask.map(this.#translate);
       const choices = step.choices.map((choice) => this.#translate(choice.replace('*', '')));
@@ -160,8 +160,10 @@ class Performance {
       const [outcome, explanation] = step.tell.map(this.#translate);
       const prediction = { text: choices[choice], right: step.choices[choice].startsWith('*') };
       app.focus('.guide .main');
-      await run.show(first + i, outcome, explanation, i === steps.length - 1 ? lastAction : 'Next', { prediction, aside: { title: 'What the nodes report', lines } });
+      const [action, alternative] = i === steps.length - 1 ? lastActions : ['Next'];
+      pressed = await run.show(first + i, outcome, explanation, action, { alternative, prediction, aside: { title: 'What the nodes report', lines } });
     }
+    return pressed;
   }
 
   /**
@@ -182,7 +184,8 @@ class Performance {
    * @param {number} [current]
    */
   #commands({ commands }, title, current) {
-    return { title, lines: commands.map((line) => this.stage.commandFor(this.#translate(line))), code: true, current };
+    const lines = commands.map((line) => this.#translate(line).split('; ').map((command) => this.stage.commandFor(command)).join('; '));
+    return { title, lines, code: true, current };
   }
 
   /**
@@ -208,7 +211,7 @@ class Performance {
     const told = [];
     for (const [i, line] of step.commands.entries()) {
       working(i);
-      told.push(await stage.perform(this.#translate(line)) ?? []);
+      for (const command of this.#translate(line).split('; ')) told.push(await stage.perform(command) ?? []);
     }
     const seen = await run.until('the result of the step. Stop other clients of the cluster, and start it again', () => {
       const cluster = app.current();

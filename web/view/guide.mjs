@@ -24,12 +24,12 @@ async function start(app, scenario) {
   const { name, manual } = scenario;
   const obstacle = scenario.obstacle(app);
   if (obstacle) return showDialog({ title: name, body: h('p', null, obstacle) });
-  const reason = `“${name}” needs ${manual ? 'manual mode, in which no election starts by itself, so that you can take your time' : 'election timers that fire by themselves'}.`;
+  const reason = `“${name}” needs ${manual ? 'manual mode, in which no election starts by itself' : 'election timers that fire by themselves'}.`;
   if (manual !== undefined && manual !== app.cluster.manual && !await offerMode(app, manual, reason)) return;
   app.focus('.guide .main');
   await startScenario(app, scenario);
   if (!manual || !app.current().manual) return;
-  const stay = 'The scenario has ended, and the cluster is still in manual mode. You can start another scenario, or click a node to continue by hand.';
+  const stay = 'The scenario has ended. In manual mode, you can continue by hand.';
   await offerMode(app, false, stay, 'Stay in manual mode');
 }
 
@@ -42,7 +42,7 @@ async function chooseCase(app) {
   await showDialog({
     title: paper.name,
     body: [
-      h('p', null, 'Each case runs step by step on five real nodes. You predict each step, and then see what happened.'),
+      h('p', null, 'Each case runs on five real nodes, and you predict each step.'),
       h('div.cases', null, cases.map((scenario) => h('button.pick', { onclick: () => { chosen = scenario; } }, pickContent(scenario, scenario.pitch),
         h('span.dim.push', null, scenario.teaser)))),
     ],
@@ -95,6 +95,7 @@ function currentStep(run) {
       choices.length === 0 && h('div.row.proceed', null,
         // The button stays while the scenario works, so that it keeps the focus.
         h('button.btn.main', { type: 'button', 'aria-disabled': !run.action, onclick: () => run.next() }, run.action || 'Working…', run.action && icon('go')),
+        run.action && run.alternative && h('button.btn.alternative', { type: 'button', onclick: () => run.next(1) }, run.alternative),
         prediction && h('span.row.prediction', null, icon(prediction.right ? 'ok' : 'unequal'),
           prediction.right ? 'Your prediction was right.' : `You predicted “${prediction.text}”.`),
         !manual && iconButton('close', 'End scenario', () => run.end()))),

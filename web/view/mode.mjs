@@ -1,5 +1,6 @@
 // Shows whether the cluster is in manual mode, and switches it into and out of that mode.
 
+import { isUp } from '../model/cluster.mjs';
 import { failureText } from '../model/words.mjs';
 import { switchMode } from '../net/manual.mjs';
 import { showDialog } from './dialogs.mjs';
@@ -20,12 +21,12 @@ const nameOf = (manual) => (manual ? 'manual mode' : 'automatic mode');
  */
 export function offerMode(app, manual, reason, cancel) {
   const able = Boolean(app.poller.operatorFor(''));
+  const someDown = !app.cluster.nodes.every(isUp);
   return showDialog({
     title: `Switch to ${nameOf(manual)}?`,
     body: [
       h('p', null, reason),
-      h('p', null, 'The switch restarts all nodes, including crashed and paused ones, and ends all faults. The nodes keep their logs and leases. ',
-        manual ? 'Afterwards, there is no leader until a node is timed out.' : 'Afterwards, they elect a leader.'),
+      h('p', null, `The switch restarts all nodes${someDown ? ', including crashed and paused ones,' : ''} and ends all faults. The nodes keep their logs and leases.`),
       !able && h('p', null, `The web UI cannot restart nodes without --lab-control. Restart them ${manual ? 'with' : 'without'} --lab-manual. For a local cluster, run:`),
       h('code.command', null, `scripts/cluster.sh restart ${manual ? '--manual' : '--no-manual'}`),
     ],
@@ -49,7 +50,7 @@ export function modeButton(app) {
   const { manual } = app.cluster;
   const reason = manual
     ? 'In automatic mode, election timers fire by themselves again, and a leader without a majority steps down.'
-    : 'In manual mode, no election timer fires by itself. You decide which node starts an election, how many entries a leader sends, and when a node takes a snapshot.';
+    : 'In manual mode, there is no leader until you time out a node. You also decide how many entries a leader sends, and when a node takes a snapshot.';
   const title = `The nodes run with --lab, so they accept faults and record their messages. Click to switch to ${nameOf(!manual)}.`;
   const onclick = () => (app.run ? app.notify('End the scenario before you switch the mode.') : offerMode(app, !manual, reason));
   return h('button.btn.mode', { key: 'mode', type: 'button', class: manual && 'main', title, 'aria-haspopup': 'dialog', onclick },

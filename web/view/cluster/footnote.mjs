@@ -30,6 +30,7 @@ export function footnote(logs, conflict) {
   const { cluster, cellOf, cell, ballot, replication } = logs;
   const node = cluster.nodes.find(({ id }) => id === cell?.node);
   if (cell && node) return cellNote(cellOf, node, cell.index);
+  if (logs.scripted) return 'Select a log cell to read its entry.';
   if (ballot) return splitVoteNote(cluster, ballot) || ballotNote(cluster, ballot);
   const rejected = replication?.exchanges.find(({ result }) => result === 'rejected');
   return (replication && rejected && rejectionNote(replication, rejected)) ||

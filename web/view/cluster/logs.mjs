@@ -31,6 +31,7 @@ import { appendPanel, ballotPanel } from './panel.mjs';
  * @property {number} height The height of all rows together.
  * @property {boolean} narrow
  * @property {boolean} first
+ * @property {boolean} scripted Whether a scenario asks for predictions. The footnote then explains nothing, because it would give away the answers.
  * @property {{name: string, token: number} | null} lease The selected lease.
  * @property {{node: string, index: number} | null} cell The selected cell.
  * @property {(cell: Logs['cell']) => void} select

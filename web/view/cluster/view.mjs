@@ -195,6 +195,7 @@ export class ClusterView {
       history, cluster, width, height, first, narrow: app.layout.narrow,
       ballot: recording ? currentBallot(recording.ballots, cluster) : standingBallot(history, cluster),
       replication: replicationOf(history, cluster, recording?.messages),
+      scripted: Boolean(app.run?.scenario.manual),
       detailed: cluster.manual || !player.live,
       cellOf: cellFinder([history, app.history], cluster, cluster.t),
       lease: app.selectedLease,
