@@ -68,7 +68,7 @@ export async function switchMode(poller, manual) {
         return { ok: false, status: 504, body: { code: 'not_switched', detail } };
       }
       // While all nodes are down, no peer can report that a node is back.
-      if (waited % 1000 === 0) late().forEach((id) => poller.expect(id));
+      late().forEach((id) => poller.expect(id));
       await sleep(checkPeriod);
     }
     return done;

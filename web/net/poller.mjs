@@ -52,6 +52,9 @@ export class Poller {
   /** @type {Map<string, number>} When the beginning of each node's log was last read. */
   #beginningRead = new Map();
 
+  /** Aborting it ends the pause between two polls. */
+  #pause = new AbortController();
+
   /**
    * @param {History} history
    * @param {Api} api
@@ -70,6 +73,12 @@ export class Poller {
       record(this.history, { type: 'tick', at: performance.now() });
       if (this.#readMembers()) membersAt = performance.now();
     }
+  }
+
+  /** Polls every responding node immediately, or as soon as its current poll has ended. */
+  hurry() {
+    this.#pause.abort();
+    this.#pause = new AbortController();
   }
 
   /**
@@ -125,9 +134,9 @@ export class Poller {
     this.#polled.add(id);
     try {
       while (this.#isDue(id) && this.api.canReach(id)) {
-        const began = performance.now();
+        const [began, { signal }] = [performance.now(), this.#pause];
         const more = await this.#poll(id);
-        await sleep(more ? 0 : began + period - performance.now());
+        await sleep(more ? 0 : began + period - performance.now(), signal);
       }
       await this.#checkProcess(id);
     } finally {

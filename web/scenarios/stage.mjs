@@ -51,7 +51,8 @@ export class Stage {
   /** Waits until every responding node has reported again, and returns the cluster. */
   async refresh() {
     const now = performance.now();
-    await this.run.until('the nodes to report', () => [...this.app.history.nodes.values()].every((node) => !node.responds || node.statusAt > now));
+    this.app.poller.hurry();
+    await this.run.until('the nodes to report', () => [...this.app.history.nodes.values()].every((node) => !node.responds || node.statusAt >= now));
     return this.app.current();
   }
 
