@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -29,6 +30,10 @@ type leaseState struct {
 	Token                uint64
 	Renewals, Waiters    int
 	Last                 struct{ How, Reason string }
+	Queue                []struct {
+		Holder string
+		Slots  int
+	}
 }
 
 func (c *cluster) readLease(name string) (l leaseState) {
@@ -97,6 +102,77 @@ func TestLeases_QueueSurvivesANewLeaderAndARevoke(t *testing.T) {
 	if got := c.readLease("db/primary"); got.Holder != "carol" || got.Waiters != 0 || got.Last.Reason != "alice hangs" {
 		t.Errorf("the cluster has %+v, want a grant to carol after the revoke", got)
 	}
+}
+
+func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
+	c := startCluster(t, 3, steady...)
+	leader := c.leader()
+	var requests sync.WaitGroup
+	t.Cleanup(requests.Wait)
+	// ask sends an acquire, and waits until it is in the log. Without slots, it is exclusive.
+	ask := func(holder string, slots int) {
+		body := map[string]any{"name": "db", "holder": holder, "ttl_ms": 600_000, "wait_ms": 600_000}
+		if slots > 0 {
+			body["slots"] = slots
+		}
+		requests.Go(func() { _ = leader.requestContext(t.Context(), "POST", "/v1/acquire", body, nil) }) // the last waiter is never served
+		eventually(t, func() error {
+			if !slices.ContainsFunc(leader.raftLog(), func(e logEntry) bool { return e.Holder == holder }) {
+				return fmt.Errorf("the log lacks the request of %s", holder)
+			}
+			return nil
+		})
+	}
+	release := func(name string) {
+		l := c.readLease(name)
+		c.call("POST", "/v1/release", map[string]any{"name": name, "holder": l.Holder, "token": l.Token}, nil)
+	}
+	ask("alice", 1024)
+	ask("bob", 1024)
+	ask("carol", 0)
+	p := open(t, leader.url+"/#leases")
+	p.resize(1366, 768)
+	// compare waits until the cluster has these slots and waiters, and the page shows the cluster's data.
+	compare := func(state string, waiters int, slots ...string) {
+		t.Helper()
+		p.waitForLeases(append([]string{"db"}, slots...)...)
+		eventually(t, func() error {
+			var want []string
+			for _, name := range slots {
+				slot := c.readLease(name)
+				want = append(want, fmt.Sprintf("%s %s token %d", name[len("db"):], slot.Holder, slot.Token))
+			}
+			queue := c.readLease("db").Queue
+			for i, w := range queue {
+				want = append(want, fmt.Sprintf("%d %s %s", i+1, w.Holder, map[int]string{0: "writer", 2: "1 of 2 slots", 1024: "reader"}[w.Slots]))
+			}
+			if got := p.texts(":is(.slots, .waiters) li"); len(queue) != waiters || !slices.EqualFunc(got, want, strings.HasPrefix) {
+				return fmt.Errorf("%s: the details list %q, and the cluster has %q; want %d waiters", state, got, want, waiters)
+			}
+			return nil
+		})
+		p.waitForText(`[id="lease:db"]`, fmt.Sprint(waiters, " waiting"))
+		p.waitForText(".stat", fmt.Sprint(waiters, " clients waiting"))
+		p.saveThemes(state)
+	}
+
+	p.waitForText(`[id="lease:db"]`, "Shared – 2 slots in use 1 waiting") // before anything is selected
+	p.selectLease("db~2")
+	ask("dave", 1024)
+	ask("erin", 2)
+	ask("frank", 0)
+	compare("slots-slot", 4, "db~1", "db~2")
+	p.checkAccessibility("a slot")
+	p.clickIn(".slots h3", "db")
+	p.waitForText(".details .head", "Shared")
+	release("db~1")
+	compare("slots-shared", 4, "db~2")
+	release("db~2")
+	ask("grace", 1024)
+	compare("slots-writer", 4)
+	p.waitForText(".details dd", "carol")
+	release("db")
+	compare("slots-admitted", 2, "db~1", "db~2")
 }
 
 func TestLeases_DoubleClickOnReleaseSparesTheNextGrant(t *testing.T) {

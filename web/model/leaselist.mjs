@@ -1,6 +1,7 @@
 // Filters, counts and sorts the leases for the Leases view.
 
 import { lowFraction, remaining } from './leases.mjs';
+import { nameOrder } from './names.mjs';
 
 /** @import { LeaseState } from './leases.mjs' */
 
@@ -11,7 +12,7 @@ import { lowFraction, remaining } from './leases.mjs';
 /**
  * @typedef {object} Listing
  * @property {LeaseState[]} rows
- * @property {Record<Category | 'waiters', number>} counts They cover all leases with the prefix.
+ * @property {Record<Category | 'held' | 'waiters', number>} counts They cover all leases with the prefix.
  * @property {{prefix: string, size: number}[]} groups The longer prefixes that end at the next "/", largest first.
  */
 
@@ -30,17 +31,18 @@ export function listLeases(leases, query, { t, running }) {
     cooling: matching.filter((lease) => lease.state === 'cooling'),
   };
   const { all, queued, expiring, cooling } = categories;
+  const held = all.filter((lease) => lease.state === 'held').length;
   const waiters = queued.reduce((sum, lease) => sum + lease.waiters, 0);
   return {
     rows: sorted(categories[query.category], query),
-    counts: { all: all.length, queued: queued.length, expiring: expiring.length, cooling: cooling.length, waiters },
+    counts: { all: all.length, queued: queued.length, expiring: expiring.length, cooling: cooling.length, held, waiters },
     groups: groupsOf(matching, query.prefix),
   };
 }
 
 /** @type {Record<Column, (lease: LeaseState) => string | number>} */
 const sortKeys = {
-  name: (lease) => lease.name,
+  name: (lease) => nameOrder(lease.name),
   holder: (lease) => lease.holder,
   token: (lease) => lease.token,
   expiry: (lease) => lease.startedAt + lease.ttl || Infinity,

@@ -2,6 +2,8 @@
 // older state, so those come from reads. Times are on the browser's monotonic clock, except for
 // `grantedAt` and `renewedAt`, which are on the leader's wall clock.
 
+import { leaseOfSlot } from './names.mjs';
+
 /** @import { Received } from './events.mjs' */
 /** @import { Lease } from './wire.mjs' */
 
@@ -9,7 +11,7 @@
  * A LeaseState is never modified, so the past can share it with the present.
  * @typedef {object} LeaseState
  * @property {string} name
- * @property {'held' | 'cooling' | 'free'} state
+ * @property {'held' | 'cooling' | 'shared' | 'free'} state
  * @property {string} holder
  * @property {string} requestID
  * @property {number} token 0 unless the lease is held.
@@ -23,7 +25,18 @@
  * @property {string} renewedAt
  * @property {number} renewals
  * @property {number} waiters
- * @property {{holder: string, index: number}[]} queue The first waiters, as far as they are known.
+ * @property {Waiter[]} queue The first waiters, as far as they are known.
+ */
+
+/** @typedef {{holder: string, index: number, slots?: number}} Waiter `slots` is 0 for a writer. Only a read reveals it. */
+
+/**
+ * A lease whose slots are in use. Lists omit it, so its queue is known only after a read of its name.
+ * @typedef {object} SharedLease
+ * @property {LeaseState} lease
+ * @property {Set<string>} slots The names of its slots in the table.
+ * @property {boolean} outdated Whether its queue may have changed since the last read began.
+ * @property {number} readAt
  */
 
 /**
@@ -100,8 +113,6 @@ function afterEvent(lease, event) {
  * @returns {LeaseState}
  */
 function fromWire(lease, { at, single }) {
-  // A shared lease has no holder of its own. As in a list, it appears only through its slots.
-  if (lease.state === 'shared') return { name: lease.name, ...free };
   const held = lease.state === 'held';
   const ttl = (held ? lease.ttl_ms : lease.lock_delay_ms) ?? NaN;
   return {
@@ -120,7 +131,7 @@ function fromWire(lease, { at, single }) {
     renewedAt: lease.renewed_at ?? '',
     renewals: lease.renewals,
     waiters: lease.waiters,
-    queue: lease.queue ?? [],
+    queue: lease.queue?.map((waiter) => ({ slots: 0, ...waiter })) ?? [],
   };
 }
 
@@ -144,6 +155,9 @@ function completed(lease, known) {
 export class LeaseTable {
   /** @type {Map<string, LeaseState>} The leases that are held or cooling. */
   leases = new Map();
+
+  /** @type {Map<string, SharedLease>} The leases that have slots in `leases`. */
+  shared = new Map();
 
   /** Whether leases were left out because the table is full. */
   truncated = false;
@@ -171,6 +185,14 @@ export class LeaseTable {
   }
 
   /**
+   * Returns a lease that is held, cooling or shared.
+   * @param {string} name
+   */
+  find(name) {
+    return this.leases.get(name) ?? this.shared.get(name)?.lease;
+  }
+
+  /**
    * Applies the events of the next log entry.
    * @param {Received[]} events
    */
@@ -180,8 +202,10 @@ export class LeaseTable {
     for (const event of events) {
       this.term = event.term;
       if (event.kind === 'leader') this.leases.forEach((lease, name) => changed.set(name, { ...lease, ...restart(event) }));
+      const shared = event.name && this.shared.get(leaseOfSlot(event.name) || event.name);
+      if (shared && (event.place || event.kind === 'queued')) shared.outdated = true;
       if (!event.name || !(this.leases.has(event.name) || event.name.startsWith(this.prefix))) continue;
-      const lease = afterEvent(changed.get(event.name) ?? this.leases.get(event.name), event);
+      const lease = afterEvent(changed.get(event.name) ?? this.find(event.name), event);
       if (lease) changed.set(event.name, lease);
     }
     for (const lease of changed.values()) this.#put(lease);
@@ -208,7 +232,7 @@ export class LeaseTable {
     for (const lease of fresh.values()) {
       const known = this.leases.get(lease.name);
       if (!known) this.#recent = [];
-      if (!known && read.single && lease.state !== 'free') this.#makeRoom();
+      if (!known && read.single && lease.since > 0) this.#makeRoom();
       this.#put(completed(lease, known));
     }
   }
@@ -229,19 +253,36 @@ export class LeaseTable {
     const { name } = lease;
     if (this.leases.get(name) === lease) return;
     this.version++;
-    if (lease.state === 'free') {
+    const shared = this.shared.get(name);
+    if (shared && lease.state === 'shared') shared.lease = lease;
+    if (lease.state === 'free' || lease.state === 'shared') {
       if (this.leases.delete(name) && this.#recent.includes(name)) this.#recent = this.#recent.filter((other) => other !== name);
     } else if (this.leases.size < maxLeases || this.leases.has(name)) {
       this.leases.set(name, lease);
     } else {
       this.truncated = true;
     }
+    this.#trackSlot(name);
+  }
+
+  /**
+   * Updates `shared` after a name has entered or left the table.
+   * @param {string} slot
+   */
+  #trackSlot(slot) {
+    const name = leaseOfSlot(slot);
+    if (!name) return;
+    const shared = this.shared.get(name) ?? { lease: { name, ...free, state: 'shared' }, slots: new Set(), outdated: true, readAt: -Infinity };
+    if (this.leases.has(slot)) shared.slots.add(slot);
+    else shared.slots.delete(slot);
+    if (shared.slots.size > 0) this.shared.set(name, shared);
+    else this.shared.delete(name);
   }
 
   /** A lease that was read by name is on the screen, so it displaces the last lease of a full table. */
   #makeRoom() {
     if (this.leases.size < maxLeases) return;
-    this.leases.delete([...this.leases.keys()].reduce((last, name) => (name > last ? name : last)));
+    this.#put({ name: [...this.leases.keys()].reduce((last, name) => (name > last ? name : last)), ...free });
     this.truncated = true;
   }
 }

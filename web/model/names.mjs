@@ -19,3 +19,9 @@ export const isValidPrefix = (text) => isName(text.replace(/~([1-9]\d{0,2})?$/, 
  * @param {string} name
  */
 export const leaseOfSlot = (name) => /^(.+)~\d+$/.exec(name)?.[1] ?? '';
+
+/**
+ * Returns a text that sorts like the name, except that slots follow their lease in the order of their numbers.
+ * @param {string} name
+ */
+export const nameOrder = (name) => (name.includes('~') ? name.replace(/~\d+$/, (suffix) => suffix.slice(1).padStart(5)) : name);

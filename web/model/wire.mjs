@@ -121,7 +121,7 @@
  * @property {string} [renewed_at]
  * @property {number} renewals
  * @property {number} waiters
- * @property {{holder: string, index: number}[]} [queue]
+ * @property {{holder: string, index: number, slots?: number}[]} [queue]
  * @property {{token: number, holder: string, how: string, index: number, at: string, why: string}} [last]
  * @property {number} [index]
  */

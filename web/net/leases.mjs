@@ -11,10 +11,11 @@
 
 import { LeasePast, summarize } from '../model/leasepast.mjs';
 import { LeaseTable, maxLeases, maxQueue } from '../model/leases.mjs';
+import { leaseOfSlot } from '../model/names.mjs';
 import { sleep } from './api.mjs';
 
 /** @import { Received } from '../model/events.mjs' */
-/** @import { LeaseState, Read } from '../model/leases.mjs' */
+/** @import { LeaseState, Read, SharedLease } from '../model/leases.mjs' */
 /** @import { Lease } from '../model/wire.mjs' */
 /** @import { Api } from './api.mjs' */
 /** @import { EventStream, Notice } from './events.mjs' */
@@ -98,6 +99,8 @@ export class LeaseFeed {
       if (!this.events.node || this.api.locked || !this.api.canReach(this.events.node)) continue;
       const name = this.ready && this.#nextLease();
       if (name) await this.#readLease(name);
+      const shared = this.#nextShared();
+      if (shared) await this.#readShared(shared);
       if (this.#isPageDue()) await this.#readPage();
     }
   }
@@ -163,9 +166,10 @@ export class LeaseFeed {
     return names.find((name) => {
       const [lease, last] = [this.table.leases.get(name), this.#reads.get(name)];
       if (last && last.lease?.since === lease?.since && performance.now() - last.at < rereadPeriod) return false;
-      if (!lease) return name === selected && (this.table.truncated || !name.startsWith(this.table.prefix));
+      if (!lease) return name === selected && !this.table.shared.has(name) && (this.table.truncated || !name.startsWith(this.table.prefix));
       // Lists have no values, and a renewal may change the value.
       if (name === selected && (lease.value === null || lease.renewals !== last?.lease?.renewals)) return true;
+      if (name === selected && lease.queue.some(({ slots }) => slots === undefined)) return true;
       return this.#lacksTimer(lease, atLeader) || ((queues || name === selected) && lease.queue.length < Math.min(lease.waiters, maxQueue));
     });
   }
@@ -179,12 +183,29 @@ export class LeaseFeed {
     return false;
   }
 
-  /** @param {string} name */
+  /** Returns a shared lease whose queue needs to be read, preferably a lease on the screen. */
+  #nextShared() {
+    const { selected, visible } = this.#interest;
+    const onScreen = [selected, ...visible].flatMap((name) => this.table.shared.get(leaseOfSlot(name) || name) ?? []);
+    return [...onScreen, ...this.table.shared.values()].find(({ outdated, readAt }) => outdated && performance.now() - readAt >= rereadPeriod);
+  }
+
+  /** @param {SharedLease} shared */
+  async #readShared(shared) {
+    Object.assign(shared, { outdated: false, readAt: performance.now() });
+    if (!await this.#readLease(shared.lease.name)) shared.outdated = true;
+  }
+
+  /**
+   * Returns whether the read succeeded.
+   * @param {string} name
+   */
   async #readLease(name) {
     const toRead = (/** @type {Lease} */ lease) => ({ leases: [lease], covers: (/** @type {string} */ other) => other === name, single: true });
-    if (!await this.#read(`/v1/leases/${name}?consistency=stale`, toRead)) return;
+    if (!await this.#read(`/v1/leases/${name}?consistency=stale`, toRead)) return false;
     this.#reads.set(name, { at: performance.now(), lease: this.table.leases.get(name) });
     this.#remember();
+    return true;
   }
 
   async #readPage() {

@@ -52,7 +52,7 @@ export const figure8 = scripted({
     facts: ['n3,n4 grants n5 @3', 'n2,n3,n4 follows @3', 'n5 leads @3', 'n5 stores #4 @3', 'n5 stores #5 @3'],
     tell: ['n5 wins, because n3 and n4 also lack the entry', 'Like every new leader, n5 appends a no-op and then a “lead” entry, which restarts the lease timers. The no-op competes with alice’s entry for index #4.'],
   }, {
-    ask: ['(c) Is alice’s entry committed once three nodes store it?', 'n5 crashes. n1 restarts and times out twice, because term @3 is taken. It wins term @4, and its limits let it send only alice’s entry to n3.'],
+    ask: ['(c) Is alice’s entry committed once three nodes store it?', 'n5 crashes. n1 restarts and must time out twice, because n5 has won term @3. n1 wins term @4, and its limits let it send only alice’s entry to n3.'],
     choices: ['Yes, three are a majority', '*No'],
     commands: ['kill n5', 'start n1', 'limit n1 #3', 'limit n1 #4 n2,n3', 'timeout n1; timeout n1'],
     facts: ['n1 leads @4', 'n2,n3,n4 follows @4', 'n1,n2,n3 stores #4 @2 alice', 'n1,n2,n3 doubts #4', 'n1 stores #5 @4'],

@@ -83,7 +83,7 @@ test('a follower supplies the TTL, and only a punctual event the start of the ti
 
 test('a list keeps the value and the queue of an earlier read', () => {
   const table = new LeaseTable();
-  const queue = [{ holder: 'bob', index: 5 }];
+  const queue = [{ holder: 'bob', index: 5, slots: 0 }];
   table.applyRead(listed(5, [held('a', 4, { value: 'v', waiters: 1, queue })], { single: true }), []);
   table.applyRead(listed(5, [held('a', 4, { waiters: 1 })]), []);
   assert.deepEqual([table.leases.get('a').value, table.leases.get('a').queue], ['v', queue]);
@@ -139,7 +139,7 @@ test('counts and groups cover the prefix, and rows also the category', () => {
     held('jobs/a/1', 4, { waiters: 2 }), held('jobs/a/2', 5, { remaining_ms: 12_000 }), held('jobs/b/1', 6, { remaining_ms: 12_001 }),
     { name: 'jobs/c', state: 'cooling', lock_delay_ms: 9000, remaining_ms: 1, cooling_since: 7, renewals: 0, waiters: 1 }, held('other', 8));
   const list = (query, running = true) => listLeases(leases.values(), { prefix: 'jobs/', category: 'all', column: 'name', ...query }, { t: 10_000, running });
-  assert.deepEqual(list({}).counts, { all: 4, queued: 2, expiring: 1, cooling: 1, waiters: 3 });
+  assert.deepEqual(list({}).counts, { all: 4, queued: 2, expiring: 1, cooling: 1, held: 3, waiters: 3 });
   assert.deepEqual(list({}).groups, [{ prefix: 'jobs/a/', size: 2 }, { prefix: 'jobs/b/', size: 1 }]);
   assert.deepEqual(names(list({ category: 'expiring' }).rows), ['jobs/a/2']);
   assert.deepEqual(list({ category: 'expiring' }, false).rows, []);
@@ -152,11 +152,23 @@ test('a prefix is valid if a name can start with it', () => {
   for (const prefix of ['/', 'a//', 'a/../', 'a b', 'é', 'x'.repeat(256), `${'x'.repeat(254)}/`]) assert.ok(!isValidPrefix(prefix), prefix);
 });
 
-test('a shared lease appears only through its slots', () => {
+test('a lease is shared while it has slots, and its queue comes from a read of its name', () => {
   const table = tableOf(4, held('db', 4));
   table.applyEntry([event(5, 'queued', 'db')]);
-  table.applyEntry([event(6, 'released', 'db'), event(6, 'granted', 'db~1', { place: 5 })]);
-  assert.deepEqual([...table.leases.keys()], ['db~1']);
-  table.applyRead(listed(6, [{ name: 'db', state: 'shared', renewals: 0, waiters: 0 }, { ...held('db~1', 6), generation: 6 }]), []);
-  assert.deepEqual([...table.leases.values()].map(({ name, generation }) => [name, generation]), [['db~1', 6]]);
+  table.applyEntry([event(6, 'released', 'db'), granted(6, 'db~1', { place: 5 })]);
+  assert.deepEqual([[...table.leases.keys()], table.find('db').state, table.shared.get('db').outdated], [['db~1'], 'shared', true]);
+
+  const queue = [{ holder: 'bob', index: 7 }, { holder: 'carol', index: 8, slots: 1024 }];
+  table.applyRead(listed(8, [{ name: 'db', state: 'shared', renewals: 0, waiters: 2, queue }], { covers: (name) => name === 'db', single: true }), []);
+  table.applyRead(listed(8, [held('db~1', 6)]), []);
+  assert.deepEqual(table.find('db').queue.map(({ slots }) => slots), [0, 1024]);
+
+  table.applyEntry([event(9, 'released', 'db~1'), granted(9, 'db', { holder: 'bob', place: 7 })]);
+  assert.deepEqual([table.shared.size, table.find('db').state, table.find('db').queue], [0, 'held', [queue[1]]]);
+});
+
+test('slots follow their lease in the order of their numbers', () => {
+  const { leases } = tableOf(9, ...['db~10', 'db/x', 'db~2', 'da'].map((name, i) => held(name, i + 1)));
+  const { rows } = listLeases(leases.values(), { prefix: '', category: 'all', column: 'name', descending: false }, { t: 0, running: true });
+  assert.deepEqual(names(rows), ['da', 'db~2', 'db~10', 'db/x']);
 });

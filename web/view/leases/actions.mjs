@@ -37,9 +37,9 @@ export const acquireFields = (name, holder) => [
 export async function acquire(app, fields, onAcquired) {
   const [name, holder, patience] = [fields.name.trim(), fields.holder.trim(), toMillis(fields.wait)];
   const request = { name, holder, ttl_ms: toMillis(fields.ttl), value: fields.value, lock_delay_ms: toMillis(fields.delay) };
-  const taken = app.events.node ? app.leases.table.leases.get(name) : undefined;
+  const taken = app.events.node ? app.leases.table.find(name) : undefined;
   if (taken && patience === 0) {
-    const obstacle = taken.state === 'held' ? `held by ${inSentence(taken.holder)}` : 'closed by a lock delay';
+    const obstacle = taken.state === 'cooling' ? 'closed by a lock delay' : taken.state === 'held' ? `held by ${inSentence(taken.holder)}` : 'shared';
     return `${inSentence(name)} is ${obstacle}. Choose another name, or enter a time to wait in its queue.`;
   }
   if (patience > 0 && app.leaseClient.waits.size >= maxWaits) {
@@ -79,15 +79,15 @@ const sampleHolders = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank'];
  * @param {string} [name]
  */
 export function askToAcquire(app, onAcquired, name) {
-  const { leases } = app.leases.table;
-  const busy = new Set([...leases.values()].flatMap((lease) => [lease.holder, ...lease.queue.map(({ holder }) => holder)]));
+  const { table } = app.leases;
+  const busy = new Set([...table.leases.values()].flatMap((lease) => [lease.holder, ...lease.queue.map(({ holder }) => holder)]));
   const seconds = { type: 'number', min: 0, step: 'any' };
   return showDialog({
     title: 'Acquire a lease',
     body: [
-      acquireFields(name ?? sampleNames.find((sample) => !leases.has(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? 'grace'),
+      acquireFields(name ?? sampleNames.find((sample) => !table.find(sample)) ?? '', sampleHolders.find((sample) => !busy.has(sample)) ?? 'grace'),
       h('div.field-pair', null,
-        formField('If it is held, wait up to', { name: 'wait', value: name && leases.has(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
+        formField('If it is held, wait up to', { name: 'wait', value: name && table.find(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
         formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
       formField('Value (optional)', { name: 'value', maxlength: 4096 }),
       h('p.dim', null, 'The lease expires after its TTL unless you renew it in the Leases view.'),

@@ -1,31 +1,33 @@
 // The details of the selected lease: its timer, grant, queue and recent activity, and the actions on it.
 
 import { describe, plainText } from '../../model/journal.mjs';
-import { leaseOfSlot } from '../../model/names.mjs';
+import { leaseOfSlot, nameOrder } from '../../model/names.mjs';
 import { formatRoute } from '../../model/route.mjs';
-import { clip, duration, number } from '../../model/words.mjs';
+import { clip, count, duration, number } from '../../model/words.mjs';
 import { button, iconButton, ttlBar, userText } from '../controls.mjs';
 import { copy } from '../dialogs.mjs';
 import { h } from '../dom.mjs';
 import { actAsHolder, askToAcquire, askToRevoke } from './actions.mjs';
-import { age, leftText, noLeaderNote, shortName, timeOfDay, timerOf, ttlText } from './parts.mjs';
+import { age, holderOf, leftText, noLeaderNote, shortName, stateNames, timeOfDay, timerOf, ttlText } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { Received } from '../../model/events.mjs' */
-/** @import { LeaseState } from '../../model/leases.mjs' */
+/** @import { LeaseState, LeaseTable, SharedLease } from '../../model/leases.mjs' */
 /** @import { Child } from '../dom.mjs' */
 /** @import { Clock } from './parts.mjs' */
 
 const maxActivity = 5;
+const maxSlots = 8;
+const readerSlots = 1024;
 const maxValue = 160; // characters
 
 /**
  * @param {App} app
  * @param {string} name The selected lease, or ''. It stays selected when it becomes free.
  * @param {Clock} clock
- * @param {() => void} close
+ * @param {(name: string) => void} select Selects another lease, or none.
  */
-export function leaseDetails(app, name, clock, close) {
+export function leaseDetails(app, name, clock, select) {
   const props = { 'aria-label': 'Lease details', tabindex: -1 };
   if (!name) {
     return h('section.card.details.unselected.wide', props,
@@ -33,18 +35,20 @@ export function leaseDetails(app, name, clock, close) {
       h('p', null, 'Select a lease to see its grant, its queue and its recent activity.'),
       !clock.hasLeader && app.leases.table.leases.size > 0 && h('p.bad', null, noLeaderNote));
   }
-  const lease = app.leases.table.leases.get(name);
+  const { table } = app.leases;
+  const lease = table.find(name);
   const events = app.events.recent.about(name);
-  const shared = !lease && [...app.leases.table.leases.keys()].some((other) => other.startsWith(`${name}~`));
-  const state = shared ? 'Shared' : { held: 'Held', cooling: 'Cooling', free: 'Free' }[lease?.state ?? 'free'];
-  const vacancy = shared ? 'Slots of this lease are in use. The list shows each of them.' : 'Nobody holds this lease.';
+  // A slot has no queue of its own.
+  const [shared, queued] = [table.shared.get(leaseOfSlot(name) || name), table.find(leaseOfSlot(name) || name)];
   return h('section.card.details', props,
     h('div.head', null,
-      h('h2', null, userText(name)), app.leases.ready && h('span.chip', null, state), iconButton('close', 'Close the details', close, { class: 'push' })),
+      h('h2', null, userText(name)), app.leases.ready && h('span.chip', null, stateNames[lease?.state ?? 'free']), iconButton('close', 'Close the details', () => select(''), { class: 'push' })),
     h('div.scrolling', { key: name, tabindex: 0, role: 'group', 'aria-label': 'State of the lease' },
-      lease ? timer(lease, clock) : h('section', null, h('p', null, app.leases.ready ? vacancy : 'Loading…')),
+      !lease && h('section', null, h('p', null, app.leases.ready ? 'Nobody holds this lease.' : 'Loading…')),
+      lease && lease.state !== 'shared' && timer(lease, clock),
       lease?.state === 'held' && grant(app, lease),
-      lease && (leaseOfSlot(name) ? slotNote(name) : queue(app, lease, events)),
+      shared && slotList(table, shared, name, select),
+      queued && queue(app, queued, app.events.recent.about(queued.name)),
       activity(lease, events)),
     actions(app, name, lease));
 }
@@ -65,8 +69,28 @@ function timer(lease, clock) {
     h('p', null, clock.running ? outlook(lease) : noLeaderNote));
 }
 
-/** @param {string} name */
-const slotNote = (name) => h('section', null, h('p', null, 'This is a slot of ', userText(leaseOfSlot(name)), '. Requests wait in the queue of that lease.'));
+/**
+ * Lists the slots of a shared lease with their holders.
+ * @param {LeaseTable} table
+ * @param {SharedLease} shared
+ * @param {string} selected
+ * @param {(name: string) => void} select
+ */
+function slotList(table, { lease, slots }, selected, select) {
+  const link = (/** @type {string} */ name, /** @type {Child} */ label) =>
+    (name === selected ? label : h('button.link', { type: 'button', onclick: () => select(name) }, label));
+  const first = [...slots].sort((a, b) => (nameOrder(a) < nameOrder(b) ? -1 : 1)).slice(0, maxSlots).flatMap((name) => table.leases.get(name) ?? []);
+  return h('section.slots', null,
+    h('h3', null, 'Slots of ', link(lease.name, shortName(lease.name))),
+    h('ol', null, first.map((slot) => h('li', { key: slot.name },
+      link(slot.name, slot.name.slice(lease.name.length)),
+      h('span.clip', { title: slot.holder }, holderOf(slot)),
+      slot.token > 0 && h('span.dim.push.num', null, `token ${slot.token}`)))),
+    slots.size > maxSlots && h('p.dim', null, `${number(slots.size - maxSlots)} more`));
+}
+
+/** @param {number} slots The number of slots that a waiter accepts. */
+const waiterKind = (slots) => (slots === 0 ? 'writer' : slots === readerSlots ? 'reader' : `1 of ${count(slots, 'slot')}`);
 
 /**
  * Says what happens when the timer ends.
@@ -107,16 +131,18 @@ function grant(app, { holder, token, generation, grantedAt, value, lockDelay }) 
  */
 function queue(app, lease, events) {
   const unnamed = lease.waiters - lease.queue.length;
+  const mixed = lease.state === 'shared' || lease.queue.some(({ slots }) => slots);
   return h('section.waiters', null,
     h('div.row', null, h('h3', null, 'Queue'),
       h('button.link.push', { type: 'button', onclick: () => askToAcquire(app, () => {}, lease.name) }, 'Join the queue…')),
     lease.waiters === 0 && h('p.dim', null, 'Nobody is waiting.'),
-    h('ol', null, lease.queue.map(({ holder, index }, i) => {
+    h('ol', null, lease.queue.map(({ holder, index, slots }, i) => {
       const queuedAt = events.find((event) => event.index === index)?.at;
       const wait = [...app.leaseClient.waits].find(({ place }) => place === index);
       return h('li', { key: index },
         h('span.dim.num', null, i + 1),
         h('span.clip', { title: holder }, userText(holder)),
+        mixed && slots !== undefined && h('span.chip', null, waiterKind(slots)),
         h('span.dim.push.num', null, queuedAt ? `waiting for ${age(queuedAt)}` : `since index ${index}`),
         wait && h('button.link', { type: 'button', onclick: wait.stop }, 'Leave'));
     })),

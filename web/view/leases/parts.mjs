@@ -13,6 +13,8 @@ export const noLeaderNote = 'No lease can expire without a leader. The next lead
 
 export const unappliedNote = 'A node that has just started knows no leases until a leader tells it which entries are committed.';
 
+export const stateNames = { held: 'Held', cooling: 'Cooling', shared: 'Shared', free: 'Free' };
+
 export const dash = h('span.dim', null, '–');
 
 /**
@@ -61,7 +63,7 @@ export function expiry(lease, clock) {
 }
 
 /** @param {LeaseState} lease */
-export const holderOf = (lease) => (lease.state === 'held' ? userText(lease.holder) : h('span.chip', null, 'Cooling'));
+export const holderOf = (lease) => (lease.state === 'held' ? userText(lease.holder) : h('span.chip', null, stateNames[lease.state]));
 
 /**
  * A name or a holder within a sentence.

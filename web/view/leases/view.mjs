@@ -57,7 +57,7 @@ export class LeasesView {
 
   /** @param {KeyboardEvent} event */
   onKey(event) {
-    if (event.key === 'Escape' && this.#selected) this.#close();
+    if (event.key === 'Escape' && this.#selected) this.#select('');
   }
 
   draw() {
@@ -88,13 +88,13 @@ export class LeasesView {
           'aria-label': 'Leases',
           'aria-activedescendant': position >= first && position < end ? rowID(this.#selected) : null,
           onkeydown: (/** @type {KeyboardEvent} */ event) => this.#onGridKey(event, rows, position),
-        }, this.#titles(), rows, (lease) => this.#row(table.leases.get(lease.name) ?? lease, clock)),
+        }, this.#titles(), rows, (lease) => this.#row(table.find(lease.name) ?? lease, clock)),
         rows.length === 0 && h('div.table-note', null, this.#emptyNote(listing)),
         h('div.foot.dim.num', null,
           rows.length > 0 && h('span', null, `Showing ${number(first + 1)}–${number(end)} of ${number(rows.length)}`),
           table.truncated && h('b', null, `Only ${number(maxLeases)} leases are listed. Filter by prefix to find the others.`),
           h('span.push', null, freshness(app)))),
-      leaseDetails(app, this.#selected, clock, () => this.#close()),
+      leaseDetails(app, this.#selected, clock, (name) => this.#select(name)),
     ];
   }
 
@@ -104,7 +104,8 @@ export class LeasesView {
     const query = { ...this.#query, prefix: this.#prefix };
     const key = JSON.stringify([query, ready, table.prefix, table.leases.size < smallTable && table.version]);
     if (this.#cache?.key !== key || clock.t - this.#cache.at > sortPeriod) {
-      this.#cache = { key, at: clock.t, listing: listLeases(table.leases.values(), query, clock) };
+      const leases = [...table.leases.values(), ...[...table.shared.values()].map(({ lease }) => lease)];
+      this.#cache = { key, at: clock.t, listing: listLeases(leases, query, clock) };
     }
     return this.#cache.listing;
   }
@@ -120,9 +121,10 @@ export class LeasesView {
     this.#grid.reveal(0);
   }
 
-  #close() {
-    this.#selected = '';
-    this.app.focus('#leases');
+  /** @param {string} name The lease to show in the details, or '' to close them. */
+  #select(name) {
+    [this.#selected, this.#seeking] = [name, Boolean(name)];
+    this.app.focus(name ? '.details' : '#leases');
   }
 
   /** @param {Listing} listing */
@@ -136,7 +138,7 @@ export class LeasesView {
             ready ? `${number(counts[category])}${category === 'all' && table.truncated ? '+' : ''}` : '–'),
           h('span', null, note)));
     return [
-      stat('all', this.#prefix ? 'Matching leases' : 'All leases', `${number(counts.all - counts.cooling)} held`),
+      stat('all', this.#prefix ? 'Matching leases' : 'All leases', `${number(counts.held)} held`),
       stat('queued', 'With a queue', `${count(counts.waiters, 'client')} waiting`),
       stat('expiring', 'Close to expiry', 'at most 20% of TTL left'),
       stat('cooling', 'Cooling', 'closed by a lock delay'),
@@ -185,6 +187,7 @@ export class LeasesView {
   #row(lease, clock) {
     const { name } = lease;
     const [on, held] = [name === this.#selected, lease.state === 'held'];
+    const shared = lease.state === 'shared' && this.app.leases.table.shared.get(name);
     const split = name.lastIndexOf('/') + 1;
     const onclick = () => {
       this.#selected = on ? '' : name;
@@ -197,7 +200,7 @@ export class LeasesView {
         h('span.name', { role, title: name }, h('span.dim.clip', null, name.slice(0, split)), h('b.clip', null, name.slice(split))),
         h('span.clip.holder', { role, title: lease.holder }, holderOf(lease)),
         h('span.right.num', { role }, held ? lease.token : dash),
-        h('span.row.expiry', { role }, expiry(lease, clock)),
+        h('span.row.expiry', { role }, shared ? h('span.dim', null, `${count(shared.slots.size, 'slot')} in use`) : expiry(lease, clock)),
         h('span.right.waiting', { role }, lease.waiters > 0 ? h('span.chip', null, `${number(lease.waiters)} waiting`) : dash),
         h('span.right.num.wide', { role }, held ? age(lease.grantedAt) : dash),
         h('span.right.num.dim.wide', { role }, held ? number(lease.renewals) : dash),
