@@ -184,6 +184,8 @@ function hasLost(history, id, peer, t) {
 }
 
 /**
+ * Divides the nodes into the sides of a partition. The blocked links come from the active cuts, and from
+ * the peers that each node reports as reachable. A cut that divides nothing is marked on its link instead.
  * @param {NodeView[]} nodes
  * @param {Cluster['blocked']} blocked
  */

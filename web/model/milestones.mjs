@@ -20,6 +20,7 @@ import { stepIndex, stepsBetween } from './steps.mjs';
  * @property {string[]} voters The other nodes whose votes it had when it won.
  * @property {string} predecessor The last leader that the winner knew, or ''.
  * @property {number} lostAt When that leader fell silent, was cut off or stepped down. NaN if that is unknown.
+ *   The duration of a failover counts from this time.
  * @property {boolean} manual Whether the user started the election, so that the time since the loss means nothing.
  */
 
@@ -78,7 +79,8 @@ export function milestones(history, now) {
 }
 
 /**
- * Returns how the time of a milestone is to be read, if it is only a bound.
+ * Returns how the time of a milestone is to be read, if it is only a bound. The Events view shows this
+ * word. The timeline does not mark such a milestone, and no duration counts from it.
  * @param {Milestone} milestone
  */
 export const boundOf = (milestone) => ('bound' in milestone ? milestone.bound : undefined);

@@ -54,7 +54,7 @@ import { leadershipAfter, mustReject } from './progress.mjs';
  * @property {Step[]} changes The steps at which the role or the term changed.
  * @property {TraceRecord[]} rejected The latest received requests that failed the consistency check.
  * @property {TraceRecord[]} snapshots The records of the latest stored snapshots.
- * @property {{from: number, to: number}[]} gaps Periods whose messages were overwritten unread.
+ * @property {{from: number, to: number}[]} gaps Periods whose messages were overwritten unread, or dropped to limit memory use.
  * @property {Map<number, Step>} pending Sent requests without a response, by seq.
  */
 
@@ -177,7 +177,8 @@ export function addTrace(boot, trace) {
 export function addStatus(boot, status) {
   const previous = boot.steps.at(-1)?.state;
   const ms = Math.max(status.uptime_ms, boot.knownUntil);
-  // A status says "candidate" in both phases. Only a node that has just raised its term is collecting real votes.
+  // A status says "candidate" in both phases. Only a node that has just raised its term is collecting real votes,
+  // so a candidate counts as a pre-candidate except during one heartbeat timeout after that.
   const raisedAt = previous && previous.term < status.term ? ms : previous?.role === 'candidate' ? boot.changes.at(-1)?.ms : undefined;
   const collectsVotes = raisedAt !== undefined && ms - raisedAt < (status.heartbeat_timeout_ms ?? 500);
   const state = update(previous ?? initialState, {

@@ -50,6 +50,7 @@ export function replayLanes(recording, frame) {
   const { left, right, bottom, width, narrow, y } = frame;
   const x = (/** @type {number} */ t) => left + positionOf(recording, t) * (right - left);
   const scale = narrow ? 0.55 : 1;
+  // A request that never arrived, such as a request to a crashed node, has no arrow.
   const delivered = messages.filter(({ arrived, from: sender, to: receiver }) => !Number.isNaN(arrived) && history.nodes.has(sender) && history.nodes.has(receiver));
 
   /** @type {{node: string, x: number, half: number, shape: Child, classes: string}[]} */
