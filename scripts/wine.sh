@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests the Windows build under Wine: first the code that differs on Windows, and then the steps of the
-# README. It needs Debian's packages wine and gcc-mingw-w64, and works in a temporary directory.
+# Tests the Windows build under Wine: first the code that differs on Windows, and then the steps of
+# "On Windows" in docs/use/commands.md. It needs Debian's packages wine and gcc-mingw-w64, and works in a
+# temporary directory.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
