@@ -36,7 +36,7 @@ permissions, so use a container or a virtual machine. Predictions cannot be veri
 
 A missing or malformed submission does not stop the others, and neither does an inconclusive check,
 which gives no score. The command reports these problems and exits with code 1 after it has printed
-all grades.`,
+all grades. A second result file of the same run of a lab is reported and not counted.`,
 		Flags: []urfave.Flag{
 			&urfave.BoolFlag{Name: "run", Destination: &f.run, Usage: "check the exercises by running the students' code, which is not sandboxed"},
 			&urfave.BoolFlag{Name: "csv", Destination: &f.csv, Usage: "print the points as CSV, one row per student"},

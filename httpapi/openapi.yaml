@@ -17,7 +17,8 @@ info:
       times are only for people to read.
     * Requests are validated strictly. A field or parameter that is unknown, repeated, null, of the wrong type or out of
       bounds causes a 400 `invalid_argument` response that names it. The server never changes a value that a client has
-      sent. It ignores the content type of a request.
+      sent. It ignores the content type of a request. In a query, write a plus sign as `%2B` and a space as `%20`, because
+      a bare `+` is refused.
     * Later versions may add fields to responses. Ignore the fields that you do not know.
     * A client can send any request to any node. If only the leader can serve the request, the node redirects it with
       307. Follow the redirect with the same method and body.
@@ -31,7 +32,8 @@ info:
       `[]` marks a public endpoint. A request without a known key gets `components/responses/Unauthenticated`. A request
       whose key does not allow the endpoint or the name gets `components/responses/Forbidden`.
     * A body has at most 64 KiB, and must arrive within 30 seconds. Headers above about 64 KiB get a 431 response in
-      plain text.
+      plain text. A node closes a connection if the headers do not arrive within 10 seconds, or after 2 minutes without a
+      request.
     * `docs/use/api.md` shows how to use these calls. `examples/kube-elector/README.md` describes the Kubernetes routes under
       `/api` and `/apis`.
 security: [{}, {key: [read]}, {bearer: [read]}] # the default for all endpoints
@@ -120,7 +122,7 @@ paths:
       description: >-
         All renewals share one log entry, so the request needs only one commit. The response has one result for each
         renewal, in the order of the request. Some renewals may succeed while others are refused. The request is safe
-        to retry.
+        to retry. It cannot change a TTL or a value.
       parameters:
         - $ref: '#/components/parameters/Via'
       requestBody:
@@ -368,7 +370,8 @@ paths:
         A write with a `token` is accepted only if that token is at least as high as the token of every accepted write.
         If the write also names a `lease`, the token must belong to the live grant of that lease. A write with neither
         field is always accepted, and its response has `fenced: false`. A write is not idempotent: a retry writes a
-        second time.
+        second time. A write without `lease` gets 400 if its token is higher than the last index of the log, because the
+        register would otherwise refuse every real token from then on.
       parameters:
         - $ref: '#/components/parameters/Name'
         - $ref: '#/components/parameters/Via'
@@ -432,7 +435,7 @@ paths:
       description: >-
         Any node serves the stream from the log entries that it has applied. The server disconnects a client that reads
         nothing for 10 s, or that stops reading and falls more than 1,000 entries behind. The client can then resume the
-        stream.
+        stream. `leader` events and heartbeats are sent regardless of `prefix`.
       parameters:
         - $ref: '#/components/parameters/Via'
         - name: since
@@ -619,7 +622,8 @@ paths:
       summary: Show this node's latest Raft messages, role changes and disk writes.
       description: >-
         Only a node that was started with `--lab` records a trace; other nodes respond with `not_found`. The request is
-        never redirected.
+        never redirected. The node keeps the last 1,024 records of elections, log repairs, snapshots and control actions. It
+        keeps the last 16,384 other records separately, so that heartbeats cannot overwrite the records of an election.
       parameters:
         - $ref: '#/components/parameters/Via'
         - name: after
@@ -948,6 +952,7 @@ paths:
       security: []
       tags: [node]
       summary: List the endpoints. A browser, which accepts text/html, gets the web UI instead.
+      description: The web UI loads its own files from `/web/`, which needs no API key.
       parameters:
         - $ref: '#/components/parameters/Via'
       responses:
@@ -1616,6 +1621,7 @@ components:
       type: object
       description: >-
         One call in a batch. An invalid call gets a problem as its result, and the other calls are still executed.
+        However, if a call is not a JSON object, the whole request gets 400.
       additionalProperties: false
       minProperties: 1
       maxProperties: 1
@@ -1811,7 +1817,7 @@ components:
         stale: {type: boolean, const: true}
         applied_index: {$ref: '#/components/schemas/Index', description: The index up to which this node has applied the log.}
         leader: {oneOf: [{$ref: '#/components/schemas/Node'}, {type: 'null'}], description: The leader as this node knows it. Null if no leader is known.}
-        last_contact_ms: {type: [integer, 'null'], minimum: 0, description: How long ago this node last heard from the leader. Null if it never has.}
+        last_contact_ms: {type: [integer, 'null'], minimum: 0, description: How long ago this node last heard from the leader. 0 on the leader. Null if it never has.}
     Node:
       type: object
       required: [id, address]
@@ -1822,7 +1828,7 @@ components:
       type: object
       required: [leases, next, index]
       properties:
-        leases: {type: array, items: {$ref: '#/components/schemas/Lease'}}
+        leases: {type: array, items: {$ref: '#/components/schemas/Lease'}, description: 'The leases, without their fields `queue`, `cluster_id`, `term` and `index`.'}
         next: {type: string, description: The `after` parameter for the next page. Empty on the last page.}
         index: {$ref: '#/components/schemas/Index', description: 'The log index of the state that was read. To follow later changes, pass it to `/v1/events` as `since`.'}
         stale: {$ref: '#/components/schemas/StaleRead/properties/stale'}
@@ -2162,7 +2168,7 @@ components:
         | `stored` | A new term is on disk (`"stored":"term"`). | `stored_term` |
         | `stored` | A vote is on disk (`"stored":"vote"`). | `stored_term`, `peer` (the candidate) |
         | `stored` | Entries with the same term and kind are on disk (`"stored":"append"`). | `log_index` (the first entry), `entries`, `log_term`, `kind` |
-        | `stored` | Conflicting entries are deleted (`"stored":"delete"`). | `log_index` (the first entry), `entries` |
+        | `stored` | Conflicting entries are deleted (`"stored":"delete"`). Log compaction is not recorded. | `log_index` (the first entry), `entries` |
         | `stored` | A snapshot is on disk (`"stored":"snapshot"`). | `log_index` and `log_term` (its last entry), `peer` (the leader that sent it, unless the node took it itself) |
         | `control` | This node has killed, paused, resumed or started a node. | `action`, `peer`, `began_us`, `success` |
 
