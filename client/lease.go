@@ -38,6 +38,9 @@ type Lease struct {
 	renewError error // error of the latest renewal; nil if it was confirmed
 	endCause   error // why the lease has ended; nil until it ends
 
+	mayBeLive      bool // the client's own revoke or reclaim of the grant has failed
+	releaseSkipped bool // Release has sent no request, because it expected the grant to have ended
+
 	notifier stateNotifier
 
 	changing      chan struct{} // semaphore, held while a change of TTL or value is in flight
@@ -326,7 +329,7 @@ func (l *Lease) awaitRelease() error {
 // sendRelease releases the grant at the server. priorErr is the result of [Lease.Err] before the
 // release began.
 func (l *Lease) sendRelease(ctx context.Context, priorErr error) error {
-	if lost, ok := errors.AsType[*LostError](priorErr); ok && lost.How != "" && !l.client.orphans.containsAny(l.orphan()) {
+	if lost, ok := errors.AsType[*LostError](priorErr); ok && lost.How != "" && l.skipRelease() {
 		return priorErr
 	}
 	from, ttl := l.basis()
@@ -343,6 +346,25 @@ func (l *Lease) sendRelease(ctx context.Context, priorErr error) error {
 		l.correctLoss(err)
 	}
 	return err
+}
+
+// skipRelease reports whether Release can rely on a loss that says how the grant has ended. If the loss
+// is the client's own revoke or reclaim, that request may still be in flight, and may still fail.
+func (l *Lease) skipRelease() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.releaseSkipped = !l.mayBeLive
+	return l.releaseSkipped
+}
+
+// endingFailed records that the client's own revoke or reclaim of the grant has failed. The grant is an
+// orphan only if the program has called Release. Until then, the work under the lease may still run.
+func (l *Lease) endingFailed() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mayBeLive = true; l.releaseSkipped {
+		l.client.orphans.add(l.orphan())
+	}
 }
 
 // correctLoss replaces the end cause of a lease with what the response to a release, reclaim or

@@ -11,9 +11,9 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// An orphan is a grant that may be live although no caller uses it: its acquire has failed, or its
-// release, reclaim or revoke has failed. It would block every client until it expires, including
-// the client that left it. An outage does not shorten that time, because a new leader restarts the TTL.
+// An orphan is a grant that may be live although no caller uses it: its acquire has failed, or
+// [Lease.Release] has not ended it. It would block every client until it expires, including the
+// client that left it. An outage does not shorten that time, because a new leader restarts the TTL.
 //
 //	the call fails ──▶ remembered ── its grant is released or has ended ──▶ forgotten
 //
@@ -27,6 +27,7 @@ import (
 //     the client is closed.
 //
 // A lease that was dropped, or lost and not released, is not an orphan, because its work may still run.
+// That is also true of a lease that its own client has failed to revoke or reclaim.
 
 // orphan identifies a grant by the ID of its acquire, or else by its cluster and token. The name is
 // never that of a slot, because the slot of a failed acquire is not known.

@@ -38,7 +38,7 @@ func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index ui
 	return func(index uint64) {
 		switch e.index = index; {
 		case index == 0:
-			c.orphans.add(l.orphan()) // the grant may still be live
+			l.endingFailed()
 		case l.Err() == error(lost):
 			l.correctLoss(e.lossOf(l))
 		}

@@ -157,15 +157,19 @@ func TestList_SaysNothingAboutNamesOutsideItsPage(t *testing.T) {
 	})
 }
 
+// ownEndings are the calls with which a client ends its own grant of "x" without a release. The key
+// occurs only in the body of that request.
+var ownEndings = map[string]func(context.Context, *client.Client, *client.Lease){
+	"reclaim_token": func(ctx context.Context, c *client.Client, _ *client.Lease) {
+		_, _ = c.Acquire(ctx, "x", client.AcquireOptions{Reclaim: true})
+	},
+	"reason": func(ctx context.Context, c *client.Client, l *client.Lease) {
+		_, _ = c.API().Revoke(ctx, wire.RevokeRequest{Name: "x", Token: l.Token(), Reason: "test"})
+	},
+}
+
 func TestLease_EndsBeforeItsClientSendsAReclaimOrRevoke(t *testing.T) {
-	for marker, end := range map[string]func(context.Context, *client.Client, *client.Lease){
-		"reclaim_token": func(ctx context.Context, c *client.Client, _ *client.Lease) {
-			_, _ = c.Acquire(ctx, "x", client.AcquireOptions{Reclaim: true})
-		},
-		"reason": func(ctx context.Context, c *client.Client, l *client.Lease) {
-			_, _ = c.API().Revoke(ctx, wire.RevokeRequest{Name: "x", Token: l.Token(), Reason: "test"})
-		},
-	} {
+	for marker, end := range ownEndings {
 		t.Run(marker, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := clienttest.NewServer(t)

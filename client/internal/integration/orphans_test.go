@@ -191,3 +191,45 @@ func TestOrphan_IsNotReleasedOnceItIsKeptAgain(t *testing.T) {
 		}
 	})
 }
+
+// A grant whose revoke or reclaim has failed may still protect work, until the program calls Release.
+func TestOrphan_AFailedRevokeOrReclaimLeavesNoneBeforeRelease(t *testing.T) {
+	for marker, end := range ownEndings {
+		for name, tt := range map[string]struct {
+			during, after func(*client.Lease)
+			free          bool
+		}{
+			"nothing":                    {},
+			"Drop":                       {after: (*client.Lease).Drop},
+			"Drop during the request":    {during: (*client.Lease).Drop},
+			"Release":                    {after: func(l *client.Lease) { _ = l.Release() }, free: true},
+			"Release during the request": {during: func(l *client.Lease) { _ = l.Release() }, free: true},
+		} {
+			t.Run(marker+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var old *client.Lease
+					c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, body string, pass func() (*http.Response, error)) (*http.Response, error) {
+						if !strings.Contains(body, marker) {
+							return pass()
+						}
+						if tt.during != nil {
+							tt.during(old)
+						}
+						return problem(r, http.StatusForbidden, "forbidden")
+					})
+					old = holdForAnHour(t, c, "x")
+					if end(t.Context(), c, old); tt.after != nil {
+						tt.after(old)
+					}
+					for _, wait := range []time.Duration{0, time.Minute} {
+						l, err := c.Acquire(t.Context(), "x", client.AcquireOptions{Wait: wait})
+						if errors.Is(err, client.ErrNotAcquired) == tt.free {
+							t.Errorf("with a wait of %v, Acquire has returned %v", wait, err)
+						}
+						_ = l.Release()
+					}
+				})
+			})
+		}
+	}
+}
