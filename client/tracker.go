@@ -28,7 +28,7 @@ func (t leaseTracker) beforeEnding(e ending, holder string) (after func(index ui
 	if holder != "" && holder != c.holder {
 		return func(uint64) {}
 	}
-	c.claims.update(e.name, func(k *claim) { k.requested[e.name] = e })
+	c.claims.addRequest(e)
 	l := c.ownLease(e.name, e.token)
 	if l == nil {
 		return func(uint64) {}
@@ -51,7 +51,7 @@ func (t leaseTracker) beforeRelease(cluster string, release wire.ReleaseRequest)
 			name: release.Name, cluster: cmp.Or(cluster, c.api.pin.clusterID()), token: release.Token,
 			detail: "this client has sent a release of the grant",
 		}
-		c.claims.update(e.name, func(k *claim) { k.requested[e.name] = e })
+		c.claims.addRequest(e)
 	}
 	if l := t.client.ownLease(release.Name, release.Token); l != nil && l.Holder() == release.Holder && (cluster == "" || cluster == l.clusterID) {
 		l.end(ErrReleased)
@@ -136,9 +136,12 @@ func lostToNewer(l *Lease, token uint64) *LostError {
 // one of its slots.
 type claim struct {
 	calls     int
-	ended     map[scope]ending  // the sign with the highest token
-	requested map[string]ending // the client's latest request to end a grant, which concerns only that exact token
+	ended     map[scope]ending    // the sign with the highest token
+	requested map[string][]ending // the client's latest requests to end a grant; each concerns only its exact token
 }
+
+// maxRequested limits the requests that a claim keeps for one name, because a claim can stay open forever.
+const maxRequested = 16
 
 // scope is one lease or slot, or else all slots of a lease.
 type scope struct {
@@ -158,7 +161,7 @@ func (all *claims) open(name string) (done func()) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.byName[name] == nil {
-		all.byName[name] = &claim{ended: make(map[scope]ending), requested: make(map[string]ending)}
+		all.byName[name] = &claim{ended: make(map[scope]ending), requested: make(map[string][]ending)}
 	}
 	all.byName[name].calls++
 	return func() {
@@ -179,6 +182,14 @@ func (all *claims) update(name string, do func(*claim)) {
 	}
 }
 
+// addRequest records that the client is about to send a request that ends a grant.
+func (all *claims) addRequest(e ending) {
+	all.update(e.name, func(k *claim) {
+		requests := append(k.requested[e.name], e)
+		k.requested[e.name] = requests[max(len(requests)-maxRequested, 0):]
+	})
+}
+
 // check returns the loss of a new lease if its grant has ended since the claim was opened.
 func (all *claims) check(l *Lease) (err error) {
 	all.update(l.name, func(k *claim) {
@@ -188,8 +199,9 @@ func (all *claims) check(l *Lease) (err error) {
 				err = e.lossOf(l)
 			}
 		}
-		for _, e := range []ending{k.requested[base], k.requested[l.name]} { // a reclaim does not name its slot
-			if e.token == l.token && e.covers(l) {
+		for _, e := range slices.Concat(k.requested[base], k.requested[l.name]) { // a reclaim does not name its slot
+			// The cluster is empty if the client sent the request before it had received any response.
+			if e.token == l.token && (e.cluster == "" || e.cluster == l.clusterID) {
 				err = e.lossOf(l)
 			}
 		}

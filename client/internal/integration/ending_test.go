@@ -257,3 +257,34 @@ func TestKeep_DoesNotHoldAGrantThatItsClientEndsConcurrently(t *testing.T) {
 		}
 	}
 }
+
+// The client revokes a grant before the response to its acquire has arrived.
+func TestAcquire_DoesNotMissARevokeOfItsOwnClient(t *testing.T) {
+	for _, tt := range []struct{ knowsCluster, releasesOlderGrant bool }{{false, false}, {true, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := clienttest.NewServer(t)
+			older := holdForAnHour(t, s.Client("a"), "x")
+			_ = older.Release()
+			var c *client.Client
+			c = interceptedClient(t, s, nil, func(r *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
+				response, err := pass()
+				switch r.URL.Path {
+				case "/v1/revoke":
+					return problem(r, http.StatusForbidden, "forbidden") // only the request is a sign
+				case "/v1/acquire":
+					_, _ = c.API().Revoke(t.Context(), wire.RevokeRequest{Name: "x", Token: readX(t, s).Token, Reason: "test"})
+					if tt.releasesOlderGrant {
+						_, _ = c.API().Release(t.Context(), wire.ReleaseRequest{Name: "x", Holder: "a", Token: older.Token()})
+					}
+				}
+				return response, err
+			})
+			if tt.knowsCluster {
+				_, _ = c.API().Lease(t.Context(), "y", client.Linearizable)
+			}
+			if _, err := c.Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour}); !errors.Is(err, client.ErrLost) {
+				t.Errorf("%+v: got %v, want ErrLost", tt, err)
+			}
+		})
+	}
+}
