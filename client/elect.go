@@ -76,10 +76,9 @@ func (c *Client) Elect(ctx context.Context, name string, o ElectOptions, lead fu
 }
 
 // term runs one campaign and the leadership that follows. It reports whether to campaign again.
-// It clears o.Reclaim once the lease has been granted.
+// It clears o.Reclaim as [Client.acquire] does.
 func (c *Client) term(ctx context.Context, name string, o *ElectOptions, lead func(context.Context, *Lease) error) (again bool, err error) {
-	l, err := c.Acquire(ctx, name, o.AcquireOptions)
-	o.Reclaim = err != nil && o.reclaimsAfter(err)
+	l, err := c.acquire(ctx, name, &o.AcquireOptions)
 	if err != nil {
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)

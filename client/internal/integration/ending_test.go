@@ -288,3 +288,28 @@ func TestAcquire_DoesNotMissARevokeOfItsOwnClient(t *testing.T) {
 		})
 	}
 }
+
+// The first grant of a campaign is reclaimed by a later process, and an outage then ends the campaign.
+func TestElect_DoesNotReclaimFromItsSuccessorAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, outageEnd := clienttest.NewServer(t), time.Now().Add(time.Minute)
+		var successor atomic.Pointer[client.Lease]
+		c := interceptedClient(t, s, nil, func(r *http.Request, _ string, pass func() (*http.Response, error)) (*http.Response, error) {
+			if successor.Load() == nil {
+				_, _ = pass()
+				l, _ := s.Client("a").Acquire(t.Context(), "x", client.AcquireOptions{TTL: time.Hour, Reclaim: true})
+				successor.Store(l)
+				return problem(r, http.StatusGone, "request_ended")
+			}
+			if time.Now().Before(outageEnd) {
+				return problem(r, http.StatusServiceUnavailable, "no_leader")
+			}
+			return pass()
+		})
+		options := client.ElectOptions{AcquireOptions: client.AcquireOptions{Reclaim: true, Wait: 10 * time.Second}}
+		err := c.Elect(t.Context(), "x", options, func(context.Context, *client.Lease) error { return errors.New("elected") })
+		if !errors.Is(err, client.ErrWaitTimeout) || readX(t, s).Token != successor.Load().Token() {
+			t.Errorf("Elect has returned %v, and the lease is %s", err, readX(t, s).State)
+		}
+	})
+}
