@@ -185,3 +185,26 @@ def test_other_work_that_would_run_after_the_call_is_refused(client, name):
             client.lease(name)(function)()
     with pytest.raises(TypeError, match="only a function"):
         client.lease(name)(property(manager))
+
+
+@in_asyncio
+async def test_work_that_a_coroutine_returns_is_refused(client, name, protect):
+    seen = []
+
+    def rows():
+        yield seen.append("generator")
+
+    async def async_rows():
+        yield seen.append("async generator")
+
+    async def work():
+        seen.append("coroutine")
+
+    @protect
+    async def job(begin):
+        return begin()
+
+    for begin in (rows, async_rows, work, lambda: asyncio.create_task(work())):
+        with pytest.raises(TypeError, match="without the lease"):
+            await job(begin)
+    assert (seen, await job(list), client.get(name).state) == ([], [], "free")

@@ -1,8 +1,8 @@
 """Holding leases while the body of a function runs.
 
 The body of a coroutine function or a generator function does not run when the function is called. So each
-kind of function has a wrapper of the same kind, which acquires the leases when the body begins. An ordinary
-function can also return such a body, and `_function` and `_coroutine` never let it run without the leases.
+kind of function has a wrapper of the same kind, which acquires the leases when the body begins. A function or a
+coroutine can also return such a body, and `_function` and `_coroutine` never let it run without the leases.
 
 Each wrapper drops its keeper in a `finally` of its own frame, which a traceback may keep (see tenure.py).
 """
@@ -93,7 +93,7 @@ def _coroutine(order: Order, function: Function) -> Function:
         try:
             async with _Holding(order, tenure, tenure.enter_async):
                 result = function(*arguments, **keywords)
-                return await result if inspect.isawaitable(result) else _finished(function, result)
+                return _finished(function, await result if inspect.isawaitable(result) else result)
         finally:
             tenure.keeper = None
 
@@ -101,7 +101,7 @@ def _coroutine(order: Order, function: Function) -> Function:
 
 
 def _finished(function: Function, result: Any) -> Any:
-    """Return the result of an ordinary function. Refuse it if it stands for work that has not been done yet."""
+    """Return the result of a function. Refuse it if it stands for work that has not been done yet."""
     is_manager = isinstance(result, AbstractContextManager | AbstractAsyncContextManager)
     is_lazy = inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result)
     if not is_lazy and not (is_manager and "generator" in body_kind(inspect.unwrap(function))):
