@@ -32,8 +32,10 @@ import (
 //   - The lease is lost while the job is terminating. killAt only ever moves to an earlier time, and
 //     TERM is not sent again.
 //   - A signal to the whole group ends the command, and the guard's report reaches exec before
-//     exec's own copy of the signal. That signal must not also end the grace period, so for
-//     repeatWindow after the report, only a signal that was sent to exec alone can do that.
+//     exec's own copy of the signal. That signal must not also end the grace period. After the
+//     report, exec therefore handles all signals that were sent so far, which usually takes a few
+//     milliseconds. These signals and their repetitions end the grace period only if they were sent
+//     to exec alone. Exec cannot tell them from a signal that the command has handled by exiting.
 //   - A signal to the whole group ends the remaining processes during the grace period, and the
 //     guard's report again arrives first. The job must not count as a success, so after a job that
 //     has used its grace period, exec checks for its own copy.
@@ -71,14 +73,16 @@ func (j *job) interrupt(sig syscall.Signal) {
 	}
 }
 
-// lingered reports whether other processes outlived the command by more than a moment.
-func (j *job) lingered() bool { return j.ended() && j.killed.Sub(j.endTime) > repeatWindow }
+// followsExit reports whether sig ends the grace period and cannot have caused the command's exit.
+func (j *job) followsExit(sig syscall.Signal) bool {
+	return j.caughtUp && endsGrace(sig) && time.Since(j.signalled) > repeatWindow
+}
 
 // awaitInterrupt records a signal that may have ended the remaining processes directly.
 func (j *job) awaitInterrupt(signals *Signals, arriving <-chan syscall.Signal) {
 	signals.flush()
 	for len(arriving) > 0 {
-		if sig := <-arriving; endsGrace(sig) {
+		if sig := <-arriving; j.followsExit(sig) {
 			j.interrupted = sig
 		}
 	}

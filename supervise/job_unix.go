@@ -50,6 +50,8 @@ type job struct {
 	// What exec has decided.
 	stop        syscall.Signal // the first INT or TERM that was forwarded, or 0
 	stopTime    time.Time      // when that signal arrived
+	signalled   time.Time      // when the latest signal arrived that may have caused the command's exit
+	caughtUp    bool           // the job still ran when exec had handled all signals from before the command's exit
 	interrupted syscall.Signal // the signal that ended the grace period, or 0
 	lost        error          // why the lease counts as lost, or nil
 	lostInGrace bool           // the command had exited before lost was set
@@ -89,6 +91,21 @@ func (j *job) wait(signals *Signals, arriving <-chan syscall.Signal) Result {
 	started, leaseOver, reports := time.Now(), j.lease.Done(), j.reports
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	handle := func(sig syscall.Signal) {
+		switch {
+		case j.followsExit(sig):
+			j.interrupted = sig
+			j.forward(sig) // it makes no difference who else has received it
+		case time.Since(started) < repeatWindow:
+			j.forward(sig) // the group may have got it before the command was there
+		default:
+			j.askMonitor(sig)
+		}
+		if !j.caughtUp && endsGrace(sig) {
+			j.signalled = time.Now()
+		}
+	}
+	flushed := make(chan struct{}, 1)
 	for !j.gone {
 		unguarded := false
 		select {
@@ -98,16 +115,19 @@ func (j *job) wait(signals *Signals, arriving <-chan syscall.Signal) Result {
 			if j.record(report); !more {
 				reports = nil
 			}
-		case sig := <-arriving:
-			switch {
-			case time.Since(started) < repeatWindow:
-				j.forward(sig) // the group may have got it before the command was there
-			case j.ended() && endsGrace(sig) && time.Since(j.endTime) > repeatWindow:
-				j.interrupted = sig
-				j.forward(sig) // it makes no difference who else has received it
-			default:
-				j.askMonitor(sig)
+			if report.word == reportEnded {
+				go func() { // flush can take long, and the deadlines must be sent meanwhile
+					signals.flush()
+					flushed <- struct{}{}
+				}()
 			}
+		case <-flushed:
+			for len(arriving) > 0 {
+				handle(<-arriving)
+			}
+			j.caughtUp = j.killed.IsZero()
+		case sig := <-arriving:
+			handle(sig)
 		case <-leaseOver:
 			leaseOver = nil
 		case <-timer.C:
@@ -124,7 +144,7 @@ func (j *job) wait(signals *Signals, arriving <-chan syscall.Signal) Result {
 		}
 		timer.Reset(time.Until(next))
 	}
-	if j.lingered() && j.killAt.IsZero() {
+	if j.caughtUp && j.killAt.IsZero() {
 		j.awaitInterrupt(signals, arriving)
 	}
 	return j.result()
@@ -194,7 +214,7 @@ func (j *job) result() Result {
 		j.lost = j.renewalError() // this process was stopped or starved meanwhile
 	}
 	result := Result{Status: StatusOf(j.status), Lost: j.lost, Gone: j.gone, CutOff: j.cutOff()}
-	if result.Code == 0 && j.interrupted != 0 && (result.CutOff != "" || j.lingered()) {
+	if result.Code == 0 && j.interrupted != 0 && (result.CutOff != "" || j.caughtUp) {
 		// An interrupted job has not succeeded, and Control-C must abort the caller's script.
 		result.Status = Status{Code: ExitSignal + int(j.interrupted), Signal: j.interrupted}
 	}
