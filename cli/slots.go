@@ -25,7 +25,7 @@ type slotFlags struct {
 
 func (f *slotFlags) flags() []urfave.Flag {
 	return []urfave.Flag{
-		&urfave.IntFlag{Name: "slots", Base: 10, Destination: &f.slots, DefaultText: "the whole lease", Usage: "acquire one of `N` slots, so that up to N holders have the lease at a time"},
+		&urfave.IntFlag{Name: "slots", Base: 10, Destination: &f.slots, DefaultText: "the whole lease", Usage: "acquire one of `N` slots, so that up to N holders have the lease at a time (a semaphore)"},
 		&urfave.BoolFlag{Name: "shared", Destination: &f.shared, Usage: "acquire the lease as a reader, which is the same as --slots 1024; a writer uses neither flag"},
 	}
 }

@@ -127,7 +127,7 @@ func (e Event) Why() string {
 	return ""
 }
 
-const whyShared = "slots are in use, and they or earlier waiters leave no room for this request"
+const whyShared = "this request cannot be granted yet, because slots are in use or earlier requests are waiting"
 
 func (e Event) whyGranted() string {
 	switch _, slot := SplitSlot(e.Name); {
