@@ -92,10 +92,10 @@ func TestSlots_ANewLeaderContinuesTheAdmissions(t *testing.T) {
 		c.DelayAll(10 * time.Millisecond)
 		releaseGrant(t, n, "db", writer)
 		<-readers[2]
-		c.Crash(n.ID())
-		if token(c.Node(c.Running()[0]), "db~20") != 0 {
-			t.Fatal("the admissions ended before the crash")
+		if waiting := n.Status().Waiters; waiting < 10 {
+			t.Fatalf("only %d readers are left for the next leader", waiting)
 		}
+		c.Crash(n.ID()) // The next leader may have finished by the time that this call returns.
 		next := c.Leader()
 		c.Until("all readers hold a slot", func() bool { return token(next, "db~20") != 0 })
 		<-readers[19] // This request has ended with the crash.
