@@ -75,8 +75,8 @@ func (p *program) printMembers(ctx context.Context, cl *client.API, cluster wire
 		}
 		t.row(m.ID, m.Address, m.Suffrage, responds, behind, memberNote(m, cluster.Leader))
 	}
-	t.row(faultToleranceNote(cluster))
 	nodes := p.reachableMembers(ctx, cl, cluster)
+	t.row(faultToleranceNote(cluster, nodes))
 	if note := levelNote(cluster, nodes); note != "" {
 		t.row(note)
 	}
@@ -110,19 +110,24 @@ func memberNote(m wire.Member, leader *wire.Node) string {
 	return m.Waiting
 }
 
-// levelNote lists the level of each member if some member does not support slots. An older leader
-// reports no levels, so the status of a member takes precedence over the leader's report.
+// memberLevel returns the level of a member, or 0 if it is unknown. An older leader reports no levels,
+// so the status of a member takes precedence over the leader's report.
+func memberLevel(m wire.Member, nodes []node) int {
+	for _, n := range nodes {
+		if n.err == nil && n.ID == m.ID {
+			return max(n.status.Level, 1)
+		}
+	}
+	return m.Level
+}
+
+// levelNote lists the level of each member if some member does not support slots.
 func levelNote(c wire.Cluster, nodes []node) string {
 	var levels []string
 	lowest := lease.MaxLevel
 	for _, m := range c.Members {
-		for _, n := range nodes {
-			if n.err == nil && n.ID == m.ID {
-				m.Level = max(n.status.Level, 1)
-			}
-		}
-		if m.Level != 0 {
-			levels, lowest = append(levels, fmt.Sprintf("%s has level %d", m.ID, m.Level)), min(lowest, m.Level)
+		if level := memberLevel(m, nodes); level != 0 {
+			levels, lowest = append(levels, fmt.Sprintf("%s has level %d", m.ID, level)), min(lowest, level)
 		}
 	}
 	if lowest == lease.MaxLevel {
@@ -132,22 +137,32 @@ func levelNote(c wire.Cluster, nodes []node) string {
 }
 
 // faultToleranceNote says whether the cluster can lose one more voter, and what to do if not.
-func faultToleranceNote(c wire.Cluster) string {
+func faultToleranceNote(c wire.Cluster, nodes []node) string {
 	if c.Voters == 0 {
 		return "the node that responded is not in a cluster yet; \"leasehold status\" shows what it is waiting for"
 	}
+	needed := 1
+	for _, n := range nodes {
+		needed = max(needed, n.status.StateLevel)
+	}
 	reachable := 0
-	var silent []string
+	var silent, tooOld []string
 	for _, m := range c.Members {
-		switch {
+		switch level := memberLevel(m, nodes); {
 		case m.Suffrage != "voter":
-		case isReachable(m):
-			reachable++
-		default:
+		case !isReachable(m):
 			silent = append(silent, m.ID)
+		case level != 0 && level < needed:
+			tooOld = append(tooOld, m.ID)
+		default:
+			reachable++
 		}
 	}
-	text := fmt.Sprintf("%d voters, %d reachable, a majority is %d: ", c.Voters, reachable, c.Majority)
+	text := fmt.Sprintf("%d voters, %d reachable", c.Voters, reachable+len(tooOld))
+	if len(tooOld) > 0 {
+		text += fmt.Sprintf(" (%s cannot read the data until upgraded)", strings.Join(tooOld, " and "))
+	}
+	text += fmt.Sprintf(", a majority is %d: ", c.Majority)
 	switch spare := reachable - c.Majority; {
 	case spare < 0:
 		return text + "no lease can be granted until more voters are reachable"

@@ -43,3 +43,19 @@ func TestLevelNote_AppearsUnderAnOlderLeader(t *testing.T) {
 		t.Errorf("the note is %q", got)
 	}
 }
+
+func TestFaultToleranceNote_DoesNotCountAVoterThatCannotReadTheData(t *testing.T) {
+	c := wire.Cluster{Voters: 3, Majority: 2}
+	for id, level := range map[string]int{"n1": 2, "n2": 2, "n3": 1} {
+		c.Members = append(c.Members, wire.Member{Node: wire.Node{ID: id}, Suffrage: "voter", Reachable: new(true), Level: level})
+	}
+	for stateLevel, want := range map[int]string{
+		1: "3 voters, 3 reachable, a majority is 2: the cluster tolerates 1 more failure",
+		2: "3 voters, 3 reachable (n3 cannot read the data until upgraded), a majority is 2: one more failure stops the cluster",
+	} {
+		nodes := []node{{Node: wire.Node{ID: "n1"}, status: wire.Status{Level: 2, StateLevel: stateLevel}}}
+		if got := faultToleranceNote(c, nodes); got != want {
+			t.Errorf("with data of level %d, the note is %q, want %q", stateLevel, got, want)
+		}
+	}
+}

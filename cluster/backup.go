@@ -146,10 +146,14 @@ func Restore(state *lease.Table, to Restoration) (uint64, error) {
 
 	incarnation := randomID()
 	dir := &disk.Folder{Path: to.Path, Logger: hclog.NewNullLogger()}
-	return e.Index, dir.Create(Identity{
+	id := Identity{
 		ID: to.Node.ID, Address: to.Node.Address, Incarnation: incarnation, ClusterID: state.ClusterID(), Formed: true,
 		Founders: map[string]string{to.Node.ID: incarnation}, FoundersAt: map[string]string{to.Node.ID: to.Node.Address},
-	}, raft.SnapshotMeta{
+	}
+	if state.Level() > 1 {
+		id.Level = state.Level()
+	}
+	return e.Index, dir.Create(id, raft.SnapshotMeta{
 		Index: e.Index, Term: e.Term, ConfigurationIndex: e.Index,
 		Configuration: raft.Configuration{Servers: []raft.Server{{
 			Suffrage: raft.Voter, ID: raft.ServerID(to.Node.ID), Address: raft.ServerAddress(to.Node.Address),

@@ -35,7 +35,7 @@
 //	start and stop      open.go, identity.go
 //	membership          membership.go, bootstrap.go, join.go, admission.go, change.go
 //	stepping down       transfer.go, watchdog.go, stall.go
-//	upgrades            level.go
+//	upgrades            level.go, storedlevel.go
 //	backup and restore  backup.go, life.go
 //	lab mode            lab.go, trace.go
 //

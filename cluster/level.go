@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"leasehold/lease"
 	"leasehold/transport"
@@ -11,9 +13,10 @@ import (
 // The upgrade gate keeps a new kind of log entry out of the log until every member understands it.
 // lease/level.go defines the levels. The gate has two rules:
 //
-//   - The leader proposes a command above the level of its table only if the latest hello of every
-//     member, including the nonvoters, reports at least that level. Once the table has the level, the
-//     leader no longer checks, so a member that is down blocks nothing.
+//   - The leader proposes a command above the level of its table only if every member, including the
+//     nonvoters, reports at least that level after the request has arrived. An earlier report is not
+//     enough, because the member may have been stopped for a downgrade since then. Once the table has
+//     the level, the leader no longer checks, so a member that is down blocks nothing.
 //   - A node cannot join a cluster whose table is above the node's level.
 //
 // One race remains. A member can be downgraded, or an old node can join, between the check and the
@@ -34,33 +37,45 @@ func (n *Node) stateLevel() (level int) {
 	return level
 }
 
-// withholdUnsupported withholds the commands of a batch that some member may not understand.
-func (pr *proposer) withholdUnsupported(batch []*proposal) {
-	reached := pr.node.stateLevel()
-	for _, p := range batch {
-		if p.command != nil && lease.LevelOf(p.command) > reached {
-			p.overLimit = pr.node.checkMembersSupport(lease.LevelOf(p.command))
+// checkSupport returns a *LimitError unless every member understands the commands of a level. If the
+// table does not have that level yet, it probes the members and waits for their responses.
+func (n *Node) checkSupport(ctx context.Context, level int) error {
+	if level == 1 || level <= n.stateLevel() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, reachableFor)
+	defer cancel()
+	begun := time.Now()
+	n.peers.probeNow()
+	for {
+		obstacles, isFinal := n.obstaclesTo(level, begun)
+		if obstacles == nil {
+			return nil
+		}
+		if isFinal || sleep(ctx, changePoll) != nil {
+			return &LimitError{NotUpgraded, fmt.Sprintf("the first request of level %d needs every member to confirm that it supports that level, but %s",
+				level, strings.Join(obstacles, ", and "))}
 		}
 	}
 }
 
-// checkMembersSupport returns a *LimitError unless every member is known to support a level.
-func (n *Node) checkMembersSupport(level int) error {
-	var obstacles []string
+// obstaclesTo describes the members that have not confirmed a level in response to a probe that was sent
+// after the given time. The result is final unless such a response may still arrive.
+func (n *Node) obstaclesTo(level int, since time.Time) (obstacles []string, isFinal bool) {
+	isFinal = true
 	for _, s := range n.servers() {
 		id := peerOf(s.ID, s.Address).ID
-		switch hello := n.peers.contact(id).hello; {
+		c := n.peers.contact(id)
+		switch {
 		case id == n.cfg.ID && n.level() >= level:
-		case id != n.cfg.ID && !n.members.matches(s.ID, hello):
-			obstacles = append(obstacles, fmt.Sprintf("%s has not responded since %s started", id, n.cfg.ID))
-		case levelOf(hello) < level:
+		case id != n.cfg.ID && !c.asked.After(since):
+			obstacles = append(obstacles, id+" does not respond (start it or remove it)")
+			isFinal = isFinal && !c.connRefusedAt.Before(since)
+		case levelOf(c.hello) < level:
 			obstacles = append(obstacles, id+" runs an older version")
 		}
 	}
-	if obstacles == nil {
-		return nil
-	}
-	return &LimitError{NotUpgraded, fmt.Sprintf("this request needs level %d on every member, but %s", level, strings.Join(obstacles, ", and "))}
+	return obstacles, isFinal
 }
 
 // checkLevel returns an error if a node that wants to join could not apply the log.

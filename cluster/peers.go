@@ -180,6 +180,7 @@ type link struct {
 
 // contact is what the latest probes showed about a peer.
 type contact struct {
+	asked time.Time       // when the probe of the last response was sent
 	heard time.Time       // time of the last response; zero if there was none
 	hello transport.Hello // the last response
 	// connRefusedAt is when the peer's address last refused a TCP connection, or zero if the peer
@@ -196,15 +197,15 @@ type contact struct {
 	caughtUp time.Time
 }
 
-// next returns the contact after another response. committed is this node's commit index when the
-// probe was sent.
-func (c contact) next(hello transport.Hello, committed uint64) contact {
+// next returns the contact after another response. The probe was sent at the time asked, and committed
+// is this node's commit index at that time.
+func (c contact) next(hello transport.Hello, asked time.Time, committed uint64) contact {
 	expected, wasUnreachable := c.committed, !c.isReachable()
 	if wasUnreachable { // The peer may lack everything that was committed in the meantime.
 		expected = committed
 	}
 	next := contact{
-		heard: time.Now(), hello: hello, earlierIndex: c.hello.LastIndex, committed: committed,
+		asked: asked, heard: time.Now(), hello: hello, earlierIndex: c.hello.LastIndex, committed: committed,
 		behind: expected - min(hello.LastIndex, expected),
 	}
 	if next.behind == 0 {
@@ -243,7 +244,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		p.mu.Lock()
 		r := p.running // The response counts only for a round that began before the probe was sent.
 		p.mu.Unlock()
-		committed := p.node.raft.CommitIndex()
+		asked, committed := time.Now(), p.node.raft.CommitIndex()
 
 		var hello transport.Hello
 		if err == nil {
@@ -251,7 +252,7 @@ func (p *peers) runLink(ctx context.Context, l *link) {
 		}
 		if err == nil {
 			p.mu.Lock()
-			l.contact = l.contact.next(hello, committed)
+			l.contact = l.contact.next(hello, asked, committed)
 			p.countLocked(r, l.member, hello)
 			p.mu.Unlock()
 		} else if ctx.Err() == nil {

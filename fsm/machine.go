@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -17,8 +18,8 @@ type Config struct {
 	Observe func(lease.Result)
 	// Restored, if set, is called after a snapshot has replaced the state.
 	Restored func()
-	// Fail is called once, on Raft's FSM goroutine, when an entry cannot be applied. It must stop
-	// the node. No later entry takes effect.
+	// Fail is called once, when an entry cannot be applied or a snapshot has an unknown version. It
+	// must stop the node. No later entry or snapshot takes effect.
 	Fail func(error)
 }
 
@@ -41,7 +42,7 @@ type Machine struct {
 	// superseded. Raft's FSM goroutine writes the field with snapshotLock held.
 	restores int
 
-	// failed is set when an entry cannot be decoded. Only Raft's FSM goroutine accesses it.
+	// failed is set when Config.Fail is called. Only Raft's FSM goroutine accesses it.
 	failed error
 }
 
@@ -64,9 +65,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 	}
 	c, err := DecodeCommand(l.Data)
 	if err != nil {
-		m.failed = fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err)
-		m.cfg.Fail(m.failed)
-		return m.failed
+		return m.fail(fmt.Errorf("log entry %d cannot be applied: %w", l.Index, err))
 	}
 	e := lease.Entry{Index: l.Index, Term: l.Term, At: l.AppendedAt.UnixMilli()}
 
@@ -82,6 +81,15 @@ func (m *Machine) Apply(l *raft.Log) any {
 	return r
 }
 
+// fail stops the machine permanently, and returns err.
+func (m *Machine) fail(err error) error {
+	m.failed = err
+	if m.cfg.Fail != nil {
+		m.cfg.Fail(err)
+	}
+	return err
+}
+
 // Snapshot implements raft.FSM and takes constant time. It returns an error after Apply has failed,
 // because Raft would label the snapshot with the index of an entry that was never applied.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
@@ -92,12 +100,18 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 // Restore implements raft.FSM. It replaces the state with the snapshot that it reads from in.
+//
+// A damaged snapshot changes nothing, so the leader can send it again. A snapshot of an unknown version
+// stops the machine, like an unknown entry, because this node can never catch up.
 func (m *Machine) Restore(in io.ReadCloser) error {
 	defer in.Close()
 	if m.failed != nil {
 		return m.failed
 	}
 	table, err := ReadSnapshot(in)
+	if errors.Is(err, errSnapshotVersion) {
+		return m.fail(err)
+	}
 	if err != nil {
 		return err
 	}

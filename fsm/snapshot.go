@@ -37,6 +37,8 @@ const (
 	maxRecord = 64 << 10
 )
 
+var errSnapshotVersion = errors.New("unsupported snapshot version")
+
 func versionOf(h lease.Header) int { return max(h.Level+1, oldestVersion) }
 
 // WriteSnapshot encodes s and writes it to out.
@@ -69,7 +71,7 @@ func ReadSnapshot(in io.Reader) (*lease.Table, error) {
 	}
 	version := int(head[len(snapshotMagic)])
 	if version < oldestVersion || version > newestVersion {
-		return nil, fmt.Errorf("unsupported snapshot version %d: this version of leasehold reads versions %d to %d", version, oldestVersion, newestVersion)
+		return nil, fmt.Errorf("%w %d: this version of leasehold reads versions %d to %d", errSnapshotVersion, version, oldestVersion, newestVersion)
 	}
 	var header lease.Header
 	r.record(func(f *reader) { header = decodeHeader(f) })

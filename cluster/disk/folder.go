@@ -32,11 +32,20 @@ const (
 )
 
 // The format versions of a data directory, as recorded in node.json. An existing directory keeps
-// its version.
+// the format of its log.
 const (
 	versionDatabase = 1 // the log is in raft.db
 	versionSegments = 2 // the log is in segment files
+	versionLevels   = 3 // node.json has a level, and names the format of the log separately
 )
+
+// storedIdentity is the content of node.json. Older versions ignore the fields that they do not know,
+// but refuse an unknown version. So an identity with a level is stored as versionLevels, and the
+// format of its log moves to LogVersion.
+type storedIdentity struct {
+	Identity
+	LogVersion int `json:"log_version,omitempty"`
+}
 
 // The keys under which Raft stores its term and vote in raft.db.
 const (
@@ -174,19 +183,27 @@ func (f *Folder) path(name string) string { return filepath.Join(f.Path, name) }
 // readIdentity reads node.json. If the file does not exist, it returns an empty identity and
 // fs.ErrNotExist.
 func readIdentity(path string) (Identity, error) {
-	var id Identity
+	var stored storedIdentity
 	data, err := os.ReadFile(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return id, fs.ErrNotExist
+			return Identity{}, fs.ErrNotExist
 		}
-		return id, fmt.Errorf("read %s: %w", identityFile, cause(err))
+		return Identity{}, fmt.Errorf("read %s: %w", identityFile, cause(err))
 	}
-	if err := json.Unmarshal(data, &id); err != nil || id.ID == "" || id.Incarnation == "" {
+	err = json.Unmarshal(data, &stored)
+	id := stored.Identity
+	if err != nil || id.ID == "" || id.Incarnation == "" {
 		return id, fmt.Errorf("%s is damaged (%d bytes)", identityFile, len(data))
 	}
+	if id.Version < versionDatabase || id.Version > versionLevels {
+		return id, fmt.Errorf("%s has format version %d, but this version of leasehold supports only %d to %d", identityFile, id.Version, versionDatabase, versionLevels)
+	}
+	if id.Version == versionLevels {
+		id.Version = stored.LogVersion
+	}
 	if id.Version != versionDatabase && id.Version != versionSegments {
-		return id, fmt.Errorf("%s has format version %d, but this version of leasehold supports only %d and %d", identityFile, id.Version, versionDatabase, versionSegments)
+		return id, fmt.Errorf("%s has log_version %d, but this version of leasehold supports only %d and %d", identityFile, id.Version, versionDatabase, versionSegments)
 	}
 	return id, nil
 }
@@ -194,7 +211,11 @@ func readIdentity(path string) (Identity, error) {
 // saveIdentity replaces node.json atomically: a crash leaves either the old or the new identity.
 // If like is not nil, the new file gets the owner and the permissions of that file.
 func (f *Folder) saveIdentity(id Identity, like fs.FileInfo) error {
-	data, err := json.MarshalIndent(id, "", "  ")
+	stored := storedIdentity{Identity: id}
+	if id.Level != 0 {
+		stored.Version, stored.LogVersion = versionLevels, id.Version
+	}
+	data, err := json.MarshalIndent(stored, "", "  ")
 	if err != nil {
 		return err
 	}

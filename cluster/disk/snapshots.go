@@ -40,6 +40,8 @@ func (f *Folder) checkSnapshots() (newest raft.SnapshotMeta, err error) {
 			// The metadata has no checksum, but the snapshot's name repeats the term and index.
 			if meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
 				err = fmt.Errorf("meta.json does not match the snapshot's name: it has ID %s, term %d and index %d", meta.ID, meta.Term, meta.Index)
+			} else if meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {
+				err = fmt.Errorf("meta.json has the unsupported version %d", meta.Version)
 			}
 		}
 		if err != nil {
@@ -87,6 +89,13 @@ func (f *Folder) removePartlyDeletedSnapshots() error {
 type snapshotFiles struct {
 	raft.SnapshotStore
 	folder *Folder
+}
+
+// List returns only the newest snapshot. If Raft cannot open that snapshot when it starts, it would
+// otherwise continue with an older one, although the log may lack the entries between the two.
+func (s snapshotFiles) List() ([]*raft.SnapshotMeta, error) {
+	kept, err := s.SnapshotStore.List()
+	return kept[:min(len(kept), 1)], err
 }
 
 func (s snapshotFiles) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, configIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {

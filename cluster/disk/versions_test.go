@@ -110,3 +110,28 @@ func TestFolder_Conflict_KeepsAnEarlierIdentity(t *testing.T) {
 		t.Errorf("node.json is %s, %v", data, err)
 	}
 }
+
+// Raft starts from the first listed snapshot that it can read.
+func TestFolder_OffersRaftOnlyTheNewestSnapshot(t *testing.T) {
+	f := folderWith(t, 3, [2]uint64{1, 7})
+	s, err := f.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = takeSnapshot(s, 5)
+	kept, listErr := s.Snapshots.List()
+	if err := errors.Join(err, listErr, s.Close()); err != nil || len(kept) != 1 || kept[0].Index != 5 {
+		t.Fatalf("List returned %v, %v; want only the snapshot at index 5", kept, err)
+	}
+
+	// Raft's store leaves out a snapshot whose metadata has an unknown version.
+	path := f.path("snapshots/" + kept[0].ID + "/meta.json")
+	meta, err := os.ReadFile(path)
+	meta = []byte(strings.Replace(string(meta), `"Version":1`, `"Version":9`, 1))
+	if err := errors.Join(err, os.WriteFile(path, meta, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Open(); err == nil || !strings.Contains(err.Error(), "unsupported version 9") {
+		t.Errorf("Open returned %v, want a refusal of the snapshot", err)
+	}
+}
