@@ -29,7 +29,7 @@ func TestServe_Identity_Refuses(t *testing.T) {
 		{"empty", edit("node.json", cut(0)), "node.json is damaged (0 bytes)"},
 		{"removed", remove("node.json"), "contains log but no node.json"},
 		{"no id", other("id", ""), "node.json is damaged"},
-		{"another version", other("version", 3), "node.json has format version 3, but this version of leasehold supports only 1 and 2"},
+		{"another version", other("version", 4), "node.json has format version 4, but this version of leasehold supports only 1 to 3"},
 	} {
 		d.check(t, u)
 	}
