@@ -103,7 +103,9 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 		}
 	}
 	isSilentClaimant := func(r probeResponse) bool { return r.err != nil && slices.Contains(me.Claimants, r.address) }
-	m.mayForm.Store(len(members) == 0 && !slices.ContainsFunc(responses, isSilentClaimant))
+	stray := m.lastStray.Load()
+	hearsStray := stray != nil && time.Since(stray.at) < listenFor
+	m.mayForm.Store(len(members) == 0 && !hearsStray && !slices.ContainsFunc(responses, isSilentClaimant))
 	if len(members) > 0 {
 		return m.join(ctx, members)
 	}
@@ -113,6 +115,10 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	if i := slices.IndexFunc(responses, isSilentClaimant); i >= 0 {
 		return fmt.Sprintf("the node at %s belongs to an existing cluster that expects this node; waiting for a response from it (%s). If that cluster is permanently gone, empty the data directory of this node",
 			responses[i].address, briefCause(responses[i].err)), nil
+	}
+	if hearsStray {
+		return fmt.Sprintf("%s at %s belongs to an existing cluster that expects %s at %s, and that address leads to this node; waiting until it no longer does. If this node belongs to that cluster, correct --address",
+			stray.from.ID, stray.from.Address, me.ID, stray.from.To.Address), nil
 	}
 
 	listed := addressesByID(n.cfg.Founders)
@@ -252,7 +258,7 @@ type probeResponse struct {
 	address string
 	// endpoint is the IP address and port that was probed, if the address has several.
 	endpoint string
-	hello    transport.Hello
+	hello    transport.Hello // also set if err is the result of checkResponder
 	err      error
 }
 
@@ -335,7 +341,26 @@ func (m *membership) probeEndpoint(ctx context.Context, address, endpoint string
 		r.hello = probe.Hello()
 		probe.Close()
 	}
+	if r.err == nil {
+		r.err = m.checkResponder(address, r.hello)
+	}
 	return r
+}
+
+// checkResponder returns an error if a response from an address may come from an unrelated node, to
+// which a cached DNS record has led. Such a response counts as silence.
+func (m *membership) checkResponder(address string, h transport.Hello) error {
+	cfg := &m.node.cfg
+	if h.Address == address || h.Listed[h.ID] == address || shareFounder(m.node.identity.get().Founders, h.Founders) {
+		return nil
+	}
+	// An address in --join may be a name for all nodes, or a load balancer. Only a --cluster list that
+	// names other nodes can show that the cluster behind such an address is the wrong one.
+	knows := func(p Peer) bool { return p.Address == h.Address || p.Address == h.Listed[p.ID] }
+	if slices.Contains(cfg.Join, address) && (h.Founders == nil || len(cfg.Founders) < 2 || slices.ContainsFunc(cfg.Founders, knows)) {
+		return nil
+	}
+	return fmt.Errorf("the node at that address is %s with the address %s", h.ID, h.Address)
 }
 
 // briefCause says why a probe has failed. It omits details such as local port numbers, so that the

@@ -28,12 +28,18 @@ import (
 //	this node                     finds                                  and
 //	is starting                   another life, or another cluster       stops
 //	is starting after a restore   another life, also by a claim          stops
+//	is the only member            a claim from a life that has a quorum  stops
 //	is running                    an earlier life                        continues
 //	is running                    a later life at a member's address     stops
 //	is a sole initial member      a claim from another cluster           stops
 //
-// The first row has one exception, so that a forgotten machine of an old life cannot keep the restored
-// cluster from restarting; see willGiveWay.
+// The first row has two exceptions, so that a forgotten machine cannot keep a cluster from restarting;
+// see willGiveWay and checkNoConflict. The third row takes precedence over the fifth: the only member
+// stops before it responds to the claim, so one mistakenly restored node cannot stop a majority.
+//
+// A cached DNS record and a reused IP address can lead a probe to an unrelated node. So a probe or a
+// response counts only if the node advertises the address that was dialed. Only a node that has never
+// served is more careful (noteClaim).
 //
 // A node that stops saves the conflict, and refuses to start until an operator clears it. Otherwise
 // a supervisor would restart the node until the other nodes happen to be silent. Nodes that cannot
@@ -112,36 +118,46 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 		return err
 	}
 	justRestored := m.isSoleFounder() && last == 0 && n.snapshotIndex() <= me.AddressSince
+	m.isUnprovenRestore.Store(justRestored)
+	defer m.isUnprovenRestore.Store(false)
 	addresses := m.configuredAddresses()
 	for _, p := range peersOf(me.FoundersAt) {
 		addresses = append(addresses, p.Address)
 	}
-	for _, r := range m.probeAll(ctx, addresses) {
+	responses := m.probeAll(ctx, addresses)
+	// If a node of this life responds, then --data is right, and a node of another cluster is a stranger.
+	foundOwnLife := slices.ContainsFunc(responses, func(r probeResponse) bool {
+		return r.hello.ID != me.ID && shareFounder(me.Founders, r.hello.Founders) && !isOtherCluster(me, r.hello)
+	})
+	for _, r := range responses {
 		switch h := r.hello; {
+		case isOtherLife(me, h) && justRestored: // This includes a misdirected response.
+			return m.stopInConflict(m.describeOtherLife(h))
 		case r.err != nil:
-		case isOtherLife(me, h) && (justRestored || !m.willGiveWay(h)):
+		case isOtherLife(me, h) && !m.willGiveWay(h):
 			return m.stopInConflict(m.describeOtherLife(h))
 		case isOtherLife(me, h):
 			n.log.Warn("a node from before the restore is running; stop it and empty its data directory", "node", h.ID, "address", h.Address)
 		case slices.Contains(me.Claimants, r.address) && h.Formed && h.Founders != nil && !shareFounder(me.Founders, h.Founders):
 			return m.stopInConflict(describeSecondCluster(me, h))
-		case slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID:
+		case slices.Contains(n.cfg.Founders, Peer{h.ID, r.address}) && isOtherCluster(me, h) && !foundOwnLife:
 			return m.stopInConflict(fmt.Sprintf("%s at %s belongs to cluster %s, but this node's data belongs to cluster %s. Correct --data or --cluster, or stop the obsolete cluster",
 				h.ID, r.address, h.ClusterID, me.ClusterID))
 		}
 	}
-	if !justRestored {
-		return nil
-	}
-	// The node may have been given no addresses, so it also listens for claims.
-	select {
-	case from := <-m.claims:
-		if isOtherLife(me, from) {
-			return m.stopInConflict(m.describeOtherLife(from))
+	// A restored node may have been given no addresses, so it listens for claims before it serves alone.
+	// AddressSince is 1 in a life that did not begin with a restore, unless the node has moved or joined.
+	if justRestored || me.AddressSince > 1 && len(m.storedConfig().servers) == 1 {
+		select {
+		case <-n.failed:
+		case <-time.After(listenFor):
 		}
-	case <-time.After(listenFor):
 	}
-	return nil
+	return n.Err()
+}
+
+func isOtherCluster(me Identity, h transport.Hello) bool {
+	return me.ClusterID != "" && h.ClusterID != "" && h.ClusterID != me.ClusterID
 }
 
 // isSoleFounder reports whether this node is the sole initial member of its cluster.
@@ -156,31 +172,62 @@ func formedWithout(me Identity, h transport.Hello) bool {
 	return h.Founders != nil && h.Founders[me.ID] != me.Incarnation
 }
 
-// noteClaim forwards the hello of a connecting node to m.claims, if the hello is a claim. It drops
-// the claim instead of blocking, because the other node repeats its probe.
+// noteClaim examines the hello of a connecting node, before this node responds. It forwards a claim
+// from another cluster to m.claims. It drops the claim instead of blocking, because the other node
+// repeats its probe.
 func (m *membership) noteClaim(from transport.Hello) {
-	me := m.node.identity.get()
-	named := from.To.ID == me.ID
-	if from.To.ID == "" { // Earlier versions do not name the member that they dial.
-		named = from.Formed && from.Listed[me.ID] == me.Address
-	}
-	listens := m.isSoleFounder() || me.Founders == nil && len(m.node.cfg.Founders) > 0
-	if !named || !from.Running || !formedWithout(me, from) || !listens || checkApplicant(from) != nil {
+	me, address := m.node.identity.get(), m.node.cfg.Address
+	if !from.Running || !formedWithout(me, from) || checkApplicant(from) != nil {
 		return
 	}
-	select {
-	case m.claims <- from:
-	default:
+	to := from.To
+	if to.ID == "" && from.Formed && from.Listed[me.ID] == address { // Earlier versions do not name the member that they dial.
+		to.ID = me.ID
+	}
+	isClaim := to.Address == address || to.Address == "" && to.ID == me.ID
+	isForming := me.Founders == nil && len(m.node.cfg.Founders) > 0
+	switch {
+	case isOtherLife(me, from):
+		if m.isUnprovenRestore.Load() || isClaim && m.yieldsTo(from) {
+			m.stopInConflict(m.describeOtherLife(from))
+		}
+	case to.ID != me.ID:
+	case isClaim && (isForming || m.isSoleFounder()):
+		select {
+		case m.claims <- from:
+		default:
+		}
+	case isForming:
+		// The probe may be misdirected, or this node's address may be spelled differently than before.
+		m.lastStray.Store(&strayProbe{from, time.Now()})
 	}
 }
 
+// yieldsTo reports whether this node is the only member of its life, and the claimant's life has a
+// quorum. Versions without a level do not report whether they have a quorum.
+func (m *membership) yieldsTo(claimant transport.Hello) bool {
+	if claimant.Level == 0 || claimant.NoQuorum {
+		return false
+	}
+	if m.node.started() {
+		return len(m.node.servers()) == 1
+	}
+	return len(m.storedConfig().servers) == 1
+}
+
+// strayProbe is a probe that named this node's ID, but another address. The node forms no cluster
+// while such probes arrive, and does not join the cluster of their sender either.
+type strayProbe struct {
+	from transport.Hello
+	at   time.Time
+}
+
 // handleClaim stops this node if the claim shows that this node has formed a second cluster as its
-// sole initial member. It ignores a claim from an earlier life, because a machine of that life may
-// boot at any time, and must not stop the restored cluster.
+// sole initial member.
 func (m *membership) handleClaim(from transport.Hello) {
 	// Check isSoleFounder again, because this node may have joined the claimant's cluster since the
 	// claim arrived.
-	if me := m.node.identity.get(); m.isSoleFounder() && !isOtherLife(me, from) {
+	if me := m.node.identity.get(); m.isSoleFounder() {
 		detail := describeSecondCluster(me, from)
 		m.stop(func(id *Identity) { id.Conflict, id.Claimants = detail, appendRecent(id.Claimants, from.Address) }, &ConflictError{me.ID, detail})
 	}

@@ -259,10 +259,12 @@ func TestRestore_OldNodesStayApart(t *testing.T) {
 		}
 		folder.Path = path
 		c.Wipe("n2")
-		c.Isolate("n1") // or it would not start
-		n1 := c.Start("n1")
+		for _, id := range old { // The restored node gives way to them until it has a second member.
+			c.Isolate(id)
+		}
+		n1, n2 := c.Start("n1"), c.Start("n2")
+		c.Until("n2 has joined", func() bool { return suffrages(n1) == "n1 voter, n2 nonvoter" })
 		c.Heal()
-		n2 := c.Start("n2")
 		for _, id := range old {
 			if err := failure(t, c.Node(id)); !asError(err, new(*cluster.ConflictError)) {
 				t.Errorf("%s stops with %v, want a conflict", id, err)

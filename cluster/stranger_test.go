@@ -1,0 +1,196 @@
+package cluster_test
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/transport"
+)
+
+// staleDNS makes some addresses lead to the node at another address.
+type staleDNS struct{ records sync.Map }
+
+func (d *staleDNS) configure(cfg *cluster.Config) { cfg.Network = staleNetwork{cfg.Network, d} }
+
+type staleNetwork struct {
+	transport.Network
+	dns *staleDNS
+}
+
+func (n staleNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	if other, ok := n.dns.records.Load(address); ok {
+		address = other.(string)
+	}
+	return n.Network.Dial(ctx, address)
+}
+
+// openStranger starts a node that does not belong to c, in the same network. With a nil disk, the
+// node forms a cluster alone.
+func openStranger(t *testing.T, c *clustertest.Cluster, id, address string, disk cluster.Disk) (*cluster.Node, error) {
+	cfg := cluster.DefaultConfig()
+	cfg.ID, cfg.Address, cfg.Network, cfg.Disk, cfg.Logger = id, address, c.Net.Host(address), disk, hclog.NewNullLogger()
+	if disk == nil {
+		cfg.Disk, cfg.Founders = clustertest.NewDisk(), []cluster.Peer{{ID: id, Address: address}}
+	}
+	n, err := cluster.Open(cfg)
+	if err == nil {
+		t.Cleanup(func() { n.Close() })
+	}
+	return n, err
+}
+
+// servingStranger is like openStranger, but waits until the node serves.
+func servingStranger(t *testing.T, c *clustertest.Cluster, id, address string, disk cluster.Disk) *cluster.Node {
+	t.Helper()
+	n, err := openStranger(t, c, id, address, disk)
+	if err != nil {
+		t.Fatalf("start %s at %s: %v", id, address, err)
+	}
+	c.Until("the stranger serves", func() bool { return n.Ready() == nil })
+	return n
+}
+
+// restoreAt restores the current state of c for a node with the given ID and address.
+func restoreAt(t *testing.T, c *clustertest.Cluster, id, address string) *cluster.Folder {
+	t.Helper()
+	path := t.TempDir()
+	if _, err := cluster.Restore(backupOf(t, c.Leader())(), cluster.Restoration{Node: cluster.Peer{ID: id, Address: address}, Path: path}); err != nil {
+		t.Fatal(err)
+	}
+	return &cluster.Folder{Path: path, Logger: hclog.NewNullLogger()}
+}
+
+// mustAllServe checks that the nodes are still ready after ten seconds.
+func mustAllServe(t *testing.T, nodes ...*cluster.Node) {
+	t.Helper()
+	time.Sleep(10 * time.Second)
+	for _, n := range nodes {
+		if err := n.Ready(); err != nil {
+			t.Errorf("%s is not ready: %v", n.Status().ID, err)
+		}
+	}
+}
+
+// Somebody tries to replace n3 by restoring a backup at its address.
+func TestRestore_AtTheAddressOfAMember_DoesNotStopTheMajority(t *testing.T) {
+	for _, id := range []string{"n3", "other"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{})
+			n1 := transfer(t, c, "n1")
+			c.Crash("n3")
+			if _, err := openStranger(t, c, id, "n3:8000", restoreAt(t, c, id, "n3:8000")); !asError(err, new(*cluster.ConflictError)) {
+				t.Errorf("the restored node %s starts with %v, want a conflict", id, err)
+			}
+			mustAllServe(t, n1, c.Node("n2"))
+		})
+	}
+}
+
+func TestRestore_AloneAndReachedLater_YieldsToTheMajority(t *testing.T) {
+	for _, id := range []string{"n3", "other"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{})
+			n1 := transfer(t, c, "n1")
+			c.Crash("n3")
+			c.Isolate("n3")
+			restored := servingStranger(t, c, id, "n3:8000", restoreAt(t, c, id, "n3:8000"))
+			c.Heal()
+			if err := failure(t, restored); !asError(err, new(*cluster.ConflictError)) {
+				t.Errorf("the restored node %s stops with %v, want a conflict", id, err)
+			}
+			mustAllServe(t, n1, c.Node("n2"))
+		})
+	}
+}
+
+// The address of n3 leads to another node with the same ID, first while n1 runs, and then while n1
+// restarts. That node is a cluster of its own, or a copy that was restored for an exercise.
+func TestMisdirectedProbes_StopNeitherCluster(t *testing.T) {
+	for _, isCopy := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var dns staleDNS
+			c := clustertest.New(t, 3, clustertest.Options{Configure: dns.configure})
+			n1 := transfer(t, c, "n1")
+			var disk cluster.Disk
+			if isCopy {
+				disk = restoreAt(t, c, "n3", "elsewhere:8000")
+			}
+			stranger := servingStranger(t, c, "n3", "elsewhere:8000", disk)
+			dns.records.Store("n3:8000", "elsewhere:8000")
+			c.Crash("n3")
+			mustAllServe(t, n1, c.Node("n2"), stranger)
+			c.Stop("n1")
+			mustAllServe(t, c.Start("n1"), c.Node("n2"), stranger)
+		})
+	}
+}
+
+func TestStart_StrangerAtOneAddress_DoesNotKeepAMemberDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		transfer(t, c, "n2")
+		c.Crash("n3")
+		c.Isolate("n3")
+		servingStranger(t, c, "n3", "n3:8000", nil)
+		c.Crash("n1")
+		c.Heal()
+		c.Cut("n2", "n3") // A probe of n2 would stop the stranger.
+		mustAllServe(t, c.Start("n1"), c.Node("n2"))
+	})
+}
+
+func TestFormation_MisdirectedProbes_DoNotJoinAnotherCluster(t *testing.T) {
+	for _, join := range [][]string{nil, {"n3:8000"}} {
+		synctest.Test(t, func(t *testing.T) {
+			var dns staleDNS
+			c := clustertest.Prepare(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+				dns.configure(cfg)
+				if cfg.ID != "n3" {
+					cfg.Join = join
+				}
+			}})
+			stranger := servingStranger(t, c, "other", "elsewhere:8000", nil)
+			dns.records.Store("n3:8000", "elsewhere:8000")
+			n1, n2 := c.Start("n1"), c.Start("n2")
+			time.Sleep(5 * time.Second)
+			dns.records.Clear()
+			mustAllServe(t, n1, n2, c.Start("n3"), stranger)
+			if got := suffrages(stranger); got != "other voter" {
+				t.Errorf("with --join %v, the other cluster has the members %s, want only its own node", join, got)
+			}
+		})
+	}
+}
+
+// The node cannot tell whether the probes are misdirected, or whether it has lost its disk and spells
+// its address differently than before. So it neither forms a cluster nor joins one.
+func TestFormation_ProbedUnderAnotherAddress_Waits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dns staleDNS
+		c := clustertest.New(t, 3, clustertest.Options{Configure: dns.configure})
+		transfer(t, c, "n1")
+		dns.records.Store("n3:8000", "elsewhere:8000")
+		c.Crash("n3")
+		stranger, err := openStranger(t, c, "n3", "elsewhere:8000", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		if s := stranger.Status(); s.Role != cluster.Starting || !strings.Contains(s.Waiting, "correct --address") {
+			t.Errorf("the new node has the status %+v, want it to wait", s)
+		}
+		dns.records.Clear()
+		c.Crash("n1") // Its connection to the stranger may still be open.
+		c.Crash("n2")
+		mustAllServe(t, stranger)
+	})
+}
