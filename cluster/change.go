@@ -20,7 +20,8 @@ import (
 type memberChange struct {
 	member raft.Server // the member after the change, or the member to remove
 	remove bool
-	// needs lists the members that must respond, in addition to a majority of the new voters.
+	// needs lists the members that must confirm a request, in addition to a majority of the new voters.
+	// They may lack the latest entries, because a member with a slow disk always does.
 	needs []raft.Server
 }
 
@@ -117,19 +118,18 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 		return &Unsafe{fmt.Sprintf("%s is the only voter; to shut down the cluster, stop that node", peerOf(c.member.ID, c.member.Address).ID)}
 	}
 	majority := len(voters)/2 + 1
-	asked := slices.Concat(voters, c.needs)
-	enough := func(silent []raft.Server) bool {
-		return len(without(voters, silent)) >= majority && len(without(c.needs, silent)) == len(c.needs)
-	}
+	hasMajority := func(silent []raft.Server) bool { return len(voters)-len(silent) >= majority }
 	// Changing the number of voters can leave the cluster unable to tolerate another failure, so
 	// first wait for all voters. A voter may crash during that wait, so the decision is based on a
 	// second wait, which needs only a majority and c.needs.
 	var silent []raft.Server
 	if len(voters) != len(votersOf(servers)) {
-		silent = m.awaitConfirmations(ctx, asked, func(silent []raft.Server) bool { return len(silent) == 0 })
+		silent = m.awaitConfirmations(ctx, voters, func(silent []raft.Server) bool { return len(silent) == 0 })
 	}
-	if enough(silent) {
-		silent = m.awaitConfirmations(ctx, asked, enough)
+	missing := m.trackConfirmations(c.needs)
+	enough := func(silent []raft.Server) bool { return hasMajority(silent) && len(missing()) == 0 }
+	if hasMajority(silent) {
+		silent = m.awaitConfirmations(ctx, voters, enough)
 	}
 	if _, err := m.node.requireLeader(ctx); err != nil { // Only a leader receives confirmations.
 		return err
@@ -140,8 +140,8 @@ func (m *membership) checkMajority(ctx context.Context, servers []raft.Server, c
 		return &Unavailable{NoQuorum, "the voters did not respond before the request ended"}
 	case enough(silent):
 		return nil
-	case len(responding) >= majority:
-		return &Unsafe{"the change needs these members, which are down or behind: " + strings.Join(names(without(c.needs, without(c.needs, silent))), ", ")}
+	case hasMajority(silent):
+		return &Unsafe{"the change needs these members, which are down or behind: " + strings.Join(names(missing()), ", ")}
 	}
 	return &Unsafe{fmt.Sprintf("after this change, %d of %d voters would respond (%s), but a majority is %d: the cluster would stop, and the change could not be undone. Down or behind: %s",
 		len(responding), len(voters), strings.Join(names(responding), ", "), majority, strings.Join(names(without(voters, responding)), ", "))}
@@ -165,6 +165,21 @@ func (m *membership) awaitConfirmations(ctx context.Context, members []raft.Serv
 		if done(silent) || n.leading.Load() == nil || sleep(ctx, changePoll) != nil {
 			return silent
 		}
+	}
+}
+
+// trackConfirmations returns a function that lists the members that have confirmed no request since
+// this call.
+func (m *membership) trackConfirmations(members []raft.Server) (missing func() []raft.Server) {
+	before := make(map[raft.ServerID]time.Time)
+	for _, s := range members {
+		_, before[s.ID] = m.node.shim.Confirmed(s.ID)
+	}
+	return func() []raft.Server {
+		return slices.DeleteFunc(slices.Clone(members), func(s raft.Server) bool {
+			_, sentAt := m.node.shim.Confirmed(s.ID)
+			return sentAt.After(before[s.ID])
+		})
 	}
 }
 
@@ -249,60 +264,3 @@ func (e *NoMember) Error() string {
 type Unsafe struct{ Detail string }
 
 func (e *Unsafe) Error() string { return e.Detail }
-
-// A node that joins is a nonvoter at first: it receives the log, but does not count toward a
-// majority. The leader promotes nonvoters that have caught up, in such a way that the number of
-// voters is odd and at most five:
-//
-//	voters now   ready nonvoters   result
-//	2 or 4       1                 3 or 5 voters
-//	1 or 3       2                 3 or 5 voters; the two are promoted one right after the other
-//	1, 3 or 5    1                 no change; this spare replaces the next voter that is removed
-//
-// The cluster never removes a silent voter by itself, because only an operator knows whether the
-// voter is lost permanently.
-const (
-	maxVoters      = 5
-	promotionCheck = 500 * time.Millisecond
-	// readyAfter is how long a nonvoter must have kept up with the committed log.
-	readyAfter = 3 * time.Second
-)
-
-// lead makes the automatic membership changes, such as promotions, until the leadership ends.
-func (m *membership) lead(ctx context.Context) {
-	for sleep(ctx, promotionCheck) == nil {
-		if c, _ := m.planAutomaticChange(m.node.servers()); c == nil {
-			continue
-		}
-		attempt, cancel := context.WithTimeout(ctx, 2*changeTimeout)
-		_, err := m.change(attempt, m.planAutomaticChange)
-		cancel()
-		if err != nil && ctx.Err() == nil {
-			m.node.log.Warn("cannot change the membership; retrying", "error", err)
-		}
-	}
-}
-
-// planAutomaticChange returns the next automatic membership change, or nil if none is needed.
-func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, error) {
-	n, voters := m.node, votersOf(servers)
-	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
-	// commits the move itself.
-	if len(voters) == 1 && voters[0].ID == raftID(n.identity.get()) && string(voters[0].Address) != n.cfg.Address {
-		return planMove(servers, voters[0], n.cfg.Address), nil
-	}
-	ready := slices.DeleteFunc(without(servers, voters), func(s raft.Server) bool { return !m.isReady(s) })
-	wanted := 1 + len(voters)%2
-	if len(ready) < wanted || len(voters)+wanted > maxVoters {
-		return nil, nil
-	}
-	voter := ready[0]
-	voter.Suffrage = raft.Voter
-	return &memberChange{member: voter, needs: ready[:wanted]}, nil
-}
-
-// isReady reports whether a nonvoter can become a voter.
-func (m *membership) isReady(s raft.Server) bool {
-	c := m.node.peers.contact(peerOf(s.ID, s.Address).ID)
-	return c.isReachable() && m.matches(s.ID, c.hello) && c.hello.Formed && !c.caughtUp.IsZero() && time.Since(c.caughtUp) >= readyAfter
-}

@@ -33,7 +33,7 @@
 //	a read              read.go, readindex.go, peers.go
 //	a new leader        fastfailover.go, leadership.go, expiry/takeover.go
 //	start and stop      open.go, identity.go
-//	membership          membership.go, bootstrap.go, join.go, admission.go, change.go
+//	membership          membership.go, bootstrap.go, join.go, admission.go, change.go, promote.go
 //	stepping down       transfer.go, watchdog.go, stall.go
 //	upgrades            level.go, storedlevel.go
 //	backup and restore  backup.go, life.go

@@ -193,7 +193,7 @@ type contact struct {
 	// behind is the number of committed entries that the peer lacked. Entries that were committed
 	// since the previous probe do not count, because a peer under load always lacks them.
 	behind uint64
-	// caughtUp is the time since which behind has been 0. It is zero if the peer is behind.
+	// caughtUp is the time since which behind has been at most maxLag, or zero if it is higher now.
 	caughtUp time.Time
 }
 
@@ -208,7 +208,7 @@ func (c contact) next(hello transport.Hello, asked time.Time, committed uint64) 
 		asked: asked, heard: time.Now(), hello: hello, earlierIndex: c.hello.LastIndex, committed: committed,
 		behind: expected - min(hello.LastIndex, expected),
 	}
-	if next.behind == 0 {
+	if next.behind <= maxLag {
 		next.caughtUp = next.heard
 		if !c.caughtUp.IsZero() && !wasUnreachable {
 			next.caughtUp = c.caughtUp

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"leasehold/cluster"
 	"leasehold/cluster/clustertest"
+	"leasehold/lease"
 )
 
 // untilVotes returns how long it takes until a member is a voter.
@@ -20,8 +23,8 @@ func untilVotes(c *clustertest.Cluster, leader *cluster.Node, id string) time.Du
 	return time.Since(begun)
 }
 
-// A spare that was away lacks what came meanwhile. That it had everything before does not
-// count.
+// Four voters need a larger majority than three, so the spares must first keep up for 3 s. The time
+// before an absence does not count.
 func TestPromote_AfterAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
@@ -30,17 +33,19 @@ func TestPromote_AfterAbsence(t *testing.T) {
 		c.Start("n4")
 		time.Sleep(10 * time.Second)
 		c.Isolate("n4")
+		c.Add("n5")
+		time.Sleep(time.Second)
+		c.Start("n5")
 		time.Sleep(10 * time.Second)
 		mustAcquire(t, leader, acquire("a", "h", "1", time.Hour))
-		mustRemove(t, leader, others(c, leader.ID())[0])
 		c.Heal()
 		if took := untilVotes(c, leader, "n4"); took < 3*time.Second {
-			t.Errorf("it is a voter %v after its return, before it has kept up for 3 s", took)
+			t.Errorf("n4 is a voter %v after its return, before it has kept up for 3 s", took)
 		}
 	})
 }
 
-// A spare with an empty folder is not taken for the one whose id and place it has.
+// A spare with an empty directory is not mistaken for the earlier spare with the same ID and address.
 func TestPromote_AnotherFolder(t *testing.T) {
 	step := 50 * time.Millisecond
 	if testing.Short() {
@@ -55,12 +60,79 @@ func TestPromote_AnotherFolder(t *testing.T) {
 			time.Sleep(10*time.Second + moment)
 			c.Crash("n4")
 			c.Wipe("n4")
-			c.Start("n4")
-			started := time.Now()
+			n4 := c.Start("n4")
 			mustRemove(t, leader, others(c, leader.ID())[0])
 			untilVotes(c, leader, "n4")
-			if took := time.Since(started); took < 3*time.Second {
-				t.Errorf("it is a voter %v after it began with nothing", took)
+			c.Until("the new n4 is ready", func() bool { return n4.Ready() == nil })
+		})
+	}
+}
+
+// writeOften proposes 50 commands per second until stop is called.
+func writeOften(leader *cluster.Node) (stop func()) {
+	var stopped atomic.Bool
+	var writes sync.WaitGroup
+	writes.Go(func() {
+		for ; !stopped.Load(); time.Sleep(20 * time.Millisecond) {
+			leader.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+		}
+	})
+	return func() { stopped.Store(true); writes.Wait() }
+}
+
+// A node with a slow disk always lacks the latest entries of a busy cluster.
+func TestPromote_SlowNode_BecomesTheThirdVoter(t *testing.T) {
+	for _, flush := range []time.Duration{170 * time.Millisecond, 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{})
+			n1 := transfer(t, c, "n1")
+			defer writeOften(n1)()
+			c.Crash("n3")
+			mustRemove(t, n1, "n3")
+			c.Add("n4")
+			slowDisks(c, flush, "n4")
+			defer slowDisks(c, 0, "n4")
+			c.Start("n4")
+			time.Sleep(10 * flush)
+			untilVotes(c, n1, "n4")
+		})
+	}
+}
+
+func TestPromote_SlowNodes_JoinASingleVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 1, clustertest.Options{})
+		defer writeOften(c.Leader())()
+		for _, id := range []string{"n2", "n3"} {
+			c.Add(id)
+			slowDisks(c, 170*time.Millisecond, id)
+			c.Start(id)
+		}
+		untilVotes(c, c.Node("n1"), "n2")
+		untilVotes(c, c.Node("n1"), "n3")
+	})
+}
+
+// An operator who waits for readiness after each step may stop the next node immediately.
+func TestReady_NewNode_WaitsForItsVote(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, size, clustertest.Options{})
+			n1 := transfer(t, c, "n1")
+			if size == 3 {
+				c.Crash("n3")
+				mustRemove(t, n1, "n3")
+			} else {
+				c.Add("n2")
+				n2 := c.Start("n2")
+				c.Until("the only spare is ready", func() bool { return n2.Ready() == nil })
+			}
+			c.Add("n4")
+			c.Delay("n1", "n4", 100*time.Millisecond)
+			n4 := c.Start("n4")
+			c.Until("n4 is ready", func() bool { return n4.Ready() == nil })
+			if got := suffrages(n1); got != "n1 voter, n2 voter, n4 voter" {
+				t.Errorf("n4 is ready while the members are %s, want three voters", got)
 			}
 		})
 	}

@@ -110,7 +110,7 @@ func (n *Node) snapshotIndex() uint64 {
 }
 
 // Ready returns nil if this node is a leader that serves requests, or a follower that can reach its
-// leader and has caught up with it. After a move, it also waits for the node's promotion.
+// leader and has caught up with it. A nonvoter also waits for a promotion that is due.
 func (n *Node) Ready() error {
 	if err := cmp.Or(n.Err(), n.withdrawal.reason(), n.cfg.TLS.Err()); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (n *Node) Ready() error {
 		return fmt.Errorf("this node is catching up: it has applied index %d, and the leader was at index %d", applied, leaderIndex)
 	}
 	if n.members.awaitsVote() { // An operator who waits for readiness must not stop the next node yet.
-		return errors.New("this node has moved, and is waiting to become a voter again")
+		return errors.New("this node is waiting to become a voter")
 	}
 	return nil
 }
@@ -261,7 +261,7 @@ func (m *membership) whyNotVoter(s raft.Server) string {
 		return "does not respond"
 	case behind > 0:
 		return fmt.Sprintf("is catching up, %d entries behind", behind)
-	case !m.isReady(s), next != nil && slices.Contains(next.needs, s):
+	case !m.isReady(s, len(votersOf(n.servers()))), next != nil && slices.Contains(next.needs, s):
 		return "has caught up, and becomes a voter in a moment if one is needed"
 	}
 	return "spare: replaces the next voter that is removed"

@@ -122,7 +122,7 @@ fi
 wait_until 60 votes "$lost" || not_as_expected "$lost" "a voter" "$("$binary" members)"
 filter=wrap must "$binary" members
 reveal "The new process had been trying to join all along. Once its node ID was free, it joined without a" \
-  "vote and received the log. It became a voter after it had been up to date for 3 s. That is safe," \
+  "vote and received the log. The leader then promoted it to a voter. That is safe," \
   "because no earlier entry or election has relied on this new member."
 
 chapter "Add a fourth node"

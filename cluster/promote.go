@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A node that joins is a nonvoter at first: it receives the log, but does not count toward a
+// majority. The leader promotes nonvoters in such a way that the number of voters is odd and at most
+// five:
+//
+//	voters now   ready nonvoters   result
+//	2 or 4       1                 3 or 5 voters
+//	1 or 3       2                 3 or 5 voters; the two are promoted one right after the other
+//	1, 3 or 5    1                 no change; this spare replaces the next voter that is removed
+//
+// In the second row, the majority grows, so the nonvoters must have kept up with the log for a while.
+// In the first row, the majority keeps its size, so even a slow voter is better than none.
+//
+// The cluster never removes a silent voter by itself, because only an operator knows whether the
+// voter is lost permanently.
+const (
+	maxVoters      = 5
+	promotionCheck = 500 * time.Millisecond
+	// readyAfter is how long a nonvoter must have been at most maxLag entries behind.
+	readyAfter = 3 * time.Second
+)
+
+// lead makes the automatic membership changes, such as promotions, until the leadership ends.
+func (m *membership) lead(ctx context.Context) {
+	for sleep(ctx, promotionCheck) == nil {
+		if c, _ := m.planAutomaticChange(m.node.servers()); c == nil {
+			continue
+		}
+		attempt, cancel := context.WithTimeout(ctx, 2*changeTimeout)
+		_, err := m.change(attempt, m.planAutomaticChange)
+		cancel()
+		if err != nil && ctx.Err() == nil {
+			m.node.log.Warn("cannot change the membership; retrying", "error", err)
+		}
+	}
+}
+
+// planAutomaticChange returns the next automatic membership change, or nil if none is needed.
+func (m *membership) planAutomaticChange(servers []raft.Server) (*memberChange, error) {
+	n, voters := m.node, votersOf(servers)
+	// A sole voter has no other voter that could accept its move, so it starts Raft first and then
+	// commits the move itself.
+	if len(voters) == 1 && voters[0].ID == raftID(n.identity.get()) && string(voters[0].Address) != n.cfg.Address {
+		return planMove(servers, voters[0], n.cfg.Address), nil
+	}
+	ready := slices.DeleteFunc(without(servers, voters), func(s raft.Server) bool { return !m.isReady(s, len(voters)) })
+	behind := func(s raft.Server) uint64 { return n.peers.behind(peerOf(s.ID, s.Address).ID) }
+	slices.SortStableFunc(ready, func(a, b raft.Server) int { return cmp.Compare(behind(a), behind(b)) })
+	wanted := 1 + len(voters)%2
+	if len(ready) < wanted || len(voters)+wanted > maxVoters {
+		return nil, nil
+	}
+	voter := ready[0]
+	voter.Suffrage = raft.Voter
+	return &memberChange{member: voter, needs: ready[:wanted]}, nil
+}
+
+// isReady reports whether a nonvoter can be added to that many voters.
+func (m *membership) isReady(s raft.Server, voters int) bool {
+	c := m.node.peers.contact(peerOf(s.ID, s.Address).ID)
+	if !c.isReachable() || !m.matches(s.ID, c.hello) || !c.hello.Formed {
+		return false
+	}
+	hasKeptUp := !c.caughtUp.IsZero() && time.Since(c.caughtUp) >= readyAfter
+	return voters%2 == 0 || hasKeptUp
+}
+
+// awaitsVote reports whether this node is a nonvoter whose promotion is due, and would let the cluster
+// tolerate the failure that an operator expects it to tolerate.
+func (m *membership) awaitsVote() bool {
+	servers, me := m.node.servers(), raftID(m.node.identity.get())
+	voters := votersOf(servers)
+	if slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == me }) {
+		return false
+	}
+	if len(voters) == 1 {
+		return slices.ContainsFunc(without(servers, voters), func(s raft.Server) bool {
+			return s.ID != me && m.node.peers.responds(peerOf(s.ID, s.Address).ID)
+		})
+	}
+	return len(voters)%2 == 0 && len(voters) < maxVoters
+}
