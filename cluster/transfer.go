@@ -37,7 +37,7 @@ const (
 )
 
 // Transfer makes the voter with the given ID the leader, and returns that voter. If id is empty, it
-// chooses the first voter that confirms the log. A transfer to the current leader changes nothing.
+// chooses the first suitable voter that confirms the log. A transfer to the leader changes nothing.
 func (n *Node) Transfer(ctx context.Context, id string) (Peer, error) {
 	ctx, cancel := withResponseTimeout(ctx)
 	defer cancel()
@@ -129,16 +129,45 @@ func (s successors) choose(ctx context.Context, id string) (raft.Server, error) 
 	ctx, cancel := context.WithTimeout(ctx, transferStepTimeout)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	next, confirmed := s.node.shim.AwaitConfirmation(ctx, candidates, func(c raft.Server) bool { return s.obstacle(c) == "" })
+	isEligible := func(c raft.Server) bool {
+		return s.obstacle(c) == "" && (s.isIndependent(c) || s.acceptsDependent(candidates))
+	}
+	next, confirmed := s.node.shim.AwaitConfirmation(ctx, candidates, isEligible)
 	switch {
 	case confirmed:
 		return next, nil
 	case s.ctx.Err() != nil:
 		return raft.Server{}, s.node.notServingError()
 	case id == "":
-		return raft.Server{}, &Unavailable{NoQuorum, "no other voter has confirmed the latest entries"}
+		return raft.Server{}, &Unavailable{NoQuorum, "no other voter has confirmed the latest entries and reaches a majority"}
 	}
 	return raft.Server{}, s.refuse(id, "has not confirmed the latest entries")
+}
+
+// isIndependent reports whether a voter reaches a majority without this leader.
+func (s successors) isIndependent(voter raft.Server) bool {
+	return s.isMajorityWithout(s.node.peers.contact(peerOf(voter.ID, voter.Address).ID).hello.Unreachable)
+}
+
+// isMajorityWithout reports whether the voters form a majority without this leader and the given nodes.
+func (s successors) isMajorityWithout(ids []string) bool {
+	servers := s.node.servers()
+	rest := slices.DeleteFunc(votersOf(servers), func(v raft.Server) bool {
+		id := peerOf(v.ID, v.Address).ID
+		return id == s.node.cfg.ID || slices.Contains(ids, id)
+	})
+	return len(rest) >= majorityOf(servers)
+}
+
+// acceptsDependent reports whether the successor may be a voter that needs this node for a majority.
+// Such a voter wins with this node's vote, and appends an entry. If this node then stops, the voter
+// cannot commit, and its newer log prevents the election of the others. So a leader that is stopping
+// rather transfers to nobody, unless the other voters lack a majority anyway.
+func (s successors) acceptsDependent(candidates []raft.Server) bool {
+	if slices.ContainsFunc(candidates, func(c raft.Server) bool { return s.obstacle(c) == "" && s.isIndependent(c) }) {
+		return false
+	}
+	return !s.node.proposer.inFlight.isStopped() || !s.isMajorityWithout(s.node.watchdog.reachability.unreachable())
 }
 
 // candidates returns the voter with the given ID, or all other voters if id is empty.

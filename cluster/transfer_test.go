@@ -258,3 +258,40 @@ func TestTransfer_DuringAnotherTransfer_IsRefused(t *testing.T) {
 		}
 	})
 }
+
+// One follower cannot reach the other, as with an outdated DNS record. It could win with the vote of
+// the leader that stops, and its newer log would then prevent the election of the other follower.
+func TestStepDown_PrefersASuccessorThatReachesAMajority(t *testing.T) {
+	for _, ids := range [][2]string{{"n2", "n3"}, {"n3", "n2"}} {
+		synctest.Test(t, func(t *testing.T) {
+			stale, current := ids[0], ids[1]
+			var dns staleDNS
+			c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+				if cfg.ID == stale {
+					dns.configure(cfg)
+				}
+			}})
+			transfer(t, c, "n1")
+			dns.records.Store(clustertest.AddressOf(current), "gone:8000")
+			c.Crash(current)
+			c.Start(current)
+			time.Sleep(3 * time.Second)
+			c.Stop("n1")
+			mustAcquire(t, c.Leader(current), acquire("a", "h", "1", time.Hour))
+		})
+	}
+}
+
+func TestStepDown_WithoutASuccessorThatReachesAMajority_TransfersToNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		term := n1.Status().Term
+		c.Cut("n2", "n3")
+		c.Cut("n3", "n2")
+		time.Sleep(3 * time.Second)
+		if err := n1.StepDown(ctx); err == nil || n1.Status().Term != term {
+			t.Errorf("StepDown returns %v in term %d, want an error in term %d", err, n1.Status().Term, term)
+		}
+	})
+}
