@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"leasehold/lease"
 )
@@ -27,29 +28,40 @@ import (
 //     has ended. If an entry of that batch has an unknown outcome, this node is no longer the
 //     leader of the term.
 //   - An earlier proposal of the same batch could change the lease, so splitAtReclaim ends the
-//     batch before the reclaim in that case.
+//     batch before the reclaim in that case. That is unnecessary if the token does not match now:
+//     an old token never returns, and no client knows the token of a grant that is not applied yet.
 //   - Another leader may have changed the lease without this node's knowledge. Then this node's
 //     term has ended, so its entry is never committed, and raftfix.Shim.ApplyInTerm keeps the entry
 //     out of any later term.
 
-// splitAtReclaim splits a batch before the first reclaim that names a token and follows another
-// proposal for the same lease. The first part is never empty.
-func splitAtReclaim(batch []*proposal) (first, rest []*proposal) {
+// splitFor is how long the proposer keeps splitting the proposals that it has taken from the queue.
+// Each split costs all other clients one commit.
+const splitFor = 100 * time.Millisecond
+
+// splitAtReclaim splits a batch before the first reclaim that names the current token and follows
+// another proposal for the same lease. Once splitFor has passed since the proposals were taken, it
+// refuses such reclaims instead. The first part is never empty.
+func (pr *proposer) splitAtReclaim(batch []*proposal, taken time.Time) (first, rest []*proposal) {
 	if !slices.ContainsFunc(batch, reclaimsByToken) {
 		return batch, nil
 	}
 	changed := make(map[string]bool)
 	for i, p := range batch {
-		if p.command == nil { // a barrier
-			continue
+		if p.command != nil { // A barrier has no command.
+			name := lease.ChangedBy(p.command)
+			if changed[name] && reclaimsByToken(p) && pr.commandForLog(p).(lease.Acquire).Reclaim {
+				if time.Since(taken) < splitFor {
+					return first, batch[i:]
+				}
+				p.finish(lease.Result{}, &Unavailable{NoQuorum, fmt.Sprintf("another request for %s was in flight", name)})
+				pr.inFlight.leave()
+				continue
+			}
+			changed[name] = true
 		}
-		name := lease.ChangedBy(p.command)
-		if reclaimsByToken(p) && changed[name] {
-			return batch[:i], batch[i:]
-		}
-		changed[name] = true
+		first = append(first, p)
 	}
-	return batch, nil
+	return first, nil
 }
 
 func reclaimsByToken(p *proposal) bool {

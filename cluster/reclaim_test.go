@@ -95,3 +95,28 @@ func TestNode_ReclaimToken_SeesEarlierEntriesOfItsBatch(t *testing.T) {
 		})
 	}
 }
+
+// Each reclaim follows another request for its lease, so it could need a commit of its own.
+func TestReclaim_ManyInOneBatch_DoNotDelayOtherWrites(t *testing.T) {
+	for _, isCurrent := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{})
+			leader := c.Leader()
+			job := mustAcquire(t, leader, acquire("job", "alice", "1", time.Hour))
+			var commands []lease.Command
+			for i := range 128 {
+				g := mustAcquire(t, leader, acquire(fmt.Sprint(i), "bob", "1", time.Hour))
+				reclaim := acquire(fmt.Sprint(i), "bob", "2", time.Hour)
+				reclaim.Reclaim, reclaim.ReclaimToken = true, job.Token
+				if isCurrent {
+					reclaim.ReclaimToken = g.Token
+				}
+				commands = append(commands, acquire(reclaim.Name, "carol", "3", time.Hour), reclaim)
+			}
+			slowDisks(c, 20*time.Millisecond, c.Running()...)
+			go leader.Batch(ctx, commands)
+			time.Sleep(time.Millisecond)
+			mustRenew(t, leader, "job", job)
+		})
+	}
+}
