@@ -32,6 +32,9 @@ const (
 	// slowCommit is the duration of a commit at which requests begin to time out, because a request
 	// waits for the previous batch as well as its own.
 	slowCommit = responseTimeout / 2
+	// slowWork is the time to store and apply a batch from which a timeout is blamed on the leader. It is
+	// lower than slowCommit, because a request also waits for followers, and sometimes for three batches.
+	slowWork = responseTimeout / 4
 	// A leader is too slow after lateLimit late batches, each at most lateDistance batches after the
 	// previous one. A working disk also pauses now and then.
 	lateLimit, lateDistance = 3, 4
@@ -144,8 +147,11 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 	}
 	var slow []string
 	for _, s := range members {
-		if index, _ := n.shim.Confirmed(s.ID); index < batch.index || n.shim.AppendTime(s.ID) >= batch.fast {
-			slow = append(slow, peerOf(s.ID, s.Address).ID)
+		// Each voter reports its own speed, so that a bad link of the leader does not make it look slow.
+		id := peerOf(s.ID, s.Address).ID
+		c := n.peers.contact(id)
+		if c.isReachable() && time.Duration(c.hello.WorkMillis)*time.Millisecond >= min(batch.work/2, slowCommit) {
+			slow = append(slow, id)
 		}
 	}
 	if !reports.canReplace(n.cfg.ID, true, slow) {
@@ -165,8 +171,7 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 // was slow to commit it.
 type lateBatch struct {
 	number int           // counts all batches of this node
-	index  uint64        // of its last entry
-	fast   time.Duration // a voter that stores the batch in less time is a better leader
+	work   time.Duration // how long the leader took to store and apply the batch
 }
 
 // lateBatches passes the latest late batch from the proposer to the watchdog.
@@ -176,25 +181,15 @@ type lateBatches struct {
 }
 
 // note is called when a batch has ended. Its first proposal was queued at the given time.
-func (b *lateBatches) note(n *Node, queued, commitBegan time.Time) {
+func (b *lateBatches) note(queued time.Time, work time.Duration) {
 	b.count++
-	took := time.Since(commitBegan)
-	if took < slowCommit || time.Since(queued) < responseTimeout {
-		// The watchdog counts a late batch only once a successor exists, which may be long after the
-		// disk has recovered.
-		if late := b.latest.Load(); late != nil && b.count-late.number >= lateDistance {
-			b.latest.Store(nil)
-		}
+	if work >= slowWork && time.Since(queued) >= responseTimeout {
+		b.latest.Store(&lateBatch{b.count, work})
 		return
 	}
-	// A commit is a write of the leader, followed by a write of a follower. So a voter that needs less
-	// than a third of that time is twice as fast as the leader.
-	batch := &lateBatch{b.count, n.raft.LastIndex(), min(took/3, slowCommit)}
-	hasDelayed := func(s raft.Server) bool {
-		index, _ := n.shim.Confirmed(s.ID)
-		return index >= batch.index && n.shim.AppendTime(s.ID) >= batch.fast
-	}
-	if !slices.ContainsFunc(votersOf(n.servers()), hasDelayed) {
-		b.latest.Store(batch)
+	// The watchdog counts a late batch only once a successor exists, which may be long after the
+	// disk has recovered.
+	if late := b.latest.Load(); late != nil && b.count-late.number >= lateDistance {
+		b.latest.Store(nil)
 	}
 }

@@ -25,6 +25,8 @@ var (
 // ApplyBatch implements raft.BatchingFSM. Batches are cheaper than single entries, because Raft
 // records metrics for every call. Raft includes configuration entries in the batch.
 func (m *stateMachine) ApplyBatch(logs []*raft.Log) []any {
+	m.node.work.apply.start()
+	defer m.node.work.apply.stop()
 	results := make([]any, len(logs))
 	for i, l := range logs {
 		if l.Type == raft.LogConfiguration {

@@ -374,6 +374,33 @@ func TestLeader_WithSlowDisk_GivesWay(t *testing.T) {
 	}
 }
 
+// The leader cannot tell how fast n3 is, but n2 and n3 are healthy and connected.
+func TestLeader_WithSlowDiskAndABadLink_GivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		c.Cut("n1", "n3")
+		slowDisks(c, 2*time.Second, "n1")
+		defer slowDisks(c, 0, "n1")
+		defer keepWriting(n1)()
+		c.Leader("n2", "n3")
+	})
+}
+
+// No single commit takes half of the response timeout, but a request waits for several commits.
+func TestLeader_WhoseRequestsWaitForSeveralSlowCommits_GivesWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		slowDisks(c, 900*time.Millisecond, "n1")
+		defer slowDisks(c, 0, "n1")
+		for range 4000 {
+			n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+		}
+		c.Leader("n2", "n3")
+	})
+}
+
 // The third late commit happens while nobody can take over, and is long past when somebody can.
 func TestLeader_WhoseDiskHasRecovered_Stays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

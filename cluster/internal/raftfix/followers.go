@@ -17,9 +17,6 @@ type follower struct {
 	sentAt    time.Time // when the latest confirmed request was sent
 	rejected  uint64    // index at which the search for a matching entry began; see skipConflicts
 	limit     int       // see limitBytes
-
-	sendingSince time.Time     // first attempt to send entries that are not confirmed yet, or zero
-	appendTime   time.Duration // see Shim.AppendTime
 }
 
 // followers holds the latest record of each follower.
@@ -50,9 +47,6 @@ func (fs *followers) update(id raft.ServerID, term uint64, change func(*follower
 // confirm records a successful response.
 func (f *follower) confirm(index uint64, sentAt time.Time) {
 	f.confirmed, f.sentAt, f.rejected = max(f.confirmed, index), sentAt, 0
-	if !f.sendingSince.IsZero() {
-		f.appendTime, f.sendingSince = time.Since(f.sendingSince), time.Time{}
-	}
 }
 
 // follower returns the record of a follower, or the zero value if this node does not lead.
@@ -71,6 +65,3 @@ func (s *Shim) Confirmed(id raft.ServerID) (index uint64, sentAt time.Time) {
 	f := s.follower(id)
 	return f.confirmed, f.sentAt
 }
-
-// AppendTime returns how long a follower took to confirm its latest entries, including all retries.
-func (s *Shim) AppendTime(id raft.ServerID) time.Duration { return s.follower(id).appendTime }
