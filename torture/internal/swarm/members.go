@@ -72,7 +72,7 @@ func (w *world) checkVotersLeaving(leader *process, before, next oracle.Configur
 	}
 }
 
-// probation is how long a new member must keep up before it gets a vote.
+// probation is how long a new member must keep up before it gets a vote that enlarges the majority.
 const probation = 3 * time.Second
 
 // checkVotersArriving checks that a directory earns its vote. A directory at a new address may be an
@@ -89,7 +89,7 @@ func (w *world) checkVotersArriving(leader *process, before, next oracle.Configu
 			w.checker.Report(StaleDirectory, "%s moves %s from %s back to its old copy at %s", leader.machine.id, s.ID, was.Address, s.Address)
 		case moves && s.Voter && next.Voters() > 1:
 			w.checker.Report(StaleDirectory, "%s lets %s keep its vote at the new address %s", leader.machine.id, s.ID, s.Address)
-		case s.Voter && !was.Voter && w.now()-w.added[s.Member] < probation:
+		case s.Voter && !was.Voter && before.Voters()%2 == 1 && w.now()-w.added[s.Member] < probation:
 			w.checker.Report(UnsafeChange, "%s promotes %s only %v after it was added", leader.machine.id, s.ID, w.now()-w.added[s.Member])
 		}
 	}
