@@ -23,8 +23,8 @@ const (
 	counterName = "counter"
 )
 
-// upgradeLoad is the clients of the upgrade test. It uses only requests that every release serves,
-// and it remembers what the cluster has acknowledged.
+// upgradeLoad is the clients of the upgrade test. Apart from startSlots, it uses only requests that
+// every release serves. It remembers what the cluster has acknowledged.
 //
 // Each worker is a goroutine that runs rounds. A round retries its requests until their outcome is
 // known, and the load pauses and stops only between rounds. So no request has an unknown outcome
@@ -66,6 +66,43 @@ func startLoad(t *testing.T, servers []string) *upgradeLoad {
 	l.start("collector", l.acquireAnother)
 	l.start("sleeper", l.letExpire)
 	return l
+}
+
+// startSlots fills a semaphore and admits readers, which all hold their slots to the end of the test.
+// It then starts the workers that use those leases.
+func (l *upgradeLoad) startSlots() {
+	var semaphore, reader wire.Grant
+	for i := range 2 {
+		holder := fmt.Sprint("keeper-", i)
+		semaphore = l.keepSlot("semaphore", holder, 2)
+		reader = l.keepSlot("readers", holder, client.Shared)
+	}
+	l.start("latecomer", func(worker string) error {
+		if _, err := l.renew(semaphore, ""); err != nil {
+			return err
+		}
+		return l.expectRefusal(wire.AcquireRequest{Name: "semaphore", Holder: worker, Slots: 2})
+	})
+	l.start("reader", func(worker string) error { return l.read(worker, reader.Generation) })
+}
+
+func (l *upgradeLoad) keepSlot(name, holder string, slots int) wire.Grant {
+	g, err := l.acquireSlot(name, holder, longTTL, slots)
+	// The leader refuses slots until it has learned the level of every member.
+	for deadline := time.Now().Add(upgradeTimeout); isNotUpgraded(err) && time.Now().Before(deadline); {
+		work.Sleep(l.ctx, 50*time.Millisecond)
+		g, err = l.acquireSlot(name, holder, longTTL, slots)
+	}
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.locked(func() { l.held[g.Name] = g })
+	return g
+}
+
+func isNotUpgraded(err error) bool {
+	refusal, ok := errors.AsType[*client.Error](err)
+	return ok && refusal.Code == wire.CodeNotUpgraded
 }
 
 // start runs a worker. It pauses between rounds to leave the processors to the nodes.
@@ -136,10 +173,15 @@ func untilKnown[Request, Response any](ctx context.Context, call func(context.Co
 
 // acquire waits for a lease, and checks that its token exceeds all that were acknowledged before.
 func (l *upgradeLoad) acquire(name, holder string, ttl time.Duration) (wire.Grant, error) {
+	return l.acquireSlot(name, holder, ttl, 0)
+}
+
+// acquireSlot is like acquire, but asks for one of the given number of slots unless that is 0.
+func (l *upgradeLoad) acquireSlot(name, holder string, ttl time.Duration, slots int) (wire.Grant, error) {
 	floor := l.highestToken()
 	for deadline := time.Now().Add(upgradeTimeout); ; {
 		g, err := untilKnown(l.ctx, l.api.Acquire, wire.AcquireRequest{
-			Name: name, Holder: holder, RequestID: rand.Text(), TTLMillis: ttl.Milliseconds(), WaitMillis: 5000,
+			Name: name, Holder: holder, RequestID: rand.Text(), TTLMillis: ttl.Milliseconds(), WaitMillis: 5000, Slots: slots,
 		})
 		switch {
 		case (errors.Is(err, client.ErrWaitTimeout) || errors.Is(err, client.ErrRequestEnded)) && time.Now().Before(deadline):
@@ -208,7 +250,11 @@ func (l *upgradeLoad) increment(worker string) error {
 	if _, err := l.renew(g, ""); err != nil {
 		return err
 	}
-	if _, err := untilKnown(l.ctx, l.api.Release, wire.ReleaseRequest{Name: g.Name, Holder: worker, Token: g.Token}); err != nil {
+	return l.release(g)
+}
+
+func (l *upgradeLoad) release(g wire.Grant) error {
+	if _, err := untilKnown(l.ctx, l.api.Release, wire.ReleaseRequest{Name: g.Name, Holder: g.Holder, Token: g.Token}); err != nil {
 		return fmt.Errorf("release token %d: %w", g.Token, err)
 	}
 	return nil
@@ -252,13 +298,32 @@ func (l *upgradeLoad) letExpire(worker string) error {
 	if taken.Token == 0 {
 		return nil
 	}
-	g, err := untilKnown(l.ctx, l.api.Acquire, wire.AcquireRequest{
-		Name: taken.Name, Holder: worker, RequestID: rand.Text(), TTLMillis: 1000, WaitMillis: 20,
-	})
+	return l.expectRefusal(wire.AcquireRequest{Name: taken.Name, Holder: worker})
+}
+
+// expectRefusal waits briefly for a lease that is held to the end of the test.
+func (l *upgradeLoad) expectRefusal(request wire.AcquireRequest) error {
+	request.RequestID, request.TTLMillis, request.WaitMillis = rand.Text(), 1000, 20
+	g, err := untilKnown(l.ctx, l.api.Acquire, request)
 	if !errors.Is(err, client.ErrNotAcquired) {
-		return fmt.Errorf("acquire %s, which is held with token %d: got token %d, %v", taken.Name, taken.Token, g.Token, err)
+		return fmt.Errorf("acquire %s, which is taken: got token %d, %v", request.Name, g.Token, err)
 	}
 	return nil
+}
+
+// read joins the readers of startSlots, leaves them, and checks that they still exclude a writer.
+func (l *upgradeLoad) read(worker string, generation uint64) error {
+	g, err := l.acquireSlot("readers", worker, longTTL, client.Shared)
+	if err != nil {
+		return err
+	}
+	if g.Generation != generation {
+		return fmt.Errorf("%s has generation %d, but the earlier readers have %d", g.Name, g.Generation, generation)
+	}
+	if err := l.release(g); err != nil {
+		return err
+	}
+	return l.expectRefusal(wire.AcquireRequest{Name: "readers", Holder: worker})
 }
 
 // verify checks that the cluster has everything that it acknowledged. The load must have stopped.

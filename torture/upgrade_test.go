@@ -20,7 +20,15 @@ import (
 var upgrade = flag.Bool("upgrade", false, "run the rolling upgrade from each released commit")
 
 // releases are the commits from which a cluster can be upgraded node by node.
-var releases = []string{"1e8649c", "096eb61", "0e9b3058"}
+var releases = []struct {
+	commit   string
+	hasSlots bool
+}{
+	{commit: "1e8649c"},
+	{commit: "096eb61"},
+	{commit: "0e9b3058"},
+	{commit: "ff365442", hasSlots: true},
+}
 
 // releasesVariable names a directory with prebuilt binaries, called leasehold-COMMIT.
 const releasesVariable = "LEASEHOLD_RELEASES"
@@ -41,12 +49,15 @@ func TestUpgrade_NodeByNode_LosesNothing(t *testing.T) {
 		t.Skip("needs -upgrade, because it builds the released commits and takes most of a minute")
 	}
 	current := buildProgram(t, "..")
-	for _, commit := range releases {
-		t.Run(commit, func(t *testing.T) {
-			released := releasedProgram(t, commit)
+	for _, release := range releases {
+		t.Run(release.commit, func(t *testing.T) {
+			released := releasedProgram(t, release.commit)
 			c := startUpgradeCluster(t, released)
 			t.Parallel()
 			c.load = startLoad(t, c.Members.Addresses())
+			if release.hasSlots {
+				c.load.startSlots()
+			}
 			c.awaitProgress()
 
 			first := c.follower(released)
