@@ -1,7 +1,6 @@
 """How leases fare among task groups, garbage collection, interrupts and a failing loop thread."""
 
 import asyncio
-import contextvars
 import gc
 import itertools
 import logging
@@ -10,6 +9,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 
 import pytest
 from conftest import PATIENCE, TTL, eventually, in_asyncio, revoke
@@ -269,24 +269,48 @@ def test_blocked_log_handler_does_not_stop_renewals(client, name, caplog):
             logging.getLogger().removeHandler(handler)
 
 
-def test_dropped_lease_expires_although_its_callback_refers_to_it(client, name, caplog):
-    told = queue.SimpleQueue()
+def test_lease_is_renewed_although_the_program_has_dropped_it(client, name):
+    def enter(manager):
+        ExitStack().enter_context(manager)
 
-    def acquire_and_drop():
-        lease = client.acquire(name, ttl=TTL)
-        lease.on_lost(lambda error: told.put((lease.state, str(error))))
-        contextvars.ContextVar("lease").set(lease)
-        return client.acquire(name + "/kept", ttl=TTL), lease.token
-
-    kept, token = contextvars.Context().run(acquire_and_drop)
+    async_client = leasehold.AsyncClient()
+    ways = [
+        client.acquire,
+        client.try_acquire,
+        partial(client.try_acquire, slots=2),
+        lambda *name, **options: client.acquire(*name, **options).on_lost(print),
+        lambda *name, **options: enter(client.acquire(*name, **options)),
+        lambda *name, **options: enter(client.lease(*name, **options)),
+        lambda *name, **options: asyncio.run(async_client.acquire(*name, **options)),
+        lambda *name, **options: asyncio.run(async_client.try_acquire(*name, **options, slots=2)),
+    ]
+    for i, acquire in enumerate(ways):
+        acquire(f"{name}/{i}", ttl=TTL)
     gc.collect()
-    assert client.get(name).token == token  # work may still be running, so the grant is not released
-    state, message = told.get(timeout=PATIENCE)
-    assert state == "lost"
-    assert "dropped" in message
-    eventually(lambda: client.get(name).state == "free")
-    assert "no longer renewed" in caplog.text
-    kept.release()
+    assert not client.acquire("clock/" + name, ttl=600).wait_lost(TTL * 1.5)
+    held = list(client.list(name))
+    assert len(held) == len(ways)
+    asyncio.run(async_client.close())
+    assert len(list(client.list(name))) == len(ways) - 2
+
+
+def test_dropped_client_renews_its_lease_and_reports_the_loss(start, client, name):
+    program = start(f"""
+        import asyncio, gc, logging, time
+        logging.getLogger("leasehold").disabled = True
+        leasehold.Client().try_acquire(NAME + "/1", ttl={TTL}).on_lost(lambda error: say(error.code))
+        asyncio.run(leasehold.AsyncClient().try_acquire(NAME + "/2", ttl={TTL}), debug=False)
+        gc.collect()
+        time.sleep({TTL * 1.5})
+        say("working")
+        while gc.collect() or threading.active_count() > 1:
+            time.sleep(0.05)
+    """)
+    assert program.line() == "working"
+    first, second = client.list(name)
+    revoke(first)
+    revoke(second)
+    assert program.finish() == ["lease_lost"]
 
 
 def test_lease_of_a_task_whose_event_loop_was_closed_expires(client, name):
@@ -304,7 +328,7 @@ def test_lease_of_a_task_whose_event_loop_was_closed_expires(client, name):
     asyncio.run(async_client.close())
 
 
-@pytest.mark.parametrize("form", ["with", "decorator", "acquire"])
+@pytest.mark.parametrize("form", ["with", "decorator", "generator", "acquire"])
 def test_interrupt_at_any_call_leaves_no_lease_that_is_renewed(client, name, form):
     kept = []  # as the variables and the last traceback of a notebook would keep them
 
@@ -314,16 +338,21 @@ def test_interrupt_at_any_call_leaves_no_lease_that_is_renewed(client, name, for
                 kept.append(leases)
         elif form == "decorator":
             client.lease(name, ttl=TTL)(lambda: None)()
+        elif form == "generator":
+            rows = client.lease(name, ttl=TTL)(lambda: (row for row in "ab"))()
+            sys.setprofile(None)
+            rows.close()
         else:
-            client.acquire(name, ttl=TTL).release()
+            lease = client.acquire(name, ttl=TTL)
+            sys.setprofile(None)  # from now on, the release is up to the program
+            lease.release()
 
     def is_interrupted_at(step):
         steps = itertools.count()
 
         def interrupt(frame, event, _argument):
             if event in ("call", "c_return") and "leasehold" in frame.f_globals["__name__"] and next(steps) == step:
-                if form != "acquire":  # whose frames rightly refer to the lease
-                    kept.append(frame)
+                kept.append(frame)
                 raise KeyboardInterrupt
 
         with suppress(KeyboardInterrupt):
@@ -351,7 +380,7 @@ def test_collected_clients_leave_no_threads(start):
         logging.getLogger("leasehold").disabled = True
         before = os.listdir("/dev/fd")
         kept = leasehold.Client().acquire(NAME + "/kept")
-        leasehold.Client().acquire(NAME, ttl=600)
+        leasehold.Client().acquire(NAME, ttl=600).release()
         next(leasehold.Client().observe(NAME))
         asyncio.run(leasehold.AsyncClient().get(NAME), debug=False)
         def wait_for_threads(count):

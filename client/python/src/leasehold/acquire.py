@@ -24,7 +24,7 @@ import asyncio
 import itertools
 import math
 import secrets
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -35,7 +35,7 @@ from .config import FOREVER, Options, millis, split_slot
 from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
 from .holdings import Claim
 from .interrupt import cancel_on_loss
-from .lease import RECLAIMED, RESTORED, Grant
+from .lease import RECLAIMED, RESTORED, Grant, Keeper
 from .session import Session
 from .tasks import backoff, discard, first_of, now
 from .transport import URL, Failure
@@ -52,19 +52,16 @@ LATER_LOOKUPS = (0.5, 2.0, 3.0)
 
 
 async def acquire_all(
-    session: Session, names: Sequence[str], options: Options, keeper: Callable[[], object] = lambda: True
+    session: Session, names: Sequence[str], options: Options, keeper: Keeper | None = None
 ) -> list[Grant]:
-    """Acquire all leases or none. Acquiring in order of name keeps two callers from deadlocking.
-
-    The grants are renewed until `keeper()` returns None.
-    """
+    """Acquire all leases or none. Acquiring in order of name keeps two callers from deadlocking."""
     until = now() + options.wait
     grants: dict[str, Grant] = {}
     try:
         for name in sorted(set(names)):
             with cancel_on_loss(list(grants.values())):
                 grants[name] = await acquire(session, name, options, until)
-                grants[name].keeper = keeper
+                grants[name].keeper = keeper or Keeper()
         for grant in grants.values():
             grant.check()
     except BaseException as error:

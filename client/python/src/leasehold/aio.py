@@ -25,7 +25,7 @@ Steps = TypeVar("Steps", bound=AsyncIterable[Any] | Iterator[Any])
 
 
 class AsyncLease(BaseLease):
-    """A lease that the client renews until it is released or lost, or the program drops it.
+    """A lease that the client renews until it is released or lost, even if the program drops this object.
 
     Renewals continue while the event loop is blocked. `async with lease:` works like `AsyncClient.lease`.
     """
@@ -81,8 +81,7 @@ class AsyncBlock(BaseBlock[T]):
             tenure.enter_async()
             return leases
         except BaseException:
-            tenure.keeper = None
-            tenure.start_release()
+            tenure.abandon()
             raise
 
     @exit_method
@@ -144,8 +143,13 @@ class AsyncClient(BaseClient):
         return AsyncBlock(self._order(names, options), lambda tenures: tuple(map(AsyncLease, tenures)))
 
     async def acquire(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncLease:
-        """Acquire a lease that the caller must keep and release. Raise NotAcquired if it is taken."""
-        return AsyncLease(await Tenure(self._engine).acquire_async(self._order([name], options)))
+        """Acquire a lease, and hold it until it is released or the client closes. Raise NotAcquired if it is taken."""
+        tenure = Tenure(self._engine)
+        try:
+            return AsyncLease(await tenure.acquire_async(self._order([name], options)))
+        except BaseException:
+            tenure.abandon()
+            raise
 
     async def try_acquire(self, name: str, **options: Unpack[AcquireOptions]) -> AsyncLease | None:
         """Like `acquire`, but return None if the lease is taken."""

@@ -4,7 +4,7 @@ The body of a coroutine function or a generator function does not run when the f
 kind of function has a wrapper of the same kind, which acquires the leases when the body begins. A function or a
 coroutine can also return such a body, and `_function` and `_coroutine` never let it run without the leases.
 
-Each wrapper drops its keeper in a `finally` of its own frame, which a traceback may keep (see tenure.py).
+Each wrapper tells its keeper in a `finally` that the body has been left (see tenure.py).
 """
 
 import asyncio
@@ -46,7 +46,7 @@ def _begin(order: Order, tenure: Tenure, stack: ExitStack) -> None:
 
 def _function(order: Order, function: Function) -> Function:
     def wrapper(*arguments: Any, **keywords: Any) -> Any:
-        tenure, rest = Tenure(order.engine), None
+        tenure, handed_over = Tenure(order.engine), False
         try:
             with ExitStack() as stack:
                 _begin(order, tenure, stack)
@@ -55,10 +55,11 @@ def _function(order: Order, function: Function) -> Function:
                     return _finished(function, result)
                 rest = _hand_over(stack.pop_all(), tenure, result)
                 next(rest)  # from now on, closing or dropping the generator releases the leases
+                handed_over = True
                 return rest
         finally:
-            if rest is None:
-                tenure.keeper = None
+            if not handed_over:
+                tenure.keeper.left = True
 
     return wrapper
 
@@ -68,7 +69,7 @@ def _hand_over(stack: ExitStack, tenure: Tenure, body: Generator[Any, Any, Any])
         with stack:
             return (yield from _steps(tenure, body, primed=True))
     finally:
-        tenure.keeper = None
+        tenure.keeper.left = True
 
 
 @dataclass
@@ -95,7 +96,7 @@ def _coroutine(order: Order, function: Function) -> Function:
                 result = function(*arguments, **keywords)
                 return _finished(function, await result if inspect.isawaitable(result) else result)
         finally:
-            tenure.keeper = None
+            tenure.keeper.left = True
 
     return wrapper
 
@@ -124,7 +125,7 @@ def _generator(order: Order, function: Function) -> Function:
                 _begin(order, tenure, stack)
                 return (yield from _steps(tenure, function(*arguments, **keywords)))
         finally:
-            tenure.keeper = None
+            tenure.keeper.left = True
 
     return wrapper
 
@@ -174,7 +175,7 @@ def _async_generator(order: Order, function: Function) -> Function:
                     except BaseException as error:
                         resume, sent = body.athrow, error
         finally:
-            tenure.keeper = None
+            tenure.keeper.left = True
 
     return wrapper
 

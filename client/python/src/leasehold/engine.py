@@ -38,7 +38,8 @@ FEED_BUFFER = 256
 class Engine:
     """What both kinds of client share. Any thread may use it.
 
-    The client, its leases and its iterators refer to the engine. The threads stop when it is garbage collected.
+    The client, its leases and its iterators refer to the engine. The threads stop when it has been garbage
+    collected and no grant is held.
     """
 
     def __init__(self, config: Config) -> None:

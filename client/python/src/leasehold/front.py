@@ -3,7 +3,6 @@
 import os
 import ssl
 import threading
-import weakref
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Generic, TypeVar
@@ -12,7 +11,7 @@ from . import config
 from .config import FOREVER, AcquireOptions, Duration, Options
 from .engine import Call, Engine
 from .errors import LeaseLost, OutcomeUnknown
-from .lease import Grant, State
+from .lease import State
 from .session import Session
 from .tasks import backoff
 from .tenure import Order, Tenure
@@ -70,7 +69,6 @@ class BaseLease:
         self._tenure = tenure
         self._threads = tenure.threads
         (self._grant,) = tenure.grants
-        self._callbacks: list[Callback] = []
 
     @property
     def name(self) -> str:
@@ -127,46 +125,20 @@ class BaseLease:
 
     def _on_lost(self, callback: Callable[[LeaseLost], object], run: Callable[[Callable[[], object]], None]) -> None:
         config.function("callback", callback)
-        if (end := self._grant.ended()) and end.state is State.LOST:
-            callback(self._grant.error(end))
+        grant = self._grant
+
+        def notify() -> None:
+            if (end := grant.ended()) and end.state is State.LOST:
+                run(partial(callback, grant.error(end)))
+
+        if (end := grant.ended()) and end.state is State.LOST:
+            callback(grant.error(end))
         else:
-            self._callbacks.append(Callback(self._grant, lambda error: run(partial(callback, error))))
-            self._threads.watchdog.watch(self._grant)
+            grant.listen(notify)
+            self._threads.watchdog.watch(grant)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} token={self.token} {self.state}>"
-
-
-class Callback:
-    """A function to call when a grant is lost.
-
-    The function often refers to the lease, and must not keep the lease renewed. So the lease owns this
-    object, and the grant refers to it weakly. If the lease is collected first, the grant takes it over.
-    """
-
-    def __init__(self, grant: Grant, function: Callable[[LeaseLost], object]) -> None:
-        self._grant = grant
-        self._functions = [function]  # is emptied by the one thread that calls the function
-        reference = weakref.ref(self)
-
-        def notify() -> None:
-            if callback := reference():
-                callback._notify()
-
-        grant.listen(notify)
-
-    def _notify(self) -> None:
-        if (end := self._grant.ended()) and end.state is State.LOST:
-            try:
-                function = self._functions.pop()
-            except IndexError:
-                return
-            function(self._grant.error(end))
-
-    def __del__(self) -> None:
-        if self._functions and not self._grant.inherited:
-            self._grant.keeper = lambda: None  # the next line may make the lease reachable again
-            self._grant.listen(self._notify)
 
 
 class BaseBlock(Generic[T]):
@@ -185,10 +157,7 @@ class BaseBlock(Generic[T]):
             raise RuntimeError("this block has already been entered; call lease or lease_all again") from None
 
     def _leases(self) -> T:
-        """Return the leases. The program's variables outlive the block, so they must not keep the grants alive."""
-        # The block keeps the leases, because a lease that is collected stops the renewals (see Callback).
-        self._value = self._present([self._tenure.view(grant) for grant in self._tenure.grants])
-        return self._value
+        return self._present([self._tenure.view(grant) for grant in self._tenure.grants])
 
 
 class Campaign:

@@ -58,13 +58,20 @@ CLOSED = End(State.RELEASED, "its client was closed")
 INTERRUPTED = End(State.LOST, "its client was closed")  # while a block was still using it
 RECLAIMED = End(State.LOST, "this client has reclaimed the lease")
 RESTORED = End(State.LOST, "the cluster was restored from a backup", "restored")
-DROPPED = End(State.LOST, "the program has dropped its last reference to it without releasing it")
 INHERITED = End(State.LOST, "it belongs to the parent of this forked process")
 
 
 def margin(ttl: float) -> float:
     """Return how early to give a lease up, to allow for clock drift and for the time to react."""
     return ttl / 20 + 0.01
+
+
+class Keeper:
+    """Records whether the program has left the code that uses some grants. tenure.py explains why."""
+
+    def __init__(self) -> None:
+        self.left = False
+        self.statement: Callable[[], object] = lambda: True  # a weak reference, once a `with` statement has begun
 
 
 class Grant:
@@ -78,7 +85,7 @@ class Grant:
 
         self.request_id = ""
         self.generation = token
-        self.keeper: Callable[[], object] = lambda: True  # a weak reference, which tenure.py explains
+        self.keeper = Keeper()
 
         # Only the background thread uses these three fields.
         self.renewal_failure = ""  # why the latest renewal has failed
@@ -111,8 +118,8 @@ class Grant:
         return TICK if self._ends else min(max(self.deadline - self.clock(), 0) + 0.001, TICK)
 
     def in_use(self) -> bool:
-        """Report whether the program can still release the grant. If it cannot, the grant is not renewed."""
-        return self.keeper() is not None
+        """Report whether the program may be working under the grant. If not, the grant is not renewed."""
+        return not self.keeper.left and self.keeper.statement() is not None
 
     def is_subject_of(self, error: LeaseLost) -> bool:
         return (error.name, error.token) == (self.name, self.token)
@@ -199,7 +206,7 @@ def interruption(grants: Sequence[Grant]) -> LeaseLost | None:
 def post(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
     """Run a callback on an event loop, from any thread. Do nothing if the loop is closed.
 
-    The callback gets an empty context, because the caller's context variables could keep a lease alive.
+    The callback gets an empty context, because the caller's context variables could keep a client alive.
     """
     with suppress(RuntimeError):
         loop.call_soon_threadsafe(callback, context=contextvars.Context())

@@ -10,7 +10,7 @@ A batch is retried until it has a result or all its grants have ended. Earlier a
 while later ones are sent, and each confirms the grants from the time at which it was sent itself.
 A grant that ends while it is in a batch ignores the confirmation and is not scheduled again.
 Every confirmation must be followed by `schedule`, because it moves the deadline.
-A grant that the program has dropped leaves this cycle, and is lost at its deadline.
+If an interrupt has prevented the release of a grant, the grant leaves this cycle and is lost at its deadline.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from typing import Any
 
 from .cluster import ATTEMPT_TIMEOUT, Cluster, Request, Response
 from .errors import LOSS_CODES, field
-from .lease import DROPPED, End, Grant, State, post
+from .lease import End, Grant, State, post
 from .tasks import backoff, discard, first_of, now
 from .transport import Failure
 
@@ -31,6 +31,7 @@ MAX_IN_FLIGHT = 30.0  # how long an attempt stays open, if the deadline is even 
 MAX_BATCH = 512
 MAX_BATCH_BYTES = 62 << 10  # a body may have 64 KiB, including the holder
 RENEWAL_BYTES = len('{"name":"","token":18446744073709551615},')
+UNRELEASED = "an interrupt has ended its use and prevented its release"
 
 
 class Renewer:
@@ -70,8 +71,8 @@ class Renewer:
         if grant in self._renewing:  # a change of its value has confirmed it while its batch is being retried
             return
         if not grant.in_use() and not grant.ended():
-            grant.renewal_failure = DROPPED.why
-            self._cluster.warn(f"the lease {grant.name} (token {grant.token}) is no longer renewed: {DROPPED.why}")
+            grant.renewal_failure = UNRELEASED
+            self._cluster.warn(f"the lease {grant.name} (token {grant.token}) is no longer renewed: {UNRELEASED}")
             return
         self._renewing.add(grant)
         if not self._due:

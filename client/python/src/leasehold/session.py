@@ -170,7 +170,7 @@ class Session:
         while any(map(self._in_block, self.blocks.copy())) and now() < until:
             self._block_ended.clear()
             with suppress(TimeoutError):
-                async with asyncio.timeout_at(min(until, now() + TICK)):  # a block may also be garbage collected
+                async with asyncio.timeout_at(min(until, now() + TICK)):  # an interrupt may end a block silently
                     await self._block_ended.wait()
         begun, cleaned = now(), self.helpers.spawn(self.cleanups.wait())
         while not cleaned.done() and now() < (deadline := self.cluster.deadline(begun)):

@@ -25,7 +25,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 class Lease(BaseLease):
-    """A lease that the client renews until it is released or lost, or the program drops it.
+    """A lease that the client renews until it is released or lost, even if the program drops this object.
 
     `with lease:` releases it at the end of the block. Python cannot safely stop a thread, so the work
     must call `check` or sleep in `wait_lost`.
@@ -79,8 +79,7 @@ class Block(BaseBlock[T]):
             tenure.acquire(self._order).enter()
             return self._leases()
         except BaseException:
-            tenure.keeper = None
-            tenure.start_release()
+            tenure.abandon()
             raise
 
     @exit_method
@@ -146,8 +145,13 @@ class Client(BaseClient):
         return Block(self._order(names, options, cancel), lambda tenures: tuple(map(Lease, tenures)))
 
     def acquire(self, name: str, *, cancel: threading.Event | None = None, **options: Unpack[AcquireOptions]) -> Lease:
-        """Acquire a lease that the caller must keep and release. Raise NotAcquired if it is taken."""
-        return Lease(Tenure(self._engine).acquire(self._order([name], options, cancel)))
+        """Acquire a lease, and hold it until it is released or the client closes. Raise NotAcquired if it is taken."""
+        tenure = Tenure(self._engine)
+        try:
+            return Lease(tenure.acquire(self._order([name], options, cancel)))
+        except BaseException:
+            tenure.abandon()
+            raise
 
     def try_acquire(
         self, name: str, *, cancel: threading.Event | None = None, **options: Unpack[AcquireOptions]

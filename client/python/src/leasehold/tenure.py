@@ -3,11 +3,12 @@
     new --acquire--> held --enter--> in a block --exit--> released
                        +-------------release----------------^
 
-Grants are renewed only while their `Keeper` exists. The loop thread has only a weak reference to it. The
-strong reference belongs to the lease that `acquire` returns, or to the `with` statement. These races are possible:
+Grants are renewed until the program releases them, leaves their block or closes the client. Whether the program
+still refers to a lease says nothing about its work. These races are possible:
 
-* A signal handler raises an exception at any point, so that no release is sent. The keeper then
-  disappears as the exception unwinds the statement (see `exit_method`), and the grants expire.
+* A signal handler raises an exception that leaves a block before the release is sent. The `Keeper` of the grants
+  still shows that the block has been left, so the grants expire. A `with` statement shows this as `exit_method`
+  describes. Other code sets `left` in a `finally`, because an assignment, unlike a call, cannot be interrupted.
 * A block begins as the client closes. The block registers first and then checks its grants, while `close`
   ends the grants first and then looks for blocks. So either the block never runs, or `close` waits for it.
 """
@@ -26,7 +27,7 @@ from .config import Options
 from .engine import Call, Engine
 from .errors import Closed, LeaseLost, OutcomeUnknown
 from .interrupt import cancel_on_loss
-from .lease import INTERRUPTED, RELEASED, Grant, State, interruption
+from .lease import INTERRUPTED, RELEASED, Grant, Keeper, State, interruption
 from .session import Session
 from .threads import Threads, may_wait
 from .waiting import join, run, run_async
@@ -34,16 +35,12 @@ from .waiting import join, run, run_async
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-class Keeper:
-    """An object whose existence shows that the program can still release some grants."""
-
-
 def exit_method(method: F) -> F:
-    """Decorate `__exit__` or `__aexit__`, so that the `with` statement itself can own the keeper.
+    """Decorate `__exit__` or `__aexit__`, so that the keeper can tell when the `with` statement has ended.
 
     An exception can interrupt the method before its first line, and a notebook keeps the traceback and
     thereby `self`. But the statement looks the method up just before it begins, and drops the result on
-    every way out. So each lookup returns a new object, to which `Tenure.enter` moves the keeper.
+    every way out. So each lookup returns a new object, to which the keeper refers weakly.
     """
 
     class Lookup:
@@ -75,18 +72,18 @@ class Tenure:
     def __init__(self, engine: Engine) -> None:
         self.engine = engine
         self.grants: list[Grant] = []
-        self.keeper: Keeper | None = Keeper()
+        self.keeper = Keeper()
         self.statement: Callable[[], Any] = lambda: None  # a weak reference, which `exit_method` sets
         self._guard: cancel_on_loss | None = None
 
     def view(self, grant: Grant) -> "Tenure":
-        """Return a tenure of one of the grants that does not keep the grant alive."""
+        """Return a tenure of one of the grants, which the program can release on its own."""
         view = Tenure(self.engine)
         view.threads, view.grants = self.threads, [grant]
         return view
 
     def _acquisition(self, order: Order) -> Call[list[Grant]]:
-        work = partial(acquire_all, names=order.names, options=order.options, keeper=weakref.ref(self.keeper))
+        work = partial(acquire_all, names=order.names, options=order.options, keeper=self.keeper)
         return Call(work, undo=Session.start_release, wait=order.options.wait, overdue=OutcomeUnknown)
 
     def acquire(self, order: Order) -> Self:
@@ -118,6 +115,11 @@ class Tenure:
             self.threads.post(partial(self.threads.session.start_release, grants))
         return [grant for grant in grants if grant.state() is State.RELEASED]
 
+    def abandon(self) -> None:
+        """Give the grants up, because an exception keeps the program from receiving them."""
+        self.keeper.left = True  # the exception may have come before `grants` was assigned
+        self.start_release()
+
     def release(self) -> None:
         try:
             grants = self.start_release()
@@ -147,8 +149,8 @@ class Tenure:
         if any(grant in blocks and not grant.ended() for grant in self.grants):
             raise RuntimeError("a with block is already using this lease, and will release it")
         try:
-            if statement := self.statement():
-                statement.keeper, self.keeper = self.keeper, None
+            if self.statement():
+                self.keeper.statement = self.statement
             blocks.update(dict.fromkeys(self.grants, threading.get_ident()))
             self.check()
         except BaseException:
@@ -167,7 +169,7 @@ class Tenure:
         try:
             self.release()
         finally:
-            self.keeper = None
+            self.keeper.left = True
         if self.engine.closed:  # the program must not exit before the release is sent
             close(self.engine)
         self._raise_loss(error)
@@ -178,7 +180,7 @@ class Tenure:
             if guard:
                 guard.__exit__(None, error, None)
         finally:
-            self.keeper = None
+            self.keeper.left = True
             await self.release_async()
         self._raise_loss(error)
 

@@ -6,11 +6,12 @@ and starts a thread for each callback of the program. A third thread logs, becau
 All are daemon threads, and nothing is released at exit, because other daemon threads may still be working.
 
     running --close--------------------------------> releasing --> stopped
-    running --the client is garbage collected------> releasing --> stopped
+    running --the client is unreachable and idle---> releasing --> stopped
     running or releasing --the loop thread fails-----------------> stopped
 
-A collected client finishes the releases that it has begun, and leaves its other grants to expire. On every
-path, all grants end locally before the watchdog stops, so no callback is missed.
+A client that has been garbage collected keeps renewing its grants, because the work under them may continue.
+It is idle once it has no grant. On every path, all grants end locally before the watchdog stops, so no
+callback is missed.
 """
 
 import asyncio
@@ -27,7 +28,7 @@ from functools import partial
 
 from .config import Config
 from .errors import Closed, LeaseholdError
-from .lease import DROPPED, TICK, End, Grant, State, post
+from .lease import TICK, End, Grant, State, post
 from .session import Session
 from .tasks import first_of, now
 from .transport import Transport
@@ -36,6 +37,7 @@ logger = logging.getLogger("leasehold")
 
 MAX_QUEUED_MESSAGES = 1000
 MIN_PATROL_INTERVAL = 0.005  # bounds the watchdog's work while many grants expire; less than any margin
+THREAD_FAILED = End(State.LOST, "the background thread of its client has failed")
 
 
 class Loop(asyncio.SelectorEventLoop):
@@ -121,7 +123,7 @@ class Watchdog(Worker):
 
 
 class Threads:
-    """A session and the threads that serve it, for as long as `owner` exists."""
+    """A session and the threads that serve it, for as long as `owner` exists or a grant is held."""
 
     def __init__(self, config: Config, holder: str, owner: object) -> None:
         self.pid = os.getpid()
@@ -186,15 +188,9 @@ class Threads:
         self._beat()
         while not self._stop.done():
             await first_of([self._stop], now() + TICK)
-            if not self._stop.done() and self._owner() is None:
-                self._end_grants(DROPPED)
+            if self._owner() is None and not self.session.grants:
                 break
         await self.session.close()
-
-    def _end_grants(self, end: End) -> None:
-        grants = self.session.grants
-        while grants:
-            grants.popitem()[1].end(end)
 
     def _run_loop(self) -> None:
         try:
@@ -204,7 +200,8 @@ class Threads:
                 except BaseException as error:
                     self._failure = f"its background thread has failed with {error!r}"
                     self.stopped = True
-                    self._end_grants(End(State.LOST, "the background thread of its client has failed"))
+                    while self.session.grants:
+                        self.session.grants.popitem()[1].end(THREAD_FAILED)
                     self.warn(str(self.closed_error()), error)
                     runner.run(self.session.abort())
         finally:
