@@ -301,3 +301,33 @@ async def test_grant_ends_the_older_grants_that_it_excludes(world, older_slots, 
     else:
         assert (await older).state() == "lost"
     newer.check()
+
+
+@pytest.mark.parametrize("wait", [120, FOREVER])
+@on_fake_clock
+async def test_reclaim_of_a_slot_outlasts_an_outage(world, wait):
+    async def grant(request):
+        return 200, request.body | {"name": "job~1", "token": 9}
+
+    world.script("/v1/leases", (200, {"leases": [{"name": "job~1", "state": "held", "holder": "me", "token": 7}]}))
+    world.handlers["/v1/acquire"] = grant
+    world.down = set("abc")
+    asyncio.get_running_loop().call_later(60, world.down.clear)
+    await world.acquire(slots=3, reclaim=True, wait=wait)
+    assert [request.body.get("reclaim_token") for request in world.sent("/v1/acquire")] == [7]
+
+
+@on_fake_clock
+async def test_release_of_an_abandoned_slot_outlasts_an_outage(world):
+    async def list_and_fail(_request):
+        world.down = set("abc")
+        asyncio.get_running_loop().call_later(60, world.down.clear)
+        return 200, {"leases": [{"name": "job~1", "state": "held", "holder": "me", "token": 7, "request_id": "old"}]}
+
+    async def grant(request):
+        return 200, request.body | {"name": "job~1", "token": 9}
+
+    world.handlers = {"/v1/leases": list_and_fail, "/v1/acquire": grant}
+    world.session.abandon("old", "job")
+    await world.acquire(slots=3, wait=120)
+    assert [request.body["token"] for request in world.sent("/v1/release")] == [7]

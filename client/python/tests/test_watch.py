@@ -95,6 +95,25 @@ async def test_observe_reads_afresh_after_compaction(world):
     assert world.sent("/v1/events")[-1].query["since"] == "9"
 
 
+@pytest.mark.parametrize(
+    ("before", "kind", "subject", "after"),
+    [
+        ("free", "granted", "job~1", "shared"),
+        ("shared", "released", "job~2", "free"),
+        ("shared", "reopened", "job~1", "free"),
+        ("cooling", "reopened", "job", "free"),
+    ],
+)
+@on_fake_clock
+async def test_observe_reports_every_change_of_state(world, before, kind, subject, after):
+    world.script("/v1/leases", *[(200, {"name": "job", "state": state, "index": 1}) for state in (before, after)])
+    ignored = frame("granted", name="jobs~1", index=2), frame("renewed", name="job~1", index=3)
+    world.script("/v1/events", stream(*ignored, frame(kind, name=subject, index=4)))
+    seen = await collect(lambda deliver: observe(world.session.cluster, "job", deliver), 2)
+    assert [info.state for info in seen] == [before, after]
+    assert len(world.sent("/v1/leases")) == 2
+
+
 @on_fake_clock
 async def test_watch_reports_a_restore(world):
     world.script("/v1/events", stream(heartbeat(4)), *[stream(frame("granted", index=99)) for _ in range(9)])

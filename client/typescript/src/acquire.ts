@@ -169,7 +169,7 @@ export class Acquirer {
   /** Returns the acquire that replaces the holder's lowest slot, or `body` if there is no such slot. */
   async #reclaimSlot(call: Call, claim: Claim, body: api.AcquireBody): Promise<api.AcquireBody> {
     let lowest: LeaseInfo | undefined;
-    for await (const slot of list(this.session, `${body.name}~`, call.signal)) {
+    for await (const slot of list(this.session, `${body.name}~`, () => ({ ...call }))) {
       if (slot.holder !== body.holder || !asksFor(body, slot.name)) continue;
       if (!lowest || splitSlot(slot.name).slot < splitSlot(lowest.name).slot) lowest = slot;
     }

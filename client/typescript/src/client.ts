@@ -147,12 +147,12 @@ export class Client implements AsyncDisposable {
   list(options: types.ListOptions = {}): AsyncIterableIterator<types.LeaseInfo> {
     config.checkOptions(options, "prefix signal");
     const prefix = config.checkPrefix(options.prefix);
-    return this.#iterate(options.signal, (signal) => list(this.#session, prefix, signal));
+    return this.#iterate(options.signal, (signal) => list(this.#session, prefix, () => this.#session.newCall(signal)));
   }
 
   /**
-   * Yields the state of a lease, and again when its holder or value changes. A state that has
-   * already passed when the client reads it is skipped. The loop continues through outages.
+   * Yields the state of a lease, and again when that state, its holder or its value changes. A state
+   * that has already passed when it is read is skipped. The loop continues through outages.
    */
   observe(name: string, options: types.CallOptions = {}): AsyncIterableIterator<types.LeaseInfo> {
     config.checkNameOrSlot(name);

@@ -14,11 +14,11 @@ export async function get(session: Session, call: Call, name: string): Promise<R
 export async function* list(
   session: Session,
   prefix: string,
-  signal: AbortSignal,
+  newCall: () => Call,
 ): AsyncGenerator<LeaseInfo, void> {
   let after = "";
   do {
-    const page = await session.cluster.call(session.newCall(signal), api.list(prefix, after));
+    const page = await session.cluster.call(newCall(), api.list(prefix, after));
     const { leases, next, index } = page.value;
     const covers = (name: string) =>
       name.startsWith(prefix) && name > after && (next === "" || name <= next);

@@ -7,6 +7,7 @@ import { RESTORED } from "./pin.js";
 import { get } from "./read.js";
 import { count, type Fields, fields, parseJson, text } from "./response.js";
 import type { Session } from "./session.js";
+import { splitSlot } from "./slots.js";
 import { at, backoff, now, Scope, sleep } from "./time.js";
 import { describe, Failure } from "./transport.js";
 import type { LeaseEvent, LeaseInfo } from "./types.js";
@@ -89,8 +90,7 @@ export async function* observe(
     try {
       for await (const event of watch(session, name, { index, life }, signal)) {
         round = 0;
-        const changes = CHANGES.includes(event.kind) && "name" in event && event.name === name;
-        if (!changes || event.index <= index) continue;
+        if (!mayChange(event, name) || event.index <= index) continue;
         const { value: info } = await read(); // events do not contain the value
         index = info.index;
         if (isNew(info)) yield info;
@@ -100,6 +100,13 @@ export async function* observe(
     }
     await sleep(backoff(round), signal);
   }
+}
+
+/** Reports whether an event may change a lease, whose state also depends on its slots. */
+function mayChange(event: LeaseEvent, name: string): boolean {
+  const subject = ("name" in event && event.name) || "";
+  const changesSlot = splitSlot(subject).base === name && event.kind !== "renewed";
+  return CHANGES.includes(event.kind) && (subject === name || changesSlot);
 }
 
 interface Stream {

@@ -292,3 +292,18 @@ test("a reclaim of an abandoned slot spares the slot that is in use", async (t) 
   assert.equal(kept.state, "held");
   assert.equal(world.of("acquire").at(-1)?.body.reclaim_token, abandoned.token);
 });
+
+for (const waitMs of [120_000, Infinity]) {
+  test(`a reclaim of a slot outlasts an outage during a wait of ${waitMs} ms`, async (t) => {
+    const world = new World(t);
+    const slot = { name: "job~1", state: "held", holder: "me", token: 7 };
+    world.rule = (request) => {
+      if (world.now < 30_000) return "refuse";
+      if (request.op === "leases") return { body: { leases: [slot], index: 8 } };
+      return world.success({ ...request, body: { ...request.body, name: slot.name, token: 9 } });
+    };
+    await world.settle(world.client.acquire("job", { slots: 3, reclaim: true, waitMs }));
+    const reclaimed = world.of("acquire").map(({ body }) => body.reclaim_token);
+    assert.deepEqual(reclaimed, [7]);
+  });
+}

@@ -115,3 +115,18 @@ test("list follows the pages", async (t) => {
     [null, "a+"],
   );
 });
+
+for (const [before, kind, after] of [
+  ["free", "granted", "shared"],
+  ["shared", "released", "free"],
+  ["shared", "reopened", "free"],
+] as const) {
+  test(`an observer sees a lease become ${after} when a slot is ${kind}`, async (t) => {
+    const world = new World(t);
+    const states = [before, after].map((state) => ({ body: { name: "job", state, index: 1 } }));
+    const stream = [frame(kind, { kind, name: "job~1", index: 2 })];
+    world.rule = ({ op }) => (op === "events" ? { stream } : op === "leases" ? states.shift() : undefined);
+    const seen = await world.settle(take(world.client.observe("job"), 2));
+    assert.deepEqual(seen.map(({ state }) => state), [before, after]);
+  });
+}

@@ -30,7 +30,7 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
-from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Request, Response
+from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Exchange, Request, Response
 from .config import FOREVER, Options, millis, split_slot
 from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
 from .holdings import Claim
@@ -176,7 +176,7 @@ class Acquisition:
                 self._body.update(reclaim=True, reclaim_token=token)
                 return await self._send(queue=waits)
             if request_id in self._session.abandoned:
-                await self._session.release_token(self._name, token, request_id)
+                await self._session.release_token(self._name, token, request_id, self._call)
                 return await self._send(queue=waits)
         if lease.get("state") == "shared" and self._name in self._session.abandoned.values():
             await self._settle_slots()
@@ -192,12 +192,12 @@ class Acquisition:
         The lowest slot counts even if it is released here. Otherwise the reclaim would end a slot that is in use.
         """
         own: dict[str, int] = {}
-        async for lease, _ in read_leases(self._cluster, self._name):
+        async for lease, _ in read_leases(self._cluster, self._name, self._call):
             name, token, request_id = field(lease, "name", ""), field(lease, "token", 0), field(lease, "request_id", "")
             if lease.get("holder") != self._session.holder or split_slot(name)[0] != self._name:
                 continue
             if request_id in self._session.abandoned:
-                await self._session.release_token(name, token, request_id)
+                await self._session.release_token(name, token, request_id, self._call)
             if self._reclaim and self._asks_for(name):
                 own[name] = token
         if own:
@@ -205,13 +205,15 @@ class Acquisition:
             self._session.holdings.end(lowest, own[lowest], RECLAIMED)
             self._body.update(reclaim=True, reclaim_token=own[lowest])
 
+    async def _call(self, request: Request, exchange: Exchange | None = None) -> Response:
+        """Send the acquire or a request that prepares it. All of them outlast an outage for as long as the wait."""
+        if not self._options.wait:
+            return await self._cluster.call(request)
+        deadline = max(self._until, now()) + self._session.config.timeout
+        return await self._cluster.retry(request, partial(self._cluster.attempt, request, exchange=exchange), deadline)
+
     async def _send(self, queue: bool) -> Response:
-        if self._options.wait:
-            attempt = partial(self._cluster.attempt, self._request, exchange=self._wait_at if queue else None)
-            deadline = max(self._until, now()) + self._session.config.timeout
-            response = await self._cluster.retry(self._request, attempt, deadline)
-        else:
-            response = await self._cluster.call(self._request)
+        response = await self._call(self._request, self._wait_at if queue else None)
         if self._cluster.is_current(response):
             if response.status == 200:
                 self._session.holdings.saw_grant(response.body["name"], response.body["token"])

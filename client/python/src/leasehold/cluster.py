@@ -108,6 +108,7 @@ class RedirectFailure(Failure):
 
 
 Exchange = Callable[[URL, Request], Awaitable[Response]]
+Caller = Callable[[Request], Awaitable[Response]]  # sends a request, and retries it until some deadline
 
 
 class Cluster:

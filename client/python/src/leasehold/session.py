@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from .cluster import Cluster, Request, Response
+from .cluster import Caller, Cluster, Request, Response
 from .config import Config, split_slot
 from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
 from .holdings import Holdings
@@ -134,7 +134,7 @@ class Session:
         if refused and not (field(refused.body, "how", "") == "expired" and now() >= grant.deadline):
             grant.lost_before_release(field(refused.body, "detail", refused.code), refused.code)
 
-    async def release_token(self, name: str, token: int, request_id: str) -> Response | None:
+    async def release_token(self, name: str, token: int, request_id: str, call: Caller | None = None) -> Response | None:
         """Release a grant, and log a failure. Return the refusal if something else has ended the grant."""
         request = Request(
             "/v1/release",
@@ -142,7 +142,7 @@ class Session:
             lambda body: (field(body, "name", ""), field(body, "token", 0)) == (name, token),
         )
         try:
-            response = await self.cluster.call(request)
+            response = await (call or self.cluster.call)(request)
             if response.code in LOSS_CODES:
                 self.abandoned.pop(request_id, None)
                 # If an earlier attempt may have arrived, that attempt may be what ended the grant.

@@ -206,7 +206,7 @@ class Client(BaseClient):
         return Stream(self._engine, lambda cluster, put: watch.list_leases(cluster, prefix, put), wait=0)
 
     def observe(self, name: str) -> Stream[LeaseInfo]:
-        """Yield the current holder and value, and then each change. Very short-lived states may be skipped."""
+        """Yield the current state, holder and value, and then each change. Short-lived states may be skipped."""
         config.lease_or_slot(name)
         return Stream(self._engine, lambda cluster, put: watch.observe(cluster, name, put))
 

@@ -11,7 +11,8 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
-from .cluster import Cluster, Identity, Request, Response, parse_json, time_limit
+from .cluster import Caller, Cluster, Identity, Request, Response, parse_json, time_limit
+from .config import split_slot
 from .errors import Compacted, field, refusal
 from .tasks import backoff, now
 from .transport import URL, Failure
@@ -22,8 +23,8 @@ MAX_FRAME = 1 << 20
 MAX_ENTRY = 32 << 20  # bytes of all events of one log entry
 PAGE_SIZE = 200
 
-HOLDER_KINDS = frozenset({"granted", "renewed", "released", "expired", "reclaimed", "revoked"})
-KINDS = HOLDER_KINDS | {"leader", "queued", "abandoned", "cooling", "reopened", "written", "refused"}
+CHANGES = frozenset({"granted", "renewed", "released", "expired", "reclaimed", "revoked", "cooling", "reopened"})
+KINDS = CHANGES | {"leader", "queued", "abandoned", "written", "refused"}
 
 
 @dataclass(frozen=True)
@@ -106,11 +107,11 @@ def _read(cluster: Cluster, response: Response) -> LeaseInfo:
 
 async def list_leases(cluster: Cluster, prefix: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
     """Deliver the leases that are held or cooling, page by page."""
-    async for lease, index in read_leases(cluster, prefix):
+    async for lease, index in read_leases(cluster, prefix, cluster.call):
         await deliver(_lease_info(lease, index))
 
 
-async def read_leases(cluster: Cluster, prefix: str) -> AsyncIterator[tuple[Any, int]]:
+async def read_leases(cluster: Cluster, prefix: str, call: Caller) -> AsyncIterator[tuple[Any, int]]:
     """Yield each lease of a list as the server has sent it, with the log index of its page."""
     after = ""
 
@@ -121,7 +122,7 @@ async def read_leases(cluster: Cluster, prefix: str) -> AsyncIterator[tuple[Any,
 
     while True:
         query = _query(prefix=prefix, after=after, limit=PAGE_SIZE)
-        response = await cluster.call(Request(f"/v1/leases?{query}", None, fits))
+        response = await call(Request(f"/v1/leases?{query}", None, fits))
         leases, index = response.result()["leases"], field(response.body, "index", 0)
         last = field(response.body, "next", "")
         if cluster.is_current(response):
@@ -137,7 +138,7 @@ async def read_leases(cluster: Cluster, prefix: str) -> AsyncIterator[tuple[Any,
 
 
 async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Awaitable[None]]) -> None:
-    """Deliver the current holder, and then each change. Events have no value, so each change is read."""
+    """Deliver the current state, and then each change. Events have no value, so each change is read."""
     request = _get_request(name)
     known: LeaseInfo | None = None
     index, life = 0, ""  # of the latest read
@@ -147,11 +148,12 @@ async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Aw
         response = await cluster.retry(request, partial(cluster.attempt, request), math.inf)
         before, known = known, _read(cluster, response)
         index, life = known.index, response.life
-        if before is None or (known.token, known.value) != (before.token, before.value):
+        if before is None or (known.state, known.token, known.value) != (before.state, before.token, before.value):
             await deliver(known)
 
     async def on_event(event: Event) -> None:
-        if event.name == name and event.kind in HOLDER_KINDS and event.index > index:
+        changes_slot = split_slot(event.name)[0] == name and event.kind != "renewed"
+        if (event.name == name or changes_slot) and event.kind in CHANGES and event.index > index:
             await read()
 
     for failures in itertools.count():
