@@ -204,7 +204,18 @@ async def test_work_that_a_coroutine_returns_is_refused(client, name, protect):
     async def job(begin):
         return begin()
 
-    for begin in (rows, async_rows, work, lambda: asyncio.create_task(work())):
+    for begin in (rows, async_rows, work):
         with pytest.raises(TypeError, match="without the lease"):
             await job(begin)
     assert (seen, await job(list), client.get(name).state) == ([], [], "free")
+
+
+@in_asyncio
+async def test_coroutine_may_return_a_task_or_a_generator_expression(client, name, protect):
+    @protect
+    async def job(result):
+        return result
+
+    assert await (await job(asyncio.create_task(asyncio.sleep(0.1, "done")))) == "done"
+    assert list(await job(row for row in "ab")) == ["a", "b"]
+    assert client.get(name).state == "free"

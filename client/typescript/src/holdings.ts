@@ -76,8 +76,11 @@ export class Holdings {
   /** Applies an ending to the lease of its name, and to all claims but the one that found it. */
   end(ending: Ending, finder?: Claim): void {
     for (const claim of this.#claims.get(ending.name.replace(/~.*/, "")) ?? []) {
-      const known = claim.endings.get(ending.name)?.token ?? 0;
-      if (claim !== finder && ending.token > known) claim.endings.set(ending.name, ending);
+      const known = claim.endings.get(ending.name);
+      if (claim === finder || ending.token <= (known?.token ?? 0)) continue;
+      // The grant that a reclaim makes is a later sign, but the reclaim remains the cause.
+      const cause = known?.code === "reclaimed" ? known : ending;
+      claim.endings.set(ending.name, { ...cause, token: ending.token });
     }
     for (const lease of this.#kinds.get(ending.name) ?? [this.#leases.get(ending.name)]) {
       if (lease && lease.token <= ending.token) lease.lose(ending.code, ending.reason);

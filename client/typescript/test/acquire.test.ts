@@ -183,6 +183,7 @@ test("a grant that this client has reclaimed is not returned when it arrives lat
   await world.advance(10);
   const request_id = world.of("acquire")[0]?.body.request_id;
   world.rule = inTurn("acquire", held({ holder: "me", token: 4, request_id }));
+  world.success({ ...world.sent[0], op: "requests" } as Sent); // another log entry precedes the reclaim
   const newer = await world.settle(world.client.acquire("job", { reclaim: true }));
   await world.settle(newer.release()); // from now on, anyone can get the lease
   await assert.rejects(world.settle(late), { name: "LeaseLost", code: "reclaimed" });

@@ -94,11 +94,21 @@ def _coroutine(order: Order, function: Function) -> Function:
         try:
             async with _Holding(order, tenure, tenure.enter_async):
                 result = function(*arguments, **keywords)
-                return _finished(function, await result if inspect.isawaitable(result) else result)
+                if not inspect.isawaitable(result):
+                    return _finished(function, result)
+                result = await result
+                return _finished(function, result) if _is_body(result) else result
         finally:
             tenure.keeper.left = True
 
     return wrapper
+
+
+def _is_body(result: Any) -> bool:
+    """Report whether a coroutine has returned the body of a function, rather than a value such as a task."""
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        return result.__name__ != "<genexpr>"
+    return inspect.iscoroutine(result)
 
 
 def _finished(function: Function, result: Any) -> Any:
