@@ -273,8 +273,13 @@ def test_lease_is_renewed_although_the_program_has_dropped_it(client, name):
     def enter(manager):
         ExitStack().enter_context(manager)
 
+    def enter_by_hand(manager):
+        methods = manager.__enter__, manager.__exit__
+        methods[0]()
+
     async_client = leasehold.AsyncClient()
     ways = [
+        lambda *name, **options: enter_by_hand(client.lease(*name, **options)),
         client.acquire,
         client.try_acquire,
         partial(client.try_acquire, slots=2),

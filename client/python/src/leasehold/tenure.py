@@ -14,6 +14,8 @@ still refers to a lease says nothing about its work. These races are possible:
 """
 
 import asyncio
+import dis
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Sequence
@@ -34,6 +36,8 @@ from .waiting import join, run, run_async
 
 F = TypeVar("F", bound=Callable[..., Any])
 
+WITH_INSTRUCTIONS = ("BEFORE_WITH", "BEFORE_ASYNC_WITH", "LOAD_SPECIAL")  # Python 3.14 has only the last one
+
 
 def exit_method(method: F) -> F:
     """Decorate `__exit__` or `__aexit__`, so that the keeper can tell when the `with` statement has ended.
@@ -41,14 +45,16 @@ def exit_method(method: F) -> F:
     An exception can interrupt the method before its first line, and a notebook keeps the traceback and
     thereby `self`. But the statement looks the method up just before it begins, and drops the result on
     every way out. So each lookup returns a new object, to which the keeper refers weakly.
+    Other code that looks the method up may drop the result while the work continues, so it does not count.
     """
 
     class Lookup:
         def __get__(self, instance: Any, owner: object = None) -> Any:
             if instance is None:  # ExitStack looks the method up in the class
                 return method
-            bound = partial(method, instance)
-            instance._tenure.statement = weakref.ref(bound)
+            bound, caller = partial(method, instance), sys._getframe(1)
+            if dis.opname[caller.f_code.co_code[caller.f_lasti]] in WITH_INSTRUCTIONS:
+                instance._tenure.statement = weakref.ref(bound)
             return bound
 
     return cast(F, Lookup())
