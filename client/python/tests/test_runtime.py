@@ -399,14 +399,3 @@ def test_collected_clients_leave_no_threads(start):
         say(os.listdir("/dev/fd") == before)
     """)
     assert program.finish() == ["released", "True"]
-
-
-@pytest.mark.parametrize(
-    ("module", "function"), [("gevent.monkey", "is_module_patched"), ("eventlet.patcher", "is_monkey_patched")]
-)
-def test_patched_threads_are_refused_before_any_thread_starts(monkeypatch, module, function):
-    monkeypatch.setitem(sys.modules, module, type("Patcher", (), {function: lambda name: name.startswith("thread")}))
-    client = leasehold.Client()
-    with pytest.raises(leasehold.LeaseholdError, match="native threads"):
-        client.get("job")
-    assert client._engine.close() is None

@@ -147,7 +147,9 @@ export class Client implements AsyncDisposable {
   list(options: types.ListOptions = {}): AsyncIterableIterator<types.LeaseInfo> {
     config.checkOptions(options, "prefix signal");
     const prefix = config.checkPrefix(options.prefix);
-    return this.#iterate(options.signal, (signal) => list(this.#session, prefix, () => this.#session.newCall(signal)));
+    return this.#iterate(options.signal, (signal) =>
+      list(this.#session, prefix, () => this.#session.newCall(signal)),
+    );
   }
 
   /**

@@ -125,8 +125,12 @@ for (const [before, kind, after] of [
     const world = new World(t);
     const states = [before, after].map((state) => ({ body: { name: "job", state, index: 1 } }));
     const stream = [frame(kind, { kind, name: "job~1", index: 2 })];
-    world.rule = ({ op }) => (op === "events" ? { stream } : op === "leases" ? states.shift() : undefined);
+    world.rule = ({ op }) =>
+      op === "events" ? { stream } : op === "leases" ? states.shift() : undefined;
     const seen = await world.settle(take(world.client.observe("job"), 2));
-    assert.deepEqual(seen.map(({ state }) => state), [before, after]);
+    assert.deepEqual(
+      seen.map(({ state }) => state),
+      [before, after],
+    );
   });
 }

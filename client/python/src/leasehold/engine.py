@@ -27,7 +27,7 @@ from .config import Config
 from .errors import Closed, LeaseholdError, Unavailable
 from .lease import post
 from .session import Session
-from .threads import Threads, check_native_threads
+from .threads import Threads
 
 T = TypeVar("T")
 Work = Callable[[Session], Coroutine[Any, Any, T]]
@@ -51,7 +51,7 @@ class Engine:
     def reset(self) -> None:
         """Create the state that belongs to one process."""
         self.holder = self.config.holder or f"{socket.gethostname()[:64]}-{os.getpid()}-{secrets.token_hex(6)}"
-        self._lock = threading.RLock()  # guards only the start of the threads; a signal handler may use the client
+        self._locks: dict[str, threading.RLock] = {}
         self._threads: Threads | None = None
 
     def submit(self, call: "Call[Any]") -> Threads:
@@ -67,8 +67,8 @@ class Engine:
         return threads
 
     def _start(self) -> Threads:
-        check_native_threads()
-        with self._lock:
+        # The lock is created late, in case gevent patches it. It is reentrant, because a signal handler may call.
+        with self._locks.setdefault("start", threading.RLock()):
             self._threads = self._threads or Threads(self.config, self.holder, self)
             return self._threads
 

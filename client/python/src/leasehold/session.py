@@ -134,7 +134,9 @@ class Session:
         if refused and not (field(refused.body, "how", "") == "expired" and now() >= grant.deadline):
             grant.lost_before_release(field(refused.body, "detail", refused.code), refused.code)
 
-    async def release_token(self, name: str, token: int, request_id: str, call: Caller | None = None) -> Response | None:
+    async def release_token(
+        self, name: str, token: int, request_id: str, call: Caller | None = None
+    ) -> Response | None:
         """Release a grant, and log a failure. Return the refusal if something else has ended the grant."""
         request = Request(
             "/v1/release",

@@ -1,7 +1,6 @@
 """The synchronous interface. Each method runs a coroutine on the background thread and waits for it."""
 
 import inspect
-import queue
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -15,6 +14,7 @@ from .decorator import decorate
 from .engine import Call, Engine, Feed, Producer
 from .errors import Cancelled, InvalidArgument, LeaseLost, NotAcquired
 from .front import BaseBlock, BaseClient, BaseLease, Campaign
+from .green import SimpleQueue
 from .lease import TICK, State
 from .tenure import Tenure, close, exit_method
 from .waiting import POLL_INTERVAL, receive, run
@@ -38,7 +38,7 @@ class Lease(BaseLease):
         """
         until = time.monotonic() + self._time_limit(timeout)
         interval = POLL_INTERVAL if config.event(cancel) else TICK
-        ended: queue.SimpleQueue[None] = queue.SimpleQueue()
+        ended: SimpleQueue[None] = SimpleQueue()
         with self._grant.listening(partial(ended.put, None)):
             while not (self._grant.ended() or (cancel and cancel.is_set())) and (left := until - time.monotonic()) > 0:
                 receive(ended, min(left, interval, self._grant.next_look()))

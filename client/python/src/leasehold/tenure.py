@@ -13,7 +13,6 @@ still refers to a lease says nothing about its work. These races are possible:
   ends the grants first and then looks for blocks. So either the block never runs, or `close` waits for it.
 """
 
-import asyncio
 import dis
 import sys
 import threading
@@ -31,7 +30,7 @@ from .errors import Closed, LeaseLost, OutcomeUnknown
 from .interrupt import cancel_on_loss
 from .lease import INTERRUPTED, RELEASED, Grant, Keeper, State, interruption
 from .session import Session
-from .threads import Threads, may_wait
+from .threads import Threads, in_event_loop, may_wait
 from .waiting import join, run, run_async
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -137,7 +136,8 @@ class Tenure:
                 run(self.engine, Call(partial(Session.release, grants=grants), overdue=self._unreleased))
 
     async def release_async(self) -> None:
-        if (grants := self.start_release()) and _in_event_loop():
+        # The garbage collector may be closing the coroutine after its event loop has ended.
+        if (grants := self.start_release()) and in_event_loop():
             with suppress(Closed, OutcomeUnknown):
                 await run_async(self.engine, Call(partial(Session.release, grants=grants), overdue=self._unreleased))
 
@@ -200,15 +200,6 @@ class Tenure:
             while isinstance(error, BaseExceptionGroup):  # the tasks of a TaskGroup have noticed the loss first
                 error = error.exceptions[0]
             raise error
-
-
-def _in_event_loop() -> bool:
-    """Report whether a coroutine can wait. The garbage collector may be closing it after its event loop has ended."""
-    try:
-        asyncio.get_running_loop()
-    except RuntimeError:
-        return False
-    return True
 
 
 def close(engine: Engine) -> None:

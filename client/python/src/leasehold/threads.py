@@ -17,7 +17,6 @@ callback is missed.
 import asyncio
 import logging
 import os
-import queue
 import sys
 import threading
 import time
@@ -27,7 +26,8 @@ from contextlib import suppress
 from functools import partial
 
 from .config import Config
-from .errors import Closed, LeaseholdError
+from .errors import Closed
+from .green import Empty, SimpleQueue, has_green_threads, new_selector, take
 from .lease import TICK, End, Grant, State, post
 from .session import Session
 from .tasks import first_of, now
@@ -38,6 +38,7 @@ logger = logging.getLogger("leasehold")
 MAX_QUEUED_MESSAGES = 1000
 MIN_PATROL_INTERVAL = 0.005  # bounds the watchdog's work while many grants expire; less than any margin
 THREAD_FAILED = End(State.LOST, "the background thread of its client has failed")
+LOOP_THREAD, WATCHDOG_THREAD, LOG_THREAD = BACKGROUND = "leasehold", "leasehold-watchdog", "leasehold-log"
 
 
 class Loop(asyncio.SelectorEventLoop):
@@ -48,42 +49,35 @@ class Loop(asyncio.SelectorEventLoop):
         return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
 
 
-class Background(threading.Thread):
-    """A thread of a client. It must never wait for a call."""
-
-    def __init__(self, name: str, target: Callable[[], object]) -> None:
-        super().__init__(target=target, name=name, daemon=True)
-
-
 def may_wait() -> bool:
     """Report whether the current thread may wait for a loop thread.
 
     The garbage collector closes a generator that was abandoned inside a block. It may do so on a background
     thread, or while the interpreter exits, when the loop thread no longer runs.
     """
-    return not sys.is_finalizing() and not isinstance(threading.current_thread(), Background)
+    return not sys.is_finalizing() and threading.current_thread().name not in BACKGROUND
 
 
-def check_native_threads() -> None:
-    """Refuse to run if threads are greenlets. The program would see the client's event loop as its own."""
-    gevent, eventlet = sys.modules.get("gevent.monkey"), sys.modules.get("eventlet.patcher")
-    if (gevent and gevent.is_module_patched("threading")) or (eventlet and eventlet.is_monkey_patched("thread")):
-        raise LeaseholdError(
-            "leasehold needs native threads to renew leases, but gevent or eventlet has patched the threading module. "
-            "Use a worker that is based on threads or processes, or run the program under `leasehold exec`."
-        )
+def in_event_loop() -> bool:
+    """Report whether an event loop is running on the current native thread."""
+    try:
+        asyncio.get_running_loop()
+    except RuntimeError:
+        return False
+    return True
 
 
 class Worker:
     """A thread that runs jobs in order."""
 
     def __init__(self, name: str) -> None:
-        self.jobs: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
-        self._thread = Background(name, self._run)
+        self.jobs: SimpleQueue[Callable[[], object] | None] = SimpleQueue()
+        self._native = not has_green_threads()
+        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
         self._thread.start()
 
     def _next_job(self) -> Callable[[], object] | None:
-        return self.jobs.get()
+        return take(self.jobs, native=self._native)
 
     def _run(self) -> None:
         while job := self._next_job():
@@ -103,7 +97,7 @@ class Watchdog(Worker):
         self._grants = grants
         self._clock = clock
         self._due = 0.0  # the time of the next look; only the watchdog's thread uses it
-        super().__init__("leasehold-watchdog")
+        super().__init__(WATCHDOG_THREAD)
 
     def watch(self, grant: Grant) -> None:
         """Make sure that the next look is no later than the deadline of a new grant."""
@@ -118,8 +112,8 @@ class Watchdog(Worker):
             if self._clock() >= self._due:
                 deadlines = [grant.deadline for grant in self._grants.copy().values() if not grant.ended()]
                 self._due = min([self._clock() + TICK, *deadlines])
-            with suppress(queue.Empty):
-                return self.jobs.get(timeout=max(self._due - self._clock(), MIN_PATROL_INTERVAL))
+            with suppress(Empty):
+                return take(self.jobs, max(self._due - self._clock(), MIN_PATROL_INTERVAL), native=self._native)
 
 
 class Threads:
@@ -127,7 +121,8 @@ class Threads:
 
     def __init__(self, config: Config, holder: str, owner: object) -> None:
         self.pid = os.getpid()
-        self.loop = Loop()
+        self.green = has_green_threads()
+        self.loop = Loop(new_selector())
         self.loop.set_debug(False)
         self.session = Session(config, holder, Transport(config), self.warn)
         self.beats = 0  # rises at least once per tick, unless the loop thread is blocked
@@ -135,9 +130,9 @@ class Threads:
         self._failure = ""  # why the loop thread has died
         self._owner = weakref.ref(owner)
         self._stop = self.loop.create_future()
-        self._log = Worker("leasehold-log")
+        self._log = Worker(LOG_THREAD)
         self.watchdog = Watchdog(self.session.grants, self.loop.time)
-        self.loop_thread = Background("leasehold", self._run_loop)
+        self.loop_thread = threading.Thread(target=self._run_loop, name=LOOP_THREAD, daemon=True)
         _running.add(self)
         self.loop_thread.start()
 
@@ -194,6 +189,10 @@ class Threads:
 
     def _run_loop(self) -> None:
         try:
+            if in_event_loop():  # the threads are greenlets, and asyncio allows one loop on each native thread
+                self._failure = "gevent and eventlet allow only one open client or asyncio loop at a time"
+                self.loop.close()
+                return
             with asyncio.Runner(loop_factory=lambda: self.loop) as runner:
                 try:
                     runner.run(self._serve())

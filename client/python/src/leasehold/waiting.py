@@ -5,7 +5,6 @@ the thread has ended, or has been blocked for longer than the call may take.
 """
 
 import asyncio
-import queue
 import threading
 import time
 from collections.abc import Callable
@@ -15,6 +14,7 @@ from typing import TypeVar
 
 from .engine import Call, Engine
 from .errors import Cancelled
+from .green import Empty, SimpleQueue, take
 from .lease import TICK, post
 from .threads import Threads
 
@@ -31,7 +31,8 @@ class Patience:
 
     def __init__(self, threads: Threads, wait: float = 0) -> None:
         self._threads = threads
-        self._limit = threads.session.config.timeout + wait + TICK
+        # A greenlet may never run again, for example if it was started on a thread of a pool that is now idle.
+        self._limit = threads.session.config.timeout + (0 if threads.green else wait) + TICK
         self._beats, self._looked_at, self._blocked = threads.beats, time.monotonic(), 0.0
 
     def exhausted(self) -> bool:
@@ -41,10 +42,10 @@ class Patience:
         return self._blocked > self._limit
 
 
-def receive(signal: queue.SimpleQueue[None], timeout: float) -> None:
+def receive(signal: SimpleQueue[None], timeout: float) -> None:
     """Wait until something is put into the queue, or the timeout has passed."""
-    with suppress(queue.Empty):
-        signal.get(timeout=max(timeout, 0))
+    with suppress(Empty):
+        take(signal, timeout)
 
 
 async def receive_async(signal: asyncio.Event, timeout: float) -> None:
@@ -84,7 +85,7 @@ def _submit(engine: Engine, call: Call[T], on_done: Callable[[], object]) -> Cal
 def run(engine: Engine, call: Call[T], cancel: threading.Event | None = None) -> T:
     """Run a call on the loop thread. If the caller is interrupted, cancel the call and wait briefly for its end."""
     _check_cancel(cancel)
-    done: queue.SimpleQueue[None] = queue.SimpleQueue()
+    done: SimpleQueue[None] = SimpleQueue()
     try:
         is_done = _submit(engine, call, partial(done.put, None))
         while not is_done():
