@@ -2,6 +2,7 @@
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 SEEDS ?= 2000
+LAST_RELEASE := ff365442
 SOLUTIONS := examples/exercises/solutions
 
 # scripts/lint.sh reads these three variables.
@@ -31,7 +32,7 @@ comma := ,
 
 .PHONY: help build dist cluster stop status wipe demo lab labs exercise submission bench lint fmt clean \
 	test test-packages test-processes test-examples \
-	check check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance \
+	check check-shortened check-seeded check-mutants check-others check-upgrade check-clients check-conformance check-readmes \
 	clients solutions apidiff kube-elector sim swarm mutants torture fuzz
 
 help: ## list these targets
@@ -147,6 +148,11 @@ check-upgrade:
 check-clients: build
 	scripts/client-python.sh test
 	scripts/client-typescript.sh test
+
+# The programs in the READMEs of the last release must work with the current packages.
+check-readmes: build
+	scripts/client-python.sh readme $(LAST_RELEASE)
+	scripts/client-typescript.sh readme $(LAST_RELEASE)
 
 check-conformance:
 	scripts/clients.sh

@@ -4,6 +4,7 @@
 #
 #   scripts/client-python.sh lint          run ruff and mypy
 #   scripts/client-python.sh test          run the tests, with bin/leasehold or LEASEHOLD_BIN as the server
+#   scripts/client-python.sh readme REV    run and type-check the programs in the README of the commit REV
 #   scripts/client-python.sh install DIR   install the wheel in DIR, and write the conformance drivers
 #                                          DIR/drivers/python and DIR/drivers/python-asyncio
 set -euo pipefail
@@ -13,10 +14,10 @@ export PYTHONDONTWRITEBYTECODE=1
 
 case "${1:-} $#" in
 'lint 1') modules=(h11 ruff mypy) ;;
-'test 1') modules=(h11 pytest pip hatchling) ;;
+'test 1' | 'readme 2') modules=(h11 pytest pip hatchling mypy) ;;
 'install 2') modules=(h11 build pip hatchling) ;;
 *)
-  echo 'usage: scripts/client-python.sh lint | test | install DIR' >&2
+  echo 'usage: scripts/client-python.sh lint | test | readme REV | install DIR' >&2
   exit 2
   ;;
 esac
@@ -47,11 +48,19 @@ lint)
   "$python" -m mypy --strict --cache-dir /dev/null || failed=1
   exit "$failed"
   ;;
-test)
+test | readme)
   LEASEHOLD_BIN=$(absolute "${LEASEHOLD_BIN:-$root/bin/leasehold}")
   export LEASEHOLD_BIN
   cd "$package"
-  "$python" -m pytest -q -p no:cacheprovider
+  tests=''
+  if [[ $1 == readme ]]; then
+    LEASEHOLD_README=$(mktemp)
+    export LEASEHOLD_README
+    trap 'rm -f -- "$LEASEHOLD_README"' EXIT
+    git show "$2:./README.md" >"$LEASEHOLD_README"
+    tests=readme
+  fi
+  "$python" -m pytest -q -p no:cacheprovider -k "$tests"
   ;;
 install)
   dir=$(absolute "${2:?DIR must not be empty}")

@@ -3,13 +3,14 @@
 #
 #   scripts/client-typescript.sh lint           run tsc, eslint, Prettier and publint
 #   scripts/client-typescript.sh test           run the tests; they use $LEASEHOLD_BIN or bin/leasehold
+#   scripts/client-typescript.sh readme REV     run and type-check the programs in the README of the commit REV
 #   scripts/client-typescript.sh install DIR    install the npm archive in DIR/typescript, and write
 #                                               the conformance driver DIR/drivers/typescript
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
-if [[ ! ("$#:${1:-}" =~ ^(1:lint|1:test|2:install)$) ]]; then
-  echo 'usage: scripts/client-typescript.sh lint | test | install DIR' >&2
+if [[ ! ("$#:${1:-}" =~ ^(1:lint|1:test|2:readme|2:install)$) ]]; then
+  echo 'usage: scripts/client-typescript.sh lint | test | readme REV | install DIR' >&2
   exit 2
 fi
 
@@ -44,14 +45,22 @@ lint)
   { node build.js && publint --strict --level warning; } || failed=1
   exit "$failed"
   ;;
-test)
+test | readme)
   if [[ ! -x $LEASEHOLD_BIN ]]; then
     echo "client-typescript.sh: $LEASEHOLD_BIN does not exist; run make build" >&2
     exit 1
   fi
   compile
   unset LEASEHOLD_SERVER LEASEHOLD_KEY LEASEHOLD_CA
-  LEASEHOLD_BIN=$LEASEHOLD_BIN node --test --test-reporter spec build/test/*.test.js
+  tests=(build/test/*.test.js)
+  if [[ $1 == readme ]]; then
+    LEASEHOLD_README=$(mktemp)
+    export LEASEHOLD_README
+    trap 'rm -f -- "$LEASEHOLD_README"' EXIT
+    git show "$2:./README.md" >"$LEASEHOLD_README"
+    tests=(--test-name-pattern README build/test/package.test.js)
+  fi
+  LEASEHOLD_BIN=$LEASEHOLD_BIN node --test --test-reporter spec "${tests[@]}"
   ;;
 install)
   compile

@@ -6,22 +6,34 @@ import shutil
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 from conftest import BINARY, PACKAGE, eventually
+
+README = Path(os.environ.get("LEASEHOLD_README", PACKAGE / "README.md")).read_text()
 
 
 @pytest.mark.parametrize(
     ("number", "output"), [(0, r"(step \d, token \d+){3}"), (1, r"leading with token \d+")], ids="01"
 )
 def test_programs_of_the_readme_run(start, number, output):
-    code = re.findall(r"```\w*\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)[number]
+    code = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)[number]
     quiet = "import logging; logging.getLogger('asyncio').setLevel('ERROR')\n"  # callbacks are slow on a busy machine
     assert re.fullmatch(output, "".join(start(code, prelude=quiet).finish()))
 
 
+def test_programs_of_the_readme_pass_the_type_checker(tmp_path: Path) -> None:
+    for number, code in enumerate(re.findall(r"```python\n(.*?)```", README, re.DOTALL)):
+        (tmp_path / f"program{number}.py").write_text(code)
+    command = [sys.executable, "-m", "mypy", "--strict", "--allow-untyped-defs", "."]
+    environment = {"MYPYPATH": str(PACKAGE / "src")}
+    result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300)
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
 def test_fixture_of_the_readme_works(tmp_path):
-    (code,) = re.findall(r"## Testing.*?```python\n(.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)
+    (code,) = re.findall(r"## Testing.*?```python\n(.*?)```", README, re.DOTALL)
     (tmp_path / "test_example.py").write_text(code)
     (tmp_path / "leasehold").symlink_to(BINARY)
     environment = {"PATH": str(tmp_path), "PYTHONPATH": str(PACKAGE / "src"), "PYTHONDONTWRITEBYTECODE": "1"}

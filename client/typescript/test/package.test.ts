@@ -12,7 +12,7 @@ import { promisify } from "node:util";
 import { Client } from "../src/index.js";
 
 const source = join(import.meta.dirname, "../.."); // this file runs from build/test
-const readme = fs.readFileSync(join(source, "README.md"), "utf8");
+const readme = fs.readFileSync(process.env.LEASEHOLD_README ?? join(source, "README.md"), "utf8");
 const temp = fs.mkdtempSync(join(tmpdir(), "leasehold-typescript-"));
 const project = join(temp, "project");
 const env: NodeJS.ProcessEnv = Object.fromEntries(
@@ -106,6 +106,16 @@ test("the test of the README passes", async () => {
   assert.match((await run(process.execPath, flags, { PATH: bin })).stdout, /^# pass 1$/m);
 });
 
+test("the JavaScript programs of the README pass the type checker", async () => {
+  fs.writeFileSync(join(project, "first.mjs"), codeBlock("js"));
+  const needsCast = /\.address\(\)\.port|stdio: "ignore",/g; // for the types of Node.js, not for ours
+  fs.writeFileSync(join(project, "second.mjs"), codeBlock("js", 1).replace(needsCast, ""));
+  const flags = "--noEmit --allowJs --checkJs --skipLibCheck --target es2022 --module nodenext";
+  const types = ["--types", "node", "--typeRoots", join(source, "node_modules/@types")];
+  const args = [tsc, ...flags.split(" "), ...types, "first.mjs", "second.mjs"];
+  await run(process.execPath, args, {}, 300_000);
+});
+
 test("installing the directory of a new checkout builds the package", async () => {
   const other = fs.mkdtempSync(join(temp, "project"));
   const directory = join(checkOut("unbuilt"), "client/typescript");
@@ -165,7 +175,7 @@ for (const [module, resolution] of Object.entries({ commonjs: "node10", node16: 
   });
 }
 
-test("a strict TypeScript program with await using compiles and runs", async () => {
+test("the TypeScript program of the README compiles strictly and runs", async () => {
   const typed = `
     export async function tokens(): Promise<number> {
       for await (const event of client.watch()) {
