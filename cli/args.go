@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -72,6 +73,8 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 	for len(words) > 0 {
 		word := words[0]
 		words = words[1:]
+		name, value, hasValue := strings.Cut(word, "=")
+		flag := findFlag(command, name)
 		switch {
 		case word == "--" && len(rest) > 0 && slices.Contains(runsCommand, command.Name):
 			return flags, append(append(rest, word), words...), nil
@@ -82,7 +85,9 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 		case isHelp(word):
 			// Drop all other words, because the library would treat an argument as a help topic.
 			return []string{"--help"}, nil, nil
-		case !takesValue(command, word):
+		case hasValue:
+			flags = append(flags, name+"="+decimal(flag, value))
+		case !takesValue(flag):
 			flags = append(flags, word)
 		case len(words) == 0:
 			return nil, nil, &usageError{
@@ -91,7 +96,7 @@ func split(command *urfave.Command, path string, words []string) (flags, rest []
 			}
 		default:
 			// The next word is the value, even when it starts with a dash.
-			flags = append(flags, word, words[0])
+			flags = append(flags, word, decimal(flag, words[0]))
 			words = words[1:]
 		}
 	}
@@ -109,18 +114,32 @@ func isHelp(word string) bool {
 	return word == "--help" || word == "-help" || word == "-h" || word == "--h"
 }
 
-// takesValue reports whether the word after this flag is its value. An unknown flag takes no value,
-// and the library reports it later.
-func takesValue(command *urfave.Command, word string) bool {
+// findFlag returns the flag that a word such as "--ttl" names, or nil if the command has no such flag.
+func findFlag(command *urfave.Command, word string) urfave.Flag {
 	name := strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-")
-	if strings.Contains(name, "=") {
-		return false
-	}
 	for _, flag := range command.Flags {
 		if slices.Contains(flag.Names(), name) {
-			documented, ok := flag.(urfave.DocGenerationFlag)
-			return ok && documented.TakesValue()
+			return flag
 		}
 	}
-	return false
+	return nil
+}
+
+// takesValue reports whether the word after this flag is its value. An unknown flag takes no value,
+// and the library reports it later.
+func takesValue(flag urfave.Flag) bool {
+	documented, ok := flag.(urfave.DocGenerationFlag)
+	return ok && documented.TakesValue()
+}
+
+var leadingZeros = regexp.MustCompile(`^([+-]?)0[0_]*(\d[\d_]*)$`)
+
+// decimal removes the leading zeros from the value of an integer flag, because the library would read
+// 010 as an octal number. An explicit base, as in 0x10 or 0o10, keeps its meaning.
+func decimal(flag urfave.Flag, value string) string {
+	switch flag.(type) {
+	case *urfave.IntFlag, *urfave.Int64Flag, *urfave.UintFlag, *urfave.Uint64Flag:
+		return leadingZeros.ReplaceAllString(value, "$1$2")
+	}
+	return value
 }

@@ -1,11 +1,16 @@
 package cli
 
 import (
+	"cmp"
+	"flag"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	urfave "github.com/urfave/cli/v2"
 )
 
 // Flags are understood wherever they stand, and each keeps its value.
@@ -19,6 +24,7 @@ func TestInterspersed_PutsFlagsBeforeArguments(t *testing.T) {
 		{"acquire NAME --value --json", "acquire --value --json -- NAME"}, // a value that looks like a flag
 		{"acquire NAME --value -5 -ttl 3s", "acquire --value -5 -ttl 3s -- NAME"},
 		{"acquire NAME --value -- --json", "acquire --value -- --json -- NAME"},
+		{"acquire --value 007 --holder=08 NAME", "acquire --value 007 --holder=08 -- NAME"}, // only integers lose their zeros
 		{"acquire --value= NAME", "acquire --value= -- NAME"},
 		{"acquire --value=a=b NAME", "acquire --value=a=b -- NAME"},
 		{"acquire --json=false NAME", "acquire --json=false -- NAME"},
@@ -74,4 +80,38 @@ func TestRun_Completion_OffersCommandsAndFlags(t *testing.T) {
 
 	os.Args = []string{"leasehold", "acquire", "--rec", completionFlag}
 	run(t, dead(t), "acquire", "--rec", completionFlag).expect(t, exitDone, "--reclaim\n", "")
+}
+
+// The test visits every flag, so that it also covers an integer flag of a type that is added later.
+func TestIntegerFlags_AreDecimalDespiteLeadingZeros(t *testing.T) {
+	checked := 0
+	var visit func(path []string, commands []*urfave.Command)
+	visit = func(path []string, commands []*urfave.Command) {
+		for _, c := range commands {
+			path := append(slices.Clone(path), c.Name)
+			visit(path, c.Subcommands)
+			for _, f := range c.Flags {
+				if !strings.Contains(strings.ToLower(fmt.Sprintf("%T", f)), "int") {
+					continue
+				}
+				checked++
+				name := f.Names()[0]
+				for text, want := range map[string]string{"010": "10", "08": "8", "00": "0", "0_10": "10", "100": "100", "0x10": "16", "0o10": "8"} {
+					for _, words := range [][]string{{"--" + name, text}, {"-" + name + "=" + text}} {
+						flags, _, _ := split(c, c.Name, words)
+						set := flag.NewFlagSet("", flag.ContinueOnError)
+						set.SetOutput(io.Discard)
+						err := cmp.Or(f.Apply(set), set.Parse(flags))
+						if got := set.Lookup(name).Value.String(); got != want || err != nil {
+							t.Errorf("%q %q is %s with the error %v, want %s", path, words, got, err, want)
+						}
+					}
+				}
+			}
+		}
+	}
+	visit(nil, (&program{stdout: io.Discard, stderr: io.Discard}).app().Commands)
+	if checked == 0 {
+		t.Error("no integer flag was found")
+	}
 }

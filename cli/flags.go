@@ -116,8 +116,7 @@ func (m *millisOrZero) Set(text string) error {
 	return m.millis.Set(text)
 }
 
-// token is the value of a flag for a fencing token. It is always decimal, whereas the library would
-// parse 010 as 8.
+// token is the value of a flag for a fencing token. It is always decimal.
 type token uint64
 
 func (t *token) Set(text string) error {
