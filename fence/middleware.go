@@ -27,8 +27,10 @@ type Config struct {
 	// it.
 	Resource func(*http.Request) string
 	// AllowMissing passes requests without a token to the handler, without any check or wait. A
-	// single such request can overwrite fenced writes, so use this option only for reads, or while
-	// clients are being updated to send tokens.
+	// single such request can overwrite fenced writes, so use this option only while clients are being
+	// updated to send tokens, or for reads that need no lease. A reader that holds a slot must send
+	// its generation: an unchecked read can overlap with a write, and does not fence out an earlier
+	// writer.
 	AllowMissing bool
 	// ClusterID pins the cluster: a request is refused unless [ClusterHeader] contains this ID. If
 	// ClusterID is empty, tokens are compared regardless of their cluster.

@@ -7,6 +7,7 @@
 //
 //   - [Fence] checks a token against the mark of a resource, which is the highest token that the
 //     resource has seen. The marks are rows of a table that [Fence.CreateTable] defines.
+//     [Fence.Read] makes the check for concurrent readers.
 //   - [Items] lets workers claim the rows of a table as work items. Each claimed [Item] has its own
 //     fencing counter, so this kind of work needs no lease.
 //   - [Dialect] selects the database.

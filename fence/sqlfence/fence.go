@@ -61,7 +61,8 @@ func (f Fence) table() string {
 
 // Check accepts and records a token that is at least the highest token the resource has seen, and
 // locks the resource until tx ends. It takes a transaction instead of a database because the check
-// protects nothing after its transaction has ended.
+// protects nothing after its transaction has ended. The lock is exclusive even for equal tokens, so
+// readers that should run concurrently use [Fence.Read].
 //
 // Make Check the first statement of tx, because data that was read earlier may be outdated.
 // Transactions that check several resources should all check them in the same order. Otherwise they
@@ -71,6 +72,22 @@ func (f Fence) table() string {
 // [*RangeError], [ErrRetry] or a database error. After any error, the caller must roll back tx.
 // After ErrRetry, it should retry the whole transaction; see [InTx].
 func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
+	if err := f.validate(resource, token); err != nil {
+		return err
+	}
+	var accepted int64
+	err := tx.QueryRowContext(ctx, f.checkStatement(), resource, int64(token), f.ClusterID).Scan(&accepted)
+	if errors.Is(err, sql.ErrNoRows) {
+		// The mark cannot have changed, because the statement that refused the token has locked the row.
+		if refusal := f.compare(ctx, tx, resource, token, ""); refusal != nil && refusal != errBehind {
+			return refusal
+		}
+		return fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err)
+	}
+	return wrapRetryable(err)
+}
+
+func (f Fence) validate(resource string, token uint64) error {
 	if err := f.Dialect.validate(); err != nil {
 		return err
 	}
@@ -80,12 +97,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 	if token > MaxToken {
 		return &RangeError{Resource: resource, Token: token}
 	}
-	var accepted int64
-	err := tx.QueryRowContext(ctx, f.checkStatement(), resource, int64(token), f.ClusterID).Scan(&accepted)
-	if errors.Is(err, sql.ErrNoRows) {
-		return f.refusal(ctx, tx, resource, token)
-	}
-	return wrapRetryable(err)
+	return nil
 }
 
 // checkStatement returns the statement that checks and records a token. The statement returns a row only if
@@ -103,20 +115,4 @@ ON CONFLICT (resource) DO UPDATE
 SET token = excluded.token, cluster_id = excluded.cluster_id, updated_at = excluded.updated_at
 WHERE mark.token <= excluded.token AND mark.cluster_id IN ('', excluded.cluster_id)
 RETURNING token`, f.table(), d.arg(1), d.arg(2), d.arg(3), d.displayTime())
-}
-
-// refusal reads the mark and returns an error that explains why the token was refused. The mark
-// cannot have changed, because the statement that refused the token has locked the row.
-func (f Fence) refusal(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
-	var highest int64
-	var pinned string
-	query := "SELECT token, cluster_id FROM " + f.table() + " WHERE resource = " + f.Dialect.arg(1)
-	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
-	switch {
-	case err != nil:
-		return wrapRetryable(fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err))
-	case pinned != "" && pinned != f.ClusterID:
-		return &fence.ClusterError{Resource: resource, ClusterID: f.ClusterID, Pinned: pinned}
-	}
-	return &fence.StaleError{Resource: resource, Token: token, Highest: uint64(highest)}
 }
