@@ -66,7 +66,7 @@ func (c *Config) checkGrowth(forecast *lease.Forecast, command lease.Command) er
 	acquire, _ := command.(lease.Acquire)
 	switch {
 	case more.Leases > 0 && used.Leases+more.Leases > c.MaxLeases:
-		return &LimitError{"too_many_leases", fmt.Sprintf("%d leases are in use, and this server allows no more (--max-leases)", used.Leases)}
+		return &LimitError{"too_many_leases", fmt.Sprintf("%d leases are in use or reserved for waiters, and this server allows no more (--max-leases)", used.Leases)}
 	case more.Waiters > 0 && forecast.Waiters(acquire.Name) >= c.MaxWaiters:
 		return &LimitError{"too_many_waiters", fmt.Sprintf("%d requests are waiting for %s, and this server allows no more (--max-waiters)", forecast.Waiters(acquire.Name), acquire.Name)}
 	case more.Registers > 0 && used.Registers >= c.MaxRegisters:

@@ -173,6 +173,40 @@ func TestSlots_CountTowardTheLimitOfLeases(t *testing.T) {
 	})
 }
 
+func TestSlots_WaitersCannotExceedTheLimitOfLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxLeases = 4 }})
+		n := c.Leader()
+		writer := mustAcquire(t, n, slotRequest("writer", 0))
+		var readers []<-chan string
+		for i := range 3 {
+			readers = append(readers, queueFor(c, n, slotRequest(fmt.Sprint("reader", i), lease.MaxSlots)))
+		}
+		expectLimit(t, n, slotRequest("late", lease.MaxSlots), "too_many_leases", "reserved for waiters")
+		expectLimit(t, n, acquire("other", "bob", "1", time.Hour), "too_many_leases", "")
+		releaseGrant(t, n, "db", writer)
+		for i, granted := range readers {
+			if got, want := <-granted, lease.SlotName("db", i+1); got != want {
+				t.Errorf("reader %d got %s, want %s", i, got, want)
+			}
+		}
+	})
+}
+
+func TestSlots_WaitersForAFullSemaphoreNeedNoRoomForLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) { cfg.MaxLeases = 2 }})
+		n := c.Leader()
+		holder := mustAcquire(t, n, slotRequest("alice", 1))
+		first, second := queueFor(c, n, slotRequest("bob", 1)), queueFor(c, n, slotRequest("carol", 1))
+		releaseGrant(t, n, "db~1", holder)
+		if got := <-first; got != "db~1" {
+			t.Errorf("the first waiter got %s, want db~1", got)
+		}
+		<-second // Its wait times out.
+	})
+}
+
 func expectLimit(t *testing.T, n *cluster.Node, request lease.Acquire, code, detail string) {
 	t.Helper()
 	before := n.Status().LastIndex

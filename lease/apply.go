@@ -248,6 +248,7 @@ func (t *Table) refuseAbandon(e Entry, r Result, c Abandon, requeued *Waiter) Re
 func (t *Table) enqueue(e Entry, r Result, w Waiter) Result {
 	t.waiters.add(&w)
 	t.hash.add(&w)
+	t.addDemand(&w, +1)
 	updated := *r.Lease
 	updated.Waiters++
 	r.Lease, r.Waiter = &updated, &w
@@ -264,6 +265,7 @@ func (t *Table) enqueue(e Entry, r Result, w Waiter) Result {
 func (t *Table) dequeue(w *Waiter) {
 	t.waiters.remove(w)
 	t.hash.remove(w)
+	t.addDemand(w, -1)
 }
 
 // end ends the grant of r.Lease and records how it ended. The returned result shows the lease as

@@ -1,5 +1,7 @@
 package lease
 
+import "maps"
+
 // Forecast predicts the [Usage] of a table after a sequence of commands, without changing the
 // table. A leader uses it to enforce its limits on commands that it proposes together.
 //
@@ -37,8 +39,7 @@ func (f *Forecast) Waiters(name string) int {
 }
 
 // Growth returns how much c would increase the usage if it were the next command. No field of the
-// result is negative. A slot that is granted to a waiter does not count as a new lease: the limits must
-// not hold up a queue, and the grant takes less memory than the waiter did.
+// result is negative.
 func (f *Forecast) Growth(c Command) Usage {
 	c.copyRecords(f)
 	added := c.growth(&f.scratch)
@@ -108,6 +109,9 @@ func (f *Forecast) copyLease(name string) {
 		return
 	}
 	f.leases[name] = 0
+	if d := f.table.demands[name]; d != nil {
+		maps.Copy(f.scratch.demandOf(name).waiters, d.waiters)
+	}
 	if l := f.table.Get(name); l != nil {
 		f.scratch.put(l)
 	}

@@ -92,9 +92,11 @@ func TestForecast_AgreesWithTable_WithSlots(t *testing.T) {
 			if forecast.Add(c); forecast.Usage() != after {
 				t.Fatalf("seed %d: after %+v the forecast is %+v, want %+v", seed, c, forecast.Usage(), after)
 			}
-			_, isAcquire := c.(lease.Acquire)
-			if growth.Bytes != max(after.Bytes-before.Bytes, 0) || isAcquire && growth.Leases != after.Leases-before.Leases {
+			if growth.Bytes != max(after.Bytes-before.Bytes, 0) || growth.Leases != max(after.Leases-before.Leases, 0) {
 				t.Fatalf("seed %d: the growth of %+v is %+v, but the usage went from %+v to %+v", seed, c, growth, before, after)
+			}
+			if restored := checkRebuilds(t, w.table).Usage(); restored != after {
+				t.Fatalf("seed %d: the restored table has the usage %+v, want %+v", seed, restored, after)
 			}
 		}
 	}

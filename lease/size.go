@@ -48,13 +48,14 @@ func lengths(fields ...string) (sum int64) {
 
 // Usage measures the contents of a table, or the amount that a command adds to them.
 type Usage struct {
-	Leases, Waiters, Registers int
-	Bytes                      int64 // estimated memory of the leases, waiters and registers
+	Leases             int // includes the free slots that are reserved for waiters; see reserve.go
+	Waiters, Registers int
+	Bytes              int64 // estimated memory of the leases, waiters and registers
 }
 
 // Usage returns the current usage of the table.
 func (t *Table) Usage() Usage {
-	return Usage{t.Len(), t.Waiters(), t.Registers(), t.bytes + t.waiters.bytes}
+	return Usage{t.Len() + t.reserved, t.Waiters(), t.Registers(), t.bytes + t.waiters.bytes}
 }
 
 // The growth methods return how much a command would increase the usage if it were applied now. They
@@ -82,7 +83,7 @@ func (c Acquire) growth(t *Table) Usage {
 	case newLease:
 		return Usage{Leases: 1, Bytes: leaseOverhead + fields}
 	case newWaiter:
-		return Usage{Waiters: 1, Bytes: waiterOverhead + fields}
+		return Usage{Leases: c.reserves(t, l), Waiters: 1, Bytes: waiterOverhead + fields}
 	}
 	if old := t.reclaimed(c); old != nil && !t.isRetry(c) {
 		return Usage{Bytes: lengths(c.RequestID, c.Value) - lengths(old.Grant.RequestID, old.Grant.Value)}

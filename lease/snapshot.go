@@ -141,12 +141,14 @@ func (t *Table) restoreWaiters(h Header, waiters iter.Seq[*Waiter]) error {
 		queueLen++
 		t.waiters.add(w)
 		t.hash.add(w)
+		t.addDemand(w, +1)
 	}
 	if err := check(); err != nil {
 		return err
 	}
 	for l := range t.Ascend("") {
 		total += l.Waiters
+		t.reserve(l)
 	}
 	if err := checkCount("waiters", t.Waiters(), total); err != nil {
 		return err

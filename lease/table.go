@@ -56,6 +56,9 @@ type Table struct {
 	requests  requestIndex
 	bytes     int64 // estimated size of the leases and registers; see size.go
 
+	demands  map[string]*demand // by lease name; see reserve.go
+	reserved int                // number of free slots that are reserved for waiters
+
 	clusterID string
 	leader    Lead  // the latest Lead command
 	leadEntry Entry // the entry that contained the latest Lead command
@@ -146,7 +149,7 @@ func ascend(leases *leaseTree, from string) iter.Seq[*Lease] {
 func (t *Table) Ended() iter.Seq[*Ended] { return t.ended.all() }
 
 // put stores l, or removes it from the table if it is free. It also updates the state hash, the
-// counters and the request index.
+// counters, the request index and the reservations.
 func (t *Table) put(l *Lease) {
 	var old, updated hashedLease
 	if l.State() == Free {
@@ -160,6 +163,7 @@ func (t *Table) put(l *Lease) {
 	t.count(old.State(), -1)
 	t.count(l.State(), +1)
 	t.requests.update(old.Lease, l)
+	t.reserve(l)
 }
 
 // count adds n to the number of leases in a state.
