@@ -108,6 +108,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
 		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
+		translateUnknownSlots(refused)
 	}
 	return g, err
 }
@@ -173,7 +174,7 @@ func (api *API) reclaim(ctx context.Context, a wire.AcquireRequest, wait time.Du
 func (api *API) isQueued(ctx context.Context, a wire.AcquireRequest, until time.Time) bool {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	known, _ := api.Requests(ctx, a.RequestID, a.Name) // an error can at worst cost the queue position
+	known, _ := api.requests(ctx, a.RequestID, a.Name, time.Until(until)) // an error can at worst cost the queue position
 	return slices.ContainsFunc(known, func(r wire.Request) bool { return r.Holder == a.Holder && r.State == "queued" })
 }
 

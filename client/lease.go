@@ -181,7 +181,9 @@ func (c leaseContext) Err() error {
 }
 
 // Write writes a value of at most 4 KiB to a register. The server accepts the write only if the
-// grant is still live and the register has seen no higher token.
+// grant is still live and the register has seen no higher token. Write always sends the token, so it
+// shuts out the holders of other slots. If they share the register, pass [Lease.Generation] to
+// [API.PutRegister] instead.
 //
 // The errors include a *[LostError], [ErrStaleToken] and [ErrUnknown]. After ErrUnknown, read the
 // register to learn whether the write took effect; see [API.PutRegister]. The call ends when the

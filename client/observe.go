@@ -16,6 +16,9 @@ type Holding struct {
 	Value     string
 	ClusterID string
 	Index     uint64
+	// Shared reports whether slots of the lease are held or cooling. The lease itself is then vacant,
+	// but it cannot be acquired. The holder of a slot is observed by the name of that slot.
+	Shared bool
 }
 
 // Vacant reports whether nobody holds the lease.
@@ -23,12 +26,13 @@ func (h Holding) Vacant() bool { return h.Token == 0 }
 
 // same reports whether two holdings of one lease are equal apart from their index.
 func (h Holding) same(other Holding) bool {
-	return h.Token == other.Token && h.Holder == other.Holder && h.Value == other.Value && h.ClusterID == other.ClusterID
+	h.Index = other.Index
+	return h == other
 }
 
 // Observe yields the current holder and value of a lease, and then every change, including
-// vacancies. It runs until ctx ends or the caller leaves the loop. A grant that ended before its
-// value could be read is skipped.
+// vacancies and changes of [Holding.Shared]. It runs until ctx ends or the caller leaves the loop. A
+// state that ended before it could be read may be skipped.
 //
 // Each Holding was true at its index, and may be outdated by now. Knowing the holder does not
 // entitle the caller to act as the holder.
@@ -91,6 +95,8 @@ func (o *observer) follow(ctx context.Context) error {
 		}
 		if ev.Name == o.name {
 			entry.add(ev)
+		} else if baseName(ev.Name) == o.name {
+			entry.addOfSlot(ev)
 		}
 		if ev.More {
 			continue
@@ -107,6 +113,9 @@ func (o *observer) follow(ctx context.Context) error {
 type entryChange struct {
 	ended bool   // the entry ended a grant and made no new grant
 	token uint64 // token of the grant that the entry made or renewed, or 0
+
+	shared   bool // the entry granted a slot
+	slotLeft bool // the entry may have freed the last slot
 }
 
 func (c *entryChange) add(ev wire.Event) {
@@ -118,13 +127,23 @@ func (c *entryChange) add(ev wire.Event) {
 	}
 }
 
+func (c *entryChange) addOfSlot(ev wire.Event) {
+	switch ev.Kind {
+	case "granted":
+		*c = entryChange{shared: true}
+	case "released", "expired", "revoked", "reopened":
+		*c = entryChange{slotLeft: true}
+	}
+}
+
 // apply emits the change that a log entry made. Events do not contain the value, so apply reads the
 // lease. If the lease has changed again by then, a later event will report that change.
 func (o *observer) apply(ctx context.Context, entry entryChange, index uint64) error {
 	switch {
-	case entry.ended:
-		o.emit(Holding{Name: o.name, ClusterID: o.last.ClusterID, Index: index})
-	case entry.token != 0:
+	case index <= o.last.Index: // a read has already shown a later state
+	case entry.ended, entry.shared:
+		o.emit(Holding{Name: o.name, ClusterID: o.last.ClusterID, Index: index, Shared: entry.shared})
+	case entry.token != 0, entry.slotLeft:
 		now, err := o.read(ctx)
 		if err != nil {
 			return err
@@ -141,7 +160,10 @@ func (o *observer) read(ctx context.Context) (Holding, error) {
 	if err != nil {
 		return Holding{}, err
 	}
-	return Holding{Name: o.name, Holder: l.Holder, Token: l.Token, Value: l.Value, ClusterID: l.ClusterID, Index: l.Index}, nil
+	return Holding{
+		Name: o.name, Holder: l.Holder, Token: l.Token, Value: l.Value, ClusterID: l.ClusterID, Index: l.Index,
+		Shared: l.State == wire.StateShared,
+	}, nil
 }
 
 // emit yields h, unless h repeats the previous holding and no error came in between.

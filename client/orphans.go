@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"leasehold/httpapi/wire"
 )
@@ -139,7 +140,7 @@ func isOutage(err error) bool {
 // has ended. For a shared lease, it does so for each slot.
 func (c *Client) releaseIfOrphan(ctx context.Context, l wire.Lease) (ended bool, err error) {
 	if l.State == wire.StateShared && c.orphans.has(l.Name) {
-		slots, err := c.api.slotsOf(ctx, l.Name)
+		slots, err := c.api.slotsOf(ctx, l.Name, time.Time{})
 		for _, slot := range slots {
 			slot.ClusterID = l.ClusterID
 			released, releaseErr := c.releaseIfOrphan(ctx, slot)

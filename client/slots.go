@@ -2,6 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -37,9 +41,10 @@ func asksFor(a wire.AcquireRequest, name string) bool {
 	return base == a.Name && slot >= 1 && slot <= a.Slots
 }
 
-// slotsOf reads the slots of a lease that are not free.
-func (api *API) slotsOf(ctx context.Context, name string) (slots []wire.Lease, err error) {
-	for page, err := range api.LeasePages(ctx, LeasesQuery{Prefix: name + "~"}) {
+// slotsOf reads the slots of a lease that are not free. The timeout of the call begins at until, if
+// that time is in the future.
+func (api *API) slotsOf(ctx context.Context, name string, until time.Time) (slots []wire.Lease, err error) {
+	for page, err := range api.leasePages(ctx, LeasesQuery{Prefix: name + "~"}, until) {
 		if err != nil {
 			return nil, err
 		}
@@ -52,9 +57,17 @@ func (api *API) slotsOf(ctx context.Context, name string) (slots []wire.Lease, e
 // grant, because an ordinary acquire would just get another slot. So reclaimSlot reads the slots, and
 // names the token of the holder's lowest slot.
 func (api *API) reclaimSlot(ctx context.Context, a wire.AcquireRequest, wait time.Duration, state *waitState) (wire.Grant, error) {
-	slots, err := api.slotsOf(ctx, a.Name)
+	until := time.Now().Add(wait)
+	slots, err := api.slotsOf(ctx, a.Name, until)
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.RequestID = a.RequestID
+	}
 	if err != nil {
 		return wire.Grant{}, err
+	}
+	if wait > 0 {
+		wait = max(time.Until(until).Truncate(time.Millisecond), time.Millisecond)
+		a.WaitMillis = waitMillis(wait)
 	}
 	lowest := a.Slots + 1
 	for _, l := range slots {
@@ -64,4 +77,14 @@ func (api *API) reclaimSlot(ctx context.Context, a wire.AcquireRequest, wait tim
 	}
 	a.Reclaim = a.ReclaimToken != 0
 	return api.acquire(ctx, a, wait, state)
+}
+
+// translateUnknownSlots turns the refusal of a node that does not know slots into the refusal that an
+// upgraded leader of the same cluster would send. Even a follower refuses an unknown field by itself.
+func translateUnknownSlots(e *Error) {
+	if e.Status == http.StatusBadRequest && e.Field == "slots" && strings.Contains(e.Detail, "is not a field") {
+		e.Status, e.Title = http.StatusConflict, http.StatusText(http.StatusConflict)
+		e.Code, e.Field = "not_upgraded", ""
+		e.Detail = fmt.Sprintf("%s runs an older version, which does not support slots; nothing happened; upgrade every member", host(e.Server))
+	}
 }

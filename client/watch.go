@@ -22,7 +22,8 @@ type WatchOptions struct {
 	// Prefix selects the leases and registers whose names start with it. Leader changes concern
 	// every lease, so they are always delivered.
 	Prefix string
-	// Name, if set, selects a single lease or register, and replaces Prefix.
+	// Name, if set, selects a single lease or register, and replaces Prefix. A slot has its own
+	// name, so use Prefix to receive the events of a lease together with those of its slots.
 	Name string
 	// Since is the log index after which events are wanted, such as the index of a list or of the
 	// last event that was seen. 0 selects all events from the first entry on. If Since is nil, the

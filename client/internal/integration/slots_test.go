@@ -1,10 +1,12 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -215,6 +217,87 @@ func TestSlots_ElectEndsIfTheClusterIsNotUpgraded(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		err := c.Elect(ctx, "x", client.ElectOptions{AcquireOptions: client.AcquireOptions{Slots: 2}}, func(context.Context, *client.Lease) error { return nil })
+		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != "not_upgraded" {
+			t.Errorf("got %v, want not_upgraded", err)
+		}
+	})
+}
+
+func TestSlots_AReclaimWaitsThroughAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.NewServer(t)
+		holdSlot(t, s.Client("a"), client.AcquireOptions{Slots: 3}, "x~1")
+		down := noLeader()
+		down.down.Store(true)
+		c := interceptedClient(t, s, nil, down.intercept)
+		request := wire.AcquireRequest{Name: "x", Holder: "a", TTLMillis: 3_600_000, WaitMillis: 120_000, Reclaim: true, Slots: 3}
+		time.AfterFunc(time.Minute, func() { down.down.Store(false) })
+		if g, err := c.API().Acquire(t.Context(), request); err != nil || g.Name != "x~1" {
+			t.Fatalf("the reclaim got %q with the error %v, want x~1", g.Name, err)
+		}
+
+		// The outage counts toward the wait.
+		down.down.Store(true)
+		time.AfterFunc(time.Minute, func() { down.down.Store(false) })
+		request.Holder, request.Slots = "b", 1
+		begun := time.Now()
+		_, err := c.API().Acquire(t.Context(), request)
+		if took := time.Since(begun); !errors.Is(err, client.ErrWaitTimeout) || took > 121*time.Second {
+			t.Errorf("a wait of 2m ended after %v with the error %v", took, err)
+		}
+	})
+}
+
+func TestSlots_ObserveReportsWhetherALeaseIsShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := clienttest.NewServer(t)
+		c, o := s.Client("a"), client.AcquireOptions{Slots: 2}
+		seen := make(chan client.Holding, 100)
+		go func() {
+			for h := range s.Client("observer").Observe(t.Context(), "x") {
+				seen <- h
+			}
+		}()
+		expect := func(step string, want ...string) {
+			t.Helper()
+			time.Sleep(time.Second)
+			var got []string
+			for len(seen) > 0 {
+				h := <-seen
+				got = append(got, cmp.Or(h.Holder, map[bool]string{true: "shared", false: "free"}[h.Shared]))
+			}
+			if !slices.Equal(got, want) {
+				t.Fatalf("after %s, Observe yielded %q, want %q", step, got, want)
+			}
+		}
+		expect("the start", "free")
+		first := holdSlot(t, c, o, "x~1")
+		expect("the first grant", "shared")
+		o.LockDelay = 10 * time.Second
+		holdSlot(t, c, o, "x~2")
+		_ = first.Release()
+		s.Revoke("x~2", "test")
+		expect("changes that leave a slot occupied")
+		time.Sleep(o.LockDelay)
+		expect("the lock delay", "free")
+
+		writer := holdSlot(t, c, client.AcquireOptions{}, "x")
+		expect("the writer's grant", "a")
+		time.AfterFunc(time.Second, func() { _ = writer.Release() })
+		reader := holdSlot(t, c, client.AcquireOptions{Slots: 2, Wait: time.Minute}, "x~1")
+		expect("the change from a writer to a reader", "shared")
+		_ = reader.Release()
+		expect("the last release", "free")
+	})
+}
+
+func TestSlots_ANodeThatDoesNotKnowSlotsIsNotUpgraded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const body = `{"code":"invalid_argument","field":"slots","detail":"slots is not a field of this object; the fields are name"}`
+		c := interceptedClient(t, clienttest.NewServer(t), nil, func(r *http.Request, _ string, _ func() (*http.Response, error)) (*http.Response, error) {
+			return &http.Response{StatusCode: http.StatusBadRequest, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
+		})
+		_, err := c.Acquire(t.Context(), "x", client.AcquireOptions{Slots: 2})
 		if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != "not_upgraded" {
 			t.Errorf("got %v, want not_upgraded", err)
 		}
