@@ -175,6 +175,32 @@ func TestLeases_SlotsShowTheirHoldersAndTheirQueue(t *testing.T) {
 	compare("slots-admitted", 2, "db~1", "db~2")
 }
 
+func TestLeases_AcquireSlots(t *testing.T) {
+	c := startCluster(t, 1, steady...)
+	p := open(t, c.leader().url+"/#leases")
+	p.resize(1366, 768)
+	p.click("Acquire")
+	p.submitDialog("Acquire", fields{"Lease name": "db", "Holder": "alice", "Time to live": "600", "Slots": "1"})
+	p.waitForText(".details h2", "db~1")
+
+	p.expectStatus(409, "/v1/acquire")
+	p.click("Acquire")
+	p.submitDialog("Acquire", fields{"Lease name": "db", "Holder": "bob", "Time to live": "600", "Slots": "1"})
+	p.waitForText("dialog [role=alert]", "all slots are in use")
+	p.checkAccessibility("the Acquire dialog with slots")
+	p.saveThemes("acquire-slots")
+	p.clickIn("input", "Shared")
+	p.submitDialog("Acquire", nil)
+	p.waitForText("dialog [role=alert]", "not both")
+	p.submitDialog("Acquire", fields{"Slots": ""})
+	p.waitForText(".details h2", "db~2")
+	if got := c.readLease("db~2"); got.Holder != "bob" {
+		t.Errorf("the cluster has %+v, want a grant to bob", got)
+	}
+	p.clickIn(".details", "Release")
+	p.waitForLeases("db", "db~1")
+}
+
 func TestLeases_DoubleClickOnReleaseSparesTheNextGrant(t *testing.T) {
 	c := startCluster(t, 1, steady...)
 	p := open(t, c.leader().url+"/#leases")

@@ -47,6 +47,9 @@ import { leaseOfSlot } from './names.mjs';
 export const maxLeases = 10_000;
 export const maxQueue = 20;
 
+/** The number of slots that a reader requests, which is also the maximum. */
+export const readerSlots = 1024;
+
 /** A lease is close to expiry when at most this part of its TTL is left. */
 export const lowFraction = 0.2;
 
@@ -115,6 +118,8 @@ function afterEvent(lease, event) {
 function fromWire(lease, { at, single }) {
   const held = lease.state === 'held';
   const ttl = (held ? lease.ttl_ms : lease.lock_delay_ms) ?? NaN;
+  // A slot repeats the queue of its lease, but the table keeps each queue only once.
+  const { waiters = 0, queue = [] } = leaseOfSlot(lease.name) ? {} : lease;
   return {
     name: lease.name,
     state: lease.state,
@@ -130,8 +135,8 @@ function fromWire(lease, { at, single }) {
     grantedAt: lease.granted_at ?? '',
     renewedAt: lease.renewed_at ?? '',
     renewals: lease.renewals,
-    waiters: lease.waiters,
-    queue: lease.queue?.map((waiter) => ({ slots: 0, ...waiter })) ?? [],
+    waiters,
+    queue: queue.map((waiter) => ({ slots: 0, ...waiter })),
   };
 }
 

@@ -10,7 +10,8 @@ import { sleep } from './api.mjs';
 /** @import { Api, Result } from './api.mjs' */
 /** @import { EventStream } from './events.mjs' */
 
-/** @typedef {{name: string, holder: string, ttl_ms: number, value?: string, lock_delay_ms?: number}} Request */
+/** @typedef {{name: string, holder: string, ttl_ms: number, value?: string, lock_delay_ms?: number, slots?: number}} Request */
+/** @typedef {{name: string, token: number}} Granted The name is that of a slot if the request has `slots`. */
 /** @typedef {{place: number, stop: () => void}} Wait The place is the index of the entry that queued it, or 0. */
 
 /** Each waiting request occupies one of the browser's six connections to the leader. */
@@ -45,7 +46,7 @@ export class LeaseClient {
 
   /**
    * @param {Request} request
-   * @returns {Promise<Result<{token: number}>>}
+   * @returns {Promise<Result<Granted>>}
    */
   acquire(request) {
     return this.api.requestLeader('/v1/acquire', { body: { ...request, request_id: this.#idPrefix + ++this.#requests } });
@@ -56,7 +57,7 @@ export class LeaseClient {
    * @param {Request} request
    * @param {number} patience In milliseconds.
    * @param {() => void} onQueued
-   * @returns {Promise<Result<{token: number}> | null>}
+   * @returns {Promise<Result<Granted> | null>}
    */
   async acquireOrWait(request, patience, onQueued) {
     // The browser would log the server's timeout as an error, so the client disconnects at its own deadline.
@@ -73,7 +74,7 @@ export class LeaseClient {
     this.waits.add(wait);
     try {
       for (; !stopped.signal.aborted; await sleep(retryPeriod, stopped.signal)) {
-        /** @type {Result<{token: number}>} */
+        /** @type {Result<Granted>} */
         const result = await this.api.requestLeader('/v1/acquire', { body, signal: stopped.signal, timeout: longestWait });
         const interrupted = result.status === 0 || result.status === 503;
         if (!interrupted || (wait.place === 0 && !stopped.signal.aborted)) return result;

@@ -1,5 +1,6 @@
 // The actions on leases: acquire, renew, release and revoke.
 
+import { readerSlots } from '../../model/leases.mjs';
 import { count, failureText } from '../../model/words.mjs';
 import { longestWait, maxWaits } from '../../net/leaseclient.mjs';
 import { userText } from '../controls.mjs';
@@ -9,6 +10,7 @@ import { inSentence } from './parts.mjs';
 
 /** @import { App } from '../../app.mjs' */
 /** @import { LeaseState } from '../../model/leases.mjs' */
+/** @import { Granted } from '../../net/leaseclient.mjs' */
 
 /** @typedef {(lease: {name: string, token: number}) => void} OnAcquired It is also called for a request that was queued. */
 
@@ -36,16 +38,19 @@ export const acquireFields = (name, holder) => [
  */
 export async function acquire(app, fields, onAcquired) {
   const [name, holder, patience] = [fields.name.trim(), fields.holder.trim(), toMillis(fields.wait)];
-  const request = { name, holder, ttl_ms: toMillis(fields.ttl), value: fields.value, lock_delay_ms: toMillis(fields.delay) };
+  if (fields.shared && fields.slots) return 'Enter a number of slots, or choose Shared, but not both.';
+  const slots = fields.shared ? readerSlots : Number(fields.slots) || undefined;
+  const request = { name, holder, ttl_ms: toMillis(fields.ttl), value: fields.value, lock_delay_ms: toMillis(fields.delay), slots };
   const taken = app.events.node ? app.leases.table.find(name) : undefined;
-  if (taken && patience === 0) {
+  const mayGetSlot = slots && taken?.state === 'shared'; // Only the leader can tell, and its refusal names the cause.
+  if (taken && patience === 0 && !mayGetSlot) {
     const obstacle = taken.state === 'cooling' ? 'closed by a lock delay' : taken.state === 'held' ? `held by ${inSentence(taken.holder)}` : 'shared';
     return `${inSentence(name)} is ${obstacle}. Choose another name, or enter a time to wait in its queue.`;
   }
   if (patience > 0 && app.leaseClient.waits.size >= maxWaits) {
     return `This tab already waits for ${count(maxWaits, 'lease')}, and browsers limit its connections. Stop one of the waits first.`;
   }
-  const announce = (/** @type {number} */ token) => app.notify(`${inSentence(holder)} acquired ${inSentence(name)} with token ${token}.`);
+  const announce = (/** @type {Granted} */ grant) => app.notify(`${inSentence(holder)} acquired ${inSentence(grant.name)} with token ${grant.token}.`);
 
   return new Promise((resolve) => {
     let queued = false;
@@ -57,8 +62,8 @@ export async function acquire(app, fields, onAcquired) {
     const outcome = patience > 0 ? app.leaseClient.acquireOrWait(request, patience, onQueued) : app.leaseClient.acquire(request);
     outcome.then((result) => {
       if (result?.ok) {
-        if (queued) announce(result.body.token);
-        else onAcquired({ name, token: result.body.token });
+        if (queued) announce(result.body);
+        else onAcquired({ name: result.body.name, token: result.body.token });
         app.redraw();
         return resolve();
       }
@@ -89,6 +94,9 @@ export function askToAcquire(app, onAcquired, name) {
       h('div.field-pair', null,
         formField('If it is held, wait up to', { name: 'wait', value: name && table.find(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
         formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
+      h('div.field-pair', null,
+        formField('Slots (optional)', { name: 'slots', type: 'number', min: 1, max: readerSlots }, 'holders at most'),
+        h('div.form-field', null, h('div.choices', null, h('label.field', null, h('input', { type: 'checkbox', name: 'shared' }), 'Shared, as a reader')))),
       formField('Value (optional)', { name: 'value', maxlength: 4096 }),
       h('p.dim', null, 'The lease expires after its TTL unless you renew it in the Leases view.'),
     ],

@@ -1,6 +1,7 @@
 // The details of the selected lease: its timer, grant, queue and recent activity, and the actions on it.
 
 import { describe, plainText } from '../../model/journal.mjs';
+import { readerSlots } from '../../model/leases.mjs';
 import { leaseOfSlot, nameOrder } from '../../model/names.mjs';
 import { formatRoute } from '../../model/route.mjs';
 import { clip, count, duration, number } from '../../model/words.mjs';
@@ -18,7 +19,6 @@ import { age, holderOf, leftText, noLeaderNote, shortName, stateNames, timeOfDay
 
 const maxActivity = 5;
 const maxSlots = 8;
-const readerSlots = 1024;
 const maxValue = 160; // characters
 
 /**
