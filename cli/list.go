@@ -26,7 +26,8 @@ func (p *program) listCommand() *urfave.Command {
 		Name:      "list",
 		Usage:     "list the leases that are held or in a lock delay",
 		UsageText: "leasehold list [--prefix PREFIX] [--stale]",
-		Description: `Lists leases by name. With --json, each line is one lease.
+		Description: `Lists leases by name. With --json, each line is one lease. The slots of a lease have one
+queue, so each of them shows the same number of waiters.
 
 A lock delay is a period after an expiry or a revoke in which nobody can acquire the lease
 ("leasehold acquire --lock-delay"). During a lock delay, the lease has the state "cooling".

@@ -36,7 +36,7 @@ type Read struct {
 // LeaseView is the result of reading one lease.
 type LeaseView struct {
 	Name  string
-	Lease *lease.Lease // nil if the lease is free
+	Lease *lease.Lease // nil if the lease is free; a slot reports the waiters of its lease
 	Last  *lease.Ended // how the previous grant ended; nil if unknown
 	// Remaining is the time left of the grant or lock delay. Only the leader knows it; on other
 	// nodes it is negative.
@@ -78,9 +78,10 @@ func (n *Node) Lease(ctx context.Context, name string, c Consistency) (LeaseView
 	return view, read, err
 }
 
-// frontOfQueue returns the first MaxQueueView waiters of a lease, without visiting the others.
+// frontOfQueue returns the first MaxQueueView waiters of a lease or slot, without visiting the others.
 func frontOfQueue(t *lease.Table, name string) (front []*lease.Waiter) {
-	for w := range t.WaitersOf(name) {
+	base, _ := lease.SplitSlot(name)
+	for w := range t.WaitersOf(base) {
 		if front = append(front, w); len(front) == MaxQueueView {
 			break
 		}
@@ -213,6 +214,10 @@ func (l *leadership) hasServed() bool {
 
 func viewOf(t *lease.Table, l *leadership, name string, held *lease.Lease) LeaseView {
 	v := LeaseView{Name: name, Lease: held, Last: t.LastEnded(name), Remaining: -1}
+	if base, slot := lease.SplitSlot(name); slot != 0 && held != nil {
+		v.Lease = new(*held)
+		v.Lease.Waiters = t.Get(base).Waiters // A list omits the shared lease, which has the queue.
+	}
 	if held != nil && l != nil {
 		v.Remaining = l.keeper.Remaining(held)
 	}

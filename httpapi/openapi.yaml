@@ -1772,7 +1772,7 @@ components:
         granted_at: {$ref: '#/components/schemas/Time'}
         renewed_at: {$ref: '#/components/schemas/Time', description: 'Equals `granted_at` until the first renewal. A change of leader restarts the TTL, but does not change this time.'}
         renewals: {$ref: '#/components/schemas/Count', description: The number of renewals of this grant.}
-        waiters: {$ref: '#/components/schemas/Count', description: The number of requests in the queue.}
+        waiters: {$ref: '#/components/schemas/Count', description: The number of requests in the queue. The read of a slot that is held or cooling shows the queue of its lease.}
         queue:
           type: array
           items: {$ref: '#/components/schemas/Waiter'}

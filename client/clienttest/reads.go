@@ -28,7 +28,11 @@ func (n *node) getLease(c call) (any, error) {
 	l := n.leaseOf(c.name)
 	l.ClusterID, l.Term, l.Index, l.StaleRead = clusterID, term, n.index(), stale
 	var queue []wire.Waiter
-	for w := range n.table.WaitersOf(c.name) {
+	base, _ := lease.SplitSlot(c.name)
+	for w := range n.table.WaitersOf(base) {
+		if l.State == wire.StateFree { // A free slot has no queue.
+			break
+		}
 		queue = append(queue, wire.Waiter{Holder: w.Holder, Index: w.Place, Slots: w.Slots})
 		if l.Queue = &queue; len(queue) == maxQueue {
 			break

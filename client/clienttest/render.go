@@ -92,5 +92,9 @@ func (n *node) grantOrRefusal(r lease.Result) (any, error) {
 
 // leaseOf returns the current state of a lease, without its queue and the log position.
 func (n *node) leaseOf(name string) wire.Lease {
-	return render.Lease(name, n.table.Get(name), n.table.LastEnded(name), n.remaining(name))
+	l := render.Lease(name, n.table.Get(name), n.table.LastEnded(name), n.remaining(name))
+	if base, _ := lease.SplitSlot(name); l.State != wire.StateFree {
+		l.Waiters = n.table.Get(base).Waiters
+	}
+	return l
 }
