@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"syscall"
 
 	urfave "github.com/urfave/cli/v2"
@@ -11,6 +12,7 @@ import (
 	"leasehold/client"
 	"leasehold/internal/oserr"
 	"leasehold/internal/plain"
+	"leasehold/lease"
 )
 
 func (p *program) electCommand() *urfave.Command {
@@ -18,23 +20,26 @@ func (p *program) electCommand() *urfave.Command {
 	return &urfave.Command{
 		Name:  "elect",
 		Usage: "compete with other clients for a lease, and run a command whenever this client holds it",
-		UsageText: "leasehold elect [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] NAME -- COMMAND [ARGUMENT…]\n" +
+		UsageText: "leasehold elect [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] [--slots N | --shared] NAME -- COMMAND [ARGUMENT…]\n" +
 			"leasehold elect --observe NAME",
 		Description: `Campaigns for the lease NAME, which means waiting in its queue, and then runs COMMAND while
 holding the lease. If the lease is lost or COMMAND exits with 0, elect campaigns again. If no
 server responds, elect keeps retrying, and prints a warning after --timeout.
 
 With --observe, elect runs nothing. It prints the log index and the lease's holder, token and
-value, and then a new line for every change.
+value, and then a new line for every change. While slots of the lease are in use, it prints
+"shared". To see the holder of a slot, observe that slot, such as NAME~2.
+
+` + slotsHelp + `
 
 ` + supervisionHelp + `
 
 If COMMAND exits with a code other than 0, elect exits with that code. It exits with 75 if
 it has waited for the lease longer than --wait. Codes 125 and above are the same as for
 exec.`,
-		Flags: append([]urfave.Flag{
+		Flags: slices.Concat([]urfave.Flag{
 			&urfave.BoolFlag{Name: "observe", Destination: &f.observe, Usage: "print the holder whenever it changes, and run no command"},
-		}, f.flags("no limit")...),
+		}, f.slots.flags(), f.flags("no limit")),
 		Action: func(c *urfave.Context) error { return p.elect(c, f) },
 	}
 }
@@ -47,13 +52,17 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 	if err != nil {
 		return err
 	}
+	acquire, err := f.options(c, name)
+	if err != nil {
+		return err
+	}
 	p.signals.Forward()
 	p.signals.StandBy()
 	cl, err := p.holderClient(c, f.access, f.holder)
 	if err != nil {
 		return err
 	}
-	options := client.ElectOptions{AcquireOptions: f.options(), OnError: func(err error) {
+	options := client.ElectOptions{AcquireOptions: acquire, OnError: func(err error) {
 		plain.Fprintf(p.stderr, "leasehold: %s; campaigning again\n", printable(err.Error()))
 	}}
 	defer p.warnIfUnavailable(c.Context, cl)()
@@ -91,9 +100,10 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 
 // observe prints the holder and the value of a lease as they change.
 func (p *program) observe(c *urfave.Context, f *runFlags) error {
-	name, err := oneName(c)
+	name, err := oneNameOrSlot(c)
 	if err == nil {
-		err = p.checkRun(c, f, name)
+		base, _ := lease.SplitSlot(name)
+		err = p.checkRun(c, f, base)
 	}
 	if err != nil {
 		return err
@@ -138,16 +148,20 @@ type holding struct {
 	Value     string `json:"value"`
 	ClusterID string `json:"cluster_id"`
 	Index     uint64 `json:"index"`
+	Shared    bool   `json:"shared,omitempty"` // slots of the lease are in use
 }
 
 func (p *program) printHolding(f *runFlags, h client.Holding) error {
 	if f.json {
-		return p.printJSON(holding{h.Name, h.Holder, h.Token, h.Value, h.ClusterID, h.Index})
+		return p.printJSON(holding{h.Name, h.Holder, h.Token, h.Value, h.ClusterID, h.Index, h.Shared})
 	}
 	var err error
-	if h.Vacant() {
+	switch {
+	case h.Shared:
+		_, err = plain.Fprintf(p.stdout, "%d  shared\n", h.Index)
+	case h.Vacant():
 		_, err = plain.Fprintf(p.stdout, "%d  nobody\n", h.Index)
-	} else {
+	default:
 		_, err = plain.Fprintf(p.stdout, "%d  %s  token %d  %s\n", h.Index, printable(h.Holder), h.Token, printable(h.Value))
 	}
 	return err

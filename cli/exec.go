@@ -21,8 +21,8 @@ type runFlags struct {
 	holder, value        string
 	ttl, wait, lockDelay millis
 	grace                millisOrZero
-	observe              bool      // elect only
-	slots                slotFlags // exec only
+	slots                slotFlags
+	observe              bool // elect only
 }
 
 func newRunFlags() *runFlags {
@@ -41,9 +41,18 @@ func (f *runFlags) flags(withoutWait string) []urfave.Flag {
 	}, f.access.flags()...)
 }
 
-func (f *runFlags) options() client.AcquireOptions {
-	return client.AcquireOptions{TTL: f.ttl.duration(), Wait: f.wait.duration(), Value: f.value, LockDelay: f.lockDelay.duration()}
+func (f *runFlags) options(c *urfave.Context, name string) (client.AcquireOptions, error) {
+	slots, err := f.slots.count(c, name)
+	return client.AcquireOptions{TTL: f.ttl.duration(), Wait: f.wait.duration(), Value: f.value, LockDelay: f.lockDelay.duration(), Slots: slots}, err
 }
+
+// slotsHelp explains --slots for exec and elect.
+const slotsHelp = `With --slots 3, up to three commands run at a time. LEASEHOLD_SLOT is then 1, 2 or 3, and
+LEASEHOLD_NAME is the name of that slot, such as NAME~2. A command without --slots or --shared
+runs alone, and its LEASEHOLD_SLOT is 0. A resource that readers and writers have in common
+checks LEASEHOLD_GENERATION in place of the token.
+
+` + slotCountHelp
 
 // supervisionHelp is the part of the help that exec and elect share.
 const supervisionHelp = `COMMAND runs as it would without leasehold, with LEASEHOLD_NAME, LEASEHOLD_TOKEN,
@@ -78,12 +87,7 @@ func (p *program) execCommand() *urfave.Command {
 		UsageText: "leasehold exec [--ttl DURATION] [--wait DURATION] [--holder HOLDER] [--value TEXT] [--slots N | --shared] NAME -- COMMAND [ARGUMENT…]",
 		Description: `Acquires the lease NAME, runs COMMAND, and renews the lease until COMMAND has finished.
 
-With --slots 3, up to three commands run at a time. LEASEHOLD_SLOT is then 1, 2 or 3, and
-LEASEHOLD_NAME is the name of that slot, such as NAME~2. A command without --slots or --shared
-runs alone, and its LEASEHOLD_SLOT is 0. A resource that readers and writers have in common
-checks LEASEHOLD_GENERATION in place of the token.
-
-` + slotCountHelp + `
+` + slotsHelp + `
 
 ` + supervisionHelp + `
 
@@ -104,8 +108,8 @@ func (p *program) exec(c *urfave.Context, f *runFlags) error {
 	if err != nil {
 		return err
 	}
-	options := f.options()
-	if options.Slots, err = f.slots.count(c, name); err != nil {
+	options, err := f.options(c, name)
+	if err != nil {
 		return err
 	}
 	p.signals.Forward()

@@ -31,8 +31,7 @@ func (p *program) release(c *urfave.Context, f *releaseFlags) error {
 		return err
 	}
 	send := func(cl *client.API) (wire.Release, error) {
-		released, err := cl.Release(c.Context, wire.ReleaseRequest{Name: name, Holder: f.grant.holder, Token: uint64(f.grant.token)})
-		return released, pointToSlot(c.Context, cl, name, f.grant.token, err)
+		return cl.Release(c.Context, wire.ReleaseRequest{Name: name, Holder: f.grant.holder, Token: uint64(f.grant.token)})
 	}
 	return call(p, c, f.access, send, func(r wire.Release) error {
 		return p.printEnded(r.Name, r.Token, "released", r.Index, r.Already)

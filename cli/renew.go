@@ -55,7 +55,7 @@ func (p *program) renew(c *urfave.Context, f *renewFlags) error {
 	defer cl.Close()
 	grant, err := cl.API().Renew(c.Context, request)
 	if err != nil {
-		return pointToSlot(c.Context, cl.API(), name, f.grant.token, err)
+		return err
 	}
 	if err := p.printGrant(f.access, grant); err != nil || !f.keep {
 		return err

@@ -43,8 +43,7 @@ func (p *program) revoke(c *urfave.Context, f *revokeFlags) error {
 		return err
 	}
 	send := func(cl *client.API) (wire.Revoke, error) {
-		revoked, err := cl.Revoke(c.Context, wire.RevokeRequest{Name: name, Token: uint64(f.token), Reason: f.reason})
-		return revoked, pointToSlot(c.Context, cl, name, f.token, err)
+		return cl.Revoke(c.Context, wire.RevokeRequest{Name: name, Token: uint64(f.token), Reason: f.reason})
 	}
 	return call(p, c, f.access, send, func(r wire.Revoke) error {
 		return p.printEnded(r.Name, r.Token, "revoked", r.Index, r.Already)

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"leasehold/cluster"
+	"leasehold/internal/render"
 	"leasehold/lease"
 	"leasehold/strictjson"
 )
@@ -70,4 +71,10 @@ func isMissingToken(err error) bool {
 func isUnknownTokenOfHolder(err error) bool {
 	e, ok := errors.AsType[*cluster.Refusal](err)
 	return ok && errors.Is(err, lease.ErrLost) && e.Result.Ended == nil && heldBySameHolder(err)
+}
+
+// involvesSlots reports whether the lease table has explained a refusal in terms of slots.
+func involvesSlots(err error) bool {
+	e, ok := errors.AsType[*cluster.Refusal](err)
+	return ok && render.HasDetail(e.Result)
 }

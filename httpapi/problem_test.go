@@ -69,6 +69,11 @@ var errorTable = []struct {
 		says: []string{"no such grant"}, index: "20", lease: lease.Free,
 	},
 	{
+		err:    refusal(nil, nil, lease.Event{Cause: lease.ErrLost, Token: 9, Detail: "token 9 belongs to jobs/a~2"}),
+		status: 410, want: wire.Problem{Code: "lease_lost"},
+		says: []string{"belongs to jobs/a~2; nothing happened"}, index: "20", lease: lease.Free,
+	},
+	{
 		err:    refusal(fakeEnded, nil, lease.Event{Cause: lease.ErrRequestEnded, Other: 11}),
 		status: 410, want: wire.Problem{Code: "request_ended", How: "expired", Index: 11, Token: 9},
 		says: []string{"ended at index 11", "new request_id"}, index: "20", lease: lease.Free,
@@ -188,6 +193,7 @@ func TestTable_EachRowIsUsed(t *testing.T) {
 		&writeError{&cluster.Unknown{Cause: errors.New("x")}}, &transferError{&cluster.Unknown{Cause: errors.New("x")}}, lease.ErrStaleToken, lease.ErrNotLive,
 		&revokeError{lease.ErrLost}, &removeError{&cluster.Unknown{Cause: lease.ErrLost}}, &cluster.LimitError{Code: cluster.TooManyRegisters}, &cluster.LimitError{Code: cluster.NotUpgraded},
 		&writeError{&cluster.LimitError{Code: wire.CodeQuotaExceeded}},
+		&writeError{refusal(nil, nil, lease.Event{Cause: lease.ErrStaleToken, Detail: "x"})},
 		&compactedError{}, &otherClusterError{}, &cluster.RenewedError{},
 		lease.ErrCooling, cluster.ErrWaitTimeout,
 		&cluster.Queued{Err: &cluster.Unavailable{}}, &cluster.Unsafe{}, control.ErrFailed,

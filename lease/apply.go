@@ -369,11 +369,15 @@ func (l *Lease) checkToken(holder string, token uint64) error {
 // refuseToken refuses a command because of its token. If the table remembers how the token's grant
 // ended, the result includes that record.
 func (t *Table) refuseToken(e Entry, r Result, err error, holder string, token uint64) Result {
-	other := uint64(0)
 	if ended := t.ended.byToken(token); ended != nil && ended.Name == r.Name {
-		r.Ended, other = ended, ended.Index
+		r.Ended = ended
+		return r.refuse(e, err, holder, token, ended.Index)
 	}
-	return r.refuse(e, err, holder, token, other)
+	r = r.refuse(e, err, holder, token, 0)
+	if err == ErrLost {
+		return r.explain(t.whyWrongName(r.Name, token))
+	}
+	return r
 }
 
 // refuse returns r with the refusal err and a KindRefused event. The argument other becomes

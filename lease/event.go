@@ -54,6 +54,9 @@ type Event struct {
 	Reason string
 	// Cause is the refusal for KindRefused, and nil for all other kinds.
 	Cause error
+	// Detail explains a refusal that involves slots, where Cause alone would be vague or misleading.
+	// It is empty for all other events.
+	Detail string
 	// Other is the index of the entry that explains this event, or 0 if there is none. Because
 	// tokens are indexes, it can also be a token.
 	//
@@ -104,7 +107,7 @@ func (e Event) Why() string {
 		return fmt.Sprintf("an operator revoked token %d of %s: %s", e.Token, e.Holder, PlainReason(e.Reason))
 	case KindQueued:
 		if e.Shared {
-			return whyShared + "; the request waits in the queue"
+			return "this request cannot be granted yet, because slots are in use or earlier requests are waiting; the request waits in the queue"
 		}
 		if e.Other == 0 {
 			return "the lease is cooling; the request waits in the queue"
@@ -127,8 +130,6 @@ func (e Event) Why() string {
 	return ""
 }
 
-const whyShared = "this request cannot be granted yet, because slots are in use or earlier requests are waiting"
-
 func (e Event) whyGranted() string {
 	switch _, slot := SplitSlot(e.Name); {
 	case e.Place != 0 && e.Other == 0 && slot != 0:
@@ -144,11 +145,11 @@ func (e Event) whyGranted() string {
 }
 
 func (e Event) whyRefused() string {
+	if e.Detail != "" {
+		return e.Detail
+	}
 	switch e.Cause {
 	case ErrHeld:
-		if e.Shared {
-			return whyShared
-		}
 		return fmt.Sprintf("token %d is live", e.Other)
 	case ErrCooling:
 		return fmt.Sprintf("the lock delay that began at index %d has not ended yet", e.Other)

@@ -82,6 +82,7 @@ func (c Write) outcome(t *Table, e Entry) Result {
 	if r.Err != nil {
 		reg.Refused++
 		ev.Kind, ev.Cause = KindRefused, r.Err
+		ev.Detail = t.whySharedRegister(c, old, ev.Why())
 	} else {
 		reg.Accepted++
 		reg.Value, reg.HighestToken = c.Value, max(reg.HighestToken, c.Token)

@@ -163,7 +163,7 @@ func (c Acquire) applyWithSlots(t *Table, e Entry, l *Lease) Result {
 	}
 	r = r.refuse(e, ErrHeld, c.Holder, 0, 0)
 	r.Events[0].Shared = true
-	return r
+	return r.explain(t.whyNoSlot(c, l.Sharing))
 }
 
 // accepts reports whether the named lease or slot is one that c asks for.

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"leasehold/httpapi/wire"
@@ -86,9 +87,15 @@ func AddRefusal(p *wire.Problem, r lease.Result, last *lease.Ended, left, retryA
 		p.How, p.Index, p.Token = string(ended.How), ended.Index, ended.Token
 		_, p.By = lease.ReadReason(ended.Reason)
 		p.Detail += " (" + ended.Why() + ")"
+	case HasDetail(r):
 	case errors.Is(r.Err, lease.ErrLost), errors.Is(r.Err, lease.ErrNotLive):
 		p.Detail += " (no such grant)"
 	}
+}
+
+// HasDetail reports whether a refusal has its own explanation in [lease.Event.Detail].
+func HasDetail(r lease.Result) bool {
+	return slices.ContainsFunc(r.Events, func(ev lease.Event) bool { return ev.Detail != "" })
 }
 
 // Lease converts a lease, without its queue and the log position of the read. l is nil for a free
