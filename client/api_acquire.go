@@ -108,7 +108,7 @@ func (api *API) acquire(ctx context.Context, a wire.AcquireRequest, wait time.Du
 	api.sawRefusal(a.Name, err)
 	if refused, ok := errors.AsType[*Error](err); ok {
 		refused.otherAttemptOpen = refused.otherAttemptOpen || state.overlapped.Load()
-		translateUnknownSlots(refused)
+		translateUnknownSlots(a, refused)
 	}
 	return g, err
 }
