@@ -92,6 +92,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) (waiting string, err error) {
 	n, me := m.node, m.node.identity.get()
 	responses := m.probeAll(ctx, m.configuredAddresses())
+	m.noteListedLife(responses)
 	var members []string // addresses
 	for _, r := range responses {
 		switch {
@@ -345,22 +346,6 @@ func (m *membership) probeEndpoint(ctx context.Context, address, endpoint string
 		r.err = m.checkResponder(address, r.hello)
 	}
 	return r
-}
-
-// checkResponder returns an error if a response from an address may come from an unrelated node, to
-// which a cached DNS record has led. Such a response counts as silence.
-func (m *membership) checkResponder(address string, h transport.Hello) error {
-	cfg := &m.node.cfg
-	if h.Address == address || h.Listed[h.ID] == address || shareFounder(m.node.identity.get().Founders, h.Founders) {
-		return nil
-	}
-	// An address in --join may be a name for all nodes, or a load balancer. Only a --cluster list that
-	// names other nodes can show that the cluster behind such an address is the wrong one.
-	knows := func(p Peer) bool { return p.Address == h.Address || p.Address == h.Listed[p.ID] }
-	if slices.Contains(cfg.Join, address) && (h.Founders == nil || len(cfg.Founders) < 2 || slices.ContainsFunc(cfg.Founders, knows)) {
-		return nil
-	}
-	return fmt.Errorf("the node at that address is %s with the address %s", h.ID, h.Address)
 }
 
 // briefCause says why a probe has failed. It omits details such as local port numbers, so that the

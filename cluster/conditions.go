@@ -36,7 +36,7 @@ import (
 
 // splitFor is how long the proposer keeps splitting the proposals that it has taken from the queue.
 // Each split costs all other clients one commit.
-const splitFor = 100 * time.Millisecond
+const splitFor = responseTimeout / 4
 
 // splitAtReclaim splits a batch before the first reclaim that names the current token and follows
 // another proposal for the same lease. Once splitFor has passed since the proposals were taken, it

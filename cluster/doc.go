@@ -36,7 +36,7 @@
 //	membership          membership.go, bootstrap.go, join.go, admission.go, change.go, promote.go
 //	stepping down       transfer.go, watchdog.go, stall.go
 //	upgrades            level.go, storedlevel.go
-//	backup and restore  backup.go, life.go
+//	backup and restore  backup.go, life.go, stranger.go
 //	lab mode            lab.go, trace.go
 //
 // The workarounds for the Raft library are in internal/raftfix, with a few exceptions.

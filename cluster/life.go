@@ -34,12 +34,12 @@ import (
 //	is a sole initial member      a claim from another cluster           stops
 //
 // The first row has two exceptions, so that a forgotten machine cannot keep a cluster from restarting;
-// see willGiveWay and checkNoConflict. The third row takes precedence over the fifth: the only member
-// stops before it responds to the claim, so one mistakenly restored node cannot stop a majority.
+// see willGiveWay and checkNoConflict. The third row takes precedence over the fifth, so that one
+// mistakenly restored node cannot stop a majority; see yieldsTo.
 //
 // A cached DNS record and a reused IP address can lead a probe to an unrelated node. So a probe or a
-// response counts only if the node advertises the address that was dialed. Only a node that has never
-// served is more careful (noteClaim).
+// response counts only if the node advertises the address that was dialed (stranger.go). Only a node
+// that does not serve yet is more careful.
 //
 // A node that stops saves the conflict, and refuses to start until an operator clears it. Otherwise
 // a supervisor would restart the node until the other nodes happen to be silent. Nodes that cannot
@@ -125,15 +125,15 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 		addresses = append(addresses, p.Address)
 	}
 	responses := m.probeAll(ctx, addresses)
-	// If a node of this life responds, then --data is right, and a node of another cluster is a stranger.
+	// If a node of this life is running, then --data is right, and a node of another cluster is a stranger.
 	foundOwnLife := slices.ContainsFunc(responses, func(r probeResponse) bool {
-		return r.hello.ID != me.ID && shareFounder(me.Founders, r.hello.Founders) && !isOtherCluster(me, r.hello)
+		return r.hello.Running && shareFounder(me.Founders, r.hello.Founders) && !isOtherCluster(me, r.hello)
 	})
 	for _, r := range responses {
 		switch h := r.hello; {
 		case isOtherLife(me, h) && justRestored: // This includes a misdirected response.
 			return m.stopInConflict(m.describeOtherLife(h))
-		case r.err != nil:
+		case r.err != nil && (foundOwnLife || !isOtherLife(me, h)): // Another life may spell its address differently.
 		case isOtherLife(me, h) && !m.willGiveWay(h):
 			return m.stopInConflict(m.describeOtherLife(h))
 		case isOtherLife(me, h):
@@ -184,10 +184,12 @@ func (m *membership) noteClaim(from transport.Hello) {
 	if to.ID == "" && from.Formed && from.Listed[me.ID] == address { // Earlier versions do not name the member that they dial.
 		to.ID = me.ID
 	}
-	isClaim := to.Address == address || to.Address == "" && to.ID == me.ID
+	isClaim := isAddressOf(to.Address, address) || to.Address == "" && to.ID == me.ID
 	isForming := me.Founders == nil && len(m.node.cfg.Founders) > 0
 	switch {
 	case isOtherLife(me, from):
+		m.yielding <- struct{}{}
+		defer func() { <-m.yielding }()
 		if m.isUnprovenRestore.Load() || isClaim && m.yieldsTo(from) {
 			m.stopInConflict(m.describeOtherLife(from))
 		}
@@ -204,22 +206,22 @@ func (m *membership) noteClaim(from transport.Hello) {
 }
 
 // yieldsTo reports whether this node is the only member of its life, and the claimant's life has a
-// quorum. Versions without a level do not report whether they have a quorum.
+// quorum. The caller holds m.yielding until this node has stopped.
+//
+// Exactly one life must stop. A claimant with a quorum waits for the only member to stop, but a claimant
+// without a quorum stops itself (handleRefusal). Its peers may still count it for a moment, so their
+// claims are ignored until they have noticed. Versions without a level do not report their quorum.
 func (m *membership) yieldsTo(claimant transport.Hello) bool {
-	if claimant.Level == 0 || claimant.NoQuorum {
+	if claimant.NoQuorum && m.node.started() && m.compareLife(claimant) < 0 {
+		m.yieldAfter = time.Now().Add(m.node.cfg.FailoverBound())
+	}
+	if claimant.Level == 0 || claimant.NoQuorum || time.Now().Before(m.yieldAfter) {
 		return false
 	}
 	if m.node.started() {
 		return len(m.node.servers()) == 1
 	}
 	return len(m.storedConfig().servers) == 1
-}
-
-// strayProbe is a probe that named this node's ID, but another address. The node forms no cluster
-// while such probes arrive, and does not join the cluster of their sender either.
-type strayProbe struct {
-	from transport.Hello
-	at   time.Time
 }
 
 // handleClaim stops this node if the claim shows that this node has formed a second cluster as its

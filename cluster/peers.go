@@ -193,7 +193,7 @@ type contact struct {
 	// behind is the number of committed entries that the peer lacked. Entries that were committed
 	// since the previous probe do not count, because a peer under load always lacks them.
 	behind uint64
-	// caughtUp is the time since which behind has been at most maxLag, or zero if it is higher now.
+	// caughtUp is the time since which the peer has kept up with the log, or zero if it does not now.
 	caughtUp time.Time
 }
 
@@ -208,7 +208,8 @@ func (c contact) next(hello transport.Hello, asked time.Time, committed uint64) 
 		asked: asked, heard: time.Now(), hello: hello, earlierIndex: c.hello.LastIndex, committed: committed,
 		behind: expected - min(hello.LastIndex, expected),
 	}
-	if next.behind <= maxLag {
+	// Under load, a peer whose disk is only somewhat slower than the others is always a little behind.
+	if next.behind == 0 || next.behind <= maxLag && next.workTime() < slowCommit {
 		next.caughtUp = next.heard
 		if !c.caughtUp.IsZero() && !wasUnreachable {
 			next.caughtUp = c.caughtUp
@@ -223,6 +224,11 @@ func (c contact) ago() time.Duration {
 		return -1
 	}
 	return time.Since(c.heard)
+}
+
+// workTime returns how long the peer takes to store and apply entries, or 0 if it does not report that.
+func (c contact) workTime() time.Duration {
+	return time.Duration(c.hello.WorkMillis) * time.Millisecond
 }
 
 func (c contact) isReachable() bool { return !c.heard.IsZero() && c.ago() < reachableFor }

@@ -19,14 +19,15 @@ import (
 //	1, 3 or 5    1                 no change; this spare replaces the next voter that is removed
 //
 // In the second row, the majority grows, so the nonvoters must have kept up with the log for a while.
-// In the first row, the majority keeps its size, so even a slow voter is better than none.
+// In the first row, the majority keeps its size, so any voter that can commit within the response
+// timeout is better than none.
 //
 // The cluster never removes a silent voter by itself, because only an operator knows whether the
 // voter is lost permanently.
 const (
 	maxVoters      = 5
 	promotionCheck = 500 * time.Millisecond
-	// readyAfter is how long a nonvoter must have been at most maxLag entries behind.
+	// readyAfter is how long a nonvoter must have kept up with the committed log.
 	readyAfter = 3 * time.Second
 )
 
@@ -72,7 +73,7 @@ func (m *membership) isReady(s raft.Server, voters int) bool {
 		return false
 	}
 	hasKeptUp := !c.caughtUp.IsZero() && time.Since(c.caughtUp) >= readyAfter
-	return voters%2 == 0 || hasKeptUp
+	return hasKeptUp || voters%2 == 0 && c.workTime() < responseTimeout
 }
 
 // awaitsVote reports whether this node is a nonvoter whose promotion is due, and would let the cluster

@@ -82,7 +82,7 @@ func writeOften(leader *cluster.Node) (stop func()) {
 
 // A node with a slow disk always lacks the latest entries of a busy cluster.
 func TestPromote_SlowNode_BecomesTheThirdVoter(t *testing.T) {
-	for _, flush := range []time.Duration{170 * time.Millisecond, 2 * time.Second} {
+	for _, flush := range []time.Duration{170 * time.Millisecond, 1500 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, clustertest.Options{})
 			n1 := transfer(t, c, "n1")
@@ -110,6 +110,28 @@ func TestPromote_SlowNodes_JoinASingleVoter(t *testing.T) {
 		}
 		untilVotes(c, c.Node("n1"), "n2")
 		untilVotes(c, c.Node("n1"), "n3")
+	})
+}
+
+// Such voters could not commit a request in time, so a crash would stop the cluster.
+func TestPromote_VerySlowNodes_StaySpares(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		defer writeOften(n1)()
+		for _, id := range []string{"n4", "n5"} {
+			c.Add(id)
+			slowDisks(c, 2*time.Second, id)
+			defer slowDisks(c, 0, id)
+			c.Start(id)
+		}
+		time.Sleep(30 * time.Second)
+		c.Crash("n3")
+		mustRemove(t, n1, "n3")
+		time.Sleep(10 * time.Second)
+		if got := suffrages(n1); got != "n1 voter, n2 voter, n4 nonvoter, n5 nonvoter" {
+			t.Errorf("the members are %s, want no slow voter", got)
+		}
 	})
 }
 

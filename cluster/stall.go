@@ -150,7 +150,7 @@ func (d *stallDetector) checkSpeed(members []raft.Server, reports reachReports) 
 		// Each voter reports its own speed, so that a bad link of the leader does not make it look slow.
 		id := peerOf(s.ID, s.Address).ID
 		c := n.peers.contact(id)
-		if c.isReachable() && time.Duration(c.hello.WorkMillis)*time.Millisecond >= min(batch.work/2, slowCommit) {
+		if c.isReachable() && c.workTime() >= min(batch.work/2, slowCommit) {
 			slow = append(slow, id)
 		}
 	}

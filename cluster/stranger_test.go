@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strings"
 	"sync"
@@ -192,5 +193,88 @@ func TestFormation_ProbedUnderAnotherAddress_Waits(t *testing.T) {
 		c.Crash("n1") // Its connection to the stranger may still be open.
 		c.Crash("n2")
 		mustAllServe(t, stranger)
+	})
+}
+
+// The old nodes regain their quorum at about the moment at which they find the restored node.
+func TestRestore_OldNodesReconnect_ExactlyOneLifeStops(t *testing.T) {
+	for moment := time.Duration(0); moment < time.Second; moment += 100 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, clustertest.Options{})
+			transfer(t, c, "n1")
+			time.Sleep(time.Second)
+			disk := restoreAt(t, c, "n3", "n3:8000")
+			c.Crash("n3")
+			for _, id := range []string{"n1", "n2", "n3"} {
+				c.Isolate(id)
+			}
+			restored := servingStranger(t, c, "n3", "n3:8000", disk)
+			time.Sleep(5*time.Second + moment)
+			c.Heal()
+			var oldErr error
+			for range 100 {
+				time.Sleep(100 * time.Millisecond)
+				for _, id := range c.Running() {
+					if err := c.Node(id).Err(); err != nil {
+						oldErr = errors.Join(oldErr, err)
+						c.Crash(id) // as the process would exit
+					}
+				}
+			}
+			if (restored.Err() == nil) == (oldErr == nil) {
+				t.Errorf("the restored node stops with %v, and the old nodes with %v; want one of the two", restored.Err(), oldErr)
+			}
+		})
+	}
+}
+
+func TestRestore_UnderAnotherName_KeepsOldNodesFromStarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dns staleDNS
+		c := clustertest.New(t, 3, clustertest.Options{Configure: dns.configure})
+		disk := restoreAt(t, c, "n1", "alias:8000")
+		time.Sleep(time.Second)
+		for _, id := range c.Running() {
+			c.Crash(id)
+		}
+		dns.records.Store("n1:8000", "alias:8000")
+		servingStranger(t, c, "n1", "alias:8000", disk)
+		expectConflict(t, c, "n2", "later restore")
+	})
+}
+
+// Two nodes start together on the data of another cluster, while the third node is running.
+func TestStart_TwoWrongDirectories_DoNotVouchForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		c.Leader()
+		time.Sleep(time.Second)
+		c.DelayAll(5 * time.Millisecond)
+		for _, id := range []string{"n1", "n2"} {
+			c.Crash(id)
+			editIdentity(t, c.Disk(id), func(id *cluster.Identity) { id.ClusterID = "other" })
+		}
+		var starts sync.WaitGroup
+		for _, id := range []string{"n1", "n2"} {
+			starts.Go(func() { expectConflict(t, c, id, "belongs to cluster other") })
+		}
+		starts.Wait()
+	})
+}
+
+func TestJoin_ClusterListWithOtherNames_Succeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dns staleDNS
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n4" {
+				dns.configure(cfg)
+				cfg.Join, cfg.Founders = nil, []cluster.Peer{{ID: "n1", Address: "a:8000"}, {ID: "n2", Address: "b:8000"}, {ID: "n4", Address: cfg.Address}}
+			}
+		}})
+		c.Leader()
+		dns.records.Store("a:8000", "n1:8000")
+		dns.records.Store("b:8000", "n2:8000")
+		c.Add("n4")
+		mustAllServe(t, c.Start("n4"))
 	})
 }

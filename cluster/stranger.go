@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"leasehold/transport"
+)
+
+// If an IP address is reused while a DNS cache still has it, a probe reaches a node of an unrelated
+// cluster. This file recognizes such strangers by the address that they advertise, so that neither
+// node stops or joins the other.
+
+// isAddressOf reports whether a dial of an address was meant for the node that advertises another
+// address, given that it has reached that node. The two may be spelled differently, unless the dial
+// has depended on DNS.
+func isAddressOf(dialed, advertised string) bool {
+	if strings.EqualFold(dialed, advertised) {
+		return true
+	}
+	dialedIP, dialedPort := splitIP(dialed)
+	advertisedIP, advertisedPort := splitIP(advertised)
+	return dialedIP.IsValid() && dialedPort == advertisedPort && (dialedIP == advertisedIP || !advertisedIP.IsValid())
+}
+
+// splitIP splits an address. The IP address is invalid if the host is a name other than localhost.
+func splitIP(address string) (ip netip.Addr, port string) {
+	host, port, _ := net.SplitHostPort(address)
+	if strings.EqualFold(host, "localhost") || host == "::1" {
+		host = "127.0.0.1"
+	}
+	ip, _ = netip.ParseAddr(host)
+	return ip, port
+}
+
+// checkResponder returns an error if a response from an address may come from a stranger. Such a
+// response counts as silence.
+func (m *membership) checkResponder(address string, h transport.Hello) error {
+	cfg := &m.node.cfg
+	if isAddressOf(address, h.Address) || h.Listed[h.ID] == address || shareFounder(m.node.identity.get().Founders, h.Founders) {
+		return nil
+	}
+	if life := m.listedLife.Load(); life != nil && shareFounder(*life, h.Founders) {
+		return nil
+	}
+	// An address in --join may be a name for all nodes, or a load balancer. Only a --cluster list that
+	// names other nodes can show that the cluster behind such an address is the wrong one.
+	knows := func(p Peer) bool { return p.Address == h.Address || p.Address == h.Listed[p.ID] }
+	if slices.Contains(cfg.Join, address) && (h.Founders == nil || len(cfg.Founders) < 2 || slices.ContainsFunc(cfg.Founders, knows)) {
+		return nil
+	}
+	return fmt.Errorf("the node at that address is %s with the address %s", h.ID, h.Address)
+}
+
+// noteListedLife lets a --cluster list use other names than the members advertise. If two of its
+// addresses lead to nodes with the listed IDs that belong together, they are not strangers.
+func (m *membership) noteListedLife(responses []probeResponse) {
+	var listed []transport.Hello
+	for _, r := range responses {
+		if !slices.Contains(m.node.cfg.Founders, Peer{r.hello.ID, r.address}) {
+			continue
+		}
+		agrees := func(h transport.Hello) bool { return h.ID != r.hello.ID && shareFounder(h.Founders, r.hello.Founders) }
+		if slices.ContainsFunc(listed, agrees) {
+			m.listedLife.Store(&r.hello.Founders)
+			return
+		}
+		listed = append(listed, r.hello)
+	}
+	m.listedLife.Store(nil)
+}
+
+// strayProbe is a probe that named this node's ID, but another address. The node forms no cluster
+// while such probes arrive, and does not join the cluster of their sender either.
+type strayProbe struct {
+	from transport.Hello
+	at   time.Time
+}
