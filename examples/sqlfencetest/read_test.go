@@ -78,7 +78,8 @@ func TestRead_ReadersAndWritersFenceEachOtherOut(t *testing.T) {
 	})
 }
 
-func TestRead_DoesNotSeeAWriterThatBeginsDuringTheRead(t *testing.T) {
+// If the writer waited for readers, overlapping expired readers could make it wait forever.
+func TestRead_NeitherSeesNorBlocksALaterWriter(t *testing.T) {
 	onEach(t, func(t *testing.T, db database) {
 		db.mustExec(t, db.dialect.FenceTable(), `CREATE TABLE data (n integer)`)
 		written := make(chan error, 1)
@@ -95,12 +96,7 @@ func TestRead_DoesNotSeeAWriterThatBeginsDuringTheRead(t *testing.T) {
 		}
 		rows := -1
 		err := read(t, db, 5, func(tx *sql.Tx) error {
-			if db.dialect == sqlfence.SQLite {
-				write() // In WAL mode, the writer does not wait.
-			} else {
-				go write()
-				db.waitFor(t, lockWaiters)
-			}
+			write()
 			return tx.QueryRowContext(t.Context(), `SELECT count(*) FROM data`).Scan(&rows)
 		})
 		if err := errors.Join(err, <-written); err != nil || rows != 0 {
@@ -111,7 +107,7 @@ func TestRead_DoesNotSeeAWriterThatBeginsDuringTheRead(t *testing.T) {
 
 const lockWaiters = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`
 
-func TestRead_WaitsForAWriterAtEveryIsolationLevel(t *testing.T) {
+func TestRead_WaitsForAnEarlierWriterAtEveryIsolationLevel(t *testing.T) {
 	for _, level := range []string{"read committed", "repeatable read", "serializable"} {
 		db := postgres(t)
 		db.SetMaxIdleConns(0) // Only new connections get the new default.
@@ -120,7 +116,7 @@ func TestRead_WaitsForAWriterAtEveryIsolationLevel(t *testing.T) {
 		for _, tt := range []struct {
 			writer, reader uint64
 			want           error
-		}{{3, 5, nil}, {7, 5, fence.ErrStale}, {8, 9, nil}} {
+		}{{3, 5, nil}, {7, 6, fence.ErrStale}, {8, 9, nil}} {
 			tx, err := db.BeginTx(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)

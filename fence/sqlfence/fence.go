@@ -79,7 +79,7 @@ func (f Fence) Check(ctx context.Context, tx *sql.Tx, resource string, token uin
 	err := tx.QueryRowContext(ctx, f.checkStatement(), resource, int64(token), f.ClusterID).Scan(&accepted)
 	if errors.Is(err, sql.ErrNoRows) {
 		// The mark cannot have changed, because the statement that refused the token has locked the row.
-		if refusal := f.compare(ctx, tx, resource, token, ""); refusal != nil && refusal != errBehind {
+		if refusal := f.compare(ctx, tx, resource, token); refusal != nil && refusal != errBehind {
 			return refusal
 		}
 		return fmt.Errorf("sqlfence: read the mark after refusing a token: %w", err)

@@ -10,14 +10,14 @@ import (
 )
 
 // A reader needs two transactions. The first raises the mark, which takes the exclusive lock, so it
-// commits immediately. The second reads, and only verifies the mark. On PostgreSQL:
+// commits immediately. The second reads from one snapshot, and only verifies the mark in it:
 //
 //	other transaction    comes first                      comes second
 //	writer, lower token  the raise waits for its commit   it gets a StaleError
-//	writer, higher token the reader gets a StaleError     it waits until the reader has finished
-//	reader, same number  this reader does not raise       it does not raise, and runs concurrently
+//	writer, higher token the reader gets a StaleError     its writes are not in the snapshot
 //
-// A reader never upgrades its lock, so readers cannot deadlock with each other.
+// The second transaction takes no lock. In PostgreSQL, new shared locks overtake a writer that waits,
+// so expired readers could keep the next holder from ever raising the mark.
 
 // errBehind means that the mark must be raised before the reader can begin.
 var errBehind = errors.New("sqlfence: the mark does not record the token")
@@ -30,21 +30,22 @@ var errBehind = errors.New("sqlfence: the mark does not record the token")
 // read fails. It returns the errors of [Fence.Check] and of read, and retries like [InTx]. The function
 // read must not write, and must not call Check.
 //
-// On PostgreSQL, a writer waits for the open transactions of readers. The same is true of SQLite,
-// except in WAL mode, where the writer proceeds and those readers keep their earlier snapshot. With
-// _txlock=immediate, readers run concurrently only if the driver honors [sql.TxOptions.ReadOnly].
+// A later writer does not wait for readers, which keep their earlier snapshot. That writer must not use
+// TRUNCATE or rewrite a table, because PostgreSQL does not hide that from a snapshot. In SQLite without WAL
+// mode, the writer waits instead. With _txlock=immediate, readers run concurrently only if the driver
+// honors [sql.TxOptions.ReadOnly].
 func (f Fence) Read(ctx context.Context, db *sql.DB, resource string, generation uint64, read func(*sql.Tx) error) error {
 	if err := f.validate(resource, generation); err != nil {
 		return err
 	}
-	// SQLite has no row locks, and PostgreSQL refuses them in a read-only transaction.
-	options, lock := &sql.TxOptions{ReadOnly: true}, ""
-	if f.Dialect == PostgreSQL {
-		options, lock = nil, " FOR SHARE"
+	options := &sql.TxOptions{ReadOnly: true}
+	if f.Dialect == PostgreSQL { // Every transaction of SQLite has a snapshot.
+		options.Isolation = sql.LevelRepeatableRead
 	}
+	raise := func(tx *sql.Tx) error { return f.Check(ctx, tx, resource, generation) }
 	for {
 		err := InTx(ctx, db, options, func(tx *sql.Tx) error {
-			if err := f.compare(ctx, tx, resource, generation, lock); err != nil {
+			if err := f.compare(ctx, tx, resource, generation); err != nil {
 				return err
 			}
 			return read(tx)
@@ -52,42 +53,18 @@ func (f Fence) Read(ctx context.Context, db *sql.DB, resource string, generation
 		if err != errBehind {
 			return err
 		}
-		if err := f.raise(ctx, db, resource, generation); err != nil {
+		if err := InTx(ctx, db, nil, raise); err != nil {
 			return err
 		}
 	}
 }
 
-// raise raises the mark to the generation in its own transaction.
-//
-// The readers of a new generation usually arrive together. If each of them called Check, the second
-// could find that the first has begun to read, and would wait until it has finished. So they take
-// turns, and each compares the mark again. On SQLite, write transactions take turns anyway.
-func (f Fence) raise(ctx context.Context, db *sql.DB, resource string, generation uint64) error {
-	var options *sql.TxOptions
-	if f.Dialect == PostgreSQL {
-		options = &sql.TxOptions{Isolation: sql.LevelReadCommitted} // to see the previous turn's commit
-	}
-	return InTx(ctx, db, options, func(tx *sql.Tx) error {
-		if f.Dialect == PostgreSQL {
-			const takeTurn = "SELECT pg_advisory_xact_lock(hashtext($1), hashtext($2))"
-			if _, err := tx.ExecContext(ctx, takeTurn, f.table(), resource); err != nil {
-				return err
-			}
-		}
-		if err := f.compare(ctx, tx, resource, generation, ""); err != errBehind {
-			return err
-		}
-		return f.Check(ctx, tx, resource, generation)
-	})
-}
-
-// compare reads the mark with a locking clause, which may be empty. It returns nil if the mark already
-// records the token, errBehind if Check would change the mark, and otherwise the reason for a refusal.
-func (f Fence) compare(ctx context.Context, tx *sql.Tx, resource string, token uint64, lock string) error {
+// compare returns nil if the mark already records the token, errBehind if Check would change the mark,
+// and otherwise the reason for a refusal.
+func (f Fence) compare(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
 	var highest uint64
 	var pinned string
-	query := "SELECT token, cluster_id FROM " + f.table() + " WHERE resource = " + f.Dialect.arg(1) + lock
+	query := "SELECT token, cluster_id FROM " + f.table() + " WHERE resource = " + f.Dialect.arg(1)
 	err := tx.QueryRowContext(ctx, query, resource).Scan(&highest, &pinned)
 	switch {
 	case errors.Is(err, sql.ErrNoRows):
