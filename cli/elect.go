@@ -100,6 +100,9 @@ func (p *program) elect(c *urfave.Context, f *runFlags) error {
 
 // observe prints the holder and the value of a lease as they change.
 func (p *program) observe(c *urfave.Context, f *runFlags) error {
+	if c.IsSet("slots") || c.IsSet("shared") {
+		return usagef(c, "--observe acquires no slot; to observe a slot, give its name, such as NAME~2")
+	}
 	name, err := oneNameOrSlot(c)
 	if err == nil {
 		base, _ := lease.SplitSlot(name)

@@ -83,6 +83,7 @@ func TestElect_Codes(t *testing.T) {
 	s.acquire(t, "taken")
 	for args, code := range map[string]int{
 		"--wait 50ms taken -- true": 75, "--ttl 1ms a -- true": 2, "a -- nosuch": 127, "--observe a -- true": 2, "--observe": 2,
+		"--observe --slots 2 a": 2,
 	} {
 		p := launch(t, s.address, append([]string{"elect"}, strings.Fields(args)...)...)
 		if got := p.code(t); got != code {

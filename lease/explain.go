@@ -49,10 +49,10 @@ func (t *Table) liveAmong(name string, token uint64) *Lease {
 	return nil
 }
 
-// whyWrongName explains that a token, which is not live under the given name, is live under another
-// name of the same lease. It returns "" if that is not so.
+// whyWrongName explains that a token, which is not live under the name of a lease, is live in one of
+// its slots. It returns "" if that is not so.
 func (t *Table) whyWrongName(name string, token uint64) string {
-	if l := t.liveAmong(baseOf(name), token); l != nil {
+	if l := t.liveAmong(name, token); l != nil {
 		return fmt.Sprintf("token %d belongs to %s, which is still held, and not to %s", token, l.Name, name)
 	}
 	return ""
@@ -75,6 +75,6 @@ func (t *Table) whySharedRegister(c Write, reg *Register, usual string) string {
 	if generation == 0 || c.Token != generation && t.liveAmong(name, c.Token) == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s; a write that names a slot needs that slot's token, which makes the other holders of %s stale, "+
-		"so holders that share a register must all send their generation and no lease", usual, name)
+	return fmt.Sprintf("%s; holders that share a register must all send their generation and no lease, because a write that names a slot "+
+		"needs that slot's token, which makes the other holders of %s stale until all its slots have been free", usual, name)
 }

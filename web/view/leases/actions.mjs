@@ -67,6 +67,7 @@ export async function acquire(app, fields, onAcquired) {
         app.redraw();
         return resolve();
       }
+      if (result) result.body.detail = result.body.detail.replace(/ with wait_ms .*/, ''); // The dialog has its own field for that.
       const message = result ? failureText(result.body) : `${inSentence(holder)} stopped waiting for ${inSentence(name)}.`;
       if (queued) app.notify(message, { bad: Boolean(result) });
       return resolve(message);
@@ -95,7 +96,7 @@ export function askToAcquire(app, onAcquired, name) {
         formField('If it is held, wait up to', { name: 'wait', value: name && table.find(name) ? '120' : '0', max: longestWait / 1000, ...seconds }, 'seconds'),
         formField('Lock delay', { name: 'delay', value: '0', max: 60, ...seconds }, 'seconds')),
       h('div.field-pair', null,
-        formField('Slots (optional)', { name: 'slots', type: 'number', min: 1, max: readerSlots }, 'holders at most'),
+        formField('Slots (optional)', { name: 'slots', type: 'number', min: 1, max: readerSlots }, 'holders'),
         h('div.form-field', null, h('div.choices', null, h('label.field', null, h('input', { type: 'checkbox', name: 'shared' }), 'Shared, as a reader')))),
       formField('Value (optional)', { name: 'value', maxlength: 4096 }),
       h('p.dim', null, 'The lease expires after its TTL unless you renew it in the Leases view.'),
