@@ -2,6 +2,8 @@ package transport
 
 import (
 	"bufio"
+	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -17,8 +19,9 @@ import (
 //	dialer     request ══════════════════════════════▶
 //	receiver             ◀── 0xc1   ◀── 0xc1   ◀── 0xc1   ◀── response
 //
-// A report is sent only when more bytes of the request have arrived, and never inside a response. No
-// response begins with that byte, because MessagePack does not use it.
+// A report is sent when more bytes of the request have arrived, and while a snapshot is being installed.
+// It is never sent inside a response. No response begins with that byte, because MessagePack does not
+// use it.
 
 const (
 	progressByte = 0xc1
@@ -26,29 +29,88 @@ const (
 	progressInterval = 500 * time.Millisecond
 	// bytesPerDeadline is how many bytes must be written before the deadline is extended.
 	bytesPerDeadline = 16 << 10
+	// maxSilence limits the time without progress, however distant the deadline is. Raft's deadline for
+	// a snapshot grows with its size, but a connection that a firewall has forgotten must be replaced soon.
+	maxSilence = 10 * time.Second
+	// snapshotRequest is the first byte of an InstallSnapshot request.
+	snapshotRequest = 2
+	// installTimePerByte limits how long an installation counts as progress, because the disk may hang.
+	// It is about the time that Raft allows.
+	installTimePerByte = 20 * time.Microsecond
 )
 
 // reportingConn is the receiver's end of a Raft connection with progress reports. Raft reads a whole
 // request before it writes the response, so Read and Write are never concurrent.
+//
+//	idle ──Read──▶ receiving ──Write──▶ idle
+//	                 │   ▲
+//	  Read returns   │   │ Read or Write is called, and first waits
+//	  snapshot data  ▼   │ until the goroutine has ended
+//	               installing: a goroutine sends the reports
 type reportingConn struct {
 	*conn
-	next time.Time // when the next report is due; zero until a request has begun
+	next       time.Time // when the next report is due; zero until a request has begun
+	isSnapshot bool      // the current request is an InstallSnapshot
+	received   int       // bytes of the current request
+	endInstall func()    // nil unless the state is installing
 }
 
 func (c *reportingConn) Read(p []byte) (int, error) {
+	c.stopReports()
 	n, err := c.conn.Read(p)
-	if now := time.Now(); err == nil && !now.Before(c.next) {
-		if !c.next.IsZero() {
-			_, _ = c.conn.Write([]byte{progressByte}) // If the dialer has left, a later Read fails.
-		}
+	if n == 0 || err != nil {
+		return n, err
+	}
+	switch now := time.Now(); {
+	case c.next.IsZero():
+		c.isSnapshot, c.received = p[0] == snapshotRequest, 0
+		c.next = now.Add(progressInterval)
+	case !now.Before(c.next):
+		_ = c.report() // If the dialer has left, a later Read fails.
 		c.next = now.Add(progressInterval)
 	}
-	return n, err
+	if c.received += n; c.isSnapshot { // Any Read may be the last, after which Raft installs the snapshot.
+		c.startReports(time.Duration(c.received) * installTimePerByte)
+	}
+	return n, nil
 }
 
 func (c *reportingConn) Write(p []byte) (int, error) {
+	c.stopReports()
 	c.next = time.Time{}
 	return c.conn.Write(p)
+}
+
+func (c *reportingConn) report() error {
+	_, err := c.conn.Write([]byte{progressByte})
+	return err
+}
+
+// startReports sends reports until stopReports is called, the limit has passed, or the transport closes.
+func (c *reportingConn) startReports(limit time.Duration) {
+	ctx, cancel := context.WithTimeout(c.transport.ctx, limit)
+	var reporter sync.WaitGroup
+	reporter.Go(func() {
+		for err := error(nil); err == nil; {
+			select {
+			case <-time.After(progressInterval):
+				err = c.report()
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	c.endInstall = func() {
+		cancel()
+		reporter.Wait()
+	}
+}
+
+func (c *reportingConn) stopReports() {
+	if c.endInstall != nil {
+		c.endInstall()
+		c.endInstall = nil
+	}
 }
 
 // idleTimeoutConn is the dialer's end of a Raft connection. With progress reports, it has these states:
@@ -82,6 +144,9 @@ func (c *idleTimeoutConn) SetDeadline(t time.Time) error {
 		timeout = time.Until(t)
 	}
 	c.timeout.Store(int64(timeout))
+	if timeout > maxSilence {
+		return c.extendDeadline()
+	}
 	return c.conn.SetDeadline(t)
 }
 
@@ -90,7 +155,7 @@ func (c *idleTimeoutConn) extendDeadline() error {
 	if timeout <= 0 {
 		return nil
 	}
-	return c.conn.SetDeadline(time.Now().Add(timeout))
+	return c.conn.SetDeadline(time.Now().Add(min(timeout, maxSilence)))
 }
 
 // Write writes p in chunks and extends the deadline after each chunk.
@@ -121,6 +186,10 @@ func (c *idleTimeoutConn) Read(p []byte) (int, error) {
 	var err error
 	switch {
 	case c.reports == nil:
+		if timeout := time.Duration(c.timeout.Load()); isFirst && timeout > maxSilence {
+			// This receiver is silent while it installs a snapshot, so it gets all the time that Raft allows.
+			_ = c.conn.SetDeadline(time.Now().Add(timeout)) // If this fails, the Read fails too.
+		}
 		return c.conn.Read(p)
 	case c.awaited != nil:
 		err, c.awaited = <-c.awaited, nil

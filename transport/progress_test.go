@@ -95,6 +95,62 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 	})
 }
 
+// Raft's deadline for a large snapshot is distant. It must not delay the replacement of a silent
+// connection, and a long installation must not look like silence.
+func TestTransport_Raft_SilenceDuringSnapshot(t *testing.T) {
+	const timeout, size = 2 * time.Minute, 4 << 20
+	for _, tc := range []struct {
+		name       string
+		farReports bool
+		read       int64         // bytes that reach the receiver
+		install    time.Duration // time until the receiver responds
+		want       error
+		wantAfter  time.Duration // give or take a second
+	}{
+		{"long installation", true, size, time.Minute, nil, time.Minute},
+		{"long installation in an earlier version", false, size, time.Minute, nil, time.Minute},
+		{"installation hangs", true, size, time.Hour, os.ErrDeadlineExceeded, size*installTimePerByte + maxSilence},
+		{"data stops", true, 0, time.Hour, os.ErrDeadlineExceeded, maxSilence},
+		{"data stops in an earlier version", false, size / 2, time.Hour, os.ErrDeadlineExceeded, maxSilence},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := memory.New()
+				near, far := openWithReports(t, m, "n1", true), openWithReports(t, m, "n2", tc.farReports)
+				var receiver sync.WaitGroup
+				defer receiver.Wait()
+				receiver.Go(func() {
+					if c, err := far.Raft().Accept(); err == nil {
+						io.CopyN(io.Discard, c, tc.read)
+						time.Sleep(tc.install)
+						c.Write([]byte{1})
+					}
+				})
+				c, err := near.Raft().Dial("n2:1", timeout)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				began := time.Now()
+				c.SetDeadline(began.Add(timeout))
+				if _, err = c.Write(bytes.Repeat([]byte{snapshotRequest}, size)); err == nil {
+					_, err = c.Read(make([]byte, 1))
+				}
+				if took := time.Since(began); !errors.Is(err, tc.want) || (took-tc.wantAfter).Abs() > time.Second {
+					t.Errorf("got %v after %v, want %v after %v", err, took, tc.want, tc.wantAfter)
+				}
+			})
+		})
+	}
+}
+
+// openWithReports opens the transport of a node that does or does not know progress reports.
+func openWithReports(t *testing.T, m *memory.Network, id string, reports bool) *Transport {
+	return open(t, id, m.Host(id+":1"), id+":1", func(cfg *Config) {
+		cfg.Self = func() Hello { return Hello{ID: id, Progress: reports} }
+	})
+}
+
 // The receiver reads a request slowly, as if through a proxy. Writes of the large request block for
 // longer than the timeout, and the small request fits into the buffer of the network.
 func TestTransport_Raft_ProgressReportsExtendTheDeadline(t *testing.T) {
@@ -114,12 +170,7 @@ func TestTransport_Raft_ProgressReportsExtendTheDeadline(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := memory.New()
-				node := func(id string, reports bool) *Transport {
-					return open(t, id, m.Host(id+":1"), id+":1", func(cfg *Config) {
-						cfg.Self = func() Hello { return Hello{ID: id, Progress: reports} }
-					})
-				}
-				near, far := node("n1", tc.nearReports), node("n2", tc.farReports)
+				near, far := openWithReports(t, m, "n1", tc.nearReports), openWithReports(t, m, "n2", tc.farReports)
 				var receiver sync.WaitGroup
 				defer receiver.Wait()
 				receiver.Go(func() {
