@@ -64,7 +64,28 @@ func TestCatchUp_FormerLeaderWithUncommittedBatch_CompletesAMajority(t *testing.
 // proxy stands for a TCP proxy in front of a slow link. It accepts every write immediately.
 type proxy struct {
 	to   []string     // IDs of the nodes behind the proxy
-	rate atomic.Int64 // bytes per second on each connection; 0 means no limit
+	rate atomic.Int64 // bytes per second; 0 means no limit
+
+	// If isShared is set, all connections to a node wait in one queue. Otherwise each has the full rate.
+	isShared  bool
+	mu        sync.Mutex        // guards busyUntil
+	busyUntil map[any]time.Time // by address or by connection
+}
+
+// enqueue returns when a packet that is added to a queue now will have left it.
+func (p *proxy) enqueue(queue any, size int) time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	rate := p.rate.Load()
+	if rate == 0 {
+		return time.Now()
+	}
+	if p.busyUntil == nil {
+		p.busyUntil = make(map[any]time.Time)
+	}
+	wait := max(time.Until(p.busyUntil[queue]), 0) + time.Duration(size)*time.Second/time.Duration(rate)
+	p.busyUntil[queue] = time.Now().Add(wait)
+	return p.busyUntil[queue]
 }
 
 // options puts the proxy on all connections to its nodes.
@@ -87,22 +108,32 @@ func (n proxyNetwork) Dial(ctx context.Context, address string) (net.Conn, error
 	if id, _, _ := strings.Cut(address, ":"); err != nil || !slices.Contains(n.proxy.to, id) {
 		return c, err
 	}
-	proxied := &proxyConn{Conn: c, buffer: make(chan []byte, 1024), closed: make(chan struct{})}
-	go proxied.forward(n.proxy)
+	proxied := &proxyConn{Conn: c, proxy: n.proxy, queue: c, buffer: make(chan packet, 1024), closed: make(chan struct{})}
+	if n.proxy.isShared {
+		proxied.queue = address
+	}
+	go proxied.forward()
 	return proxied, nil
+}
+
+type packet struct {
+	data []byte
+	due  time.Time
 }
 
 type proxyConn struct {
 	net.Conn
-	buffer    chan []byte
+	proxy     *proxy
+	queue     any // key in proxy.busyUntil
+	buffer    chan packet
 	closed    chan struct{}
 	closeOnce sync.Once
 }
 
 func (c *proxyConn) Write(p []byte) (int, error) {
-	for packet := range slices.Chunk(bytes.Clone(p), 4096) {
+	for data := range slices.Chunk(bytes.Clone(p), 4096) {
 		select {
-		case c.buffer <- packet:
+		case c.buffer <- packet{data, c.proxy.enqueue(c.queue, len(data))}:
 		case <-c.closed:
 			return 0, net.ErrClosed
 		}
@@ -118,18 +149,16 @@ func (c *proxyConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (c *proxyConn) forward(p *proxy) {
+func (c *proxyConn) forward() {
 	for {
 		select {
-		case data := <-c.buffer:
-			if rate := p.rate.Load(); rate > 0 {
-				select {
-				case <-time.After(time.Duration(len(data)) * time.Second / time.Duration(rate)):
-				case <-c.closed:
-					return
-				}
+		case p := <-c.buffer:
+			select {
+			case <-time.After(time.Until(p.due)):
+			case <-c.closed:
+				return
 			}
-			c.Conn.Write(data) // After an error, the reader closes the connection.
+			c.Conn.Write(p.data) // After an error, the reader closes the connection.
 		case <-c.closed:
 			return
 		}
@@ -182,6 +211,150 @@ func TestCatchUp_OverSlowLink_Completes(t *testing.T) {
 	}
 }
 
+// leaveBehind makes n1 the leader, crashes n3, and then grants leases with values of 4 kB.
+func leaveBehind(t *testing.T, c *clustertest.Cluster, leases int) (n1 *cluster.Node) {
+	t.Helper()
+	n1 = transfer(t, c, "n1")
+	c.Crash("n3")
+	time.Sleep(time.Second)
+	for batch := range slices.Chunk(acquires("job", leases, 4000), 250) {
+		mustBatch(t, n1, batch)
+	}
+	time.Sleep(3 * time.Second)
+	return n1
+}
+
+// timeToGrant returns how long it takes until a node grants a lease, and fails after a limit.
+func timeToGrant(t *testing.T, n *cluster.Node, limit time.Duration) time.Duration {
+	t.Helper()
+	began := time.Now()
+	for ; time.Since(began) < limit; time.Sleep(10 * time.Millisecond) {
+		if _, err := n.Acquire(ctx, acquire("next", "h", "1", time.Hour)); err == nil {
+			return time.Since(began)
+		}
+	}
+	t.Fatalf("%s has granted nothing within %v", n.ID(), limit)
+	return 0
+}
+
+// The leader needs n3 for a majority, and its heartbeats wait in the same queue as the data for n3.
+func TestCatchUp_OverSharedLink_KeepsTheLeader(t *testing.T) {
+	for _, tc := range []struct {
+		leases int
+		rate   int64 // bytes per second
+		delay  time.Duration
+		terms  uint64 // On a very slow link, even the first part is too large.
+	}{
+		{30, 12_000, 0, 2},
+		{250, 250_000, 0, 0},
+		{250, 250_000, 40 * time.Millisecond, 0},
+	} {
+		for _, snapshots := range []bool{false, true} {
+			t.Run(fmt.Sprintf("rate %d, delay %v, snapshot %v", tc.rate, tc.delay, snapshots), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					p := &proxy{to: []string{"n3"}, isShared: true}
+					c := clustertest.New(t, 3, p.options(snapshots))
+					n1 := leaveBehind(t, c, tc.leases)
+					term := n1.Status().Term
+					c.DelayAll(tc.delay)
+					p.rate.Store(tc.rate)
+					c.Start("n3")
+					time.Sleep(time.Second)
+					c.Crash("n2")
+					needed := time.Duration(tc.leases*4000) * time.Second / time.Duration(tc.rate)
+					took := timeToGrant(t, n1, 2*needed+5*time.Second)
+					if terms := n1.Status().Term - term; terms > tc.terms || took < needed/2 {
+						t.Errorf("n1 served after %v and %d new terms, and the link needs %v", took, terms, needed)
+					}
+				})
+			})
+		}
+	}
+}
+
+// Parts must grow quickly on a fast link, even if the follower is far away or has a slow disk.
+func TestCatchUp_OverFastLink_IsNotSlowedDown(t *testing.T) {
+	for _, tc := range []struct {
+		snapshots           bool
+		delay, flush, limit time.Duration
+	}{
+		{true, 0, 0, time.Second},
+		{true, 40 * time.Millisecond, 0, 6 * time.Second}, // The window of a connection allows 1.6 MB/s.
+		{false, 0, 280 * time.Millisecond, 3 * time.Second},
+		{false, 100 * time.Millisecond, 280 * time.Millisecond, 20 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := clustertest.New(t, 3, new(proxy).options(tc.snapshots))
+			n1 := leaveBehind(t, c, 1000)
+			c.DelayAll(tc.delay)
+			slowDisks(c, tc.flush, "n3")
+			defer slowDisks(c, 0, "n3")
+			c.Start("n3")
+			mustCatchUp(t, c.Node("n3"), n1, tc.limit)
+		})
+	}
+}
+
+// Heartbeats are late if the path becomes longer, but smaller parts would not help then.
+func TestCatchUp_OverPathThatBecomesLonger_KeepsItsSpeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := leaveBehind(t, c, 1000)
+		slowDisks(c, 50*time.Millisecond, "n3")
+		defer slowDisks(c, 0, "n3")
+		c.Start("n3")
+		time.Sleep(150 * time.Millisecond)
+		c.DelayAll(150 * time.Millisecond)
+		mustCatchUp(t, c.Node("n3"), n1, 25*time.Second)
+	})
+}
+
+// mustCatchUp fails unless a follower applies the leader's entries within a limit.
+func mustCatchUp(t *testing.T, follower, leader *cluster.Node, limit time.Duration) {
+	t.Helper()
+	began := time.Now()
+	for ; follower.Applied().Index < leader.Applied().Index; time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > limit {
+			t.Fatalf("%s has applied %d of %d entries after %v", follower.ID(), follower.Applied().Index, leader.Applied().Index, limit)
+		}
+	}
+}
+
+// n3 is needed for a majority, and a firewall forgets the connection that carries its snapshot. New
+// connections work. The library's own deadline for this snapshot is more than a minute.
+func TestCatchUp_SilentSnapshotConnection_IsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hasForgotten atomic.Bool
+		c := clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			new(proxy).options(true).Configure(cfg)
+			cfg.Network = forgetfulNetwork{cfg.Network, &hasForgotten}
+		}})
+		n1 := leaveBehind(t, c, 1000)
+		c.Crash("n2")
+		c.Start("n3")
+		if took := timeToGrant(t, n1, 15*time.Second); !hasForgotten.Load() {
+			t.Errorf("n1 served after %v, but no connection was forgotten", took)
+		}
+	})
+}
+
+// forgetfulNetwork silently discards all further data of the first connection to n3 that has carried 1 MB.
+type forgetfulNetwork struct {
+	transport.Network
+	hasForgotten *atomic.Bool
+}
+
+func (n forgetfulNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	written, isForgotten := 0, false
+	drops := func(p []byte) bool {
+		if written += len(p); written > 1<<20 && !n.hasForgotten.Swap(true) {
+			isForgotten = true
+		}
+		return isForgotten
+	}
+	return droppingNetwork{n.Network, drops, []string{"n3"}}.Dial(ctx, address)
+}
+
 // n3 receives a snapshot over a slow link, and meanwhile large packets from n1 to n2 are lost. If the path
 // back works, n2 can lead. Otherwise elections do not help, and must not keep restarting the snapshot.
 func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
@@ -206,11 +379,7 @@ func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
 					cfg.Network = droppingNetwork{cfg.Network, func(p []byte) bool { return faulty.Load() && len(p) > 1500 }, []string{"n1", "n2"}}
 				}
 			}})
-			n1 := transfer(t, c, "n1")
-			c.Crash("n3")
-			time.Sleep(time.Second)
-			mustBatch(t, n1, acquires("job", tc.leases, 4000))
-			time.Sleep(3 * time.Second)
+			leaveBehind(t, c, tc.leases)
 			p.rate.Store(tc.rate)
 			defer p.rate.Store(0)
 			c.Start("n3")

@@ -2,8 +2,8 @@
 // forking it. docs/guide/raft.md relates the library to the Raft paper. A [Shim] sits between the library
 // and its network and log:
 //
-//	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ──▶ Raft ──▶ log.go, stable.go ──▶ disk
-//	other nodes ◀── routes.go ◀── send.go, elections.go ◀────── Raft ◀─▶ apply.go, futures.go ◀─▶ callers
+//	other nodes ──▶ receive.go, heartbeats.go, snapshots.go ───────▶ Raft ──▶ log.go, stable.go ──▶ disk
+//	other nodes ◀── routes.go ◀── send.go, pace.go, elections.go ◀── Raft ◀─▶ apply.go, futures.go ◀─▶ callers
 //
 // The comment of each workaround says what the library does, what the Raft paper requires, and why
 // the workaround is safe. "The paper" is the extended version of the Raft paper, "the thesis" is
@@ -32,7 +32,8 @@
 //
 //   - transport/progress.go lets a request take as long as it makes progress, because the library's
 //     fixed timeout would end the same request forever on a slow link. With TLS, the link must carry
-//     about 8 kB/s, because the receiver sees only whole records.
+//     about 8 kB/s, because the receiver sees only whole records. It also ends a silent call after 10 s,
+//     although the library's timeout for a snapshot can be minutes.
 //   - transport/dial.go names the intended member when it connects, and any other node refuses the
 //     connection.
 //   - cluster/watchdog.go withdraws a leader whose disk hangs. The library would continue its

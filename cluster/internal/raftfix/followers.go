@@ -8,7 +8,7 @@ import (
 )
 
 // follower is what the requests of one term have shown about a follower. The library does not expose
-// its own records. Heartbeats do not count here, because they bypass the follower's main goroutine
+// its own records. Heartbeats count only for the pace, because they bypass the follower's main goroutine
 // and disk.
 type follower struct {
 	term uint64
@@ -16,7 +16,7 @@ type follower struct {
 	confirmed uint64    // highest index up to which the follower has confirmed the leader's log
 	sentAt    time.Time // when the latest confirmed request was sent
 	rejected  uint64    // index at which the search for a matching entry began; see skipConflicts
-	limit     int       // see limitBytes
+	pace      pace
 }
 
 // followers holds the latest record of each follower.
@@ -33,7 +33,7 @@ func (fs *followers) update(id raft.ServerID, term uint64, change func(*follower
 	f := fs.all[id]
 	isOutdated := term < f.term
 	if f.term != term {
-		f = follower{term: term, limit: maxRequestBytes}
+		f = follower{term: term, pace: f.pace.nextTerm()}
 	}
 	if change != nil {
 		change(&f)
