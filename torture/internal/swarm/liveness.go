@@ -181,7 +181,7 @@ func (w *world) mustFollow(p, leader *process) bool {
 }
 
 // stream identifies the requests with entries or a snapshot from a leader to a member, within one calm
-// period.
+// period. A stream without a sender and a term stands for the requests of all leaders.
 type stream struct {
 	from, to  *process
 	term      uint64
@@ -210,22 +210,30 @@ const (
 	abortLimit  = 40
 )
 
+// excusedAttempts is how often successive leaders may send the same request before its time counts. A
+// request that delays the heartbeats can cause an election, but it must not do so in every term.
+const excusedAttempts = 4
+
+func (w *world) progressOf(s stream) *progress {
+	if w.live.streams[s] == nil {
+		w.live.streams[s] = &progress{sent: map[position]int{}}
+	}
+	return w.live.streams[s]
+}
+
 // checkProgress checks a request that would extend the log of its receiver.
 func (w *world) checkProgress(c *conn, term uint64, at position) {
 	if c.peer == nil || c.peer.process == nil || c.peer.diskDelay > 0 || c.p.machine.blackHoles > 0 {
 		return
 	}
-	s := stream{c.p, c.peer.process, term, w.live.calmSince}
-	p := w.live.streams[s]
-	if p == nil {
-		p = &progress{sent: map[position]int{}}
-		w.live.streams[s] = p
-	}
+	p := w.progressOf(stream{c.p, c.peer.process, term, w.live.calmSince})
+	allTerms := w.progressOf(stream{to: c.peer.process, calmSince: w.live.calmSince})
 	if p.stepsBack++; at.index >= p.latest {
 		p.stepsBack = 0
 	}
 	p.sent[at]++
-	p.latest, c.request.isRepeat = at.index, p.sent[at] > 1
+	allTerms.sent[at]++
+	p.latest, c.request.isRepeat = at.index, p.sent[at] > 1 || allTerms.sent[at] > excusedAttempts
 	if !c.request.isRepeat && c.limit() > 0 { // Small requests need many round trips, and some of them fail.
 		w.excuse(8*w.plan.Latency + 2*w.plan.Flush + 50*time.Millisecond)
 	}

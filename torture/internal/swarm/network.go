@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"slices"
@@ -18,10 +19,11 @@ type links struct {
 	cuts    map[[2]string]int // by the addresses from and to
 	closed  map[string]int    // addresses whose port a firewall has closed
 	aliases map[string]*machine
+	queues  map[[2]*process]*link // by sender and receiver
 }
 
 func newLinks() links {
-	return links{cuts: map[[2]string]int{}, closed: map[string]int{}, aliases: map[string]*machine{}}
+	return links{cuts: map[[2]string]int{}, closed: map[string]int{}, aliases: map[string]*machine{}, queues: map[[2]*process]*link{}}
 }
 
 // canCall reports whether a request from one address reaches another, and its response returns.
@@ -73,6 +75,12 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: "memory", Err: syscall.ECONNREFUSED}
 	}
 	c := &conn{Conn: below, p: n.p, to: to, peer: w.machineAt(to), wire: n.p.oracle.Dialed(address)}
+	ends := [2]*process{n.p}
+	if c.peer != nil {
+		ends[1] = c.peer.process
+	}
+	c.link = cmp.Or(w.links.queues[ends], new(link))
+	w.links.queues[ends] = c.link
 	n.p.conns = append(n.p.conns, c)
 	return c, nil
 }
@@ -80,7 +88,7 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 // conn is a connection that a process has dialed. Its requests are checked, and raise events.
 //
 //	direct ── a step holds it ──▶ held ── the step ends ──▶ forwarding ── the backlog is empty ──▶ direct
-//	   └────────────── a proxy accepts a large write ──────────▲
+//	   └── a proxy accepts a large write, or the link is busy ─▲
 //
 // Unless the connection is direct, what the process writes goes to the backlog. It arrives later, even
 // if the process has given up and closed the connection by then.
@@ -89,6 +97,7 @@ type conn struct {
 	p    *process
 	to   string
 	peer *machine
+	link *link
 	wire *oracle.Conn
 
 	snapshot bool // the next write is the first of a snapshot's data; only the writer uses it
@@ -150,7 +159,8 @@ func (c *conn) write(b []byte) (int, error) {
 		if accepted = c.broken; accepted {
 			return
 		}
-		if w.plan.Proxied && len(b) > packet && !c.isDelayed() && !c.closed {
+		mustWait := w.plan.Proxied && len(b) > packet || c.isNarrow() && c.link.last != nil
+		if mustWait && !c.isDelayed() && !c.closed {
 			c.forwarding = true
 			go c.forward()
 		}
@@ -164,24 +174,36 @@ func (c *conn) write(b []byte) (int, error) {
 	return c.transmit(b, func() {})
 }
 
-// packet is the size of a write that takes no time, apart from the latency.
+// packet is the size of a write that takes no time, apart from the latency. A part of a snapshot
+// always takes time, and so do entries on a narrow link.
 const packet = 1500
+
+// heartbeatPause is the longest pause between two heartbeats.
+const heartbeatPause = 100 * time.Millisecond
 
 // transmit writes b no faster than the link allows. It calls prepare before it writes each part.
 func (c *conn) transmit(b []byte, prepare func()) (written int, err error) {
 	w := c.p.world
+	defer c.enqueue()()
 	for written < len(b) && err == nil {
 		part, takes := b[written:], time.Duration(0)
-		if len(b) > packet {
-			w.locked(func() {
-				rate := c.rate()
-				part = part[:min(len(part), max(packet, rate/10), 16<<10)]
-				if takes = time.Duration(len(part)) * time.Second / time.Duration(rate); !c.request.isRepeat {
-					w.excuse(takes)
-				}
-			})
-			time.Sleep(takes)
-		}
+		w.locked(func() {
+			isPaced := c.request.isSnapshot || c.request.hasEntries && c.isNarrow()
+			if len(b) <= packet && !isPaced {
+				return
+			}
+			rate := c.rate()
+			part = part[:min(len(part), max(packet, rate/10), 16<<10)]
+			takes = time.Duration(len(part)) * time.Second / time.Duration(rate)
+			switch {
+			case c.request.isRepeat:
+			case isPaced: // The leader sends more only after a response to the request or to a heartbeat.
+				w.excuse(takes + heartbeatPause + 4*w.plan.Latency + w.plan.Flush)
+			default:
+				w.excuse(takes)
+			}
+		})
+		time.Sleep(takes)
 		prepare()
 		var n int
 		n, err = c.Conn.Write(part)

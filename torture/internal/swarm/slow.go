@@ -13,7 +13,7 @@ import (
 type slowness struct {
 	diskDelay    time.Duration // added to each flush
 	applyDelay   time.Duration // added to each entry that the machine applies as the leader
-	rate         int           // in bytes per second, for each connection from or to the machine
+	rate         int           // in bytes per second, for each link from or to the machine
 	requestLimit int           // the size at which a request from or to the machine breaks its connection
 	blackHoles   int           // the entries that the machine sends are lost unless this is 0
 }
@@ -51,9 +51,41 @@ func (w *world) slowDown(delta int, lingers time.Duration) {
 }
 
 func (a *act) narrowLink() bool {
-	rate := logUniform(a.rand, 8<<10, 256<<10)
+	rate := logUniform(a.rand, 16<<10, 256<<10) // On a slower link, one large entry can cause an election.
 	a.logf("  to %d bytes per second", rate)
 	return a.during(func(delta int) { a.target.rate += delta * rate })
+}
+
+// isNarrow reports whether a fault limits the rate of the connection's link. The caller holds world.mu.
+func (c *conn) isNarrow() bool { return c.p.machine.rate > 0 || c.peer != nil && c.peer.rate > 0 }
+
+// link is the queue that all connections from one process to another share while their link is narrow.
+// It is guarded by world.mu.
+type link struct {
+	last chan struct{} // closed when the latest write has left the queue; nil if the queue is empty
+}
+
+// enqueue waits until all earlier writes have left a narrow link. It returns the function with which
+// the caller's write leaves the link.
+func (c *conn) enqueue() (leave func()) {
+	w, left := c.p.world, make(chan struct{})
+	var previous chan struct{}
+	w.locked(func() {
+		if c.isNarrow() {
+			previous, c.link.last = c.link.last, left
+		}
+	})
+	if previous != nil {
+		<-previous
+	}
+	return func() {
+		close(left)
+		w.locked(func() {
+			if c.link.last == left {
+				c.link.last = nil
+			}
+		})
+	}
 }
 
 // rate returns the bytes per second that the connection can carry. As in TCP, the latency limits it
