@@ -25,7 +25,7 @@ func readNothing(*sql.Tx) error { return nil }
 
 // The readers of each generation arrive together, so they also compete to raise the mark.
 func TestRead_ReadersOfOneGenerationRunTogether(t *testing.T) {
-	onEach(t, func(t *testing.T, db database) {
+	test := func(t *testing.T, db database) {
 		db.mustExec(t, db.dialect.FenceTable())
 		const readers = 8
 		for generation := uint64(1); generation <= 20 && !t.Failed(); generation++ {
@@ -52,7 +52,9 @@ func TestRead_ReadersOfOneGenerationRunTogether(t *testing.T) {
 			}
 			all.Wait()
 		}
-	})
+	}
+	onEach(t, test)
+	t.Run("SQLite without WAL mode", func(t *testing.T) { test(t, openSQLite(t, "_pragma=busy_timeout(10000)")) })
 }
 
 func TestRead_ReadersAndWritersFenceEachOtherOut(t *testing.T) {

@@ -1,6 +1,7 @@
 package sqlfence
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -22,6 +23,9 @@ import (
 // errBehind means that the mark must be raised before the reader can begin.
 var errBehind = errors.New("sqlfence: the mark does not record the token")
 
+// errRaised rolls back a transaction that has found the mark already raised.
+var errRaised = errors.New("sqlfence: the mark already records the token")
+
 // Read calls read in a transaction that sees all writes with a lower token, and no write with a higher
 // token. It is for the holders of slots, which pass their generation. Any number of readers with the
 // same generation run concurrently.
@@ -31,9 +35,9 @@ var errBehind = errors.New("sqlfence: the mark does not record the token")
 // read must not write, and must not call Check.
 //
 // A later writer does not wait for readers, which keep their earlier snapshot. That writer must not use
-// TRUNCATE or rewrite a table, because PostgreSQL does not hide that from a snapshot. In SQLite without WAL
-// mode, the writer waits instead. With _txlock=immediate, readers run concurrently only if the driver
-// honors [sql.TxOptions.ReadOnly].
+// TRUNCATE, REFRESH MATERIALIZED VIEW or schema changes, because PostgreSQL does not hide them from a
+// snapshot. In SQLite without WAL mode, the writer waits instead. With _txlock=immediate, readers run
+// concurrently only if the driver honors [sql.TxOptions.ReadOnly].
 func (f Fence) Read(ctx context.Context, db *sql.DB, resource string, generation uint64, read func(*sql.Tx) error) error {
 	if err := f.validate(resource, generation); err != nil {
 		return err
@@ -42,7 +46,13 @@ func (f Fence) Read(ctx context.Context, db *sql.DB, resource string, generation
 	if f.Dialect == PostgreSQL { // Every transaction of SQLite has a snapshot.
 		options.Isolation = sql.LevelRepeatableRead
 	}
-	raise := func(tx *sql.Tx) error { return f.Check(ctx, tx, resource, generation) }
+	raise := func(tx *sql.Tx) error {
+		// Another reader may have raised the mark. In SQLite without WAL mode, a commit would wait for it.
+		if err := f.compare(ctx, tx, resource, generation); err != errBehind {
+			return cmp.Or(err, errRaised)
+		}
+		return f.Check(ctx, tx, resource, generation)
+	}
 	for {
 		err := InTx(ctx, db, options, func(tx *sql.Tx) error {
 			if err := f.compare(ctx, tx, resource, generation); err != nil {
@@ -53,7 +63,7 @@ func (f Fence) Read(ctx context.Context, db *sql.DB, resource string, generation
 		if err != errBehind {
 			return err
 		}
-		if err := InTx(ctx, db, nil, raise); err != nil {
+		if err := InTx(ctx, db, nil, raise); err != nil && err != errRaised {
 			return err
 		}
 	}
