@@ -397,3 +397,15 @@ func TestCatchUp_WhileTheLeaderCannotCommit(t *testing.T) {
 		})
 	}
 }
+
+// The leader knows nothing about its links yet. Small parts would each cost a round trip and a flush.
+func TestBatch_LargeAfterAnIdleTime_SucceedsOverWideAreaLinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		n1 := transfer(t, c, "n1")
+		c.DelayAll(40 * time.Millisecond)
+		slowDisks(c, 200*time.Millisecond, c.Running()...)
+		time.Sleep(3 * time.Second)
+		mustBatch(t, n1, acquires("large", 256, 4096))
+	})
+}

@@ -16,7 +16,9 @@ import (
 //
 // So the leader sends its data in parts, and sends the next part only when the previous part has left
 // the queue. A part is a request with entries, or a piece of a snapshot. The first part is small, and
-// the time that a part took determines the size of the next. This only limits and delays messages.
+// the time that a part took determines the size of the next. This only limits and delays messages. The
+// price is that a catch-up over a fast link needs several round trips to reach its full speed, and that
+// each part of a snapshot waits for a heartbeat.
 //
 //	idle ──▶ unconfirmed ── the request, or a heartbeat that was sent later, gets a response ──▶ idle
 //	              └── a heartbeat was late ──▶ measuring ── a heartbeat on the idle link, or a timeout ──▶ idle
@@ -39,6 +41,8 @@ const (
 	maxRequestBytes = 4 << 20
 	// entryOverhead is roughly the encoded size of an entry without its data.
 	entryOverhead = 64
+	// narrowFor is how long a link counts as narrow after a part has failed or delayed a heartbeat.
+	narrowFor = time.Minute
 )
 
 // pace is what a term has shown about the link to a follower. It is guarded by followers.mu.
@@ -46,6 +50,8 @@ type pace struct {
 	limit       int   // size of the next part in bytes
 	isSending   bool  // a request with a part is in flight, or a part of a snapshot is being written
 	unconfirmed *part // nil if there is no such part
+
+	narrowAt time.Time // when a part last failed or delayed a heartbeat; outlasts the term
 
 	heartbeatAt time.Time     // when the heartbeat in flight was sent, or zero
 	isConnected bool          // the previous heartbeat has succeeded, so the next heartbeat need not dial
@@ -85,6 +91,9 @@ func (p *pace) confirm(sent *part, heartbeatTimeout time.Duration) {
 	if isHeldBack && p.measuring == nil && time.Since(p.measuredAt) > 4*heartbeatTimeout {
 		p.measuring = make(chan struct{})
 	}
+	if isLate && took > target {
+		p.narrowAt = time.Now()
+	}
 	if fits > p.limit || isLate && took > target {
 		p.limit = max(fits, minPartBytes)
 	}
@@ -110,11 +119,11 @@ func (p *pace) restartLimit() int { return min(cmp.Or(p.limit, firstPartBytes), 
 // nextTerm returns the pace with which a later term begins. A part that is still unconfirmed may have
 // ended the earlier term, so the next attempt is smaller.
 func (p *pace) nextTerm() pace {
-	limit := p.restartLimit()
+	limit, narrowAt := p.restartLimit(), p.narrowAt
 	if p.unconfirmed != nil {
-		limit = max(limit/partGrowth, minPartBytes)
+		limit, narrowAt = max(limit/partGrowth, minPartBytes), time.Now()
 	}
-	return pace{limit: limit, roundTrip: p.roundTrip}
+	return pace{limit: limit, narrowAt: narrowAt, roundTrip: p.roundTrip}
 }
 
 // changePace changes the pace of a follower in a term, and returns the result.
@@ -129,6 +138,17 @@ func (s *Shim) nextLimit(id raft.ServerID, term uint64) int {
 		s.changePace(id, term, (*pace).endMeasuring)
 	}
 	return p.limit
+}
+
+// requestLimit returns the limit for a request with entries. A follower that has all committed entries
+// gets the new entries in one request, unless its link is known to be narrow. Clients wait for those
+// entries, and each additional part would cost them a round trip and a flush.
+func (s *Shim) requestLimit(id raft.ServerID, request *raft.AppendEntriesRequest) int {
+	isCurrent := request.PrevLogTerm == request.Term && request.PrevLogEntry >= request.LeaderCommitIndex
+	if p := s.followers.update(id, request.Term, nil).pace; isCurrent && time.Since(p.narrowAt) > narrowFor {
+		return maxRequestBytes
+	}
+	return s.nextLimit(id, request.Term)
 }
 
 // await reports whether a channel is closed within a timeout, and before the shim closes.
@@ -176,7 +196,7 @@ func (s *Shim) sendPart(id raft.ServerID, term uint64, size int, send func() err
 		p.isSending = false
 		switch {
 		case err != nil:
-			p.limit, p.unconfirmed = p.restartLimit(), nil
+			p.limit, p.unconfirmed, p.narrowAt = p.restartLimit(), nil, time.Now()
 		case isLeading: // Otherwise the response is too late; see nextTerm.
 			p.confirm(sent, s.heartbeatTimeout)
 		}
