@@ -69,6 +69,7 @@ func (t *Transport) DialRaft(ctx context.Context, to Member, address string) (ne
 			raftConn := &idleTimeoutConn{conn: c}
 			if peer.Progress && t.cfg.Self().Progress {
 				raftConn.reports = bufio.NewReader(c)
+				raftConn.reportsInstall = peer.InstallProgress
 			}
 			return raftConn, nil
 		}

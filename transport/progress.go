@@ -128,6 +128,8 @@ type idleTimeoutConn struct {
 	// These fields are used only with progress reports, when Read and Write are never concurrent.
 	reports *bufio.Reader // nil if the receiver sends no reports
 	awaited chan error    // result of the goroutine; nil if none was started
+
+	reportsInstall bool // the receiver sends reports while it installs a snapshot
 }
 
 // LastProgress returns when a slow request on this connection last made progress, or the zero time.
@@ -145,7 +147,7 @@ func (c *idleTimeoutConn) SetDeadline(t time.Time) error {
 	}
 	c.timeout.Store(int64(timeout))
 	if timeout > maxSilence {
-		return c.extendDeadline()
+		t = time.Now().Add(maxSilence)
 	}
 	return c.conn.SetDeadline(t)
 }
@@ -155,7 +157,11 @@ func (c *idleTimeoutConn) extendDeadline() error {
 	if timeout <= 0 {
 		return nil
 	}
-	return c.conn.SetDeadline(time.Now().Add(min(timeout, maxSilence)))
+	// A receiver that is silent while it installs a snapshot gets all the time that Raft allows.
+	if isSending := c.written.Load() > 0; isSending || c.reportsInstall {
+		timeout = min(timeout, maxSilence)
+	}
+	return c.conn.SetDeadline(time.Now().Add(timeout))
 }
 
 // Write writes p in chunks and extends the deadline after each chunk.
@@ -183,13 +189,12 @@ func (c *idleTimeoutConn) Write(p []byte) (written int, err error) {
 
 func (c *idleTimeoutConn) Read(p []byte) (int, error) {
 	isFirst := c.written.Swap(0) > 0
+	if isFirst && time.Duration(c.timeout.Load()) > maxSilence {
+		_ = c.extendDeadline() // If this fails, the Read fails too.
+	}
 	var err error
 	switch {
 	case c.reports == nil:
-		if timeout := time.Duration(c.timeout.Load()); isFirst && timeout > maxSilence {
-			// This receiver is silent while it installs a snapshot, so it gets all the time that Raft allows.
-			_ = c.conn.SetDeadline(time.Now().Add(timeout)) // If this fails, the Read fails too.
-		}
 		return c.conn.Read(p)
 	case c.awaited != nil:
 		err, c.awaited = <-c.awaited, nil

@@ -99,24 +99,28 @@ func TestTransport_Raft_SlowLink(t *testing.T) {
 // connection, and a long installation must not look like silence.
 func TestTransport_Raft_SilenceDuringSnapshot(t *testing.T) {
 	const timeout, size = 2 * time.Minute, 4 << 20
+	current := Hello{Progress: true, InstallProgress: true}
 	for _, tc := range []struct {
-		name       string
-		farReports bool
-		read       int64         // bytes that reach the receiver
-		install    time.Duration // time until the receiver responds
-		want       error
-		wantAfter  time.Duration // give or take a second
+		name      string
+		far       Hello
+		read      int64         // bytes that reach the receiver
+		install   time.Duration // time until the receiver responds
+		want      error
+		wantAfter time.Duration // give or take a second
 	}{
-		{"long installation", true, size, time.Minute, nil, time.Minute},
-		{"long installation in an earlier version", false, size, time.Minute, nil, time.Minute},
-		{"installation hangs", true, size, time.Hour, os.ErrDeadlineExceeded, size*installTimePerByte + maxSilence},
-		{"data stops", true, 0, time.Hour, os.ErrDeadlineExceeded, maxSilence},
-		{"data stops in an earlier version", false, size / 2, time.Hour, os.ErrDeadlineExceeded, maxSilence},
+		{"long installation", current, size, time.Minute, nil, time.Minute},
+		{"long installation in an earlier version", Hello{}, size, time.Minute, nil, time.Minute},
+		{"long installation in a version that reports only data", Hello{Progress: true}, size, time.Minute, nil, time.Minute},
+		{"installation hangs", current, size, time.Hour, os.ErrDeadlineExceeded, size*installTimePerByte + maxSilence},
+		{"data stops", current, 0, time.Hour, os.ErrDeadlineExceeded, maxSilence},
+		{"data stops in an earlier version", Hello{}, size / 2, time.Hour, os.ErrDeadlineExceeded, maxSilence},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := memory.New()
-				near, far := openWithReports(t, m, "n1", true), openWithReports(t, m, "n2", tc.farReports)
+				tc.far.ID = "n2"
+				near := openWithReports(t, m, "n1", true)
+				far := open(t, "n2", m.Host("n2:1"), "n2:1", func(cfg *Config) { cfg.Self = func() Hello { return tc.far } })
 				var receiver sync.WaitGroup
 				defer receiver.Wait()
 				receiver.Go(func() {
@@ -147,7 +151,7 @@ func TestTransport_Raft_SilenceDuringSnapshot(t *testing.T) {
 // openWithReports opens the transport of a node that does or does not know progress reports.
 func openWithReports(t *testing.T, m *memory.Network, id string, reports bool) *Transport {
 	return open(t, id, m.Host(id+":1"), id+":1", func(cfg *Config) {
-		cfg.Self = func() Hello { return Hello{ID: id, Progress: reports} }
+		cfg.Self = func() Hello { return Hello{ID: id, Progress: reports, InstallProgress: reports} }
 	})
 }
 
