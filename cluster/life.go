@@ -190,6 +190,9 @@ func (m *membership) noteClaim(from transport.Hello) {
 	case isOtherLife(me, from):
 		m.yielding <- struct{}{}
 		defer func() { <-m.yielding }()
+		// Behind a port mapping, the dialed IP address may be any. Stopping one node is cheap, so assume that.
+		dialedIP, _ := splitIP(to.Address)
+		isClaim = isClaim || dialedIP.IsValid()
 		if m.isUnprovenRestore.Load() || isClaim && m.yieldsTo(from) {
 			m.stopInConflict(m.describeOtherLife(from))
 		}

@@ -209,7 +209,7 @@ func (c contact) next(hello transport.Hello, asked time.Time, committed uint64) 
 		behind: expected - min(hello.LastIndex, expected),
 	}
 	// Under load, a peer whose disk is only somewhat slower than the others is always a little behind.
-	if next.behind == 0 || next.behind <= maxLag && next.workTime() < slowCommit {
+	if next.behind == 0 || next.behind <= maxLag && next.workTime() < slowVoter {
 		next.caughtUp = next.heard
 		if !c.caughtUp.IsZero() && !wasUnreachable {
 			next.caughtUp = c.caughtUp

@@ -29,6 +29,9 @@ const (
 	promotionCheck = 500 * time.Millisecond
 	// readyAfter is how long a nonvoter must have kept up with the committed log.
 	readyAfter = 3 * time.Second
+	// slowVoter is the time to store and apply entries from which a voter would make requests time out
+	// under load. Such a node is promoted only if it lacks no entries.
+	slowVoter = slowCommit * 3 / 4
 )
 
 // lead makes the automatic membership changes, such as promotions, until the leadership ends.
@@ -73,7 +76,7 @@ func (m *membership) isReady(s raft.Server, voters int) bool {
 		return false
 	}
 	hasKeptUp := !c.caughtUp.IsZero() && time.Since(c.caughtUp) >= readyAfter
-	return hasKeptUp || voters%2 == 0 && c.workTime() < responseTimeout
+	return hasKeptUp || voters%2 == 0 && c.workTime() < slowVoter
 }
 
 // awaitsVote reports whether this node is a nonvoter whose promotion is due, and would let the cluster

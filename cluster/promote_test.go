@@ -82,7 +82,7 @@ func writeOften(leader *cluster.Node) (stop func()) {
 
 // A node with a slow disk always lacks the latest entries of a busy cluster.
 func TestPromote_SlowNode_BecomesTheThirdVoter(t *testing.T) {
-	for _, flush := range []time.Duration{170 * time.Millisecond, 1500 * time.Millisecond} {
+	for _, flush := range []time.Duration{170 * time.Millisecond, 600 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			c := clustertest.New(t, 3, clustertest.Options{})
 			n1 := transfer(t, c, "n1")
@@ -121,7 +121,7 @@ func TestPromote_VerySlowNodes_StaySpares(t *testing.T) {
 		defer writeOften(n1)()
 		for _, id := range []string{"n4", "n5"} {
 			c.Add(id)
-			slowDisks(c, 2*time.Second, id)
+			slowDisks(c, 1200*time.Millisecond, id)
 			defer slowDisks(c, 0, id)
 			c.Start(id)
 		}

@@ -57,7 +57,7 @@ func (m *membership) checkResponder(address string, h transport.Hello) error {
 }
 
 // noteListedLife lets a --cluster list use other names than the members advertise. If two of its
-// addresses lead to nodes with the listed IDs that belong together, they are not strangers.
+// addresses lead to nodes with the listed IDs that belong together, they count as this cluster.
 func (m *membership) noteListedLife(responses []probeResponse) {
 	var listed []transport.Hello
 	for _, r := range responses {

@@ -210,6 +210,7 @@ func TestRestore_OldNodesReconnect_ExactlyOneLifeStops(t *testing.T) {
 			}
 			restored := servingStranger(t, c, "n3", "n3:8000", disk)
 			time.Sleep(5*time.Second + moment)
+			slowDisks(c, 2*moment, "n1", "n2") // Saving the conflict may take a while.
 			c.Heal()
 			var oldErr error
 			for range 100 {
@@ -221,11 +222,37 @@ func TestRestore_OldNodesReconnect_ExactlyOneLifeStops(t *testing.T) {
 					}
 				}
 			}
+			slowDisks(c, 0, "n1", "n2")
 			if (restored.Err() == nil) == (oldErr == nil) {
 				t.Errorf("the restored node stops with %v, and the old nodes with %v; want one of the two", restored.Err(), oldErr)
 			}
 		})
 	}
+}
+
+// The cluster knows n4 by an IP address that is mapped to the restored node.
+func TestRestore_BehindAPortMapping_YieldsToTheMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var mapping staleDNS
+		var c *clustertest.Cluster
+		c = clustertest.New(t, 3, clustertest.Options{Configure: func(cfg *cluster.Config) {
+			if cfg.ID == "n4" {
+				cfg.Address, cfg.Network = "10.0.0.4:8000", c.Net.Host("10.0.0.4:8000")
+			}
+			mapping.configure(cfg)
+		}})
+		n1 := transfer(t, c, "n1")
+		c.Add("n4")
+		c.Start("n4")
+		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
+		c.Close("n4")
+		restored := servingStranger(t, c, "n4", "192.168.0.4:9000", restoreAt(t, c, "n4", "192.168.0.4:9000"))
+		mapping.records.Store("10.0.0.4:8000", "192.168.0.4:9000")
+		if err := failure(t, restored); !asError(err, new(*cluster.ConflictError)) {
+			t.Errorf("the restored node stops with %v, want a conflict", err)
+		}
+		mustAllServe(t, n1)
+	})
 }
 
 func TestRestore_UnderAnotherName_KeepsOldNodesFromStarting(t *testing.T) {
