@@ -191,8 +191,9 @@ func (m *membership) noteClaim(from transport.Hello) {
 		m.yielding <- struct{}{}
 		defer func() { <-m.yielding }()
 		// Behind a port mapping, the dialed IP address may be any. Stopping one node is cheap, so assume that.
+		// A sender without a quorum does not stop itself in that case, so yieldsTo must not wait for it.
 		dialedIP, _ := splitIP(to.Address)
-		isClaim = isClaim || dialedIP.IsValid()
+		isClaim = isClaim || dialedIP.IsValid() && !from.NoQuorum
 		if m.isUnprovenRestore.Load() || isClaim && m.yieldsTo(from) {
 			m.stopInConflict(m.describeOtherLife(from))
 		}

@@ -19,8 +19,7 @@ import (
 //	1, 3 or 5    1                 no change; this spare replaces the next voter that is removed
 //
 // In the second row, the majority grows, so the nonvoters must have kept up with the log for a while.
-// In the first row, the majority keeps its size, so any voter that can commit within the response
-// timeout is better than none.
+// In the first row, the majority keeps its size, so a voter that is behind is better than none.
 //
 // The cluster never removes a silent voter by itself, because only an operator knows whether the
 // voter is lost permanently.

@@ -246,12 +246,22 @@ func TestRestore_BehindAPortMapping_YieldsToTheMajority(t *testing.T) {
 		c.Start("n4")
 		untilMembers(c, "n1 voter, n2 voter, n3 voter, n4 nonvoter")
 		c.Close("n4")
+		for _, id := range []string{"n1", "n2"} { // The probes of n3 have no quorum behind them.
+			c.Cut(id, "n3")
+			c.Cut("n3", id)
+		}
+		time.Sleep(5 * time.Second)
 		restored := servingStranger(t, c, "n4", "192.168.0.4:9000", restoreAt(t, c, "n4", "192.168.0.4:9000"))
+		c.Net.Cut("n1:8000", "192.168.0.4:9000") // Those probes arrive first.
+		c.Net.Cut("n2:8000", "192.168.0.4:9000")
 		mapping.records.Store("10.0.0.4:8000", "192.168.0.4:9000")
+		time.Sleep(time.Second)
+		c.Net.Heal("n1:8000", "192.168.0.4:9000")
 		if err := failure(t, restored); !asError(err, new(*cluster.ConflictError)) {
 			t.Errorf("the restored node stops with %v, want a conflict", err)
 		}
 		mustAllServe(t, n1)
+		c.Heal()
 	})
 }
 
