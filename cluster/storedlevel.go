@@ -112,19 +112,34 @@ func (s leveledSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c r
 	if err != nil {
 		return nil, err
 	}
-	return &leveledSink{SnapshotSink: sink, node: s.node}, nil
+	return &leveledSink{SnapshotSink: sink, head: headRecorder{node: s.node}}, nil
 }
 
 type leveledSink struct {
 	raft.SnapshotSink
-	node *Node
-	head []byte // the first snapshotHead bytes
+	head headRecorder
 }
 
 func (s *leveledSink) Write(p []byte) (int, error) {
-	s.head = append(s.head, p[:min(len(p), snapshotHead-len(s.head))]...)
-	if err := s.node.recordLevel(fsm.LevelOf(s.head)); err != nil {
+	return io.MultiWriter(&s.head, s.SnapshotSink).Write(p)
+}
+
+// ReadFrom preserves the ReadFrom method of the wrapped sink. The simulation uses that method to
+// recognize a snapshot from a leader.
+func (s *leveledSink) ReadFrom(in io.Reader) (int64, error) {
+	return io.Copy(s.SnapshotSink, io.TeeReader(in, &s.head))
+}
+
+// headRecorder records the level that the first snapshotHead bytes of a snapshot show.
+type headRecorder struct {
+	node  *Node
+	bytes []byte
+}
+
+func (h *headRecorder) Write(p []byte) (int, error) {
+	h.bytes = append(h.bytes, p[:min(len(p), snapshotHead-len(h.bytes))]...)
+	if err := h.node.recordLevel(fsm.LevelOf(h.bytes)); err != nil {
 		return 0, err
 	}
-	return s.SnapshotSink.Write(p)
+	return len(p), nil
 }
