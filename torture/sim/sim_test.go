@@ -46,9 +46,7 @@ func TestSim(t *testing.T) {
 		}
 	}
 	a := &all{t: t, begun: time.Now(), planned: *seeds}
-	// A slow machine finishes few seeds in time, so it continues until they are conclusive.
-	needsMore := func() bool { return time.Since(a.begun) < *lasting || a.missingEvidence() != "" && a.done < 10 }
-	for a.done < least || bounded && needsMore() {
+	for a.done < least || bounded && time.Since(a.begun) < *lasting {
 		s := first + uint64(a.done)
 		t.Run(fmt.Sprintf("seed=%d", s), func(t *testing.T) { a.simulate(t, configOf(t, s, time.Duration(*minutes)*time.Minute)) })
 		a.done++
@@ -129,21 +127,13 @@ func (a *all) add(e check.Evidence) {
 	}
 }
 
-// missingEvidence names an event that a single seed may lack, but that all seeds together must show.
-func (a *all) missingEvidence() string {
-	switch {
-	case a.done > 1 && *withThem && a.sum.Installed == 0:
-		return "no snapshot was installed from a leader"
-	case a.done > 1 && *slots && a.admits == 0:
-		return "no leader admitted a waiter to a slot"
-	}
-	return ""
-}
-
-// judge fails the test if the seeds together are inconclusive.
+// judge checks for evidence that a single seed may lack, but not all seeds together.
 func (a *all) judge() {
-	if missing := a.missingEvidence(); missing != "" {
-		a.t.Errorf("inconclusive: in %d simulations %s", a.done, missing)
+	if a.done > 1 && *withThem && a.sum.Installed == 0 {
+		a.t.Errorf("inconclusive: in %d simulations no snapshot was installed from a leader", a.done)
+	}
+	if a.done > 1 && *slots && a.admits == 0 {
+		a.t.Errorf("inconclusive: in %d simulations no leader admitted a waiter to a slot", a.done)
 	}
 	a.t.Logf("%d seeds: %d operations, %d terms, %d expiries, %d admits, %d snapshots, %d of them installed from a leader", a.done, a.sum.Operations, a.sum.Terms, a.sum.Expiries, a.admits, a.sum.Snapshots+a.sum.Installed, a.sum.Installed)
 }
