@@ -136,7 +136,7 @@ func TestSlots_Register_ExplainsWhyALiveHolderIsRefused(t *testing.T) {
 	t.Parallel()
 	s := alone(t)
 	first, second := acquireSlot(t, s), acquireSlot(t, s) // The first token is also the generation.
-	const advice = "must all send their generation and no lease; nothing was written\n"
+	const advice = "stale until all its slots have been free; nothing was written\n"
 	put := "register put r value --token "
 	expectLine(t, s.address, put+first+" --lease db~2", exitError, "", advice)
 	expectLine(t, s.address, put+second+" --lease db~2", exitDone, "", "")

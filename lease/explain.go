@@ -49,10 +49,10 @@ func (t *Table) liveAmong(name string, token uint64) *Lease {
 	return nil
 }
 
-// whyWrongName explains that a token, which is not live under the name of a lease, is live in one of
-// its slots. It returns "" if that is not so.
+// whyWrongName explains that a token, which is not live under the given name, is live under another
+// name of the same lease. It returns "" if that is not so.
 func (t *Table) whyWrongName(name string, token uint64) string {
-	if l := t.liveAmong(name, token); l != nil {
+	if l := t.liveAmong(baseOf(name), token); l != nil {
 		return fmt.Sprintf("token %d belongs to %s, which is still held, and not to %s", token, l.Name, name)
 	}
 	return ""
