@@ -35,7 +35,7 @@ func (s *Server) checkHost(r *http.Request) error {
 
 // addresses returns the addresses of this node and of all members.
 func (s *Server) addresses() []string {
-	list := []string{s.backend.Status().Address}
+	list := []string{s.address()}
 	for _, p := range s.knownMembers() {
 		list = append(list, p.Address)
 	}

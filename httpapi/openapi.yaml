@@ -27,6 +27,9 @@ info:
       `components/responses/NotRouted`, and so does a plaintext request to a node that requires TLS.
     * A request may name its intended cluster by sending the `cluster_id` in the header `X-Leasehold-Cluster`. A node of
       another cluster then responds with `components/responses/OtherCluster`, and the request has no effect.
+    * A client that does not know that ID yet may send its configured servers in the header `X-Leasehold-Servers`, as
+      `host:port,host:port`. If every majority of the leader's voters includes more than half of them, the leader serves the
+      request and adds `X-Leasehold-Listed: true`. Otherwise it responds with `OtherCluster`. Other nodes ignore the header.
     * A node that was started with `--keys` requires an API key. The `security` field of an endpoint names the role that
       the key needs. `read` allows reads, `write` also allows writes to the key's names, and `admin` allows everything.
       `[]` marks a public endpoint. A request without a known key gets `components/responses/Unauthenticated`. A request
@@ -472,6 +475,7 @@ paths:
         '400': {$ref: '#/components/responses/Invalid'}
         '410': {$ref: '#/components/responses/Compacted'}
         '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Overloaded'}
   /v1/status:
     get:
       operationId: status
@@ -615,6 +619,7 @@ paths:
                      "holder":"alice","request_id":"r-YPCIASLVBP4MMCUM4T2SEXT2V3","ttl_ms":60000}]}
         '400': {$ref: '#/components/responses/Invalid'}
         '500': {$ref: '#/components/responses/Internal'}
+        '503': {$ref: '#/components/responses/Overloaded'}
   /v1/trace:
     get:
       operationId: trace
@@ -650,6 +655,7 @@ paths:
                      "term":1,"role":"follower","commit_index":0,"last_index":1}]}
         '400': {$ref: '#/components/responses/Invalid'}
         '404': {$ref: '#/components/responses/NotFound'}
+        '503': {$ref: '#/components/responses/Overloaded'}
   /v1/snapshot:
     get:
       operationId: snapshot
@@ -1392,7 +1398,7 @@ components:
           schema:
             $ref: '#/components/schemas/Problem'
             required: [retry_after_ms]
-            properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum, transferring]}}
+            properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum, transferring, overloaded]}}
     ReadUnavailable:
       description: >-
         The node cannot serve the read now. Retry on any node after `retry_after_ms`, or use `consistency=stale`.
@@ -1402,7 +1408,16 @@ components:
           schema:
             $ref: '#/components/schemas/Problem'
             required: [retry_after_ms]
-            properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum]}}
+            properties: {status: {const: 503}, code: {enum: [no_leader, no_quorum, overloaded]}}
+    Overloaded:
+      description: The node receives more work than it can do. Retry after `retry_after_ms`.
+      headers: *commonHeadersAndRetry
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+            required: [retry_after_ms]
+            properties: {status: {const: 503}, code: {enum: [overloaded]}}
     NotRunning:
       description: The node has not joined a cluster yet, or is shutting down.
       headers: *commonHeadersAndRetry
@@ -2313,5 +2328,6 @@ components:
         - {const: no_leader, description: 'An election is in progress, or a redirect led to a node that is not the leader. Retry the request.'}
         - {const: no_quorum, description: This node cannot reach a quorum. Retry on another node.}
         - {const: transferring, description: Leadership is being transferred. Retry the request.}
+        - {const: overloaded, description: The node receives more work than it can do. Retry on the same node after retry_after_ms.}
         - {const: not_ready, description: The node is not ready. Send clients to another node.}
         - {const: outcome_unknown, description: The request may or may not be applied. Retry with the same request_id.}

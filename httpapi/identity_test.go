@@ -1,0 +1,77 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"leasehold/cluster"
+)
+
+// membersLedBy returns the voters n1, n2 and so on, which have the addresses h1:1, h2:1 and so on.
+func membersLedBy(leader string, voters int) cluster.Members {
+	m := cluster.Members{ClusterID: "c1", Leader: cluster.Peer{ID: leader}, Voters: voters, Majority: voters/2 + 1}
+	add := func(id, address, suffrage string) {
+		member := cluster.Member{Peer: cluster.Peer{ID: id, Address: address}, Suffrage: suffrage}
+		m.Members = append(m.Members, cluster.MemberStatus{Member: member})
+	}
+	for i := 1; i <= voters; i++ {
+		add(fmt.Sprint("n", i), fmt.Sprintf("h%d:1", i), "voter")
+	}
+	add("new", "new:1", "nonvoter")
+	return m
+}
+
+func TestServersHeader_LeaderConfirmsOnlyAListThatItsMajorityDecides(t *testing.T) {
+	for _, tc := range []struct {
+		name, leader string
+		voters       int
+		list         string
+		status       int
+		listed       string
+	}{
+		{"all three", "n1", 3, "h1:1,h2:1, h3:1", 200, "true"},
+		{"all five", "n1", 5, "h5:1,h4:1,h3:1,h2:1,h1:1", 200, "true"},
+		{"a node that was set up again", "n1", 1, "h1:1,h2:1,h3:1", 421, ""},
+		{"three of five, of which two may have left", "n1", 5, "h1:1,h2:1,h3:1", 421, ""},
+		{"a tie", "n1", 3, "h1:1,h2:1,h3:1,other:1", 421, ""},
+		{"a repeated address", "n1", 1, "h1:1,h1:1,other:1", 421, ""},
+		{"a non-voter", "n1", 3, "h1:1,h2:1,new:1", 421, ""},
+		{"a follower", "n2", 3, "h1:1,h2:1,h3:1", 200, ""},
+		{"no list", "n1", 3, "", 200, ""},
+	} {
+		b := newFake()
+		b.members = membersLedBy(tc.leader, tc.voters)
+		w := askPage(newServer(t, b), http.MethodGet, "/livez", "", serversHeader, tc.list)
+		if listed := w.Header().Get(listedHeader); w.Code != tc.status || listed != tc.listed {
+			t.Errorf("%s: got status %d and confirmation %q, want %d and %q", tc.name, w.Code, listed, tc.status, tc.listed)
+		}
+	}
+}
+
+func TestProblem_ClosesTheConnectionOnlyBehindALoadBalancer(t *testing.T) {
+	redirect := &cluster.NotLeader{Leader: cluster.Peer{ID: "n2", Address: "h2:1"}}
+	election := &cluster.Unavailable{Reason: cluster.NoLeader}
+	overloaded := &cluster.Unavailable{Reason: "overloaded"}
+	own := newFake().Status().Address
+	for _, tc := range []struct {
+		host string
+		err  error
+		want string
+	}{
+		{"balancer:80", redirect, "close"},
+		{"balancer:80", election, "close"},
+		{"balancer:80", overloaded, ""},
+		{own, redirect, ""},
+		{own, election, ""},
+	} {
+		b := newFake()
+		b.err = tc.err
+		r := httptest.NewRequest(http.MethodGet, "/v1/leases/a", nil)
+		r.Host = tc.host
+		if got := recorded(newServer(t, b), r).Header().Get("Connection"); got != tc.want {
+			t.Errorf("%#v at %s: the Connection header is %q, want %q", tc.err, tc.host, got, tc.want)
+		}
+	}
+}

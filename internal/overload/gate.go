@@ -1,0 +1,48 @@
+// Package overload keeps a node responsive for its holders when it receives more work than it can do.
+//
+// A queue absorbs a burst, but it cannot absorb a lasting overload. It only delays all work, until
+// renewals arrive too late and clients retry requests that are still queued. So a [Gate] refuses new
+// work while the queue in front of a resource is slow. Renewals, releases, expiries and the messages
+// between nodes pass no gate, so they always find a short queue.
+//
+//	resource    queue           new work                              gate in
+//	log         the proposer's  acquires, register writes, lookups    cluster/overload.go
+//	processor   [Turns]         lists, logs, backups, watchers        httpapi/overload.go
+//	processor   [Turns]         TLS handshakes of clients             transport/tls.go
+package overload
+
+import (
+	"sync"
+	"time"
+)
+
+// Code is the error code of a request that a gate has refused.
+const Code = "overloaded"
+
+// calmAfter is how long a gate must have refused nothing before it tolerates a burst again.
+const calmAfter = time.Second
+
+// Gate decides whether new work may join a queue. It tolerates a long wait at first, because the
+// cause may be a short burst. Once it has had to refuse work, it tolerates only a tenth of that wait:
+// under a lasting overload, a longer queue would serve no more requests.
+type Gate struct {
+	// BurstWait is the longest wait that the gate ever tolerates.
+	BurstWait time.Duration
+
+	mu        sync.Mutex // guards refusedAt
+	refusedAt time.Time
+}
+
+// Admits reports whether to accept work that is expected to wait for the given time.
+func (g *Gate) Admits(wait time.Duration) bool {
+	if wait <= g.BurstWait/10 {
+		return true
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if wait <= g.BurstWait && time.Since(g.refusedAt) >= calmAfter {
+		return true
+	}
+	g.refusedAt = time.Now()
+	return false
+}
