@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -88,7 +89,7 @@ func (pr *proposer) commandForLog(p *proposal) lease.Command {
 //     This includes a renewal whose client has stopped waiting: the next batch does not start until
 //     that renewal's batch has been applied or the leadership has ended.
 //   - An earlier renewal in the same batch is not in the table yet. The conditional renewal is
-//     withheld from the log, and gets its error once the earlier renewal has ended. Splitting the
+//     kept out of the log, and gets its error once the earlier renewal has ended. Splitting the
 //     batch instead would cost all other clients one more commit for each such pair.
 //   - A deposed leader may have an outdated table. If it accepts a renewal, the entry is never
 //     committed. If it refuses a renewal, it has seen a committed renewal after UnrenewedSince, so
@@ -102,9 +103,12 @@ func (e *RenewedError) Error() string {
 	return fmt.Sprintf("the grant was renewed at index %d, after %d", e.At, e.Since)
 }
 
-func isConditional(p *proposal) bool {
-	c, ok := p.command.(lease.Renew)
-	return ok && c.UnrenewedSince != nil
+// errRenewalConflict ends the proposal of a conditional renewal whose condition fails.
+var errRenewalConflict = errors.New("another renewal precedes this conditional renewal")
+
+func isConditional(c lease.Command) bool {
+	renew, ok := c.(lease.Renew)
+	return ok && renew.UnrenewedSince != nil
 }
 
 type grantKey struct {
@@ -148,9 +152,9 @@ func checkUnrenewed(t *lease.Table, c lease.Renew) error {
 	return nil
 }
 
-// withheldError returns the error for a conditional renewal that was withheld. All earlier
-// proposals of the batch must have ended.
-func (pr *proposer) withheldError(p *proposal) (err error) {
+// explainConflict returns the client's error for a proposal that has ended with errRenewalConflict.
+// Proposals end in order, so the table now includes the earlier renewals of the same batch.
+func (pr *proposer) explainConflict(p *proposal) (err error) {
 	c := p.command.(lease.Renew)
 	pr.node.machine.View(func(t *lease.Table) { err = checkUnrenewed(t, c) })
 	if err == nil {

@@ -31,17 +31,6 @@ func isOverLimit(err error) bool {
 	return ok
 }
 
-// checkLimits withholds p if it would exceed a limit, and otherwise adds it to the forecast.
-func (pr *proposer) checkLimits(forecast *lease.Forecast, p *proposal) {
-	if pr.checkTerm(p.term) != nil {
-		return // The command will not be appended anyway.
-	}
-	p.overLimit = pr.node.cfg.checkGrowth(forecast, p.command)
-	if p.withheld = p.overLimit != nil; !p.withheld {
-		forecast.Add(p.command)
-	}
-}
-
 // fitsInWorstCase reports whether the batch fits within the limits even if every command adds as
 // much as a command can. Then no forecast is needed.
 func (c *Config) fitsInWorstCase(used lease.Usage, batch []*proposal) bool {

@@ -184,6 +184,9 @@ func (l *leadership) confirm(ctx context.Context) error {
 // all earlier proposals have ended, which may take as long as a write. So if the read does not show
 // an earlier request, that request can no longer take effect.
 func (l *leadership) confirmAll(ctx context.Context) error {
+	if err := l.node.proposer.admit(); err != nil {
+		return err
+	}
 	barrier := l.node.proposer.propose(&proposal{term: l.term})
 	select {
 	case <-barrier.done:

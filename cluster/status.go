@@ -302,6 +302,7 @@ type Gauges struct {
 	Clients, Nodes                    int    // open connections from clients and from other nodes
 	DivergedPeers                     int    // members whose state differed from this node's at the latest comparison
 	StateBytes, MaxStateBytes         int64  // size of the state, and this node's quota (0 if it has none)
+	RefusedHandshakes                 uint64 // TLS handshakes that were refused because of overload, since the start
 }
 
 // Gauges returns the current measurements.
@@ -312,6 +313,7 @@ func (n *Node) Gauges() Gauges {
 		g.Applied, g.StateBytes = t.Applied().Index, t.Usage().Bytes
 	})
 	g.Clients, g.Nodes = n.transport.Connections()
+	g.RefusedHandshakes = n.transport.RefusedHandshakes()
 	if !n.started() {
 		return g
 	}

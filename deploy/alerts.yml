@@ -32,6 +32,10 @@ groups:
       - alert: LeaseholdStarved
         expr: rate(leasehold_clock_stalled_seconds_total[5m]) > 0.01
         annotations: {summary: "{{ $labels.instance }} gets no CPU for {{ $value | humanizePercentage }} of the time, which delays the expiry of leases"}
+      - alert: LeaseholdOverloaded
+        expr: rate(leasehold_overload_refusals_total[1m]) > 0
+        for: 2m
+        annotations: {summary: "{{ $labels.instance }} is overloaded, and refuses {{ $value | humanize }} {{ $labels.work }}s per second"}
       - alert: LeaseholdFileDescriptors
         expr: process_open_fds{job="leasehold"} / process_max_fds{job="leasehold"} > 0.8
         for: 1m

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leasehold/cluster"
+	"leasehold/internal/overload"
 )
 
 // Meter records the metrics of a server. *metrics.Metrics implements it.
@@ -32,6 +33,8 @@ func (noMeter) Text(cluster.Gauges, int) (string, error) {
 }
 
 func (s *Server) metrics(*call) (response, error) {
+	endTurn := s.turns.Take(overload.LongTurn) // The metrics are expensive, but must never be refused.
+	defer endTurn()
 	text, err := s.meter.Text(s.backend.Gauges(), s.streams.count())
 	return response{text: text, contentType: "text/plain; version=0.0.4; charset=utf-8"}, err
 }

@@ -118,7 +118,7 @@ func everyCall() map[string]string {
 // server is real, not what is behind it.
 func TestOpenAPI_EveryAnswer(t *testing.T) {
 	answers := playControl(t)
-	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playSlots, playFaults, playTrace, playManual, playTrouble, playCutOffRemoval, playStepDown, playBugs} {
+	for _, play := range []func(*testing.T) []answered{playInPeace, playMembers, playBadRequests, playLimits, playSlots, playFaults, playTrace, playManual, playTrouble, playCutOffRemoval, playStepDown, playOverload, playBugs} {
 		synctest.Test(t, func(t *testing.T) { answers = append(answers, play(t)...) })
 	}
 	for _, fault := range described(t).answerFaults(answers) {

@@ -57,6 +57,8 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 		}
 	case resp.body == nil:
 		s.write(w, http.StatusOK, cmp.Or(resp.contentType, "text/plain; charset=utf-8"), []byte(resp.text), resp.at)
+	case c.bulk:
+		s.write(w, http.StatusOK, "application/json", s.encodeInOneTurn(resp.body), resp.at)
 	default:
 		s.writeJSON(w, http.StatusOK, "application/json", resp.body, resp.at)
 	}
@@ -78,7 +80,7 @@ func (s *Server) writeEncoded(w http.ResponseWriter, r *http.Request, resp respo
 		conn.retained = resp.retained
 		defer func() { conn.retained = 0 }()
 	}
-	return resp.encode(w)
+	return s.encodeInTurns(w, resp.encode)
 }
 
 func (s *Server) writeJSON(w http.ResponseWriter, status int, contentType string, body any, at position) {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"leasehold/internal/overload"
 )
 
 // These constants define when the reader of a stream is too slow. Only a blocked write counts: a
@@ -39,6 +41,7 @@ type stream struct {
 	conn    *clientConn // nil unless the request came through Serve
 	client  string      // the client's address
 	started time.Time
+	turns   *overload.Turns
 
 	// writeBegan is when the current write began, in nanoseconds since started. It is 0 between
 	// writes.
@@ -52,6 +55,9 @@ type stream struct {
 // send writes and flushes data. It blocks until the connection accepts the data or the write
 // deadline passes.
 func (st *stream) send(data []byte) error {
+	// One event can wake thousands of streams, whose main cost is the write.
+	endTurn := st.turns.Take(overload.ShortTurn)
+	defer endTurn()
 	if st.stopping.Err() != nil {
 		return errStopping // begin no new write: stopGrace is only for the writes in progress
 	}
@@ -113,7 +119,7 @@ func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, resp respon
 	defer context.AfterFunc(s.stopping, cancel)()
 	st := &stream{
 		ctx: ctx, stopping: s.stopping, w: w, control: http.NewResponseController(w), conn: conn,
-		client: r.RemoteAddr, started: time.Now(),
+		client: r.RemoteAddr, started: time.Now(), turns: s.turns,
 	}
 	st.sent.Store(resp.at.index)
 	s.streams.add(st, s.watchStreams)

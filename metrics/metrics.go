@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"bytes"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -9,6 +10,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"leasehold/cluster"
+	"leasehold/internal/overload"
 	"leasehold/lease"
 )
 
@@ -24,6 +26,8 @@ type Metrics struct {
 	grants, leaders, stalled prometheus.Counter
 	ended                    *prometheus.CounterVec
 	gauges
+
+	refusedRequests, refusedHandshakes atomic.Uint64
 }
 
 var _ cluster.Meter = (*Metrics)(nil)
@@ -60,11 +64,20 @@ func New() *Metrics {
 		m.ended.WithLabelValues(string(how))
 	}
 	r.MustRegister(
+		overloadCounter("request", &m.refusedRequests),
+		overloadCounter("handshake", &m.refusedHandshakes),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		collectors.NewGoCollector(collectors.WithGoCollectorMemStatsMetricsDisabled()),
 	)
 	followRaft(r)
 	return m
+}
+
+func overloadCounter(work string, refused *atomic.Uint64) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Namespace: "leasehold", Name: "overload_refusals_total", Help: "Number of refusals because this node was overloaded, by the refused work: request or handshake (TLS).",
+		ConstLabels: prometheus.Labels{"work": work},
+	}, func() float64 { return float64(refused.Load()) })
 }
 
 func register[C prometheus.Collector](r *prometheus.Registry, c C) C {
@@ -111,7 +124,12 @@ func (m *Metrics) Led(r lease.Result) {
 }
 
 // Answered counts one HTTP API response.
-func (m *Metrics) Answered(call, code string) { m.requests.WithLabelValues(call, code).Inc() }
+func (m *Metrics) Answered(call, code string) {
+	m.requests.WithLabelValues(call, code).Inc()
+	if code == overload.Code {
+		m.refusedRequests.Add(1)
+	}
+}
 
 // Took records the latency of one HTTP API request.
 func (m *Metrics) Took(call string, d time.Duration) {
@@ -124,6 +142,7 @@ func (m *Metrics) Waited(d time.Duration) { m.waits.Observe(d.Seconds()) }
 // Text updates the gauges and returns all metrics in version 0.0.4 of the Prometheus text format.
 func (m *Metrics) Text(g cluster.Gauges, streams int) (string, error) {
 	m.set(g, streams)
+	m.refusedHandshakes.Store(g.RefusedHandshakes)
 	families, err := m.registry.Gather()
 	if err != nil {
 		return "", err

@@ -175,3 +175,19 @@ func TestMetrics_Deploy(t *testing.T) {
 		}
 	}
 }
+
+func TestMetrics_CountsRefusalsBecauseOfOverload(t *testing.T) {
+	m := metrics.New()
+	m.Answered("acquire", "overloaded")
+	m.Answered("leases", "overloaded")
+	m.Answered("acquire", "no_leader")
+	text, err := m.Text(cluster.Gauges{RefusedHandshakes: 7}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`{work="request"} 2`, `{work="handshake"} 7`} {
+		if want = "leasehold_overload_refusals_total" + want + "\n"; !strings.Contains(text, want) {
+			t.Errorf("the metrics lack the line %q", want)
+		}
+	}
+}

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"leasehold/certs"
+	"leasehold/internal/overload"
 )
 
 // tlsHandshake is the first byte of every TLS connection.
@@ -21,7 +23,9 @@ var errPlainNode = errors.New("this cluster requires TLS between nodes; start th
 // acceptTLS performs the server side of the TLS handshake. The negotiated ALPN protocol shows
 // whether the peer is a node, which must present a certificate, or a client.
 func (c *conn) acceptTLS(ctx context.Context, own *certs.Node) (isNode bool, err error) {
-	c.secure = tls.Server(socket{c}, own.Server())
+	handshake := &handshakeSocket{socket: socket{c}, config: own.Server()}
+	defer handshake.endTurn()
+	c.secure = tls.Server(handshake, &tls.Config{GetConfigForClient: handshake.admit})
 	if err := c.secure.HandshakeContext(ctx); err != nil {
 		return false, fmt.Errorf("TLS handshake failed: %w", err)
 	}
@@ -32,6 +36,43 @@ func (c *conn) acceptTLS(ctx context.Context, own *certs.Node) (isNode bool, err
 	}
 	return isNode, nil
 }
+
+var errOverloaded = errors.New("this node is overloaded with TLS handshakes")
+
+// handshakeSocket makes the handshakes of clients take turns, because thousands of clients may
+// connect together. The expensive part lies between the client's hello and the first write.
+type handshakeSocket struct {
+	socket
+	config *tls.Config
+	turn   func() // ends the turn; nil unless the handshake has a turn
+}
+
+// admit is called with the client's hello. A node neither waits nor is refused.
+func (s *handshakeSocket) admit(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if t := s.transport; !slices.Contains(hello.SupportedProtos, certs.Protocol) {
+		if !t.handshakes.Admits() {
+			t.refusedHandshakes.Add(1)
+			return nil, errOverloaded
+		}
+		s.turn = t.handshakes.Take(overload.LongTurn)
+	}
+	return s.config.GetConfigForClient(hello)
+}
+
+func (s *handshakeSocket) Write(p []byte) (int, error) {
+	s.endTurn()
+	return s.socket.Write(p)
+}
+
+func (s *handshakeSocket) endTurn() {
+	if s.turn != nil {
+		s.turn()
+		s.turn = nil
+	}
+}
+
+// RefusedHandshakes returns how many TLS handshakes of clients were refused because of overload.
+func (t *Transport) RefusedHandshakes() uint64 { return t.refusedHandshakes.Load() }
 
 // dialTLS adds the client side of TLS to the connection, unless own is nil. The handshake happens
 // on the first write.

@@ -8,7 +8,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -18,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"leasehold/certs"
+	"leasehold/internal/overload"
 	"leasehold/transport/memory"
 )
 
@@ -163,4 +166,38 @@ func TestTransport_TLS_Socket(t *testing.T) {
 	if err := socket.SetWriteBuffer(64 << 10); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestTransport_TLS_OverloadRefusesClientsButNotNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		folder, m := t.TempDir(), memory.New()
+		n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, folder, "n1"))
+		n2 := open(t, "n2", m.Host("n2:1"), "n2:1", certified(t, folder, "n2"))
+		serveHTTP(t, n1)
+		client := overTLS{m.Host("client"), trusting(t, folder, "n1")}
+		handshake := func() error {
+			c, err := client.Dial(soon(t), "n1:1")
+			if c != nil {
+				c.Close()
+			}
+			return err
+		}
+		var others sync.WaitGroup
+		for range 100 * runtime.GOMAXPROCS(0) {
+			others.Go(func() { n1.handshakes.Take(overload.LongTurn) })
+		}
+		time.Sleep(time.Second)
+
+		if err := handshake(); err == nil || n1.RefusedHandshakes() != 1 {
+			t.Errorf("a client's handshake returned %v, and %d were refused; want an error and 1", err, n1.RefusedHandshakes())
+		}
+		began := time.Now()
+		if _, err := n2.Probe(soon(t), "n1:1"); err != nil || time.Since(began) > 0 {
+			t.Errorf("a node's probe took %v and returned %v", time.Since(began), err)
+		}
+		others.Wait()
+		if err := handshake(); err != nil {
+			t.Errorf("a client's handshake failed after the overload: %v", err)
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"leasehold/certs"
 	"leasehold/faults/lab"
 	"leasehold/internal/oserr"
+	"leasehold/internal/overload"
 	"leasehold/transport/faulty"
 )
 
@@ -63,6 +65,9 @@ type Transport struct {
 
 	disconnects chan struct{} // buffered 1; see Disconnects
 
+	handshakes        *overload.Turns // see handshakeSocket
+	refusedHandshakes atomic.Uint64
+
 	// ctx is canceled when Close begins, which interrupts dials and retry delays.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -92,8 +97,8 @@ func Open(cfg Config) (*Transport, error) {
 	}
 	t := &Transport{
 		cfg: cfg, listener: listener, addr: advertised(cfg, listener),
-		warnings: warnings{logger: cfg.Logger},
-		conns:    make(map[*conn]struct{}), unidentified: list.New(),
+		warnings: warnings{logger: cfg.Logger}, handshakes: overload.NewTurns(),
+		conns: make(map[*conn]struct{}), unidentified: list.New(),
 		inbound: make(map[string]int), disconnects: make(chan struct{}, 1),
 		links: faulty.New(cfg.Lab, func() map[string]string { return cfg.Self().Listed }),
 	}

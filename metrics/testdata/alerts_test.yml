@@ -19,6 +19,7 @@ tests:
       - {series: 'leasehold_fsync_seconds_bucket{instance="n1",le="0.1"}', values: 0+100x80}
       - {series: 'leasehold_fsync_seconds_bucket{instance="n1",le="+Inf"}', values: 0+100x80}
       - {series: 'leasehold_clock_stalled_seconds_total{instance="n1"}', values: 0x80}
+      - {series: 'leasehold_overload_refusals_total{instance="n1",work="request"}', values: 5x80}
       - {series: 'process_open_fds{job="leasehold",instance="n1"}', values: 700x80}
       - {series: 'process_max_fds{job="leasehold",instance="n1"}', values: 1000x80}
       - {series: 'leasehold_certificate_expires_timestamp_seconds{instance="n1"}', values: 1296000x80}
@@ -40,6 +41,7 @@ tests:
       - {series: 'leasehold_fsync_seconds_bucket{instance="n1",le="0.3"}', values: 0+100x80}
       - {series: 'leasehold_fsync_seconds_bucket{instance="n1",le="+Inf"}', values: 0+100x80}
       - {series: 'leasehold_clock_stalled_seconds_total{instance="n1"}', values: 0+1x80}
+      - {series: 'leasehold_overload_refusals_total{instance="n1",work="request"}', values: 0+1x80}
       - {series: 'process_open_fds{job="leasehold",instance="n1"}', values: 801x80}
       - {series: 'process_max_fds{job="leasehold",instance="n1"}', values: 1000x80}
       - {series: 'leasehold_certificate_expires_timestamp_seconds{instance="n1"}', values: 1123200x80}
@@ -61,6 +63,7 @@ tests:
           - {labels: '{alertname="LeaseholdSlowDisk"}', value: 1}
           - {labels: '{alertname="LeaseholdBehind"}', value: 1}
           - {labels: '{alertname="LeaseholdStarved"}', value: 1}
+          - {labels: '{alertname="LeaseholdOverloaded"}', value: 1}
           - {labels: '{alertname="LeaseholdFileDescriptors"}', value: 1}
           - {labels: '{alertname="LeaseholdQuotaNearlyUsed"}', value: 1}
           - {labels: '{alertname="LeaseholdCertificateEnds"}', value: 1}

@@ -1,0 +1,188 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/lease"
+)
+
+// With this flush time on the leader and on the followers, a cluster commits 2,560 entries per second.
+const slowFlush = 100 * time.Millisecond
+
+func isOverloaded(err error) bool {
+	e, ok := errors.AsType[*cluster.Unavailable](err)
+	return ok && e.Reason == "overloaded"
+}
+
+// requestFlood sends 5,000 requests per second, and counts their results.
+type requestFlood struct{ served, refused, failed atomic.Int64 }
+
+// run floods for the given time, and calls beside every 100 ms. It returns when every call has.
+func (f *requestFlood) run(d time.Duration, request func(i int) error, beside func()) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for i := range int(d / (200 * time.Microsecond)) {
+		if i%500 == 0 {
+			calls.Go(beside)
+		}
+		if i%50 == 0 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		calls.Go(func() {
+			switch began, err := time.Now(), request(i); {
+			case err == nil:
+				f.served.Add(1)
+			case isOverloaded(err) && time.Since(began) == 0:
+				f.refused.Add(1)
+			default:
+				f.failed.Add(1)
+			}
+		})
+	}
+}
+
+func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
+	for kind, request := range map[string]func(context.Context, *cluster.Node, int) error{
+		"acquires": func(ctx context.Context, n *cluster.Node, i int) error {
+			_, err := n.Acquire(ctx, acquire(fmt.Sprint("flood", i), "h", "r", time.Hour))
+			return err
+		},
+		"batches": func(ctx context.Context, n *cluster.Node, i int) error {
+			answers, err := n.Batch(ctx, []lease.Command{acquire(fmt.Sprint("flood", i), "h", "r", time.Hour)})
+			if err != nil {
+				return err
+			}
+			return answers[0].Err
+		},
+		"register writes": func(ctx context.Context, n *cluster.Node, _ int) error {
+			_, err := n.Write(ctx, lease.Write{Register: "flood", Value: "v"})
+			return err
+		},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := clustertest.New(t, 3, clustertest.Options{})
+				leader, ctx := c.Leader(), t.Context()
+				term := leader.Status().Term
+				live, err := leader.Acquire(ctx, acquire("live", "h", "r", 2*time.Second))
+				if err != nil {
+					t.Fatal(err)
+				}
+				for i := range 50 {
+					if _, err := leader.Acquire(ctx, acquire(fmt.Sprint("dead", i), "h", "r", 2*time.Second)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				slowDisks(c, slowFlush, c.Running()...)
+
+				var f requestFlood
+				f.run(3*time.Second, func(i int) error { return request(ctx, leader, i) }, func() {
+					began := time.Now()
+					_, err := leader.Renew(ctx, lease.Renew{Name: "live", Holder: "h", Token: live.Result.Entry.Index})
+					if took := time.Since(began); err != nil || took > time.Second {
+						t.Errorf("a renewal took %v and returned %v", took, err)
+					}
+				})
+
+				if f.refused.Load() == 0 || f.failed.Load() > 0 || f.served.Load() < 7000 {
+					t.Errorf("%d requests were served, %d were refused immediately and %d failed; want at least 7,000, some and none",
+						f.served.Load(), f.refused.Load(), f.failed.Load())
+				}
+				page, _, err := leader.Leases(ctx, cluster.LeaseQuery{Prefix: "dead", Limit: 100}, cluster.Stale)
+				if err != nil || len(page.Leases) > 0 {
+					t.Errorf("%d overdue grants have not expired (error of the list: %v)", len(page.Leases), err)
+				}
+				if now := leader.Status().Term; now != term {
+					t.Errorf("the term has changed from %d to %d", term, now)
+				}
+			})
+		})
+	}
+}
+
+func TestOverload_AShortBurstIsServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader := c.Leader()
+		slowDisks(c, 10*time.Millisecond, c.Running()...)
+		var requests sync.WaitGroup
+		var failed atomic.Int64
+		for i := range 8000 {
+			if i%2000 == 0 {
+				time.Sleep(15 * time.Millisecond)
+			}
+			requests.Go(func() {
+				if _, err := leader.Acquire(t.Context(), acquire(fmt.Sprint("job", i), "h", "r", time.Hour)); err != nil {
+					failed.Add(1)
+				}
+			})
+		}
+		requests.Wait()
+		if failed.Load() > 0 {
+			t.Errorf("%d of 8,000 acquires failed", failed.Load())
+		}
+	})
+}
+
+func TestOverload_RefusesOnlyNewWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clustertest.New(t, 3, clustertest.Options{})
+		leader, ctx := c.Leader(), t.Context()
+		held, err := leader.Acquire(ctx, acquire("job", "holder", "r", time.Hour))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var requests sync.WaitGroup
+		defer requests.Wait()
+		waiter := acquire("job", "waiter", "w", time.Hour)
+		waiter.Wait = time.Minute
+		wait := func() {
+			if _, err := leader.Acquire(ctx, waiter); err != nil {
+				t.Errorf("the waiter's acquire failed: %v", err)
+			}
+		}
+		requests.Go(wait)
+		slowDisks(c, slowFlush, c.Running()...)
+		time.Sleep(time.Second)
+		for i, refused := 0, new(atomic.Bool); !refused.Load(); i++ {
+			if i == cluster.MaxQueue {
+				t.Fatal("no acquire was refused")
+			}
+			requests.Go(func() {
+				if _, err := leader.Acquire(ctx, acquire(fmt.Sprint("flood", i), "h", "r", time.Hour)); isOverloaded(err) {
+					refused.Store(true)
+				}
+			})
+			synctest.Wait()
+		}
+
+		// A lookup would have to wait behind the queue to be final, so it is refused.
+		if _, _, err := leader.Requests(ctx, cluster.RequestQuery{ID: "r"}, cluster.Linearizable); !isOverloaded(err) {
+			t.Errorf("a lookup returned %v, want a refusal", err)
+		}
+		requests.Go(wait) // The waiter retries on a second connection.
+		synctest.Wait()
+		token := held.Result.Entry.Index
+		answers, err := leader.Batch(ctx, []lease.Command{
+			lease.Renew{Name: "job", Holder: "holder", Token: token},
+			acquire("other", "h", "r", time.Hour),
+			lease.Release{Name: "job", Holder: "holder", Token: token},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if answers[0].Err != nil || !isOverloaded(answers[1].Err) || answers[2].Err != nil {
+			t.Errorf("a renewal, an acquire and a release returned %v, %v and %v; want only the acquire refused",
+				answers[0].Err, answers[1].Err, answers[2].Err)
+		}
+	})
+}

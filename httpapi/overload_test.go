@@ -1,0 +1,84 @@
+package httpapi
+
+import (
+	"net/http"
+	"runtime"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leasehold/cluster"
+	"leasehold/cluster/clustertest"
+	"leasehold/internal/overload"
+)
+
+// occupyTurns makes the line for the processor long and slow. The line lasts for a few seconds, and
+// the returned function waits for its end.
+func occupyTurns(s *Server) (wait func()) {
+	var work sync.WaitGroup
+	for range 100 * runtime.GOMAXPROCS(0) {
+		work.Go(func() { s.turns.Take(overload.LongTurn) })
+	}
+	time.Sleep(time.Second)
+	return work.Wait
+}
+
+// playOverload collects the refusals of an overloaded node for TestOpenAPI_EveryAnswer.
+func playOverload(t *testing.T) []answered {
+	x := &scene{t: t}
+	b := newFake()
+	b.err = &cluster.Unavailable{Reason: overload.Code, Detail: "too many requests"}
+	s := newServer(t, b, func(cfg *Config) { cfg.Trace = new(cluster.Trace) })
+	defer occupyTurns(s)()
+	calls := everyCall()
+	calls["GET /v1/trace"] = ""
+	delete(calls, "GET /readyz")  // It has a code of its own.
+	delete(calls, "GET /metrics") // It would wait for the end of the line.
+	for call, body := range calls {
+		x.ask(s, request(call, body))
+	}
+	return x.answers
+}
+
+func TestOverload_BulkRoutesAreRefusedWhileHoldersAreServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
+		defer occupyTurns(s)()
+		const kubeLeases = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+		began := time.Now()
+		for target, want := range map[string]int{
+			"/v1/leases": 503, "/v1/requests/r": 503, "/v1/events": 503, "/v1/log": 503, "/v1/snapshot": 503,
+			kubeLeases: 503, kubeLeases + "?watch=true": 503,
+			"/v1/status": 200, "/livez": 200, "/v1/leases/job": 200, kubeLeases + "/job": 404,
+		} {
+			w := askPage(s, http.MethodGet, target, "")
+			if retry := w.Header().Get("Retry-After"); w.Code != want || want == 503 && retry != "1" {
+				t.Errorf("GET %s: got %d with Retry-After %q, want %d: %s", target, w.Code, retry, want, w.Body)
+			}
+		}
+		if w := askPage(s, http.MethodPost, "/v1/acquire", `{"name":"job","holder":"h","ttl_ms":5000}`); w.Code != 200 {
+			t.Errorf("an acquire got %d: %s", w.Code, w.Body)
+		}
+		if took := time.Since(began); took >= overload.LongTurn {
+			t.Errorf("the requests took %v, so some have waited for a turn", took)
+		}
+	})
+}
+
+// A response that was admitted just before the line formed must not compete with the holders.
+func TestOverload_AdmittedResponsesWaitForTheirTurn(t *testing.T) {
+	for _, target := range []string{"/v1/leases", "/v1/snapshot", "/metrics", "/apis/coordination.k8s.io/v1/leases"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
+			for range max(runtime.GOMAXPROCS(0)-1, 1) {
+				s.turns.Take(time.Second)
+			}
+			began := time.Now()
+			askPage(s, http.MethodGet, target, "")
+			if took := time.Since(began); took != time.Second {
+				t.Errorf("GET %s took %v, although the next turn was free after 1s", target, took)
+			}
+		})
+	}
+}

@@ -1,0 +1,85 @@
+package overload
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestGate_ToleratesABurstButNotALastingOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := Gate{BurstWait: 100 * time.Millisecond}
+		for _, step := range []struct {
+			what        string
+			pause, wait time.Duration
+			want        bool
+		}{
+			{"a burst", 0, 100 * time.Millisecond, true},
+			{"more than a burst", 0, 101 * time.Millisecond, false},
+			{"a short wait under overload", 0, 10 * time.Millisecond, true},
+			{"a longer wait under overload", calmAfter / 2, 11 * time.Millisecond, false},
+			{"a longer wait soon after the latest refusal", calmAfter / 2, 11 * time.Millisecond, false},
+			{"a burst after a calm period", calmAfter, 100 * time.Millisecond, true},
+		} {
+			time.Sleep(step.pause)
+			if got := g.Admits(step.wait); got != step.want {
+				t.Errorf("%s: Admits(%v) = %v, want %v", step.what, step.wait, got, step.want)
+			}
+		}
+	})
+}
+
+func TestTurns_RefusesWorkOnlyWhileTheLineIsLongAndSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := NewTurns()
+		const each = 10 * time.Millisecond
+		var work sync.WaitGroup
+		began := time.Now()
+		for range 100 * cap(turns.running) {
+			work.Go(func() {
+				end := turns.Take(LongTurn)
+				defer end()
+				time.Sleep(each)
+			})
+		}
+		time.Sleep(turnBurstWait / 2)
+		if !turns.Admits() {
+			t.Error("new work was refused during a short burst")
+		}
+		time.Sleep(turnBurstWait)
+		if turns.Admits() {
+			t.Error("new work was admitted although the line is slower than the gate tolerates")
+		}
+		work.Wait()
+		if took := time.Since(began); took != 100*each {
+			t.Errorf("100 turns of %v per core took %v", each, took)
+		}
+		if !turns.Admits() {
+			t.Error("new work was refused although nothing waits")
+		}
+	})
+}
+
+func TestTurns_ABlockedGoroutineLosesItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := NewTurns()
+		var blocked []func()
+		for range cap(turns.running) {
+			blocked = append(blocked, turns.Take(ShortTurn))
+		}
+		began := time.Now()
+		end := turns.Take(LongTurn)
+		defer end()
+		if waited := time.Since(began); waited != ShortTurn {
+			t.Errorf("the next turn began after %v, want %v", waited, ShortTurn)
+		}
+		synctest.Wait()
+		for _, endLate := range blocked {
+			endLate()
+		}
+		if running := len(turns.running); running != 1 {
+			t.Errorf("%d turns are in progress after the blocked goroutines have returned, want 1", running)
+		}
+	})
+}
