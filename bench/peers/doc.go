@@ -59,6 +59,7 @@
 //
 // # Benchmarks of leasehold alone
 //
-// The Go benchmarks in scale_test.go start a cluster in the same way as this command. They measure
-// how late leases expire, and how leasehold behaves with many leases.
+// The Go benchmarks start a cluster in the same way as this command. scale_test.go measures how late
+// leases expire, and how leasehold behaves with many leases. fleet_test.go counts the leases that
+// many separate holders lose in a failover and under overload.
 package main

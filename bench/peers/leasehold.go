@@ -48,15 +48,23 @@ func (l leasehold) command(ports ports, node int, dir string) ([]string, error) 
 	return args, nil
 }
 
-func (l leasehold) newAPI(servers ...string) (*api.API, error) {
+func (l leasehold) config(servers ...string) (api.Config, error) {
 	config := api.Config{Servers: servers}
 	if l.certs != "" {
 		ca, err := os.ReadFile(filepath.Join(l.certs, "ca.pem"))
 		if err != nil {
-			return nil, err
+			return config, err
 		}
 		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
 		config.TLS.RootCAs.AppendCertsFromPEM(ca)
+	}
+	return config, nil
+}
+
+func (l leasehold) newAPI(servers ...string) (*api.API, error) {
+	config, err := l.config(servers...)
+	if err != nil {
+		return nil, err
 	}
 	return api.NewAPI(config)
 }

@@ -20,6 +20,7 @@ import (
 
 var (
 	manyLeases = flag.Int("leases", 100_000, "number of leases in a large table; a single client holds a tenth of this number")
+	withTLS    = flag.Bool("tls", false, "run the nodes with TLS; BenchmarkOverload does not support this")
 	basePort   = flag.Int("port", 21700, "the benchmarks use the three ports after this `port`")
 )
 
@@ -112,9 +113,7 @@ func BenchmarkOneHolder(b *testing.B) {
 		c.failLeader(f)
 	}
 	sleep(c.ctx, api.DefaultTTL) // a lease that is no longer renewed is lost by then
-	lost := slices.DeleteFunc(leases, func(l *api.Lease) bool { return l.Err() == nil })
-	b.ReportMetric(float64(len(lost)), "leases-lost")
-	b.ReportMetric(0, "ns/op")
+	reportLost(b, leases)
 }
 
 // withFlags is leasehold with additional flags for "leasehold serve".
@@ -148,6 +147,12 @@ func startLeasehold(b *testing.B, flags ...string) benchCluster {
 		b.Fatal(err)
 	}
 	p := withFlags{leasehold{name: currentName, program: program}, flags}
+	if *withTLS {
+		p.certs = b.TempDir()
+		if err := createCerts(program, p.certs); err != nil {
+			b.Fatal(err)
+		}
+	}
 	_, nodes := start(b.Context(), p, ports{base: *basePort, nodes: 3}, dataDir)
 	b.Cleanup(nodes.stop)
 	shared, err := p.newAPI(nodes.ports.addresses(forClients)...)
