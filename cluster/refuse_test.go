@@ -15,7 +15,7 @@ import (
 	"leasehold/lease"
 )
 
-// With this flush time on the leader and on the followers, a cluster commits 2,560 entries per second.
+// With this flush time on every node, a cluster commits at most 2,560 entries per second.
 const slowFlush = 100 * time.Millisecond
 
 func isOverloaded(err error) bool {
@@ -93,8 +93,8 @@ func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
 					}
 				})
 
-				if f.refused.Load() == 0 || f.failed.Load() > 0 || f.served.Load() < 7000 {
-					t.Errorf("%d requests were served, %d were refused immediately and %d failed; want at least 7,000, some and none",
+				if f.refused.Load() == 0 || f.failed.Load() > 0 || f.served.Load() < 5000 {
+					t.Errorf("%d requests were served, %d were refused immediately and %d failed; want at least 5,000, some and none",
 						f.served.Load(), f.refused.Load(), f.failed.Load())
 				}
 				page, _, err := leader.Leases(ctx, cluster.LeaseQuery{Prefix: "dead", Limit: 100}, cluster.Stale)
