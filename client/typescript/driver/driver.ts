@@ -55,7 +55,7 @@ async function run(command: Command, call: Call): Promise<void> {
         timeoutMs: command.timeout_ms,
         maxRequestWaitMs: command.max_request_wait_ms,
       });
-      return reply(command, "ready", { slots: true });
+      return reply(command, "ready", { slots: true, finds_leader: true });
     case "acquire": {
       const lease = (call.lease = await client.acquire(name, options));
       const { token, holder, generation } = lease;

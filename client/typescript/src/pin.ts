@@ -1,13 +1,16 @@
 // Decides which cluster a client uses. A node that was listed by mistake, or set up again with an
 // empty disk, would grant leases that are held in the real cluster.
 //
-// Before the first request, the listed servers vote with the headers of GET /livez. The cluster
-// that wins is final. A restore from a backup keeps the cluster ID and starts a new "life". A
-// response from another life is ignored and starts a new vote, which may move the client to that
-// life. Calls share a vote, and it continues after they have given up.
+// The first requests carry the list of servers, and a leader confirms that its cluster would win a
+// vote among them. Without that confirmation, the servers vote with the headers of GET /livez. Once
+// a vote has begun, only a vote decides, so the two ways cannot race. The choice of the cluster is
+// final. A restore from a backup keeps the cluster ID and starts a new "life". A response from
+// another life is ignored and starts a new vote, which may move the client to that life. Calls share
+// a vote, and it continues after they have given up.
 
+import { addressOf, type Resolver } from "./resolver.js";
 import { readJson } from "./response.js";
-import { now, Scope } from "./time.js";
+import { now, onAbort, Scope, waitFor } from "./time.js";
 import { Failure, type HttpResponse, type Transport } from "./transport.js";
 
 export const PROBE_TIMEOUT_MS = 2000;
@@ -25,59 +28,116 @@ export function identityOf(response: HttpResponse): Identity | undefined {
   return cluster ? { cluster, life: response.header("x-leasehold-life") ?? cluster } : undefined;
 }
 
+/** Is like `identityOf`, but throws a Failure instead of returning undefined. */
+function memberOf(server: string, response: HttpResponse): Identity {
+  const identity = identityOf(response);
+  if (identity) return identity;
+  // A node that has not joined a cluster applies nothing. A proxy may have passed the request on.
+  const { status } = response;
+  const refused = status === 400 || response.header("x-leasehold-node") !== undefined;
+  const hint = status === 400 ? "; it may require https" : "";
+  throw new Failure(server, `status ${status} without a cluster ID${hint}`, !refused);
+}
+
+type Probed = HttpResponse & { json: unknown };
+
 interface Candidate {
   identity: Identity;
   servers: string[];
 }
 
 export class Pin {
-  /** The cluster and the life in use, or undefined before the first successful vote. */
+  /** The cluster and the life in use, or undefined until the client has settled on a cluster. */
   identity: Identity | undefined;
-  /** The listed servers that voted for the identity, fastest first. */
-  voters: readonly string[] = [];
   /** Why the latest vote was not decided. */
   problem = "no server has responded";
+  #hasVoted = false;
   #vote: Promise<void> | undefined;
-  readonly #probes = new Map<string, Promise<HttpResponse>>();
+  readonly #probes = new Map<string, Promise<Probed>>();
 
   constructor(
     private readonly transport: Transport,
-    private readonly servers: readonly string[],
+    private readonly resolver: Resolver,
     private readonly stopped: AbortSignal,
     /** Is called when the client moves to another life, before any response of that life is used. */
     private readonly onRestored: () => void,
   ) {}
 
-  /** Requests /livez, or joins such a request that is in flight. It rejects with a Failure. */
-  probe(server: string): Promise<HttpResponse> {
+  /** Whether requests have to wait for a vote, because the first responses have left doubt. */
+  get needsVote(): boolean {
+    return this.#hasVoted && !this.identity;
+  }
+
+  /** The headers with which a node of another cluster refuses a request. */
+  get headers(): Record<string, string> {
+    if (this.identity) return { "X-Leasehold-Cluster": this.identity.cluster };
+    const { servers } = this.resolver;
+    return servers.length > 1 ? { "X-Leasehold-Servers": servers.map(addressOf).join(",") } : {};
+  }
+
+  isForeign(identity: Identity | undefined): boolean {
+    return !!identity && !!this.identity && identity.cluster !== this.identity.cluster;
+  }
+
+  /** Returns the identity of a response that may be used, and otherwise rejects with a Failure. */
+  async check(server: string, response: HttpResponse, signal: AbortSignal): Promise<Identity> {
+    const identity = memberOf(server, response);
+    const { status } = response;
+    if (!this.identity) {
+      const isListed = response.header("x-leasehold-listed") === "true";
+      const isConfirmed = isListed || this.resolver.servers.length === 1;
+      if (isConfirmed && !this.#hasVoted) this.identity = identity;
+      else if (status === 307 || status === 503) return identity;
+      else await waitFor(this.vote(), signal);
+    }
+    const mayHaveArrived = status !== 421;
+    if (!this.identity) throw new Failure(server, "its cluster is not confirmed", mayHaveArrived);
+    if (this.isForeign(identity)) {
+      throw new Failure(server, "belongs to another cluster", mayHaveArrived);
+    }
+    if (identity.life !== this.identity.life) {
+      void this.vote();
+      throw new Failure(server, "belongs to another life of the cluster", mayHaveArrived);
+    }
+    return identity;
+  }
+
+  /** Sends a GET, or joins the same request if it is in flight. It rejects with a Failure. */
+  probe(server: string, path = "/livez"): Promise<Probed> {
+    const key = server + path;
     const send = async () => {
-      using scope = new Scope([this.stopped], now() + PROBE_TIMEOUT_MS);
-      const response = await this.transport.send(server, { path: "/livez" }, scope.signal);
-      await readJson(server, response);
-      return response;
+      const begun = now();
+      using scope = new Scope([this.stopped], begun + PROBE_TIMEOUT_MS);
+      onAbort(scope.signal, () => this.transport.closeIdleIfSilent(server, begun));
+      const headers = this.#hasVoted ? {} : this.headers;
+      const response = await this.transport.send(server, { path, headers }, scope.signal);
+      return { ...response, json: await readJson(server, response) };
     };
-    const probe = this.#probes.get(server) ?? send().finally(() => this.#probes.delete(server));
-    this.#probes.set(server, probe);
+    const probe = this.#probes.get(key) ?? send().finally(() => this.#probes.delete(key));
+    this.#probes.set(key, probe);
     return probe;
   }
 
   /** Holds a vote, or joins the vote that is in progress. It never rejects. */
   vote(): Promise<void> {
+    this.#hasVoted = true;
     return (this.#vote ??= this.#decide().finally(() => (this.#vote = undefined)));
   }
 
   async #decide(): Promise<void> {
     const candidates = new Map<string, Candidate>();
     const problems: string[] = [];
+    const { servers } = this.resolver;
     // The vote ends when a majority of the list agrees, or else when every probe has ended.
     await new Promise((end) => {
-      const ballots = this.servers.map(async (server) => {
+      const ballots = servers.map(async (server) => {
         try {
-          const identity = await this.#ballot(server);
+          const identity = memberOf(server, await this.probe(server));
+          if (this.isForeign(identity)) throw new Error(`${server}: belongs to another cluster`);
           const key = `${identity.cluster} ${identity.life}`;
           const candidate = candidates.get(key) ?? { identity, servers: [] };
           candidates.set(key, candidate);
-          if (candidate.servers.push(server) > this.servers.length / 2) end(undefined);
+          if (candidate.servers.push(server) > servers.length / 2) end(undefined);
         } catch (error) {
           problems.push((error as Error).message);
         }
@@ -95,21 +155,7 @@ export class Pin {
     } else {
       const restored = this.identity && this.identity.life !== first.identity.life;
       this.identity = first.identity;
-      this.voters = [...first.servers];
       if (restored) this.onRestored();
     }
-  }
-
-  async #ballot(server: string): Promise<Identity> {
-    const response = await this.probe(server);
-    const identity = identityOf(response);
-    if (!identity) {
-      const hint = response.status === 400 ? "; it may require https" : "";
-      throw new Failure(server, `status ${response.status} without a cluster ID${hint}`, false);
-    }
-    if (this.identity && identity.cluster !== this.identity.cluster) {
-      throw new Failure(server, "belongs to another cluster", false);
-    }
-    return identity;
   }
 }

@@ -48,6 +48,15 @@ function slotWidth(lease: HeldLease): number {
   return Math.min(Math.ceil(lease.ttlMs / 30), 100);
 }
 
+/**
+ * Returns how long to wait for a response before a renewal is repeated. The pause grows, because
+ * the leader may be merely slow, but it leaves time for further attempts.
+ */
+function patience({ lease, attempts }: Entry, jitter: number): number {
+  const first = Math.min(lease.ttlMs / 6, 1000);
+  return Math.max(Math.min(first * 2 ** (attempts - 1), lease.remainingMs / 2), first) * jitter;
+}
+
 export class Renewer {
   readonly #slots = new Map<number, Slot>();
 
@@ -122,17 +131,21 @@ export class Renewer {
     const begun = now();
     this.#reportFailures(batch);
     const silence = new OutcomeUnknown("outcome_unknown", "no server has responded");
+    const jitter = 1 + Math.random() / 4;
+    const isLatest = (entry: Entry) => entry.attempts > 0 && entry.attemptedAt === begun;
     for (const entry of batch) {
       entry.attempts++;
       entry.attemptedAt = begun;
       entry.lease.trouble ??= silence;
-      this.#schedule(entry, begun + Math.min(entry.lease.ttlMs / 6, 1000));
+      this.#schedule(entry, begun + patience(entry, jitter));
     }
     const leases = batch.map((entry) => entry.lease);
     const limit = Math.min(Math.max(...leases.map((lease) => lease.ttlMs)), MAX_ATTEMPT_MS);
     try {
-      const call = { signal: closing, until: begun + limit };
-      const reply = await cluster.race(call, api.renewMany(holder, leases));
+      const deadline = begun + Math.min(...leases.map((lease) => lease.remainingMs));
+      const renewal = { deadline, isSuperseded: () => !batch.some(isLatest) };
+      const call = { signal: closing, until: begun + limit, renewal };
+      const reply = await cluster.callNow(call, api.renewMany(holder, leases));
       batch.forEach((entry, i) => {
         const { renewed, ttl_ms, code, detail } = reply.value.results[i] ?? {};
         if (renewed === true && count(ttl_ms)) {
@@ -146,8 +159,7 @@ export class Renewer {
       });
     } catch (error) {
       const pause = backoff(Math.min(...batch.map((entry) => entry.attempts)) - 1);
-      for (const entry of batch) {
-        if (entry.attempts === 0 || entry.attemptedAt !== begun) continue;
+      for (const entry of batch.filter(isLatest)) {
         entry.lease.trouble = error as Error;
         this.#schedule(entry, now() + Math.min(pause, entry.lease.ttlMs / 20));
       }

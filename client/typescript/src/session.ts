@@ -7,8 +7,10 @@
 import { type Call, Cluster, REPORT_INTERVAL_MS } from "./cluster.js";
 import type { Config } from "./config.js";
 import { Denied, LeaseholdError, LeaseLost, OutcomeUnknown, Unavailable } from "./errors.js";
+import { Finder } from "./finder.js";
 import { Holdings } from "./holdings.js";
 import { Pin, RESTORED } from "./pin.js";
+import { Resolver } from "./resolver.js";
 import { now, waitFor } from "./time.js";
 import { describe, Transport } from "./transport.js";
 
@@ -37,12 +39,14 @@ export class Session {
   readonly #tasks = new Set<Promise<unknown>>();
 
   constructor(config: Config, onError: (error: LeaseholdError) => unknown = warn) {
-    this.#transport = new Transport(config.key, config.ca);
+    const resolver = new Resolver(config.servers);
+    this.#transport = new Transport(config.key, config.ca, resolver);
     this.#onError = onError;
-    const pin = new Pin(this.#transport, config.servers, this.stopped, () => {
+    const pin = new Pin(this.#transport, resolver, this.stopped, () => {
       for (const lease of this.holdings.all()) lease.lose("restored", RESTORED);
     });
-    this.cluster = new Cluster(this.#transport, config.servers, pin);
+    const finder = new Finder(this.#transport, resolver, pin);
+    this.cluster = new Cluster(this.#transport, resolver, pin, finder);
     this.holder = config.holder;
     this.timeoutMs = config.timeoutMs;
     this.maxRequestWaitMs = config.maxRequestWaitMs;

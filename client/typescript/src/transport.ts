@@ -3,7 +3,8 @@
 
 import http from "node:http";
 import https from "node:https";
-import { onAbort } from "./time.js";
+import type { Resolver } from "./resolver.js";
+import { now, onAbort } from "./time.js";
 
 export interface HttpRequest {
   /** The path, with the query. */
@@ -21,15 +22,21 @@ export interface HttpResponse {
 
 /** A Failure is an attempt without a result. Another attempt or another server may succeed. */
 export class Failure extends Error {
+  /** The origin of the leader, if the server has redirected the request. */
+  readonly redirect: string | undefined;
+  /** The pause that the server has asked for, if it is overloaded. */
+  readonly retryAfterMs: number | undefined;
+
   constructor(
     readonly server: string,
     reason: string,
     /** Whether the request may have taken effect nevertheless. */
     public mayHaveArrived: boolean,
-    /** The origin of the leader, if the server has redirected the request. */
-    readonly redirect?: string,
+    advice: { redirect?: string | undefined; retryAfterMs?: number } = {},
   ) {
     super(`${server}: ${reason}`);
+    this.redirect = advice.redirect;
+    this.retryAfterMs = advice.retryAfterMs;
   }
 }
 
@@ -44,18 +51,26 @@ export function describe(error: unknown): string {
   return typeof error === "string" ? error : "no reason was given";
 }
 
+/** An agent passes the options of a request on to `createConnection`, except for `signal`. */
+type DialOptions = http.RequestOptions & { dialSignal: AbortSignal };
+
 export class Transport {
   readonly #key: string;
-  readonly #http: http.Agent;
-  readonly #https: https.Agent;
+  readonly #agents = new Map<string, http.Agent>();
+  /** The time of the latest response from each server. */
+  readonly #heardAt = new Map<string, number>();
 
-  constructor(key: string, ca: string | undefined) {
-    // The number of sockets is not limited, so that a renewal never queues behind waiting requests.
-    // The timeout closes only idle sockets.
-    const options = { keepAlive: true, timeout: 30_000 };
+  constructor(
+    key: string,
+    private readonly ca: string | undefined,
+    private readonly resolver: Resolver,
+  ) {
     this.#key = key;
-    this.#http = new http.Agent(options);
-    this.#https = new https.Agent({ ...options, ca });
+  }
+
+  /** The servers that have ever responded. */
+  get responders(): Iterable<string> {
+    return this.#heardAt.keys();
   }
 
   /**
@@ -69,25 +84,28 @@ export class Transport {
       if (signal.aborted) return fail(signal.reason);
 
       const secure = server.startsWith("https:");
-      const outgoing = (secure ? https : http).request(server + request.path, {
-        agent: secure ? this.#https : this.#http,
+      const options: DialOptions = {
+        agent: this.#agentOf(server),
+        dialSignal: signal,
         method: request.body ? "POST" : "GET",
         headers: {
           ...request.headers,
           ...(request.body && { "Content-Type": "application/json" }),
           ...(this.#key && request.path !== "/livez" && { "X-Leasehold-Key": this.#key }),
         },
-      });
+      };
+      const outgoing = (secure ? https : http).request(new URL(request.path, server), options);
       const forget = onAbort(signal, () => {
         fail(signal.reason);
         outgoing.destroy();
       });
       outgoing.on("socket", (socket) => {
         socket.unref();
-        if (outgoing.reusedSocket) connected = true;
-        else socket.once(secure ? "secureConnect" : "connect", () => (connected = true));
+        if (outgoing.reusedSocket || !secure) connected = true;
+        else socket.once("secureConnect", () => (connected = true));
       });
       outgoing.on("response", (incoming) => {
+        this.#heardAt.set(server, now());
         const header = (name: string) => incoming.headers[name]?.toString();
         resolve({ status: incoming.statusCode ?? 0, header, body: incoming });
       });
@@ -105,8 +123,37 @@ export class Transport {
     return this.#key ? text.replaceAll(this.#key, "[key]") : text;
   }
 
+  /** A load balancer or NAT that has forgotten one connection has probably forgotten them all. */
+  closeIdleIfSilent(server: string, since: number): void {
+    if ((this.#heardAt.get(server) ?? -Infinity) >= since) return;
+    const idle = Object.values(this.#agents.get(server)?.freeSockets ?? {}).flat();
+    for (const socket of idle) socket?.destroy();
+  }
+
   close(): void {
-    this.#http.destroy();
-    this.#https.destroy();
+    for (const agent of this.#agents.values()) agent.destroy();
+  }
+
+  #agentOf(server: string): http.Agent {
+    const existing = this.#agents.get(server);
+    if (existing) return existing;
+    // The number of sockets is not limited, so that a renewal never queues behind waiting requests.
+    // The timeout closes only idle sockets.
+    const settings = { keepAlive: true, timeout: 30_000, ca: this.ca };
+    const secure = server.startsWith("https:");
+    const agent = new (secure ? https : http).Agent(settings);
+    const hooks = agent as { createConnection(options: object, done?: unknown): unknown };
+    const startTls = hooks.createConnection.bind(agent);
+    hooks.createConnection = (
+      options: DialOptions,
+      done: (error: unknown, s?: unknown) => void,
+    ) => {
+      this.resolver
+        .dial(server, options.dialSignal)
+        .then((socket) => (secure ? startTls({ ...options, socket }) : socket))
+        .then((socket) => done(null, socket), done);
+    };
+    this.#agents.set(server, agent);
+    return agent;
   }
 }

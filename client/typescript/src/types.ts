@@ -17,7 +17,7 @@ export interface ClientOptions {
    * default is the file that `LEASEHOLD_CA` names.
    */
   tls?: { ca?: string | Uint8Array | undefined } | undefined;
-  /** Limits a call with all its retries, not counting a wait. The default is 10 s. */
+  /** Limits a call with its retries, except for a wait and the first DNS lookup (default 10 s). */
   timeoutMs?: number | undefined;
   /**
    * Limits how long one HTTP request waits in a queue, from 4 s to 10 min (the default). Lower it

@@ -12,12 +12,15 @@
 //   - The next connection fails. The current connection keeps the position while it is retried.
 //   - The current connection fails. The next connection takes over.
 //   - Both fail, or the server stops responding to probes. The caller retries at another server.
+//   - A probe is late, and another server leads. The request then waits at both (see attempts.ts).
 
 import * as api from "./api.js";
+import { type Expect, LATE_MS } from "./attempts.js";
 import { ATTEMPT_TIMEOUT_MS, type Call, type Reply } from "./cluster.js";
-import { type Pin, PROBE_TIMEOUT_MS } from "./pin.js";
+import { identityOf, type Pin, PROBE_TIMEOUT_MS } from "./pin.js";
 import type { Session } from "./session.js";
 import { backoff, now, Scope, sleep, waitFor } from "./time.js";
+import { describe } from "./transport.js";
 
 const OVERLAP_MS = 5000;
 /** With the timeout of a probe, this is less than the 5 s for which a new leader keeps a position. */
@@ -45,10 +48,10 @@ export function waitInQueue(
   const { cluster, maxRequestWaitMs: limit } = session;
   const overlap = Math.min(OVERLAP_MS, limit / 2);
 
-  return cluster.retry(call, async (server, signal) => {
+  return cluster.retry(call, async (server, signal, expect) => {
     using attempt = new Scope([signal]);
-    probeUntilSilent(cluster.pin, server, attempt.signal).catch(() =>
-      attempt.abort(new Error("the server has stopped responding")),
+    probeUntilSilent(cluster.pin, server, attempt.signal, expect).catch((error: unknown) =>
+      attempt.abort(new Error(`the health check failed (${describe(error)})`)),
     );
 
     const connect = (): Connection => {
@@ -87,16 +90,23 @@ export function waitInQueue(
 
 /**
  * A server sends nothing while a request waits, and neither does a paused server. This function
- * rejects when the server fails a probe, or when the signal aborts.
+ * rejects when the server fails a probe or belongs to another cluster, or when the signal aborts.
  */
-async function probeUntilSilent(pin: Pin, server: string, signal: AbortSignal): Promise<never> {
+async function probeUntilSilent(
+  pin: Pin,
+  server: string,
+  signal: AbortSignal,
+  expect: Expect,
+): Promise<never> {
+  // All waits probe at the same moments, so that they share one request.
+  await sleep(LATE_MS - (now() % (LATE_MS / 3)), signal);
   for (;;) {
-    // All waits probe at the same moments, so that they share one request.
-    await sleep(PROBE_INTERVAL_MS - (now() % PROBE_INTERVAL_MS), signal);
     const begun = now();
-    await pin.probe(server).catch((error: unknown) => {
+    const response = await expect(pin.probe(server)).catch((error: unknown) => {
       // A timeout that fires much too late shows that this process was blocked, not the server.
       if (now() - begun < PROBE_TIMEOUT_MS + 250) throw error;
     });
+    if (response && identityOf(response)) await pin.check(server, response, signal);
+    await sleep(PROBE_INTERVAL_MS - (now() % PROBE_INTERVAL_MS), signal);
   }
 }

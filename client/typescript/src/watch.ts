@@ -8,7 +8,7 @@ import { get } from "./read.js";
 import { count, type Fields, fields, parseJson, text } from "./response.js";
 import type { Session } from "./session.js";
 import { splitSlot } from "./slots.js";
-import { at, backoff, now, Scope, sleep } from "./time.js";
+import { at, backoff, now, onAbort, Scope, sleep } from "./time.js";
 import { describe, Failure } from "./transport.js";
 import type { LeaseEvent, LeaseInfo } from "./types.js";
 
@@ -42,8 +42,9 @@ export async function* watch(
     using connection = new Scope([signal]);
     const query = new URLSearchParams(prefix ? { prefix } : {});
     if (cursor.index !== undefined) query.set("since", String(cursor.index));
-    const stream = await session.cluster.retry(call, (server) =>
-      openStream(session, server, `/v1/events?${query.toString()}`, connection.signal),
+    const path = `/v1/events?${query.toString()}`;
+    const stream = await session.cluster.retry(call, (server, attempt, expect) =>
+      expect(openStream(session, server, path, connection.signal, attempt)),
     );
     if ((cursor.life ??= stream.life) !== stream.life) {
       throw new Compacted("compacted", RESTORED);
@@ -64,7 +65,7 @@ export async function* watch(
       const reason = `${stream.server}: ${describe(error)}`;
       if (now() >= reportAt) call.onOutage?.(new Unavailable("unavailable", reason));
     }
-    session.cluster.avoid(stream.server);
+    session.cluster.finder.avoid(stream.server);
     await sleep(backoff(round), signal);
   }
 }
@@ -121,11 +122,11 @@ async function openStream(
   server: string,
   path: string,
   signal: AbortSignal,
+  attempt: AbortSignal,
 ): Promise<Stream> {
   const scope = new Scope([signal]); // outlives this function if it succeeds
-  const cancel = at(now() + ATTEMPT_TIMEOUT_MS, () =>
-    scope.abort(new Error("no response in time")),
-  );
+  using opening = new Scope([attempt], now() + ATTEMPT_TIMEOUT_MS);
+  const cancel = onAbort(opening.signal, () => scope.abort(opening.signal.reason));
   try {
     const { response, identity } = await session.cluster.open(server, { path }, scope.signal);
     return { server, life: identity.life, body: response.body, scope };

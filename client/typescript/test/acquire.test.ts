@@ -49,6 +49,7 @@ test("a wait without limit outlasts an outage and a full queue, and reports both
   world.rule = () => "refuse";
   const lease = world.client.acquire("job", { waitMs: Infinity });
   await world.advance(60_000);
+  assert.ok(world.sent.splice(0).length < 750, "the client must back off");
   world.rule = always("acquire", problem(429, "too_many_waiters"));
   await world.advance(60_000);
   world.rule = () => undefined;
@@ -88,7 +89,10 @@ test("waits share their probes, and leave a silent server within 4 s", async (t)
   world.rule = ({ op }) => (op === "livez" ? { delayMs: 1 } : "silence");
   const leases = ["x", "y"].map((name) => world.client.acquire(name, { waitMs: 60_000 }));
   await world.advance(2001);
-  assert.equal(world.of("livez").filter(({ at }) => at > 0).length, 1);
+  assert.deepEqual(
+    world.of("livez").map(({ at }) => at),
+    [300, 2000],
+  );
   world.rule = ({ host }) => (host === "a" ? "silence" : undefined);
   await world.settle(Promise.all(leases));
   assert.equal(world.now, 6000);

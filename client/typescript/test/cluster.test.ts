@@ -5,6 +5,7 @@ import { OutcomeUnknown, Unavailable } from "../src/index.js";
 import { always, type Answer, inTurn, problem, World } from "./fake.js";
 
 const stranger = { headers: { "x-leasehold-cluster": "X" } };
+const unlisted = { ...problem(421, "other_cluster"), ...stranger };
 const anonymous = { headers: { "x-leasehold-cluster": undefined } };
 const unjoined = { headers: { ...anonymous.headers, "x-leasehold-node": "n1" } };
 
@@ -14,19 +15,49 @@ function redirect(location: string): Answer {
 
 test("the majority chooses the cluster without waiting for a silent node", async (t) => {
   const world = new World(t, { servers: "a:1,b:1,c:1,d:1,e:1" });
-  world.rule = ({ host }) => ({ a: stranger, b: "silence" as const })[host];
+  world.rule = ({ host }) => ({ a: unlisted, e: "silence" as const })[host];
   const lease = await world.settle(world.client.acquire("job"));
   assert.equal(lease.clusterId, "C");
   assert.equal(world.now, 0);
-  assert.equal(world.of("acquire")[0]?.headers["X-Leasehold-Cluster"], "C");
+  assert.equal(world.of("acquire")[1]?.headers["X-Leasehold-Cluster"], "C");
 });
 
 test("after a tie between clusters, nothing is written", async (t) => {
   const world = new World(t);
-  world.rule = ({ host }) => ({ a: stranger, b: "silence" as const })[host];
+  world.rule = ({ host }) => ({ a: unlisted, b: "silence" as const })[host];
   const error = { name: "Unavailable", message: /different clusters/ };
   await assert.rejects(world.settle(world.client.acquire("job")), error);
-  assert.deepEqual(world.of("acquire"), []);
+  assert.equal(world.of("acquire").length, 1, "only the refused acquire was sent");
+});
+
+test("a leader that cannot confirm the list gets the request again after a vote", async (t) => {
+  const world = new World(t);
+  world.rule = inTurn("acquire", problem(421, "other_cluster"));
+  await world.settle(world.client.acquire("job"));
+  assert.deepEqual(
+    world.sent.map(({ op, host }) => `${op}@${host}`),
+    ["acquire@a", "livez@a", "livez@b", "livez@c", "acquire@a"],
+  );
+  assert.deepEqual(world.sent.at(-1)?.headers, { "X-Leasehold-Cluster": "C" });
+  assert.equal(world.now, 0);
+});
+
+test("a grant of an older server counts only if the vote confirms its cluster", async (t) => {
+  const world = new World(t);
+  world.rule = (r) => ({ ...world.success(r), headers: {}, ...(r.host === "a" && stranger) });
+  assert.equal((await world.settle(world.client.acquire("job"))).clusterId, "C");
+  assert.equal(world.of("acquire").length, 2);
+});
+
+test("a waiter leaves the queue of an older server of another cluster", async (t) => {
+  const world = new World(t);
+  world.rule = ({ host, op }) => {
+    if (host !== "a") return undefined;
+    return op === "acquire" ? "silence" : stranger;
+  };
+  const lease = await world.settle(world.client.acquire("job", { waitMs: 60_000 }));
+  assert.equal(lease.clusterId, "C");
+  assert.equal(world.of("acquire")[0]?.closedAt, 300);
 });
 
 test("a client never moves to another cluster", async (t) => {
@@ -89,6 +120,7 @@ test("a refusal from a server outside the cluster does not end a call", async (t
 
 test("a waiter does not return to the paused leader to which it was redirected", async (t) => {
   const world = new World(t);
+  world.leader = "b";
   world.rule = ({ host, op }) => {
     if (host === "a" && op === "acquire") return redirect("http://b:1/v1/acquire");
     return host === "b" ? "silence" : undefined;

@@ -1,6 +1,7 @@
 // A fake clock and a fake network for the unit tests. No real time passes, and no socket is opened.
 
 import assert from "node:assert/strict";
+import dns from "node:dns/promises";
 import { Readable } from "node:stream";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -11,7 +12,7 @@ import { Failure, type HttpRequest, type HttpResponse, Transport } from "../src/
 
 /** A request that the client has sent. */
 export interface Sent {
-  /** The host of the server, such as "a". */
+  /** The host of the server, such as "a", or its IP address if the name has several. */
   host: string;
   /** The first segment of the path after /v1, or "livez". */
   op: string;
@@ -46,8 +47,12 @@ export class World {
   readonly client: Client;
   /** Decides the fate of a request. If it returns undefined, the request succeeds. */
   rule: (request: Sent) => Fate | undefined = () => undefined;
+  /** Looks up a host name. */
+  lookUp = (): Promise<string[]> => Promise.resolve(["192.0.2.1"]);
+  /** The host that GET /v1/status names as the leader. */
+  leader: string | undefined = "a";
   readonly #timers = new Set<{ time: number; action: () => void }>();
-  #index = 0;
+  #index = 3; // the first token is 4
 
   constructor(t: TestContext, options: ClientOptions = {}) {
     const setTimer = (action: () => void, ms: number) => {
@@ -59,6 +64,7 @@ export class World {
     t.mock.method(globalThis, "setTimeout", setTimer);
     t.mock.method(globalThis, "clearTimeout", (timer: never) => this.#timers.delete(timer));
     t.mock.method(globalThis, "setInterval", () => undefined);
+    t.mock.method(dns, "lookup", async () => (await this.lookUp()).map((address) => ({ address })));
     t.mock.method(Transport.prototype, "send", this.#send.bind(this));
     const onError = (error: LeaseholdError) => void this.reports.push(error);
     const servers = "http://a:1,http://b:1,http://c:1";
@@ -96,7 +102,11 @@ export class World {
   }
 
   /** Returns the response of a healthy leader. */
-  success({ op, body }: Sent): Answer {
+  success({ host, op, body }: Sent): Answer {
+    if (op === "status") {
+      const leader = this.leader ? { address: `${this.leader}:1` } : null;
+      return { body: { role: host === this.leader ? "leader" : "follower", leader } };
+    }
     const index = ++this.#index;
     const times = { ttl_ms: body.ttl_ms ?? 10_000, remaining_ms: 1 };
     if (op === "requests") return { body: [] };
@@ -109,9 +119,9 @@ export class World {
   #send(server: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     return new Promise((resolve, reject) => {
       if (signal.aborted) return reject(new Failure(server, "not sent", false));
-      const url = new URL(server + request.path);
+      const url = new URL(request.path, server);
       const sent: Sent = {
-        host: url.hostname,
+        host: server.split("#")[1] ?? url.hostname,
         op: url.pathname.split("/")[2] ?? "livez",
         query: url.searchParams,
         body: fields(request.body),
@@ -132,6 +142,9 @@ export class World {
       const respond = () => {
         if (!fate.stream) forget();
         const headers: Answer["headers"] = { "x-leasehold-cluster": "C", ...fate.headers };
+        // Only the leader of the cluster C confirms a list of servers.
+        const confirms = sent.headers["X-Leasehold-Servers"] && !fate.headers && !fate.status;
+        if (confirms) headers["x-leasehold-listed"] = "true";
         const body = new Readable({ objectMode: true, read: () => undefined });
         for (const chunk of fate.stream ?? [JSON.stringify(fate.body ?? {})]) {
           body.push(Buffer.from(chunk));

@@ -41,13 +41,14 @@ test("remainingMs is whole, grows with a renewal, and is 0 after a release", asy
   assert.equal(lease.remainingMs, 0);
 });
 
-for (const [what, fate, code] of [
-  ["silence", "silence", "outcome_unknown"],
-  ["a refused connection", "refuse", "unavailable"],
-  ["a removed key", problem(401, "unauthenticated"), "unauthenticated"],
+for (const [what, fate, code, times] of [
+  ["silence", "silence", "outcome_unknown", 1],
+  ["a refused connection", "refuse", "unavailable", 2],
+  ["a removed key", problem(401, "unauthenticated"), "unauthenticated", 2],
 ] as const) {
   test(`renewals that meet ${what} are reported every 5 s, and each loss once`, async (t) => {
     const world = new World(t);
+    t.mock.method(Math, "random", () => 0);
     await world.settle(Promise.all(["a", "b"].map((name) => world.client.acquire(name))));
     await world.advance(7000);
     assert.equal(world.reports.length, 0);
@@ -56,9 +57,9 @@ for (const [what, fate, code] of [
     const renewals = world.reports.filter((report) => !(report instanceof LeaseLost));
     assert.deepEqual(
       renewals.map((report) => `${report.message.split(":")[0] ?? ""}: ${report.code}`),
-      Array(2).fill(`renew a and 1 more: ${code}`),
+      Array(times).fill(`renew a and 1 more: ${code}`),
     );
-    assert.equal(world.reports.length, 4);
+    assert.equal(world.reports.length, times + 2);
   });
 }
 
@@ -82,9 +83,10 @@ test("a confirmation that is read after the deadline does not undo the loss", as
   assert.equal(lease.state, "lost");
 });
 
-test("a renewal goes to the other servers after 300 ms", async (t) => {
+test("a late renewal goes to the new leader after 300 ms", async (t) => {
   const world = new World(t);
   await world.settle(world.client.acquire("job"));
+  world.leader = "b";
   world.rule = ({ host }) => (host === "a" ? "silence" : undefined);
   await world.advance(7000);
   const sent = world.of("renew-many").map(({ host, at }) => `${host}@${at}`);

@@ -1,27 +1,29 @@
 // Tests with real sockets, against a server that misbehaves.
 
 import assert from "node:assert/strict";
+import dns from "node:dns/promises";
 import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+import net, { type AddressInfo } from "node:net";
 import { test, type TestContext } from "node:test";
 import { Client, type ClientOptions } from "../src/index.js";
 
 const limit = { timeout: 60_000 };
 
-/** Starts a server that passes every request but /livez to `respond`. */
+/** Starts a server that passes every request to `respond`. */
 async function start(
   t: TestContext,
   respond: (r: ServerResponse) => void,
   options?: ClientOptions,
+  ips = ["127.0.0.1"],
 ) {
-  const server = createServer((request, response) => {
+  const server = createServer((_, response) => {
     response.setHeader("X-Leasehold-Cluster", "C");
-    if (request.url === "/livez") response.end("{}");
-    else respond(response);
+    respond(response);
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const servers = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  t.mock.method(dns, "lookup", () => Promise.resolve(ips.map((address) => ({ address }))));
+  const servers = `node.test:${(server.address() as AddressInfo).port}`;
   const client = new Client({ servers, timeoutMs: limit.timeout, ...options });
   t.after(async () => {
     await client.close();
@@ -42,6 +44,35 @@ test("calls reuse a connection, and send the key", limit, async (t) => {
   for (let i = 0; i < 20; i++) await client.get("job");
   assert.equal(seen.size, 2);
   assert.ok(seen.has("secret"));
+});
+
+test("a late call closes the idle connections, so that its retry dials", limit, async (t) => {
+  const dead = new Set<unknown>();
+  let swallowed = 0;
+  const sockets = new Set<unknown>();
+  const client = await start(t, (response) => {
+    sockets.add(response.socket);
+    if (dead.has(response.socket)) swallowed++;
+    else response.end(free);
+  });
+  await Promise.all(Array.from({ length: 5 }, () => client.get("job")));
+  for (const socket of sockets) dead.add(socket);
+  await client.get("job");
+  assert.deepEqual([dead.size, swallowed, sockets.size], [5, 1, 6]);
+});
+
+test("the first address of a host is not abandoned when the second is tried", limit, async (t) => {
+  const client = await start(t, (response) => response.end(free), {}, ["127.0.0.1", "::1"]);
+  // The IPv6 address never connects, and the IPv4 address only after the client has tried both.
+  const [slow, silent] = [new net.Socket(), new net.Socket()];
+  const connect = t.mock.method(net, "connect", ({ host, port }: net.TcpNetConnectOpts) => {
+    if (host === "127.0.0.1") return slow;
+    slow.connect(port, "127.0.0.1");
+    return silent;
+  });
+  await client.get("job");
+  assert.equal(connect.mock.callCount(), 2);
+  assert.ok(silent.destroyed);
 });
 
 const misbehaviors: Record<string, (response: ServerResponse) => void> = {

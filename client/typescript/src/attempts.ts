@@ -1,0 +1,78 @@
+// Sends a request to one server, and from there to the leader that a redirect or a probe names. A
+// late attempt stays open, so several can be open, but only one for each address. The races:
+//
+//   - A result, a refusal or "overloaded" ends the other attempts. They may have taken effect, so
+//     the call learns how each of them has ended before it continues.
+//   - Two attempts end at the same moment. A result counts before a refusal, so no grant is dropped.
+//   - An answer or a redirect comes after the end. Nothing more is sent.
+
+import type { Call } from "./cluster.js";
+import type { Finder } from "./finder.js";
+import { addressOf } from "./resolver.js";
+import { now, Scope } from "./time.js";
+import { Failure } from "./transport.js";
+
+export const LATE_MS = 300;
+
+/** Waits for a response that should come promptly, and looks for the leader while it is late. */
+export type Expect = <T>(response: Promise<T>) => Promise<T>;
+export type Attempt<T> = (server: string, signal: AbortSignal, expect: Expect) => Promise<T>;
+
+/**
+ * Returns the result, or throws the refusal, or else the Failure of the last attempt to end. It adds
+ * the servers at which an attempt has failed to `failed`.
+ */
+export async function pursue<T>(
+  finder: Finder,
+  call: Call,
+  attempt: Attempt<T>,
+  first: string,
+  failed: Set<string>,
+): Promise<T> {
+  using scope = new Scope([call.signal], call.until);
+  const open = new Map<string, Promise<void>>();
+  const outcome: { result?: { value: T }; refusal?: unknown; failure?: unknown } = {};
+
+  function send(server: string, hop?: "redirected"): void {
+    if (scope.signal.aborted || open.has(addressOf(server))) return;
+    open.set(addressOf(server), visit(server, hop));
+  }
+
+  async function visit(server: string, hop?: "redirected"): Promise<void> {
+    try {
+      const value = await attempt(server, scope.signal, (response) => expect(server, response));
+      outcome.result ??= { value };
+    } catch (error) {
+      if (error instanceof Failure && !error.retryAfterMs) return fail(server, error, hop);
+      outcome.refusal ??= error;
+    } finally {
+      open.delete(addressOf(server));
+    }
+    if (!scope.signal.aborted) finder.prefer(server);
+    scope.abort();
+  }
+
+  function fail(server: string, failure: Failure, hop?: "redirected"): void {
+    outcome.failure = failure;
+    failed.add(server);
+    call.mayHaveArrived ||= failure.mayHaveArrived;
+    call.unanswered ||= failure.mayHaveArrived && !failure.redirect;
+    if (!scope.signal.aborted) finder.avoid(server);
+    if (failure.redirect && !hop) send(failure.redirect, "redirected");
+  }
+
+  async function expect<R>(server: string, response: Promise<R>): Promise<R> {
+    using pending = new Scope([scope.signal]);
+    const lateMs = Math.min(LATE_MS, ((call.renewal?.deadline ?? call.until) - now()) / 4);
+    const onAnswer = (leader: string) =>
+      call.renewal?.isSuperseded() ? pending.abort() : send(leader);
+    finder.askWhileLate(server, lateMs, pending.signal, onAnswer).catch(() => undefined);
+    return await response;
+  }
+
+  open.set(addressOf(first), visit(first));
+  while (open.size > 0) await Promise.all(open.values());
+  if (outcome.result) return outcome.result.value;
+  const error: unknown = outcome.refusal ?? outcome.failure;
+  throw error;
+}

@@ -1,0 +1,99 @@
+// Looks up host names and connects to them. A lookup belongs to no caller: it continues after an
+// attempt has ended, and its result is remembered, so a slow name server delays only the first call.
+//
+// A server is an origin, such as http://node:8001. If a name stands for several hosts, each of them
+// is a server of its own, which is written as http://node:8001#10.0.0.1.
+
+import dns from "node:dns/promises";
+import { once } from "node:events";
+import net from "node:net";
+import { now, onAbort, Scope, waitFor } from "./time.js";
+
+/** How long a new connection waits for a lookup if an earlier result is available. */
+const REFRESH_WAIT_MS = 50;
+/** How long one address of a host may take to connect before the next address is tried too. */
+const STAGGER_MS = 250;
+
+function partsOf(server: string): { name: string; ip: string; port: number } {
+  const { hostname, hash, port, protocol } = new URL(server);
+  const name = hostname.replace(/^\[|\]$/g, "");
+  return { name, ip: hash.slice(1), port: Number(port || (protocol === "https:" ? 443 : 80)) };
+}
+
+/** Returns a server as host:port, which is how the nodes name each other. */
+export function addressOf(server: string): string {
+  const { name, ip, port } = partsOf(server);
+  const host = ip || name;
+  return net.isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+export class Resolver {
+  readonly #known = new Map<string, string[]>();
+  readonly #pending = new Map<string, Promise<string[]>>();
+  #ready: Promise<unknown> | undefined;
+
+  constructor(private readonly origins: readonly string[]) {}
+
+  /** The listed servers. One IPv4 and one IPv6 address count as a single host. */
+  get servers(): string[] {
+    return this.origins.flatMap((origin) => {
+      const ips = this.#known.get(partsOf(origin).name) ?? [];
+      const isOneHost = new Set(ips.map(net.isIP)).size === ips.length;
+      return isOneHost ? origin : ips.map((ip) => `${origin}#${ip}`);
+    });
+  }
+
+  /** Describes the lookups for which connections are waiting. */
+  get delays(): string[] {
+    const names = [...this.#pending.keys()].filter((name) => !this.#known.has(name));
+    return names.map((name) => `the DNS lookup of ${name} has not finished`);
+  }
+
+  /** Settles when one listed server has an address, or when all their first lookups have failed. */
+  ready(): Promise<unknown> {
+    return (this.#ready ??= Promise.any(this.origins.map((o) => this.#lookUp(partsOf(o).name))));
+  }
+
+  /** Opens a TCP connection, and refreshes the addresses of the server's name. */
+  async dial(server: string, signal: AbortSignal): Promise<net.Socket> {
+    const { name, ip, port } = partsOf(server);
+    const lookup = this.#lookUp(name);
+    await waitFor(lookup, signal, this.#known.has(name) ? now() + REFRESH_WAIT_MS : Infinity);
+    const ips = ip ? [ip] : (this.#known.get(name) ?? (await lookup));
+    using race = new Scope([signal]);
+    return await connect(ips, port, race);
+  }
+
+  /** Starts or joins a lookup. A failure keeps the old addresses, unless the name is gone. */
+  #lookUp(name: string): Promise<string[]> {
+    const run = async () => {
+      try {
+        const found = await dns.lookup(name, { all: true });
+        const ips = [...new Set(found.map(({ address }) => address))];
+        this.#known.set(name, ips);
+        return ips;
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code === "ENOTFOUND") this.#known.delete(name);
+        throw error;
+      }
+    };
+    const lookup = this.#pending.get(name) ?? run().finally(() => this.#pending.delete(name));
+    this.#pending.set(name, lookup);
+    return lookup;
+  }
+}
+
+/** Tries addresses side by side. Node.js would abandon each address when it tries the next. */
+async function connect([host, ...others]: string[], port: number, race: Scope) {
+  race.signal.throwIfAborted();
+  const socket = net.connect({ host, port, noDelay: true }).unref();
+  const keep = onAbort(race.signal, () => socket.destroy(race.signal.reason as Error));
+  const first = once(socket, "connect").then(() => {
+    keep();
+    race.abort();
+    return socket;
+  });
+  if (others.length === 0) return first;
+  const stagger = waitFor(first, race.signal, now() + STAGGER_MS);
+  return Promise.any([first, stagger.then((): Promise<net.Socket> => connect(others, port, race))]);
+}
