@@ -28,6 +28,7 @@ type driver struct {
 
 	renewsWhileBlocked bool
 	supportsSlots      bool
+	findsLeader        bool
 
 	mu      sync.Mutex // guards the fields below
 	partial []byte     // the beginning of the next line
@@ -75,7 +76,7 @@ func (t *trial) launchDriver(argv []string, open command, variables ...string) *
 		t.failf("The driver did not reply to %s within %v. It must read its input line by line, and flush its output after each line.", d.describe(id), startTimeout)
 	}
 	d.mustHaveType(r, "ready")
-	d.renewsWhileBlocked, d.supportsSlots = r.RenewsWhileBlocked, r.Slots
+	d.renewsWhileBlocked, d.supportsSlots, d.findsLeader = r.RenewsWhileBlocked, r.Slots, r.FindsLeader
 	return d
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leasehold/cli/internal/story"
@@ -25,6 +26,7 @@ type network struct {
 	// rewrite replaces each node's address with the address of its proxy, so that the client
 	// cannot bypass the network by following a redirect or by discovering the members.
 	rewrite *strings.Replacer
+	dials   atomic.Int64 // number of connections that the proxies have accepted
 
 	mu       sync.Mutex // guards the fields below, and the outcome of each request
 	rule     rule
@@ -48,6 +50,8 @@ type fate struct {
 	// status, if it is not 0, makes the proxy itself respond with this status and body.
 	status int
 	body   string
+	// overloaded adds the headers of an overloaded node to that response.
+	overloaded bool
 	// cutEntry ends a stream of events in the middle of the first entry that has several events.
 	cutEntry bool
 }
@@ -156,17 +160,20 @@ func (n *network) interfered() bool {
 	return n.faults > 0
 }
 
-// sent returns the requests for an operation, in the order of their arrival.
-func (n *network) sent(op string) []request {
+// all returns the requests in the order of their arrival.
+func (n *network) all() []request {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var found []request
+	var all []request
 	for _, r := range n.requests {
-		if r.op == op {
-			found = append(found, *r)
-		}
+		all = append(all, *r)
 	}
-	return found
+	return all
+}
+
+// sent returns the requests for an operation.
+func (n *network) sent(op string) []request {
+	return slices.DeleteFunc(n.all(), func(r request) bool { return r.op != op })
 }
 
 // sentSince returns the requests for an operation that arrived after a time.

@@ -30,6 +30,7 @@ type reply struct {
 
 	RenewsWhileBlocked bool `json:"renews_while_blocked"`
 	Slots              bool `json:"slots"`
+	FindsLeader        bool `json:"finds_leader"`
 
 	Token      uint64 `json:"token"`
 	Generation uint64 `json:"generation"`

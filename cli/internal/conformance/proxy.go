@@ -22,8 +22,15 @@ type proxy struct {
 	server   *http.Server
 }
 
+// dialedKey is the context key for the time at which a connection was accepted.
+type dialedKey struct{}
+
 func (p *proxy) serve() {
 	p.server = &http.Server{Handler: p, ErrorLog: log.New(io.Discard, "", 0)}
+	p.server.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		p.network.dials.Add(1)
+		return context.WithValue(ctx, dialedKey{}, time.Now())
+	}
 	go p.server.Serve(p.listener) // ends with close
 }
 
@@ -63,6 +70,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 		return
 	}
 	r := &request{at: time.Now(), node: p.node, method: in.Method, uri: in.RequestURI, header: in.Header.Clone(), body: body}
+	r.dialed = in.Context().Value(dialedKey{}).(time.Time)
 	r.parse(in.URL.Path)
 	defer p.network.finish(r, false)
 	// The story omits health checks and other reads, which would hide the requests that matter.
@@ -130,6 +138,10 @@ func (p *proxy) applyRule(ctx context.Context, w http.ResponseWriter, r *request
 	case f.status != 0:
 		notef("another server responds %d %s", f.status, f.body)
 		w.Header().Set("Content-Type", "application/json")
+		if f.overloaded {
+			w.Header().Set("X-Leasehold-Cluster", r.header.Get("X-Leasehold-Cluster"))
+			w.Header().Set("Retry-After", "1")
+		}
 		w.WriteHeader(f.status)
 		_, _ = io.WriteString(w, f.body) // the client may be gone
 	default:
@@ -147,6 +159,12 @@ func (n *network) forward(ctx context.Context, r *request) (*http.Response, erro
 	out.Header = r.header.Clone()
 	out.Header.Del("Accept-Encoding") // the proxy must be able to read the response
 	out.Header.Del("Connection")
+	if list := out.Header.Get("X-Leasehold-Servers"); list != "" {
+		for _, p := range n.proxies { // a leader knows only the addresses of the nodes
+			list = strings.ReplaceAll(list, p.address, p.node.Address)
+		}
+		out.Header.Set("X-Leasehold-Servers", list)
+	}
 	return n.upstream.RoundTrip(out)
 }
 

@@ -13,6 +13,7 @@ import (
 // request is an HTTP request that a client has sent to a node.
 type request struct {
 	at     time.Time // when the network received it
+	dialed time.Time // when the network accepted its connection
 	node   *node
 	method string
 	uri    string

@@ -65,6 +65,10 @@ func Scenarios() []Scenario {
 		{Level: 3, Name: "known-end", run: knownEnd, About: "a lease is lost once a refusal, a read or an event shows its end"},
 		{Level: 3, Name: "restore", run: restore, About: "a lease is lost once its client uses a restored cluster"},
 		{Level: 3, Name: "slots", run: slots, About: "a slot is checked, renewed and released by its own name"},
+		{Level: 3, Name: "first-request", run: firstRequest, About: "a client starts with one request on one connection"},
+		{Level: 3, Name: "acquire-leader-paused", run: acquireAtPausedLeader, About: "an acquire leaves a paused leader soon, with few requests"},
+		{Level: 3, Name: "dead-connections", run: deadConnections, About: "a lease survives idle connections that have gone silent"},
+		{Level: 3, Name: "overloaded", run: overloadedLeader, About: "an overloaded leader gets the retry, after the stated pause"},
 		{Level: 3, Name: "other-cluster", run: otherCluster, About: "a node of another cluster among the servers is ignored"},
 		{Level: 3, Name: "tls-and-keys", run: tlsAndKeys, startsCluster: true, About: "TLS and keys work through a follower, and mistakes are named"},
 	}

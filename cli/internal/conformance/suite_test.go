@@ -127,9 +127,14 @@ func TestClients_PassEveryScenario(t *testing.T) {
 	}
 }
 
-func TestSlots_AreSkippedUnlessTheDriverOffersThem(t *testing.T) {
-	r := runScenario(t, scenario(t, "slots"), "sh", "-c", `read -r line; echo '{"id":1,"type":"ready"}'; read -r line`)
-	if r.Skipped == "" || r.Failure != "" {
-		t.Errorf("the scenario was not skipped:\n%s", explain(r))
+func TestOptionalScenarios_AreSkippedUnlessTheDriverOffersThem(t *testing.T) {
+	for _, name := range []string{"slots", "first-request", "acquire-leader-paused", "dead-connections", "overloaded"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := runScenario(t, scenario(t, name), "sh", "-c", `read -r line; echo '{"id":1,"type":"ready"}'; read -r line`)
+			if r.Skipped == "" || r.Failure != "" {
+				t.Errorf("the scenario was not skipped:\n%s", explain(r))
+			}
+		})
 	}
 }

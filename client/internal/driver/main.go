@@ -87,7 +87,7 @@ func (k *call) open() (err error) {
 		config.TLS.RootCAs.AppendCertsFromPEM(pem)
 	}
 	if c, err = client.New(config); err == nil {
-		k.reply("ready", fields{"renews_while_blocked": true, "slots": true})
+		k.reply("ready", fields{"renews_while_blocked": true, "slots": true, "finds_leader": true})
 	}
 	return err
 }

@@ -45,7 +45,7 @@ class Command:
         client, name, value = self.client, self.fields.get("name", ""), self.fields.get("value", "")
         match self.fields["op"]:
             case "open":
-                self.reply("ready", renews_while_blocked=True, slots=True)
+                self.reply("ready", renews_while_blocked=True, slots=True, finds_leader=True)
             case "acquire":
                 ttl, wait, slots = self.seconds("ttl_ms"), self.seconds("wait_ms"), self.fields.get("slots", 0)
                 lease = self.lease = client.acquire(name, ttl=ttl, wait=wait, slots=slots, cancel=self.cancel)
