@@ -27,7 +27,7 @@ var arrows = map[string][]string{
 	"cluster":      {"cluster/expiry", "cluster/disk", "cluster/internal/trace", "fsm", "keys", "transport"},
 	"metrics":      {"cluster"},
 	"fsm":          {"lease"},
-	"transport":    {"transport/faulty", "transport/memory", "certs", "internal/oserr"},
+	"transport":    {"transport/faulty", "transport/memory", "certs", "internal/oserr", "internal/overload"},
 	"lease":        {},
 	"client":       {"httpapi/wire", "lease", "strictjson"},
 
@@ -159,7 +159,8 @@ var arrows = map[string][]string{
 	"internal/plain": {},
 
 	// Recognizes the errors of the operating system, whose numbers differ on Windows.
-	"internal/oserr": {},
+	"internal/oserr":    {},
+	"internal/overload": {},
 
 	// The long test suites use this package to run only a sample in CI.
 	"internal/sample": {},
