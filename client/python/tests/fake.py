@@ -5,15 +5,17 @@ import functools
 import inspect
 import json
 import selectors
+from collections import Counter
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from urllib.parse import parse_qsl, urlsplit
 
 from leasehold.acquire import acquire_all
 from leasehold.config import Options, configure
+from leasehold.errors import Failure
 from leasehold.session import Session
 from leasehold.tasks import now
-from leasehold.transport import Failure, Incoming
+from leasehold.transport import Incoming
 
 KEY = "very-secret-key"
 
@@ -76,6 +78,10 @@ def problem(status, code, **fields):
     return status, {"code": code, "detail": f"detail of {code}", **fields}
 
 
+def redirect(location):
+    return *problem(307, "not_leader"), {"Location": location}
+
+
 async def silence(_request=None):
     await asyncio.Event().wait()
 
@@ -91,6 +97,11 @@ class World:
         self.handlers = {}
         self.down = set()  # nodes that refuse connections
         self.identity = {node: ("c1", "life1") for node in "abc"}
+        self.frozen = set()  # nodes that accept connections, and never respond
+        self.leader = None  # if it is set, the other nodes redirect to it
+        self.lists = True  # whether the nodes check X-Leasehold-Servers, which older versions ignore
+        self.resolver = self  # each name has one address, which is known
+        self.dials, self.idle = Counter(), Counter()  # of connections, by node
         self.requests = []
         self.warnings = []
         self.index = 0
@@ -121,6 +132,9 @@ class World:
         self.handlers[path] = handler
 
     def normal(self, request):
+        if request.path == "/v1/status":
+            role = "leader" if request.node == self.leader else "follower"
+            return 200, {"role": role, "leader": self.leader and {"address": f"{self.leader}:1"}}
         self.index += 1
         body = {"ttl_ms": 10_000, "index": self.index, "token": self.index} | request.body
         if request.path == "/v1/renew-many":
@@ -133,6 +147,10 @@ class World:
         url = urlsplit(url.server + url.target)
         if url.hostname in self.down:
             raise Failure("connection refused")
+        if self.idle[url.hostname]:
+            self.idle[url.hostname] -= 1
+        else:
+            self.dials[url.hostname] += 1
         on_send()
         request = Sent(
             url.hostname,
@@ -144,15 +162,45 @@ class World:
             now(),
         )
         self.requests.append(request)
+        reusable = False
         try:
+            if request.node in self.frozen:
+                await silence()
             handler = self.handlers.get("/".join(url.path.split("/")[:3]))
-            status, content, *more = (handler and await handler(request)) or self.normal(request)
+            follows = self.leader not in (None, request.node)
+            listed = None if follows else self.is_listed(request)
+            if follows and url.path not in ("/livez", "/v1/status", "/v1/events"):
+                status, content, *more = redirect(f"http://{self.leader}:1{url.path}")
+            elif listed is False:
+                status, content, *more = problem(421, "other_cluster")
+            else:
+                status, content, *more = (handler and await handler(request)) or self.normal(request)
             cluster, life = self.identity[url.hostname]
             headers = {"X-Leasehold-Cluster": cluster, "X-Leasehold-Life": life, **dict(*more)}
+            if listed and status not in (307, 503):
+                headers["X-Leasehold-Listed"] = "true"
             headers = {name.lower(): value for name, value in headers.items()}
-            yield Incoming(status, headers, content if hasattr(content, "__anext__") else _chunks(content))
+            reusable = not hasattr(content, "__anext__")
+            yield Incoming(status, headers, _chunks(content) if reusable else content)
         finally:
+            self.idle[url.hostname] += reusable
             request.closed_at = now()
+
+    def is_listed(self, request):
+        """Report whether all listed servers are in the node's cluster and life, or None if it does not check."""
+        if not self.lists or "X-Leasehold-Servers" not in request.headers:
+            return None
+        listed = [self.identity[server[0]] for server in request.headers["X-Leasehold-Servers"].split(",")]
+        return listed.count(self.identity[request.node]) == len(listed)
+
+    def expand(self, server):
+        return [server]
+
+    def knows(self, _server):
+        return True
+
+    def close_idle(self, server):
+        del self.idle[urlsplit(server).hostname]
 
     def close(self):
         pass

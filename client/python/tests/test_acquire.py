@@ -94,7 +94,7 @@ async def test_waiters_share_a_probe_and_leave_a_silent_server_with_the_rest_of_
     world.handlers = {"/v1/acquire": silent_a, "/livez": silent_a}
     await asyncio.gather(*(world.acquire(f"job{i}", wait=60) for i in range(5)))
     assert len(world.sent("/livez")) == 1
-    assert [(r.at, r.body["wait_ms"]) for r in world.sent("/v1/acquire") if r.node == "b"] == [(4, 56_000)] * 5
+    assert [(r.at, r.body["wait_ms"]) for r in world.sent("/v1/acquire") if r.node == "b"] == [(2.3, 57_700)] * 5
 
 
 @on_fake_clock
@@ -211,6 +211,7 @@ async def test_reclaim_names_the_token_and_ends_the_older_lease_even_if_it_fails
 
 @on_fake_clock
 async def test_grant_that_this_client_has_reclaimed_is_not_returned_when_it_arrives_late(world):
+    world.index = 2
     world.handlers["/v1/acquire"] = lambda r: asyncio.sleep(0.5, (200, r.body | {"token": 2}))
     late = asyncio.create_task(world.acquire())
     await asyncio.sleep(0.1)

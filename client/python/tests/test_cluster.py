@@ -3,9 +3,9 @@
 import asyncio
 
 import pytest
-from fake import KEY, on_fake_clock, problem, silence
+from fake import KEY, on_fake_clock, problem, redirect, silence
 
-from leasehold import Denied, LeaseLost, OutcomeUnknown, Unavailable
+from leasehold import Denied, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable
 from leasehold.tasks import now
 from leasehold.transport import Failure
 
@@ -13,21 +13,14 @@ ANONYMOUS = {"X-Leasehold-Cluster": "", "X-Leasehold-Life": ""}
 UNJOINED = ANONYMOUS | {"X-Leasehold-Node": "n1"}
 
 
-def redirect(location):
-    return *problem(307, "not_leader"), {"Location": location}
-
-
 @on_fake_clock
 async def test_majority_is_pinned_without_waiting_for_a_silent_node(world):
-    async def silent_a(request):
-        if request.node == "a":
-            await silence()
-
-    world.handlers["/livez"] = silent_a
-    await world.acquire()
-    (request,) = world.sent("/v1/acquire")
+    world.lists, world.frozen = False, {"c"}
+    await world.acquire("first")
+    await world.acquire("second")
     assert now() == 0
-    assert (request.node, request.headers["X-Leasehold-Cluster"]) == ("b", "c1")
+    assert [request.headers.get("X-Leasehold-Cluster") for request in world.sent("/v1/")] == [None, "c1"]
+    assert len(world.sent("/livez")) == 3
     assert all(KEY not in probe.headers.values() for probe in world.sent("/livez"))
 
 
@@ -38,10 +31,46 @@ async def test_tie_is_refused_until_a_third_node_decides(world, identity):
     world.down = {"c"}
     with pytest.raises(Unavailable, match="disagree"):
         await world.acquire()
-    assert not world.sent("/v1/")
+    assert len(world.sent("/v1/")) == 1  # which the node has refused because of the list
+    assert len(world.sent("/livez")) < 200
     world.down = set()
     await world.acquire()
-    assert world.session.cluster.identity == ("c1", "life1")
+    assert world.session.cluster.link.identity == ("c1", "life1")
+
+
+@on_fake_clock
+async def test_list_that_the_leader_cannot_confirm_is_replaced_by_a_vote(world):
+    world.identity["c"] = ("c2", "c2")
+    await world.acquire()
+    first, second = world.sent("/v1/acquire")
+    assert (first.headers["X-Leasehold-Servers"], first.headers.get("X-Leasehold-Cluster")) == ("a:1,b:1,c:1", None)
+    assert (second.headers.get("X-Leasehold-Servers"), second.headers["X-Leasehold-Cluster"]) == (None, "c1")
+    assert (second.node, second.at) == ("a", 0)
+
+
+@pytest.mark.parametrize("lists", [False, True])
+@pytest.mark.parametrize("identity", [("c2", "c2"), ("c1", "life2")])
+@on_fake_clock
+async def test_grant_of_a_stranger_that_is_listed_first_is_not_believed(world, identity, lists):
+    async def held_except_at_a(request):
+        return None if request.node == "a" else problem(409, "held")
+
+    world.identity["a"], world.lists = identity, lists
+    world.handlers["/v1/acquire"] = held_except_at_a
+    with pytest.raises(NotAcquired):
+        await world.acquire()
+
+
+@on_fake_clock
+async def test_waiter_leaves_the_queue_of_an_older_stranger(world):
+    async def queue_at_a(request):
+        if request.node == "a":
+            await silence()
+
+    world.identity["a"], world.lists = ("c2", "c2"), False
+    world.handlers["/v1/acquire"] = queue_at_a
+    await world.acquire(wait=60)
+    assert world.sent("/v1/acquire")[0].closed_at == 0.3
 
 
 @on_fake_clock
@@ -63,7 +92,7 @@ async def test_minority_of_another_life_changes_nothing(world):
     world.identity["a"] = ("c1", "life2")
     await asyncio.sleep(60)
     assert grant.state() == "held"
-    assert world.session.cluster.identity == ("c1", "life1")
+    assert world.session.cluster.link.identity == ("c1", "life1")
 
 
 @on_fake_clock
@@ -71,7 +100,7 @@ async def test_new_vote_never_moves_to_another_cluster(world):
     await world.acquire()
     world.identity = {"a": ("c1", "life2"), "b": ("c2", "c2"), "c": ("c2", "c2")}
     await world.acquire("second")
-    assert world.session.cluster.identity == ("c1", "life2")
+    assert world.session.cluster.link.identity == ("c1", "life2")
 
 
 @on_fake_clock

@@ -45,15 +45,12 @@ async def test_lease_is_renewed_at_a_third_of_its_ttl(world):
 
 
 @on_fake_clock
-async def test_silence_is_hedged_and_ends_in_a_loss_at_the_deadline(world):
+async def test_silence_ends_in_a_loss_at_the_deadline(world):
     grant = await world.acquire()
     world.handlers["/v1/renew-many"] = silence
     ended = []
     grant.listen(lambda: ended.append(now()))
     await asyncio.sleep(60)
-    first, second, third = world.sent("/v1/renew-many")[:3]
-    assert {first.node, second.node, third.node} == set("abc")
-    assert second.at == third.at == pytest.approx(first.at + 0.3)
     assert ended == [pytest.approx(9.49, abs=0.002)]
     assert world.requests[-1].at <= ended[0]
     assert "no renewal was confirmed in time" in world.warnings[-1]

@@ -4,6 +4,8 @@ import asyncio
 import gc
 import socket
 import subprocess
+import sys
+import threading
 from contextlib import asynccontextmanager, closing
 
 import pytest
@@ -80,15 +82,100 @@ async def test_idle_connection_that_the_server_has_ended_is_not_used(last_words)
 
 
 @in_asyncio
-async def test_each_address_of_a_host_is_tried(monkeypatch):
-    async def resolve(_host, port):
-        return [(socket.AF_INET, 0, 0, "", address) for address in (refusing.getsockname(), ("127.0.0.1", port))]
+async def test_connection_is_dialed_after_the_idle_connections_were_closed():
+    async with responding(OK) as (transport, server, writers):
+        await asyncio.gather(fetch(transport, server), fetch(transport, server))
+        transport.close_idle(server)
+        await fetch(transport, server)
+        assert len(writers) == 3
 
-    with socket.socket() as refusing:
-        refusing.bind(("127.0.0.1", 0))
-        monkeypatch.setattr("leasehold.transport._resolve", resolve)
-        async with responding(OK) as (transport, server, _):
-            assert await fetch(transport, server) == b"ok"
+
+def name_server(monkeypatch, look_up):
+    """Resolve every name to the socket addresses that look_up returns."""
+    real = socket.getaddrinfo
+
+    def getaddrinfo(*arguments, flags=0):
+        if flags:
+            return real(*arguments, flags=flags)
+        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", address) for address in look_up()]
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+
+
+def socket_address(server):
+    return "127.0.0.1", int(server.rpartition(":")[2])
+
+
+@pytest.mark.parametrize("first", ["refuses", "drops"])
+@in_asyncio
+async def test_each_address_of_a_host_is_tried(monkeypatch, first):
+    async def connect(sock, address):
+        if address == ("127.0.0.1", 1):
+            await (asyncio.Event().wait() if first == "drops" else asyncio.sleep(0))
+            raise ConnectionRefusedError
+        await real(sock, address)
+
+    real = asyncio.get_running_loop().sock_connect
+    monkeypatch.setattr(asyncio.get_running_loop(), "sock_connect", connect)
+    async with responding(OK) as (transport, server, _):
+        name_server(monkeypatch, lambda: [("127.0.0.1", 1), socket_address(server)])
+        assert await fetch(transport, "http://node.test:1") == b"ok"
+
+
+@in_asyncio
+async def test_slow_address_is_not_abandoned_when_the_next_address_is_tried(monkeypatch):
+    async def connect(sock, address):
+        dialed.append(address)
+        if len(dialed) > 1:
+            second_dial.set()
+            await asyncio.Event().wait()
+        await second_dial.wait()
+        await real(sock, address)
+
+    real, dialed, second_dial = asyncio.get_running_loop().sock_connect, [], asyncio.Event()
+    monkeypatch.setattr(asyncio.get_running_loop(), "sock_connect", connect)
+    async with responding(OK) as (transport, server, _):
+        name_server(monkeypatch, lambda: [socket_address(server)] * 2)
+        assert await fetch(transport, "http://node.test:1") == b"ok"
+
+
+def test_slow_lookup_is_named_as_the_cause_and_outlives_its_call(node, monkeypatch):
+    def look_up():
+        lookups.append(None)
+        responds.wait(PATIENCE)
+        return [socket_address(node)]
+
+    responds, lookups = threading.Event(), []
+    name_server(monkeypatch, look_up)
+    with leasehold.Client("node.test:1", timeout=0.2) as client:
+        for _ in range(2):
+            with pytest.raises(leasehold.Unavailable, match="DNS lookup has not finished"):
+                client.get("job")
+        responds.set()
+        assert len(lookups) == 1
+
+
+@in_asyncio
+async def test_addresses_are_remembered_while_the_name_server_fails(monkeypatch):
+    def look_up():
+        if not answers:
+            raise socket.gaierror("the name server is down")
+        return answers.pop()
+
+    monkeypatch.setattr("leasehold.resolver.REFRESH_INTERVAL", 0)
+    name_server(monkeypatch, look_up)
+    async with responding(OK + b"more") as (transport, server, writers):
+        answers = [[socket_address(server)]]
+        assert [await fetch(transport, "http://node.test:1") for _ in range(3)] == [b"ok"] * 3
+        assert len(writers) == 3
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address")
+def test_each_address_of_a_name_is_a_server(node, monkeypatch, name):
+    with socket.create_server(("127.0.0.2", 0)) as frozen:
+        name_server(monkeypatch, lambda: [frozen.getsockname(), socket_address(node)])
+        with leasehold.Client("nodes.test:1", timeout=PATIENCE) as client:
+            assert client.get(name).state == "free"
 
 
 @pytest.fixture(scope="module")

@@ -11,8 +11,9 @@ read the modules in this order:
     renewer    renewals
     holdings   the other ways in which the client learns of a loss
     acquire    acquiring, waiting in the queue, and cleaning up after a failure
-    cluster    choosing a cluster, finding its leader, and retrying
-    transport  HTTP connections
+    cluster    finding the leader, and retrying
+    exchange   one request, and the choice of a cluster
+    transport  HTTP connections; resolver has the DNS lookups
     watch      reads and events
     session    releasing, changing a value, and closing
     threads    the background threads; green adapts them to gevent and eventlet

@@ -26,19 +26,18 @@ import math
 import secrets
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
-from .cluster import ATTEMPT_TIMEOUT, REPORT_INTERVAL, Exchange, Request, Response
+from .cluster import REPORT_INTERVAL, Attempt, Exchange, Search
 from .config import FOREVER, Options, millis, split_slot
 from .errors import InvalidArgument, LeaseholdError, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable, field
+from .exchange import ATTEMPT_TIMEOUT, Request, Response
 from .holdings import Claim
 from .interrupt import cancel_on_loss
 from .lease import RECLAIMED, RESTORED, Grant, Keeper
 from .session import Session
 from .tasks import backoff, discard, first_of, now
-from .transport import URL, Failure
 from .watch import read_leases
 
 OVERLAP = 5.0  # how long both connections of a long wait are open
@@ -210,7 +209,7 @@ class Acquisition:
         if not self._options.wait:
             return await self._cluster.call(request)
         deadline = max(self._until, now()) + self._session.config.timeout
-        return await self._cluster.retry(request, partial(self._cluster.attempt, request, exchange=exchange), deadline)
+        return await Search(self._cluster, request, deadline, exchange).run()
 
     async def _send(self, queue: bool) -> Response:
         response = await self._call(self._request, self._wait_at if queue else None)
@@ -221,7 +220,7 @@ class Acquisition:
                 self._session.holdings.saw_lease(lease, field(lease, "index", 0))
         return response
 
-    async def _wait_at(self, url: URL, request: Request) -> Response:
+    async def _wait_at(self, attempt: Attempt) -> Response:
         """Wait in the queue at one server, for as long as that server passes its health checks.
 
         A server limits the wait of one HTTP request, but keeps a position until the longest wait of all
@@ -237,11 +236,12 @@ class Acquisition:
         overlap = min(OVERLAP, limit / 2)
         connections: list[asyncio.Task[Response]] = []  # at most two, the older one first
         open_at, close_at = now(), math.inf
+        monitor = self._cluster.tasks.spawn(self._cluster.monitor(attempt))
 
         async def connect() -> Response:
             wait = min(self._until - now(), limit)
             self._body["wait_ms"] = max(millis(wait), 1)  # 0 would not be a wait
-            return await self._cluster.exchange(url, request, max(wait, 0) + ATTEMPT_TIMEOUT)
+            return await self._cluster.link.exchange(attempt.url, self._request, max(wait, 0) + ATTEMPT_TIMEOUT)
 
         try:
             while True:
@@ -253,8 +253,7 @@ class Acquisition:
                     connections.append(self._cluster.tasks.spawn(connect()))
                     open_at = moment + (limit - overlap) if self._until - moment > limit else math.inf
                     close_at = moment + overlap if len(connections) == 2 else math.inf
-                probe = self._cluster.next_probe(url.server)
-                await first_of([probe, *connections], min(open_at, close_at))
+                await first_of([monitor, *connections], min(open_at, close_at))
                 for connection in [c for c in connections if c.done()]:
                     if len(connections) == 1 or (not connection.exception() and connection.result().status == 200):
                         return connection.result()
@@ -262,11 +261,11 @@ class Acquisition:
                         open_at = now() + backoff(4)
                     connections.remove(connection)
                     close_at = math.inf
-                if probe.done() and not probe.result():
-                    raise Failure("the server has stopped responding")
+                if monitor.done():
+                    raise monitor.result()
         finally:
-            for connection in connections:
-                discard(connection)
+            for task in (monitor, *connections):
+                discard(task)
 
     async def _keep(self, response: Response, claim: Claim) -> Grant:
         """Turn a successful response into a grant with a deadline that is safe and useful.
@@ -279,13 +278,14 @@ class Acquisition:
         name, ttl = granted["name"], min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
         if now() - sent_at > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
             renewal = self._session.renewal(name, granted["token"])
+            renewal.repeat_after = min(ttl / 4, ATTEMPT_TIMEOUT)
             deadline = now() + self._session.config.timeout
-            response = await self._cluster.retry(renewal, partial(self._cluster.attempt, renewal), deadline)
+            response = await Search(self._cluster, renewal, deadline).run()
             granted, sent_at = response.result(), response.sent_at
             ttl = min(ttl, granted["ttl_ms"] / 1000)
         clock = asyncio.get_running_loop().time
         grant = Grant(name, granted["token"], ttl, sent_at, field(granted, "index", 0), clock)
-        if not life == response.life == self._cluster.identity.life:
+        if not life == response.life == self._cluster.link.identity.life:
             grant.end(RESTORED)
         claim.apply(grant)
         grant.request_id, grant.generation = self._id, field(granted, "generation", grant.token)

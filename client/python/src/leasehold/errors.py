@@ -66,6 +66,10 @@ class Closed(LeaseholdError):
         super().__init__(message)
 
 
+class Failure(Exception):
+    """An attempt has produced no usable response. Another attempt may succeed, so the program never sees this."""
+
+
 LOSS_CODES = ("lease_lost", "not_holder", "request_ended")
 
 

@@ -99,7 +99,7 @@ class BaseLease:
     @property
     def cluster_id(self) -> str:
         """The cluster that made the token. Tokens of different clusters are not comparable."""
-        return self._threads.session.cluster.identity.cluster
+        return self._threads.session.cluster.link.identity.cluster
 
     @property
     def state(self) -> State:

@@ -14,20 +14,20 @@ If an interrupt has prevented the release of a grant, the grant leaves this cycl
 """
 
 import asyncio
-import itertools
 import math
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from .cluster import ATTEMPT_TIMEOUT, Cluster, Request, Response
-from .errors import LOSS_CODES, field
+from .cluster import Attempt, Cluster, Search
+from .errors import LOSS_CODES, Failure, Unavailable, field
+from .exchange import ATTEMPT_TIMEOUT, Request, Response
 from .lease import End, Grant, State, post
-from .tasks import backoff, discard, first_of, now
-from .transport import Failure
+from .tasks import now
 
-HEDGE_AFTER = 0.3  # how long the last known leader may stay silent before the others are asked too
 MAX_IN_FLIGHT = 30.0  # how long an attempt stays open, if the deadline is even further away
+MIN_REPEAT_AFTER = 0.02  # one grant that is about to end must not make its batch spin
 MAX_BATCH = 512
 MAX_BATCH_BYTES = 62 << 10  # a body may have 64 KiB, including the holder
 RENEWAL_BYTES = len('{"name":"","token":18446744073709551615},')
@@ -85,37 +85,20 @@ class Renewer:
             self._cluster.tasks.spawn(self._renew(batch))
 
     async def _renew(self, batch: list[Grant]) -> None:
-        answered = asyncio.get_running_loop().create_future()
-        members = batch
-        attempts: set[asyncio.Task[None]] = set()
-        step = min(grant.ttl for grant in batch) / 10  # leaves time for several rounds before the deadline
+        def on_trouble(why: str) -> None:
+            for grant in batch:
+                grant.renewal_failure = why
 
-        async def ask(servers: list[str], patience: float) -> None:
-            """Start attempts, and wait until the batch has a result or these attempts have failed."""
-            until = now() + patience
-            new = [self._cluster.tasks.spawn(self._attempt(server, batch, answered)) for server in servers]
-            for task in new:
-                attempts.add(task)
-                task.add_done_callback(attempts.discard)
-            while (new := [task for task in new if not task.done()]) and not answered.done() and now() < until:
-                await first_of([answered, *new], until)
-
-        try:
-            for round_number in itertools.count():
-                batch = [grant for grant in batch if not grant.ended() and grant.in_use()]
-                if not batch or answered.done():
-                    break
-                if round_number == 1:
-                    self._report(batch)
-                leader, *others = self._cluster.servers()
-                await ask([leader], min(HEDGE_AFTER, step))
-                if not answered.done():
-                    await ask(others, min(ATTEMPT_TIMEOUT, step))
-                await first_of([answered], now() + min(backoff(round_number), step))
-        finally:
-            for task in attempts:
-                discard(task)
-        for grant in members:
+        request = Request("/v1/renew-many", None, lambda _: False)  # each attempt has a body of its own
+        request.on_trouble = on_trouble
+        left = min(grant.deadline for grant in batch) - now()
+        request.repeat_after = min(max(left / 4, MIN_REPEAT_AFTER), ATTEMPT_TIMEOUT)
+        report = asyncio.get_running_loop().call_later(request.repeat_after, self._report, batch)
+        deadline = max(grant.deadline for grant in batch)
+        with suppress(Unavailable):
+            await Search(self._cluster, request, deadline, partial(self._attempt, batch)).run()
+        report.cancel()
+        for grant in batch:
             self._renewing.discard(grant)
             self.schedule(grant)
 
@@ -123,22 +106,19 @@ class Renewer:
         why = failed[0].renewal_failure or "no response"
         self._cluster.warn(f"retrying the renewal of {len(failed)} lease(s), such as {failed[0].name}: {why}")
 
-    async def _attempt(self, server: str, batch: list[Grant], answered: asyncio.Future[None]) -> None:
+    async def _attempt(self, members: list[Grant], attempt: Attempt) -> Response:
+        batch = [grant for grant in members if not grant.ended() and grant.in_use()]
+        if not batch:
+            raise Unavailable("no grant is left to renew")
         renewals = [{"name": grant.name, "token": grant.token} for grant in batch]
         request = Request("/v1/renew-many", {"holder": self._holder, "renewals": renewals}, partial(_fits, batch))
         limit = min(max(grant.deadline for grant in batch) - now(), MAX_IN_FLIGHT)
-        try:
-            response = await self._cluster.attempt(request, server, partial(self._cluster.exchange, limit=limit))
-            if response.status != 200:  # for example an unknown key, which says nothing about the grants
-                raise Failure(field(response.body, "detail", response.code))
-        except Failure as failure:
-            for grant in batch:
-                grant.renewal_failure = f"{server}: {failure}"
-            return
-        if failed := _apply(batch, response):
+        response = await self._cluster.link.exchange(attempt.url, request, limit)
+        if response.status not in (200, 307):  # for example an unknown key, which says nothing about the grants
+            raise Failure(field(response.body, "detail", response.code))
+        if response.status == 200 and (failed := _apply(batch, response)):
             self._report(failed)
-        if not answered.done():
-            answered.set_result(None)
+        return response
 
 
 def batches(grants: list[Grant]) -> Iterator[list[Grant]]:

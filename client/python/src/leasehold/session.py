@@ -16,15 +16,16 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from .cluster import Caller, Cluster, Request, Response
+from .cluster import Attempt, Caller, Cluster
 from .config import Config, split_slot
 from .errors import LOSS_CODES, LeaseholdError, OutcomeUnknown, field
+from .exchange import Request, Response, Retry
 from .holdings import Holdings
 from .interrupt import cancel_on_loss
 from .lease import CLOSED, INTERRUPTED, RELEASED, TICK, End, Grant, State, post
 from .renewer import Renewer
-from .tasks import Tasks, first_of, now
-from .transport import Failure, Transport
+from .tasks import Tasks, backoff, first_of, now
+from .transport import Transport
 
 MAX_ABANDONED = 1000  # the grant of a forgotten request expires by itself
 
@@ -86,19 +87,19 @@ class Session:
         request = self.renewal(grant.name, grant.token, value=value)
         latest = 0
 
-        async def attempt(server: str) -> Response:
+        async def exchange(attempt: Attempt) -> Response:
             nonlocal latest
             request.headers["X-Leasehold-Unrenewed-Since"] = str(max(latest, grant.index))
-            response = await self.cluster.attempt(request, server)
+            response = await self.cluster.link.exchange(attempt.url, request)
             if response.code == "renewed":
                 latest = field(response.body, "index", 0)
-                raise Failure("another renewal was applied first")
+                raise Retry("another renewal was applied first", backoff(0))
             return response
 
         with cancel_on_loss([grant]):
             async with grant.changing:
                 grant.check()
-                response = await self.cluster.call(request, attempt)
+                response = await self.cluster.call(request, exchange)
         why = field(response.body, "detail", response.code)
         if response.status == 200:
             grant.confirm(response.sent_at, response.body["ttl_ms"] / 1000, field(response.body, "index", 0))

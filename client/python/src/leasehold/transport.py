@@ -6,13 +6,10 @@ known from its creation, which matters after a fork. Proxy variables are ignored
 """
 
 import asyncio
-import concurrent.futures
-import encodings.idna  # noqa: F401 (a child that is forked during a lazy import would inherit that module's lock)
+import math
 import os
 import socket
 import ssl
-import threading
-from collections import deque
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
@@ -21,17 +18,15 @@ from urllib.parse import urlsplit
 
 import h11
 
-from .config import DEFAULT_PORTS, Config
-from .tasks import now
+from .config import Config
+from .errors import Failure
+from .resolver import Resolver
+from .tasks import discard, first_of, now
 
 MAX_IDLE = 32
 MAX_IDLE_TIME = 30.0
 MAX_UNREAD = 256 << 10  # a connection stops reading while its consumer is this many bytes behind
-NEXT_ADDRESS_AFTER = 0.25  # how long one IP address of a host may stay silent before the others are tried
-
-
-class Failure(Exception):
-    """An attempt has produced no usable response. Another attempt may succeed."""
+NEXT_ADDRESS_AFTER = 0.25  # how long one IP address of a host may stay silent before the other is tried too
 
 
 class URL(NamedTuple):
@@ -54,6 +49,7 @@ class Connection(asyncio.Protocol):
     def __init__(self, server: str) -> None:
         self.server = server
         self.socket: socket.socket | None = None
+        self.sockets: list[socket.socket] = []  # one for each address that was dialed
         self.idle_since = 0.0
         self._http = h11.Connection(h11.CLIENT)
         self._stream: asyncio.Transport | None = None
@@ -62,26 +58,31 @@ class Connection(asyncio.Protocol):
         self._ended = False
         self._error: Exception | None = None
 
-    async def connect(self, tls: ssl.SSLContext) -> None:
+    async def connect(self, addresses: list[Any], tls: ssl.SSLContext) -> None:
         url, loop = urlsplit(self.server), asyncio.get_running_loop()
-        addresses = await _resolve(url.hostname or "", url.port or DEFAULT_PORTS[url.scheme])
-        attempts = deque((address, NEXT_ADDRESS_AFTER if len(addresses) > 1 else None) for address in addresses)
-        while True:
-            address, limit = attempts.popleft()
-            try:
-                self.socket = socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP)
-                self.socket.setblocking(False)
-                async with asyncio.timeout(limit):
-                    await loop.sock_connect(self.socket, address[4])
-                break
-            except OSError as error:
-                self.close()
-                if limit and isinstance(error, TimeoutError):  # the address may only be slow
-                    attempts.append((address, None))
-                if not attempts:
-                    raise
+        dials: list[asyncio.Task[None]] = []
+        try:
+            while self.socket is None:
+                if addresses:
+                    dials.append(asyncio.create_task(self._dial(addresses.pop(0))))
+                if not (pending := [dial for dial in dials if not dial.done()]):
+                    dials[-1].result()  # raises the error
+                await first_of(pending, now() + NEXT_ADDRESS_AFTER if addresses else math.inf)
+        finally:
+            for dial in dials:
+                discard(dial)
         secure: dict[str, Any] = {"ssl": tls, "server_hostname": url.hostname} if url.scheme == "https" else {}
         await loop.create_connection(lambda: self, sock=self.socket, **secure)
+
+    async def _dial(self, address: Any) -> None:
+        self.sockets.append(candidate := socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP))
+        try:
+            candidate.setblocking(False)
+            await asyncio.get_running_loop().sock_connect(candidate, address[4])
+            self.socket = self.socket or candidate
+        finally:
+            if self.socket is not candidate:
+                candidate.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._stream = cast(asyncio.Transport, transport)
@@ -172,31 +173,11 @@ class Connection(asyncio.Protocol):
                 self._stream.abort()
 
 
-async def _resolve(host: str, port: int) -> list[Any]:
-    """Resolve a name on a daemon thread.
-
-    asyncio would use a thread pool, which delays the exit of the program while a name server is
-    silent, and which refuses work as soon as the main thread has ended.
-    """
-    with suppress(socket.gaierror):
-        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
-    found: concurrent.futures.Future[list[Any]] = concurrent.futures.Future()
-    found.set_running_or_notify_cancel()
-
-    def resolve() -> None:
-        try:
-            found.set_result(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM))
-        except Exception as error:
-            found.set_exception(error)
-
-    threading.Thread(target=resolve, name="leasehold-resolver", daemon=True).start()
-    return await asyncio.wrap_future(found)
-
-
 class Transport:
     """The connections of a client."""
 
     def __init__(self, config: Config) -> None:
+        self.resolver = Resolver()
         self._config = config
         self._all: set[Connection] = set()
         self._idle: list[Connection] = []
@@ -213,7 +194,7 @@ class Transport:
         connection = self._take(url.server)
         try:
             if connection.socket is None:
-                await connection.connect(self._config.tls)
+                await connection.connect(await self.resolver.resolve(url.server), self._config.tls)
             yield await connection.request(url.target, headers, body, on_send)
         except (h11.ProtocolError, OSError, UnicodeError) as error:
             raise Failure(self._describe(error)) from None
@@ -234,6 +215,11 @@ class Transport:
                 self._close(connection)
         self._all.add(connection := Connection(server))
         return connection
+
+    def close_idle(self, server: str) -> None:
+        for connection in [connection for connection in self._idle if connection.server == server]:
+            self._idle.remove(connection)
+            self._close(connection)
 
     def _describe(self, error: Exception) -> str:
         if isinstance(error, ConnectionError) and error.errno:  # asyncio says only "Connect call failed"
@@ -257,6 +243,6 @@ class Transport:
         The descriptors are replaced rather than closed, because socket objects still own their numbers.
         """
         with open(os.devnull, "rb") as nothing:
-            for connection in self._all:
-                if connection.socket and (descriptor := connection.socket.fileno()) >= 0:
+            for inherited in [each for connection in self._all for each in connection.sockets]:
+                if (descriptor := inherited.fileno()) >= 0:
                     os.dup2(nothing.fileno(), descriptor, inheritable=False)

@@ -7,15 +7,15 @@ from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, fields
-from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 from urllib.parse import urlencode
 
-from .cluster import Caller, Cluster, Identity, Request, Response, parse_json, time_limit
+from .cluster import Attempt, Caller, Cluster, Search
 from .config import split_slot
-from .errors import Compacted, field, refusal
+from .errors import Compacted, Failure, field, refusal
+from .exchange import Identity, Request, Response, parse_json, time_limit
 from .tasks import backoff, now
-from .transport import URL, Failure
+from .transport import URL
 
 HEARTBEAT_TIMEOUT = 3.0  # a server sends a heartbeat every second
 LEADER_TIMEOUT = 5.0  # a server that knows no leader for this long may be cut off from the others
@@ -145,7 +145,7 @@ async def observe(cluster: Cluster, name: str, deliver: Callable[[LeaseInfo], Aw
 
     async def read() -> None:
         nonlocal known, index, life
-        response = await cluster.retry(request, partial(cluster.attempt, request), math.inf)
+        response = await Search(cluster, request, math.inf).run()
         before, known = known, _read(cluster, response)
         index, life = known.index, response.life
         if before is None or (known.state, known.token, known.value) != (before.state, before.token, before.value):
@@ -185,12 +185,14 @@ class Watch:
         self._life = life  # the life to which _since belongs; by default the first stream's life
         self._deliver = deliver
         self._compacted: set[str] = set()  # servers that no longer have the events after _since
+        self._search = Search(cluster, Request("/v1/events", None, lambda _: False), math.inf, self._attempt)
 
     async def run(self) -> None:
         """Run until the watch is cancelled or refused."""
-        await self._cluster.retry(Request("/v1/events", None, lambda _: False), self._attempt, math.inf)
+        await self._search.run()
 
-    async def _attempt(self, server: str) -> None:
+    async def _attempt(self, attempt: Attempt) -> NoReturn:
+        server = attempt.url.server
         try:
             await self._follow(server)
         except Compacted:
@@ -199,27 +201,25 @@ class Watch:
                 raise
             self._compacted.add(server)
             raise Failure("the events are no longer kept") from None
-        except Failure:
-            self._cluster.demote(server)
-            raise
 
     def _restored(self) -> bool:
-        return self._life not in ("", self._cluster.identity.life)
+        return self._life not in ("", self._cluster.link.identity.life)
 
     def _check_life(self) -> None:
         if self._restored():
             raise Compacted("the cluster was restored from a backup", code="compacted")
 
-    async def _follow(self, server: str) -> None:
+    async def _follow(self, server: str) -> NoReturn:
         url = URL(server, f"/v1/events?{_query(prefix=self._prefix, since=self._since)}")
         request = Request(url.target, None, lambda _: False)
-        async with time_limit(HEARTBEAT_TIMEOUT) as timer, self._cluster.open(url, request) as incoming:
+        async with time_limit(HEARTBEAT_TIMEOUT) as timer, self._cluster.link.open(url, request) as incoming:
             self._check_life()
             if incoming.status != 200:
-                problem = await self._cluster.read(incoming)
+                problem = await self._cluster.link.read(incoming)
                 if incoming.status in (400, 401, 403, 410) and field(problem, "code", ""):
                     raise refusal(incoming.status, problem)
                 raise Failure(field(problem, "detail", f"the response has the status {incoming.status}"))
+            self._search.end_others()
             self._life = Identity.of(incoming.headers).life
             frames = FrameReader(incoming.chunks)
             entry: list[Event] = []

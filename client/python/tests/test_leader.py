@@ -1,0 +1,242 @@
+"""Finding the leader, and the requests and connections that this costs."""
+
+import asyncio
+import itertools
+from collections import Counter
+from typing import Any
+
+import pytest
+from fake import Sent, World, on_fake_clock, problem, redirect, silence
+from test_watch import collect, frame, stream, watch
+
+from leasehold import NotAcquired, OutcomeUnknown, Unavailable
+from leasehold.tasks import now
+from leasehold.transport import Failure
+from leasehold.watch import get
+
+OVERLOADED = problem(503, "overloaded", retry_after_ms=1000)
+
+
+def freeze(world: World, successor: str, after: float = 0.5) -> None:
+    """Freeze the leader, and elect its successor a little later."""
+    world.frozen = {world.leader}
+    asyncio.get_running_loop().call_later(after, setattr, world, "leader", successor)
+
+
+def nodes(requests: list[Sent]) -> str:
+    return "".join(request.node for request in requests)
+
+
+@pytest.mark.parametrize(("leader", "visited"), [("a", "a"), ("c", "ac")])
+@on_fake_clock
+async def test_client_starts_with_one_request(world: World, leader: str, visited: str) -> None:
+    world.leader = leader
+    await world.acquire()
+    assert nodes(world.requests) == visited
+    await asyncio.sleep(60)
+    assert set(nodes(world.sent("/v1/renew-many"))) == {leader}
+    assert world.dials == Counter(visited)
+
+
+@on_fake_clock
+async def test_list_has_each_port_and_no_scheme(world: World) -> None:
+    world.connect("https://a,http://b,[::1]:7")
+    world.lists, world.down = False, {"::1"}
+    await world.acquire()
+    assert world.requests[0].headers["X-Leasehold-Servers"] == "a:443,b:80,[::1]:7"
+
+
+@pytest.mark.parametrize("leader", ["a", "b"])
+@pytest.mark.parametrize("connected", [False, True])
+@pytest.mark.parametrize("wait", [0, 60])
+@on_fake_clock
+async def test_acquire_leaves_a_frozen_leader_soon(world: World, leader: str, connected: bool, wait: int) -> None:
+    world.leader = leader
+    if connected:
+        await world.acquire("first")
+    freeze(world, "c")
+    await world.acquire(wait=wait)
+    assert now() < 0.7
+    assert nodes(world.sent("/v1/acquire"))[-2:] == f"{leader}c"
+    assert len(world.sent("/v1/status")) <= 4
+    assert leader not in nodes(world.sent("/v1/status"))
+    assert world.dials.total() <= 4
+
+
+@pytest.mark.parametrize("ttl", [2, 10])
+@on_fake_clock
+async def test_holder_leaves_a_frozen_leader_with_few_requests(world: World, ttl: int) -> None:
+    world.leader = "a"
+    grant = await world.acquire(ttl=ttl)
+    freeze(world, "b", after=ttl / 3 + 0.4)
+    await asyncio.sleep(60)
+    assert grant.state() == "held"
+    assert nodes(world.sent("/v1/renew-many")).count("a") <= (3 if ttl == 2 else 1)
+    assert len(world.sent("/v1/status")) <= 6
+    assert (world.dials["b"], world.dials["c"]) == (1, 1)
+
+
+@on_fake_clock
+async def test_reads_releases_and_watches_leave_a_frozen_leader_too(world: World) -> None:
+    world.leader = "a"
+    grant = await world.acquire()
+    world.script("/v1/leases", (200, {"name": "job", "state": "free"}))
+    world.script("/v1/events", stream(frame("granted", index=5)))
+    freeze(world, "b")
+    session = world.session
+    *_, events = await asyncio.gather(get(session.cluster, "job"), collect(watch(world, 1), 1))
+    assert (now(), len(events)) == (1, 1)
+    assert world.sent("/v1/events")[0].closed_at < 0.7
+    freeze(world, "c")
+    await session.release_token(grant.name, grant.token, "")
+    assert now() < 1.7
+
+
+@on_fake_clock
+async def test_late_calls_share_their_probes_and_all_learn_the_result(world: World) -> None:
+    async def acquire(number: int) -> None:
+        await asyncio.sleep(number / 200)
+        await world.acquire(f"job{number}")
+
+    world.leader = "a"
+    freeze(world, "b")
+    await asyncio.gather(*map(acquire, range(30)))
+    assert now() < 0.7
+    assert len(world.sent("/v1/status")) <= 4
+
+
+@on_fake_clock
+async def test_late_probe_does_not_hold_up_the_next_one(world: World) -> None:
+    world.leader, world.frozen = "c", {"a", "b"}
+    await world.acquire()
+    assert nodes(world.sent("/v1/status")) == "bc"
+    assert now() == pytest.approx(0.4)
+
+
+@on_fake_clock
+async def test_slow_leader_gets_an_acquire_once_and_a_renewal_a_few_times(world: World) -> None:
+    world.leader = "a"
+    world.handlers = {"/v1/acquire": lambda _: asyncio.sleep(0.9), "/v1/renew-many": lambda _: asyncio.sleep(5)}
+    grant = await world.acquire()
+    assert nodes(world.sent("/v1/acquire")) == "a"
+    assert nodes(world.sent("/v1/status")) == "bcbcb"
+    await asyncio.sleep(7.2)
+    assert grant.confirmed == world.sent("/v1/renew-many")[0].at
+    assert nodes([request for request in world.sent("/v1/renew-many") if request.at < 8]) in ("aaa", "aaaa")
+    assert len(world.sent("/v1/status")) <= 24
+    assert (world.dials["b"], world.dials["c"]) == (1, 1)
+
+
+@on_fake_clock
+async def test_healthy_wait_causes_no_probe_and_no_further_dial(world: World) -> None:
+    world.leader = "a"
+    world.handlers["/v1/acquire"] = lambda _: asyncio.sleep(20)
+    await world.acquire(wait=60)
+    assert [request.at for request in world.sent("/livez")] == pytest.approx([0.3 + 2 * i for i in range(10)])
+    assert not world.sent("/v1/status")
+    assert world.dials == {"a": 2}
+
+
+@pytest.mark.parametrize("ttl", [2, 3, 10])
+@on_fake_clock
+async def test_renewal_is_repeated_on_a_new_connection_if_the_idle_ones_are_dead(world: World, ttl: int) -> None:
+    async def only_new_connections(_request: Sent) -> None:
+        if world.dials["a"] == 1:
+            await silence()
+
+    world.connect("a:1")
+    grant = await world.acquire(ttl=ttl)
+    world.idle["a"] = 20
+    world.handlers["/v1/renew-many"] = only_new_connections
+    await asyncio.sleep(60)
+    assert grant.state() == "held"
+    assert world.dials == {"a": 2}
+
+
+@on_fake_clock
+async def test_idle_connections_are_kept_if_only_one_request_is_late(world: World) -> None:
+    world.idle["a"] = 20
+    world.handlers["/v1/acquire"] = lambda request: asyncio.sleep(0.9 if request.body["name"] == "slow" else 0.1)
+    await asyncio.gather(world.acquire("slow"), world.acquire("quick"))
+    assert world.idle["a"] == 20
+
+
+@pytest.mark.parametrize("wait", [0, 1])
+@on_fake_clock
+async def test_overloaded_leader_is_kept_and_retried_slowly(world: World, wait: int) -> None:
+    world.leader = "a"
+    world.script("/v1/acquire", *[OVERLOADED] * 100)
+    with pytest.raises(Unavailable, match="detail of overloaded"):
+        await world.acquire(wait=wait)
+    await asyncio.sleep(10)
+    pauses = [later.at - earlier.at for earlier, later in itertools.pairwise(world.requests)]
+    assert 0.5 <= min(pauses) < max(pauses) <= 1.5
+    assert world.dials == {"a": 1}
+
+
+@on_fake_clock
+async def test_overloaded_renewal_is_retried_before_its_deadline(world: World) -> None:
+    grant = await world.acquire(ttl=2)
+    world.script("/v1/renew-many", *[problem(503, "overloaded", retry_after_ms=5000)] * 2)
+    await asyncio.sleep(10)
+    assert grant.state() == "held"
+    assert world.dials == {"a": 1}
+
+
+@on_fake_clock
+async def test_overloaded_acquires_do_not_hold_up_a_release(world: World) -> None:
+    grant = await world.acquire()
+    world.script("/v1/acquire", *[OVERLOADED] * 1000)
+    for number in range(40):
+        world.session.calls.spawn(world.acquire(f"job{number}"))
+    await asyncio.sleep(1)
+    await world.session.release([grant])
+    assert now() == 1
+
+
+@pytest.mark.parametrize("fault", ["down", "frozen"])
+@on_fake_clock
+async def test_client_returns_to_its_load_balancer_if_the_leader_is_unreachable(world: World, fault: str) -> None:
+    world.connect("a:1")
+    setattr(world, fault, {"b"})
+    world.script("/v1/acquire", *[redirect("http://b:1/v1/acquire")] * 3)
+    await world.acquire()
+    assert now() < 0.7
+
+
+@on_fake_clock
+async def test_holder_moves_on_even_if_no_probe_is_answered(world: World) -> None:
+    world.leader = "a"
+    grant = await world.acquire()
+    world.script("/v1/status", *[Failure("a proxy blocks this path")] * 1000)
+    freeze(world, "b")
+    await asyncio.sleep(60)
+    assert grant.state() == "held"
+
+
+@pytest.mark.parametrize(
+    ("refusal", "error"), [(problem(409, "held"), NotAcquired), (problem(401, "unauthenticated"), OutcomeUnknown)]
+)
+@on_fake_clock
+async def test_grant_of_an_abandoned_attempt_is_released(world: World, refusal: Any, error: type[Exception]) -> None:
+    world.leader = "a"
+    freeze(world, "b")
+    world.script("/v1/acquire", refusal)
+    world.script("/v1/requests", (200, [{"holder": "me", "state": "held", "token": 42}]))
+    with pytest.raises(error):
+        await world.acquire()
+    await asyncio.sleep(1)
+    assert [request.body["token"] for request in world.sent("/v1/release")] == [42]
+
+
+@pytest.mark.parametrize("wait", [0, 60])
+@pytest.mark.parametrize("steps", range(1, 12))
+@on_fake_clock
+async def test_acquire_that_is_cancelled_at_any_step_leaves_no_grant(world: World, steps: int, wait: int) -> None:
+    await world.acquire("first")
+    call = asyncio.create_task(world.acquire(wait=wait))
+    for _ in range(steps):
+        await asyncio.sleep(0)
+    if call.cancel():
+        await asyncio.sleep(1)
+        assert len(world.sent("/v1/acquire")) == 1 or world.sent("/v1/requests")
