@@ -93,6 +93,16 @@ async def test_reads_releases_and_watches_leave_a_frozen_leader_too(world: World
 
 
 @on_fake_clock
+async def test_watch_asks_every_node_for_compacted_events_although_probes_name_only_the_leader(world: World) -> None:
+    async def kept_at_c(request: Sent) -> Any:
+        return stream(frame("granted", index=5)) if request.node == "c" else problem(410, "compacted")
+
+    world.leader, world.frozen = "b", {"a"}
+    world.handlers["/v1/events"] = kept_at_c
+    assert len(await collect(watch(world, 1), 5)) == 1
+
+
+@on_fake_clock
 async def test_late_calls_share_their_probes_and_all_learn_the_result(world: World) -> None:
     async def acquire(number: int) -> None:
         await asyncio.sleep(number / 200)

@@ -155,6 +155,7 @@ class Search:
     """Sends a request until the cluster reports a success or a refusal. `exchange` replaces the plain sending."""
 
     def __init__(self, cluster: Cluster, request: Request, deadline: float, exchange: Exchange | None = None) -> None:
+        self.round = 0
         self._cluster = cluster
         self._request = request
         self._deadline = deadline
@@ -168,12 +169,13 @@ class Search:
     async def run(self) -> Response:
         with suppress(TimeoutError):
             async with timeout_at(self._deadline):
-                for round_number in itertools.count():
+                while True:
                     self._tried.clear()
                     while untried := [server for server in self._cluster.servers() if server not in self._tried]:
                         if response := await self._race(untried[0]):
                             return response
-                    await asyncio.sleep(min(backoff(round_number), self._request.repeat_after))
+                    await asyncio.sleep(min(backoff(self.round), self._request.repeat_after))
+                    self.round += 1
         if self._request.body is not None and self._request.unanswered:
             raise OutcomeUnknown(f"{self._request.path} may or may not have taken effect: {self._trouble()}")
         raise Unavailable(f"no server could serve {self._request.path}: {self._trouble()}")
@@ -259,7 +261,7 @@ class Search:
                 continue
             cluster.link.close_idle_if_silent(server, since)
             if repeats := now() >= since + repeat_after:
-                repeat_after *= 2.5
+                repeat_after = 2.5 * (now() - since)
                 self._start(server, since)
             silence = now() - cluster.link.heard_at.get(server, -math.inf)
             unreachable = silence > UNREACHABLE_AFTER and not cluster.is_configured(server)

@@ -184,7 +184,7 @@ class Watch:
         self._since = since  # None until the first heartbeat says where "now" is
         self._life = life  # the life to which _since belongs; by default the first stream's life
         self._deliver = deliver
-        self._compacted: set[str] = set()  # servers that no longer have the events after _since
+        self._compacted: dict[str, int] = {}  # the round in which each server first lacked the events after _since
         self._search = Search(cluster, Request("/v1/events", None, lambda _: False), math.inf, self._attempt)
 
     async def run(self) -> None:
@@ -196,10 +196,9 @@ class Watch:
         try:
             await self._follow(server)
         except Compacted:
-            # If the server is in the set, every other server has had its turn, and none keeps more events.
-            if server in self._compacted or self._restored():
+            # In a later round, every other server has had its turn, and none keeps more events.
+            if self._compacted.setdefault(server, self._search.round) < self._search.round or self._restored():
                 raise
-            self._compacted.add(server)
             raise Failure("the events are no longer kept") from None
 
     def _restored(self) -> bool:
