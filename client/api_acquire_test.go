@@ -14,15 +14,14 @@ func TestAPI_Acquire_TriesSideBySide(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g, redirected := newGrants(), false
 			silent := func(r *http.Request) (*http.Response, error) {
-				if r.URL.Path == "/v1/status" {
+				if r.URL.Path != "/v1/acquire" {
 					return hang(r)
 				}
-				time.Sleep(hedgeAfter + searchGrace) // just when the leader has been found, and is asked too
+				time.Sleep(hedgeAfter + minProbePause) // just when the leader has been found, and is asked too
 				redirected = true
 				return follows("b:2")(r)
 			}
 			api := network{"a:1": silent, "b:2": g.RoundTrip}.client(t, Config{Servers: []string{"a:1", "b:2"}})
-			defer api.Close() // the first leader search may outlive the call
 			a := acquireA
 			a.WaitMillis = 60_000
 			if _, err := api.Acquire(t.Context(), a); err != nil {

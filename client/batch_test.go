@@ -260,15 +260,14 @@ func TestAPI_SharedRequest_OldServer(t *testing.T) {
 	})
 }
 
-// Renewals that share a request are sent to the others if no server answers a search, as
-// single ones are.
+// Renewals that share a request are hedged like single renewals.
 func TestAPI_SharedRequest_HedgesRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGrants()
-		quiet := false // all answer renewals only, and a:1 nothing
+		quiet := false // a:1 is silent
 		at := func(answers bool) endpoint {
 			return func(r *http.Request) (*http.Response, error) {
-				if quiet && (!answers || r.URL.Path == "/v1/status") {
+				if quiet && !answers {
 					return hang(r)
 				}
 				return g.RoundTrip(r)
@@ -289,7 +288,7 @@ func TestAPI_SharedRequest_HedgesRenewals(t *testing.T) {
 			})
 		}
 		calls.Wait()
-		if took := time.Since(begun); took > hedgeAfter+searchTimeout+2*maxBlocking {
+		if took := time.Since(begun); took > hedgeAfter+2*maxBlocking {
 			t.Errorf("it took %v", took)
 		}
 	})

@@ -7,10 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"leasehold/httpapi/wire"
 )
@@ -25,15 +24,17 @@ import (
 //
 // The "given" servers are those in Config.Servers.
 //
-//	unknown ── first response ──▶ provisional ── first search ──▶ settled ◀─┐
-//	                                                                 │      │ move, or stay
-//	                                          a successor responds ──┴─▶ member probe
+//	unknown ──▶ provisional ── a leader's confirmation, or a vote ──▶ settled ◀─┐
+//	                                                                     │      │ move, or stay
+//	                                              a successor responds ──┴─▶ member probe
 //
-// While the pin is provisional, it is the cluster to which the largest number of given servers
-// belong. A tie goes to the larger cluster, since a node that was set up again forms a cluster of
-// one node. A call accepts a response only after the first leader search has ended, and fails if
-// its context ends before then. With one given server there is nothing to compare, so the first
-// response settles the pin.
+// At first, every request lists the given servers. A leader confirms the list if it is certain that
+// its cluster would win a vote, which settles the pin. Otherwise it refuses the request, and the client
+// holds the vote (see poll.go). Any other response, except a redirect or a 503, is also accepted only
+// after a vote. With one given server there is nothing to compare, so the first response settles the pin.
+//
+// A vote chooses the cluster to which the largest number of given servers belong. A tie goes to the
+// larger cluster, since a node that was set up again forms a cluster of one node.
 //
 // A settled pin moves only to a successor: another life of the same cluster, or a cluster to which
 // a majority of the given servers belong. Before the pin moves, the client runs a member probe,
@@ -44,14 +45,11 @@ import (
 // responding addresses report. With Config.ClusterID, the same rules choose among the lives of that
 // one cluster.
 //
-// Calls share the first search and the member probe. Both continue after those calls have ended, so
+// Calls share the vote and the member probe. Both continue after those calls have ended, so
 // that callers with short timeouts succeed eventually. Closing the API ends both without a
 // decision.
 
 var errPinUndecided = errors.New("the response arrived before the other servers had confirmed which cluster to use")
-
-// memberProbeTimeout is how long a member may stay silent before it counts as gone.
-const memberProbeTimeout = 2 * time.Second
 
 const (
 	// clusterHeader names the server's cluster in a response, and the intended cluster in a
@@ -59,6 +57,9 @@ const (
 	clusterHeader = "X-Leasehold-Cluster"
 	// lifeHeader names the life of the server's cluster. Each restore starts a new life.
 	lifeHeader = "X-Leasehold-Life"
+	// serversHeader lists the given servers in a request, and listedHeader confirms that list.
+	serversHeader = "X-Leasehold-Servers"
+	listedHeader  = "X-Leasehold-Listed"
 )
 
 // origin is the cluster and life from which a response comes. A field is empty if the response does
@@ -91,22 +92,21 @@ type clusterPin struct {
 	required string        // Config.ClusterID; never changes
 	moves    atomic.Uint64 // how often the settled pin has moved
 
-	mu      sync.Mutex // guards the fields below
-	origin  origin     // the pinned cluster and life; zero while unknown
-	settled bool
-	origins map[string]origin // the origin that each server reported last
-	sizes   map[origin]int    // number of nodes, as far as a search has shown it
-	probe   *memberProbe      // the member probe in progress, or nil
-}
-
-// memberProbe looks for a member of the pinned cluster that still responds.
-type memberProbe struct {
-	cancel context.CancelFunc // ends the probe without moving the pin
-	done   chan struct{}
+	mu        sync.Mutex // guards the fields below
+	origin    origin     // the pinned cluster and life; zero while unknown
+	settled   bool
+	voted     bool              // a vote has ended; it has not settled the pin if no server responded
+	origins   map[string]origin // the origin that each server reported last
+	sizes     map[origin]int    // number of nodes, as far as a poll has shown it
+	hasLeader map[string]bool   // by cluster ID, as far as a poll has shown it
+	poll      *poll             // the vote or member probe in progress, or nil
 }
 
 func newClusterPin(list *serverList, required string) *clusterPin {
-	return &clusterPin{servers: list, required: required, origins: make(map[string]origin), sizes: make(map[origin]int)}
+	return &clusterPin{
+		servers: list, required: required,
+		origins: make(map[string]origin), sizes: make(map[origin]int), hasLeader: make(map[string]bool),
+	}
 }
 
 // excludes reports whether Config.ClusterID rules out an origin.
@@ -161,12 +161,12 @@ func (p *clusterPin) lastOrigin(server string) origin {
 }
 
 // checkOrigin returns an error unless a response comes from the pinned cluster. If the decision
-// needs a search or a member probe, checkOrigin waits for it.
+// needs a vote or a member probe, checkOrigin waits for it.
 func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Error {
 	if from.cluster == "" {
 		return nil
 	}
-	if !api.pin.isSettled() && !api.awaitFirstSearch(ctx) {
+	if !api.awaitVote(ctx) {
 		return unreachable(server, errPinUndecided)
 	}
 	if api.pin.observe(server, from) {
@@ -181,9 +181,29 @@ func (api *API) checkOrigin(ctx context.Context, server string, from origin) *Er
 	return api.pin.refusal(server, from)
 }
 
+// awaitVote starts or joins a vote, unless the pin is settled. It returns false if ctx ends first.
+func (api *API) awaitVote(ctx context.Context) bool {
+	p := api.pin
+	if p.isSettled() {
+		return true
+	}
+	p.mu.Lock()
+	vote := api.joinPollLocked(voteTimeout, func(responded bool) {
+		p.voted = true
+		p.settled = p.settled || responded && p.origin.cluster != ""
+	})
+	p.mu.Unlock()
+	select {
+	case <-vote.done:
+		return p.listToConfirm() == "" // false if Close has cancelled the vote
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // joinMemberProbe returns the member probe in progress or starts a new probe. It returns nil if the
 // origin does not qualify as a successor.
-func (api *API) joinMemberProbe(successor origin) *memberProbe {
+func (api *API) joinMemberProbe(successor origin) *poll {
 	p := api.pin
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -191,52 +211,20 @@ func (api *API) joinMemberProbe(successor origin) *memberProbe {
 		successor.cluster != p.origin.cluster && 2*p.votesLocked(successor) <= len(p.servers.given) {
 		return nil
 	}
-	if p.probe != nil {
-		return p.probe
-	}
-	known := api.servers.order()
-	for server, o := range p.origins { // includes former leaders that only a redirect has named
-		if o.matches(p.origin) && !slices.Contains(known, server) {
-			known = append(known, server)
-		}
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &memberProbe{cancel: cancel, done: make(chan struct{})}
-	p.probe = r
-	go func() {
-		defer close(r.done)
-		defer cancel()
-		api.probeMembers(ctx, known)
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.probe = nil
-		if ctx.Err() == nil { // a response from the pinned cluster cancels ctx under this mutex
-			p.moves.Add(1)
-			api.tracker.sawMove(p.origin, successor) // before any response of the successor is accepted
-			p.origin = successor
-			api.servers.forgetLeader()
-		}
-	}()
-	return r
-}
-
-// probeMembers contacts all servers concurrently, and returns when each has responded or failed.
-func (api *API) probeMembers(ctx context.Context, servers []string) {
-	ctx, cancel := context.WithTimeout(ctx, memberProbeTimeout)
-	defer cancel()
-	inParallel(len(servers), servers, func(server string) {
-		if v := api.fetchStatus(ctx, server); v.err == nil {
-			api.pin.observe(server, v.origin)
-		}
+	return api.joinPollLocked(memberProbeTimeout, func(bool) {
+		p.moves.Add(1)
+		api.tracker.sawMove(p.origin, successor) // before any response of the successor is accepted
+		p.origin = successor
+		api.servers.forgetLeader()
 	})
 }
 
-// cancelProbe ends the member probe in progress, if any, without moving the pin.
-func (p *clusterPin) cancelProbe() {
+// cancelPoll ends the poll in progress, if any, without a decision.
+func (p *clusterPin) cancelPoll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.probe != nil {
-		p.probe.cancel()
+	if p.poll != nil {
+		p.poll.cancel()
 	}
 }
 
@@ -261,8 +249,8 @@ func (p *clusterPin) observe(server string, from origin) bool {
 		return false
 	}
 	p.origin.life = cmp.Or(p.origin.life, from.life)
-	if p.probe != nil {
-		p.probe.cancel()
+	if p.settled && p.poll != nil {
+		p.poll.cancel()
 	}
 	return true
 }
@@ -300,16 +288,18 @@ func (p *clusterPin) votesLocked(o origin) (n int) {
 	return n
 }
 
-// setSize records how many nodes a cluster has.
-func (p *clusterPin) setSize(o origin, nodes int) {
+// observeStatus is [clusterPin.observe] for a status, which also says how large its cluster is.
+func (p *clusterPin) observeStatus(v serverStatus) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.sizes[o] = nodes
+	p.sizes[v.origin] = 1 + len(v.status.Peers)
+	p.hasLeader[v.origin.cluster] = p.hasLeader[v.origin.cluster] || v.leader != ""
+	p.mu.Unlock()
+	p.observe(v.server, v.origin)
 }
 
-// mayChange reports whether the provisional pin could still change once the pending servers have
-// responded.
-func (p *clusterPin) mayChange(pending int) bool {
+// hasWinner reports whether the provisional pin names a cluster that has a leader, and that the pending
+// servers cannot outvote.
+func (p *clusterPin) hasWinner(pending int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for server, o := range p.origins {
@@ -317,7 +307,7 @@ func (p *clusterPin) mayChange(pending int) bool {
 			pending++
 		}
 	}
-	return !p.settled && p.origin.cluster != "" && pending > p.votesLocked(p.origin)
+	return !p.settled && p.hasLeader[p.origin.cluster] && pending <= p.votesLocked(p.origin)
 }
 
 func (p *clusterPin) isSettled() bool {
@@ -326,15 +316,41 @@ func (p *clusterPin) isSettled() bool {
 	return p.settled || p.servers.isSingle()
 }
 
-// searchEnded records the end of a search, which settles the pin if any server has named a cluster.
-func (p *clusterPin) searchEnded() {
+// listToConfirm returns the value of serversHeader, or "" if a request needs none.
+func (p *clusterPin) listToConfirm() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.settled = p.settled || p.origin.cluster != ""
+	if p.settled || p.voted || p.servers.isSingle() {
+		return ""
+	}
+	var list []string
+	for _, server := range p.servers.given {
+		list = append(list, host(server))
+	}
+	return strings.Join(list, ",")
 }
 
-// clusterID returns the ID of the pinned cluster, or "" while it is unknown.
+// confirm settles the pin on the origin of a leader that has confirmed the list of given servers.
+func (p *clusterPin) confirm(from origin) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.settled && from.cluster != "" && !p.excludes(from) {
+		p.origin, p.settled = from, true
+	}
+}
+
+// clusterID returns the ID of the pinned cluster, or "" before a confirmation or a vote.
 func (p *clusterPin) clusterID() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.settled && !p.voted {
+		return p.required
+	}
+	return cmp.Or(p.required, p.origin.cluster)
+}
+
+// provisionalID is like clusterID, but also returns a cluster that a vote may still replace.
+func (p *clusterPin) provisionalID() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return cmp.Or(p.required, p.origin.cluster)

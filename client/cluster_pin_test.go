@@ -152,7 +152,7 @@ func TestAPI_StaysWithALeaderKnownFromARedirect(t *testing.T) {
 	})
 }
 
-// A search that reaches nobody settles nothing, or the first node to start would become the home.
+// A vote that reaches nobody settles nothing, or the first node to start would become the home.
 func TestAPI_StartedBeforeItsServers_ChoosesTheMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var started atomic.Bool
@@ -221,8 +221,8 @@ func slowBy(d time.Duration, e endpoint) endpoint {
 }
 
 // The first server belongs to another cluster and grants the lease. The attempt ends before the
-// search has heard from the majority.
-func TestClient_AttemptEndsDuringTheFirstSearch_AcceptsNoOtherCluster(t *testing.T) {
+// vote has heard from the majority.
+func TestClient_AttemptEndsDuringTheVote_AcceptsNoOtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours := leaderOf("c1", 1)
 		member := func(r *http.Request) (*http.Response, error) {
@@ -244,13 +244,13 @@ func TestClient_AttemptEndsDuringTheFirstSearch_AcceptsNoOtherCluster(t *testing
 	})
 }
 
-// Each call ends before the first search does. The search continues, so a later call succeeds.
-func TestAPI_CallsEndDuringTheFirstSearch(t *testing.T) {
-	for name, calls := range map[string]int{"the search completes": 4, "Close ends the search": 1} {
+// Each call ends before the vote does. The vote continues, so a later call succeeds.
+func TestAPI_CallsEndDuringTheVote(t *testing.T) {
+	for name, calls := range map[string]int{"the vote completes": 4, "Close ends the search": 1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				api := network{"a:1": leaderOf("c1", 1), "b:2": hang, "c:3": hang}.client(t, Config{Servers: []string{"a:1", "b:2", "c:3"}})
-				defer api.Close() // the bubble fails if a search remains
+				defer api.Close() // the bubble fails if a vote remains
 				_, err := api.Acquire(within(t, 150*time.Millisecond), acquireOf(0))
 				if !errors.Is(err, ErrUnknown) {
 					t.Errorf("the first call returned %v, want ErrUnknown", err)
@@ -321,7 +321,7 @@ func of(cluster string, e endpoint) endpoint {
 	}
 }
 
-// saysStatus answers a search with the id of its cluster, and the rest as e does.
+// saysStatus answers a status request with the id of its cluster, and the rest as e does.
 func saysStatus(cluster string, e endpoint) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
 		if r.URL.Path == "/v1/status" {

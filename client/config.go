@@ -48,12 +48,13 @@ type Config struct {
 	// become the leader, directly or through a load balancer.
 	//
 	// If the client may not follow a redirect, it sends the request to the same address again, until
-	// the load balancer chooses the leader or Timeout ends. The load balancer must therefore choose
-	// a node for each request, not once for each connection.
+	// the load balancer chooses the leader or Timeout ends. A node makes the client reconnect
+	// after a redirect, so the load balancer may choose a node for each request or for each connection.
 	DisableDiscovery bool
 	// HTTPClient sends the requests. If it is nil, the client creates an HTTP client that keeps
 	// connections open. The redirect policy of HTTPClient is not used. Its Timeout limits one
-	// attempt, as TryTimeout does, and does not limit a wait or a watch.
+	// attempt, as TryTimeout does, and does not limit a wait or a watch. When a server falls silent,
+	// the client may call CloseIdleConnections.
 	HTTPClient *http.Client
 	// Timeout limits one call, including all its attempts. 0 means [DefaultTimeout]. The time
 	// starts when the client has the IP address of a server; the client also waits at most this

@@ -137,31 +137,6 @@ func TestClient_Renew_LastCallsShareRequests(t *testing.T) {
 	})
 }
 
-// A last call reaches the leader once, although the followers redirect to it. A leader that the
-// client does not know yet is reached by a redirect.
-func TestAPI_Broadcast_FollowsOnlyRedirectsToUnknownServers(t *testing.T) {
-	for _, servers := range [][]string{{"a:1", "b:2", "c:3"}, {"a:1"}} {
-		synctest.Test(t, func(t *testing.T) {
-			var arrived atomic.Int64
-			follower := func(r *http.Request) (*http.Response, error) {
-				resp, err := reply(wire.Problem{Status: http.StatusTemporaryRedirect, Code: "not_leader"})
-				resp.Header = http.Header{"Location": {"http://c:3" + r.URL.Path}}
-				return resp, err
-			}
-			leader := func(*http.Request) (*http.Response, error) {
-				arrived.Add(1)
-				time.Sleep(time.Millisecond)
-				return reply(wire.Grant{Name: "x", Holder: "h", Token: 1})
-			}
-			api := network{"a:1": follower, "b:2": follower, "c:3": leader}.client(t, Config{Servers: servers})
-			_, err := api.renew(t.Context(), wire.RenewRequest{Name: "x", Holder: "h", Token: 1}, broadcastOnce)
-			if err != nil || arrived.Load() != 1 || api.Leader() != "http://c:3" {
-				t.Errorf("servers %v: %v, %d renewals arrived, the leader is %q", servers, err, arrived.Load(), api.Leader())
-			}
-		})
-	}
-}
-
 // A follower refuses every request at once, while the leader needs a moment to commit a renewal.
 func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
 	for _, refusal := range []wire.Problem{{Status: 401, Code: "unauthenticated"}, {Status: 429, Code: "too_many_connections"}} {
@@ -170,7 +145,7 @@ func TestClient_LastCalls_OutlastTheRefusalOfAFollower(t *testing.T) {
 				var silent, refuses atomic.Bool
 				leader := replaced(&silent, slowBy(5*time.Millisecond, leaderOf("c1", 1)), hang)
 				follower := replaced(&refuses, followerOf("http://a:1"), func(*http.Request) (*http.Response, error) { return reply(refusal) })
-				c := holding(t, map[string]endpoint{"a:1": leader, "b:2": follower}, "a:1", "b:2")
+				c := holding(t, map[string]endpoint{"a:1": leader, "b:2": follower, "other:9": refuse}, "a:1", "b:2")
 				defer c.Close()
 				l := mustAcquire(t, c, "x", AcquireOptions{})
 				silent.Store(true)

@@ -30,7 +30,14 @@ func (m machines) client(config Config) *API {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+	m.connect(api)
+	return api
+}
+
+// connect makes an API use this network.
+func (m machines) connect(api *API) {
 	m.t.Cleanup(func() {
+		api.Close()     // ends the probes
 		synctest.Wait() // Close ends a dial only after its request has ended
 		api.Close()
 	})
@@ -55,7 +62,6 @@ func (m machines) client(config Config) *API {
 		go server.Serve(&oneConn{conn: far})
 		return near, nil
 	}
-	return api
 }
 
 func handlerOf(e endpoint) http.HandlerFunc {
@@ -218,8 +224,8 @@ func TestAPI_FailedLookup_IsNamed(t *testing.T) {
 	}
 }
 
-// The names are resolved only during the first search, which has asked them by name.
-func TestAPI_NamesResolvedDuringTheFirstSearch_KeepTheirVotes(t *testing.T) {
+// The names are resolved only during the vote, which has asked them by name.
+func TestAPI_NamesResolvedDuringTheVote_KeepTheirVotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours := leaderOf("c1", 1)
 		nodes := map[string]endpoint{"10.0.0.1": ours, "10.0.0.2": ours, "10.0.0.9": leaderOf("c2", 1)}

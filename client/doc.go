@@ -98,8 +98,9 @@
 //
 //	acquire.go      Client.Acquire, Client.acquireOnce  choose a request ID, create the Lease
 //	api_acquire.go  API.acquire                         build the request
-//	retry.go        call, API.retry, API.hedgedAttempt  contact the servers in turn
-//	send.go         API.attempt … API.roundTrip         follow a redirect, check the cluster, send
+//	retry.go        call, API.retry                     contact the servers in turn
+//	hedge.go        API.hedgedAttempt                   ask who leads if a server is silent
+//	send.go         hedge.attempt … API.roundTrip       follow a redirect, check the cluster, send
 //
 // The comments use these terms:
 //
@@ -113,6 +114,6 @@
 //     replaced, the client leaves it and moves to the new cluster; see cluster_pin.go.
 //
 // Then read deadline.go, which decides when a holder must stop, and renewer.go. On a first reading,
-// skip the files that handle special cases: hedge.go and search.go (servers that do not respond),
-// batch.go (concurrent calls), longwait.go (long waits) and cluster_pin.go (other clusters).
+// skip the files that handle special cases: batch.go (concurrent calls), longwait.go (long waits),
+// and cluster_pin.go and poll.go (other clusters).
 package client

@@ -152,6 +152,9 @@ func (e *Error) sentinel() error {
 	return nil
 }
 
+// isOverloaded reports whether the right server has refused a request because it has too much work.
+func (e *Error) isOverloaded() bool { return e.Code == "overloaded" }
+
 // becomeUnknown turns the failure of one attempt into the error of a call whose earlier attempt
 // may have been applied.
 func (e *Error) becomeUnknown() {

@@ -41,11 +41,10 @@ type eventStream struct {
 func (s *eventStream) run(ctx context.Context) (*Error, verdict) {
 	r := get("/v1/events", s.watch.query())
 	r.stream = &streamOptions{ctx: ctx, contentType: "text/event-stream", idleTimeout: heartbeatTimeout}
-	openCtx, cancel := context.WithTimeoutCause(ctx, heartbeatTimeout, errAttemptTimeout)
-	o := s.watch.api.attempt(openCtx, s.server, r)
-	cancel()
+	r.deadline = time.Now().Add(heartbeatTimeout)
+	o := s.watch.api.hedgedAttempt(ctx, s.server, r, new(failureLog))
 	defer o.discard()
-	s.life = o.origin.life
+	s.server, s.life = o.server, o.origin.life
 	if err, v := s.checkCluster(o.origin.cluster); err != nil {
 		return err, v
 	}

@@ -35,7 +35,7 @@ func serve(t *testing.T, handle func(n int, w http.ResponseWriter, r *http.Reque
 	f.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.URL.Path == "/v1/status" && !f.tellsStatus {
-			answerJSON(w, http.StatusOK, wire.Status{}) // to a search: it lives, and knows no leader
+			answerJSON(w, http.StatusOK, wire.Status{}) // to a probe: it lives, and knows no leader
 			return
 		}
 		f.mu.Lock()
@@ -129,6 +129,7 @@ func (n network) client(t *testing.T, config Config) *API {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { c.Close() })
 	return c
 }
 

@@ -2,126 +2,73 @@ package client
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 )
 
 // A server that is paused, or behind a link that drops all packets, accepts a request and never
-// responds. If the client believes that server to be the leader, every call goes there first, and
-// would take seconds to time out. Requests are therefore hedged: a call that has no response after
-// a short delay searches for the leader by asking all servers concurrently.
+// responds. A call whose request is late therefore sends a probe: it asks one other server who the
+// leader is. If the call does not wait at that leader yet, it sends the request there too.
 //
-//	attempt at n1 ───────────────────────────────────────── (dropped)
-//	      └ hedgeAfter ┐
-//	                   search: n1 does not respond, n2 is the leader
-//	                        └ attempt at n2 ─────▶ response
+//	attempt at n1 ──────────────────────────────────────────────────── (cancelled)
+//	  └ hedgeAfter ┴ probe n2: "n1" ── pause ── probe n3: "n2"
+//	                                                  └ attempt at n2 ──▶ response
 //
-// If the first server responds to the search, it is merely busy or has queued the request, and no
-// other attempt starts. If no server responds in time, either all servers are slow or this machine
-// is. In that case only renewals are sent to the other servers too, because leases depend on them.
-// Sending other requests too would only add to the load. For the same reason, the client does not
-// send every request to two servers from the start.
+// Thousands of clients may be late at the same moment. A leader that is merely slow therefore gets
+// no further request, and all late calls of a client share their probes.
+//
+// All clients follow this design; see "Find the leader" in docs/use/write-a-client.md.
+//
+// These races are possible:
+//
+//   - Two attempts succeed. They carry the same request ID or token, so they describe the same grant.
+//   - An attempt is cancelled after it has taken effect. The failureLog records that possibility.
+//   - The answer to a probe is out of date. The attempt then fails or is redirected, like any other.
+//   - An attempt is redirected to a server at which another attempt waits. It ends instead.
 const (
 	hedgeAfter = 300 * time.Millisecond
-	// searchPause is the pause before the next search, since an election may be in progress. It
-	// doubles each time. Otherwise many clients would make a slow cluster even slower.
-	searchPause = 100 * time.Millisecond
-	// maxSearchPause is the longest such pause. It is also the pause when the server is merely
-	// busy.
-	maxSearchPause = time.Second
+	// The pause between the probes of a call is a quarter of the time that the call has waited, within
+	// these limits. minProbePause also separates the probes of different calls.
+	minProbePause = 100 * time.Millisecond
+	maxProbePause = time.Second
+	probeTimeout  = 2 * time.Second
 )
 
-// hedge coordinates the concurrent attempts of one request. The caller's goroutine makes the first
-// attempt, and each further attempt has its own goroutine.
+// hedge coordinates the concurrent attempts of one call. The caller's goroutine makes the first
+// attempt. If that attempt is late, a second goroutine executes run, which starts the others.
 type hedge struct {
-	api       *API
-	request   request
-	attempted []string       // servers of the attempts, in the order in which they started
-	running   int            // number of attempts without an outcome
-	failures  *failureLog    // receives the outcomes that are not definitive
-	extra     sync.WaitGroup // the goroutines of all attempts but the first
-	outcomes  chan outcome
-	searches  chan searchResult
-	result    chan outcome
+	api      *API
+	request  request
+	outcomes chan outcome
+	running  int // number of attempts without an outcome; only run uses it
+
+	mu      sync.Mutex // guards waitsAt
+	waitsAt []string   // the servers at which attempts wait now
 }
 
-// run searches for servers that can respond sooner than the first server, and starts attempts
-// there. It returns the first definitive outcome, or else the last outcome.
-func (h *hedge) run(ctx context.Context) outcome {
-	ctx, cancel := context.WithDeadline(ctx, h.request.deadline)
-	defer h.extra.Wait() // no attempt outlives its call
-	defer cancel()
-	next, pause := time.NewTimer(0), searchPause
-	defer next.Stop()
-	for {
-		select {
-		case o := <-h.outcomes:
-			h.running--
-			h.failures.add(o)
-			if o.verdict == definitive || h.running == 0 {
-				h.failures.abandoned = h.failures.abandoned || h.running > 0
-				return o
-			}
-			next.Reset(searchPause)
-		case <-next.C:
-			go h.search(ctx)
-		case found := <-h.searches:
-			if slices.Contains(found.alive, h.attempted[0]) {
-				if h.request.waitBody == nil { // a waiting request has a health check instead; see whileHealthy
-					next.Reset(maxSearchPause)
-				}
-				continue
-			}
-			for _, other := range h.alternatives(found) {
-				h.startAttempt(ctx, other)
-			}
-			if len(found.alive) == 0 {
-				pause = maxSearchPause
-			}
-			next.Reset(pause)
-			pause = min(2*pause, maxSearchPause)
-		}
+// hedgedAttempt makes an attempt at one server, and further attempts if that attempt is late. It adds
+// failed attempts to failures. No attempt outlives it.
+func (api *API) hedgedAttempt(ctx context.Context, server string, r request, failures *failureLog) outcome {
+	h := &hedge{api: api, request: r, outcomes: make(chan outcome), waitsAt: []string{server}}
+	firstCtx, cancelFirst := api.attemptContext(ctx, r)
+	defer cancelFirst()
+	delay := hedgeDelay(firstCtx)
+	if r.pace != nil {
+		delay = min(delay, r.pace.lateAfter)
 	}
-}
-
-// startAttempt starts an attempt at a server, unless the server already had an attempt or the
-// outcomes channel has no room for another.
-func (h *hedge) startAttempt(ctx context.Context, server string) {
-	if server == "" || slices.Contains(h.attempted, server) || len(h.attempted) == cap(h.outcomes) {
-		return
+	begun, result := time.Now(), make(chan outcome)
+	late := time.AfterFunc(delay, func() { result <- h.run(ctx, begun, cancelFirst, failures) })
+	o := h.attempt(firstCtx, server)
+	if late.Stop() { // the usual case
+		failures.add(o)
+		return o
 	}
-	h.attempted = append(h.attempted, server)
-	h.running++
-	h.extra.Go(func() {
-		ctx, cancel := h.api.attemptContext(ctx, h.request)
-		defer cancel()
-		h.outcomes <- h.api.attempt(ctx, server, h.request)
-	})
+	h.outcomes <- o
+	return <-result
 }
 
-func (h *hedge) search(ctx context.Context) {
-	found := h.api.findLeader(ctx)
-	select {
-	case h.searches <- found:
-	case <-ctx.Done(): // the hedge has ended
-	}
-}
-
-// alternatives returns the servers that can respond instead of the first server, which is silent.
-func (h *hedge) alternatives(found searchResult) []string {
-	switch {
-	case len(found.alive) == 0 && h.request.isRenewal:
-		return h.api.servers.order()
-	case len(found.alive) == 0 || h.request.leaderOnly:
-		return []string{found.leader}
-	}
-	return found.alive[:1] // the first server is not in alive
-}
-
-// hedgeDelay returns how long to wait for a response before searching for the leader. The delay is
-// shorter if ctx has little time left.
+// hedgeDelay returns after how long a request is late. The delay is shorter if ctx has little time left.
 func hedgeDelay(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -130,44 +77,129 @@ func hedgeDelay(ctx context.Context) time.Duration {
 	return min(hedgeAfter, max(time.Until(deadline)/4, time.Millisecond))
 }
 
-// broadcast sends a renewal to all servers concurrently, and returns the first definitive response.
-// It returns a refusal because of one server's API keys or limits only if no other server gives a
-// definitive response.
-func (api *API) broadcast(ctx context.Context, r request) (response, error) {
-	var attempts sync.WaitGroup
-	defer attempts.Wait() // no attempt outlives its call
-	attemptCtx, cancel := api.attemptContext(ctx, r)
+// run sends probes and starts attempts, until a server has decided the call or all attempts have failed.
+func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), failures *failureLog) outcome {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	servers := api.servers.order()
-	outcomes := make(chan outcome, len(servers))
-	for _, server := range servers {
-		attempts.Go(func() { outcomes <- api.broadcastAttempt(attemptCtx, server, servers, r) })
-	}
-	var failures failureLog
-	var refused *Error
-	for range servers {
-		o := <-outcomes
-		switch {
-		case o.verdict != definitive:
+	next := time.NewTimer(0)
+	defer next.Stop()
+	answers := make(chan string, 1)
+	for h.running = 1; ; {
+		select {
+		case o := <-h.outcomes:
+			h.running--
 			failures.add(o)
-		case o.err != nil && isLocalRefusal(o.status):
-			if o.status == http.StatusForbidden && r.path == "/v1/renew-many" {
-				return response{}, o.err // renewalBatch.run must renew each lease separately, without delay
+			if o.verdict == definitive || h.running == 0 {
+				cancelFirst()
+				cancel()
+				for range h.running {
+					failures.abandoned = true
+					(<-h.outcomes).discard()
+				}
+				return o
 			}
-			refused = o.err
-		case o.err != nil:
-			return response{}, o.err
-		default:
-			return o.response, nil
+			if o.err.isOverloaded() { // the other attempt stays open, since it may have reached the same node
+				answers = make(chan string, 1)
+				next.Reset(overloadPause(o.err))
+			}
+		case <-next.C:
+			if h.request.notIdempotent || ctx.Err() != nil {
+				continue
+			}
+			if wait := h.request.untilLate(); wait > 0 {
+				begun = time.Now().Add(wait)
+				next.Reset(wait)
+				continue
+			}
+			if !h.start(ctx, h.api.servers.currentLeader()) { // another call may have found the leader
+				h.probe(answers)
+			}
+			next.Reset(h.probePause(time.Since(begun)))
+		case server := <-answers:
+			if h.start(ctx, server) {
+				next.Reset(max(hedgeDelay(ctx), h.probePause(time.Since(begun))))
+			}
 		}
 	}
-	if refused != nil {
-		return response{}, refused
-	}
-	return response{}, failures.err(ctx, r)
 }
 
-// isLocalRefusal reports whether a status depends on the keys or the load of one server.
-func isLocalRefusal(status int) bool {
-	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == http.StatusTooManyRequests
+// start starts an attempt at a server unless an attempt waits there, and reports whether it did.
+func (h *hedge) start(ctx context.Context, server string) bool {
+	if server == "" || !h.move("", server) {
+		return false
+	}
+	h.running++
+	go func() {
+		ctx, cancel := h.api.attemptContext(ctx, h.request)
+		defer cancel()
+		h.outcomes <- h.attempt(ctx, server)
+	}()
+	return true
+}
+
+func (h *hedge) probePause(waited time.Duration) time.Duration {
+	pause := max(waited/4, minProbePause)
+	if pace := h.request.pace; pace != nil {
+		pause = max(pause, pace.probePause)
+	}
+	return min(pause, maxProbePause)
+}
+
+// move records that an attempt leaves one server for another. from is empty if the attempt begins,
+// and to is empty if it ends. move returns false, and changes nothing, if another attempt waits at to.
+func (h *hedge) move(from, to string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if to != from && slices.Contains(h.waitsAt, to) {
+		return false
+	}
+	h.waitsAt = slices.DeleteFunc(h.waitsAt, func(server string) bool { return server == from })
+	if to != "" {
+		h.waitsAt = append(h.waitsAt, to)
+	}
+	return true
+}
+
+// probe asks the next server who the leader is, unless another call has just done so. It records that
+// leader for all calls, and sends a server that can serve this request to answers. The probe continues
+// after the call has ended, because cancelling a request closes its connection.
+func (h *hedge) probe(answers chan<- string) {
+	api, others := h.api, h.api.servers.order()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	others = slices.DeleteFunc(others, func(s string) bool { return api.linkLocked(s).probing || slices.Contains(h.waitsAt, s) })
+	if len(others) == 0 || time.Since(api.probedAt) < minProbePause && !h.request.isFinalRenewal() {
+		return
+	}
+	server, ctx := others[api.probes%len(others)], api.shared
+	api.probes++
+	api.probedAt = time.Now()
+	api.links[server].probing = true
+	go func() {
+		found := api.askForLeader(ctx, server, h.request.leaderOnly)
+		api.mu.Lock()
+		api.links[server].probing = false
+		api.mu.Unlock()
+		select {
+		case answers <- found:
+		default: // the call has ended, or will find the leader in the server list
+		}
+	}()
+}
+
+// askForLeader returns the leader that a server names. If the server names none, askForLeader returns the
+// server itself for a request that needs no leader, and "" otherwise.
+func (api *API) askForLeader(ctx context.Context, server string, leaderOnly bool) string {
+	v := api.fetchStatus(ctx, server, probeTimeout)
+	switch {
+	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
+	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
+		api.servers.setLeader(v.leader)
+		return v.leader
+	case !leaderOnly:
+		return server
+	}
+	return ""
 }

@@ -14,7 +14,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// follows answers a search as a follower does, and everything else with a redirect
+// follows answers a probe as a follower does, and everything else with a redirect
 // to the leader.
 func follows(leader string) endpoint {
 	return func(r *http.Request) (*http.Response, error) {
@@ -58,7 +58,7 @@ func TestAPI_FirstServerPaused_CostsAMoment(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g, paused := newGrants(), new(atomic.Int64)
 				api := network{"a:1": func(r *http.Request) (*http.Response, error) {
-					if r.URL.Path != "/v1/status" {
+					if r.URL.Path != "/v1/status" && r.URL.Path != "/livez" {
 						paused.Add(1)
 					}
 					return hang(r)
@@ -67,7 +67,7 @@ func TestAPI_FirstServerPaused_CostsAMoment(t *testing.T) {
 				if err := call(t.Context(), api); err != nil {
 					t.Fatal(err)
 				}
-				if took := time.Since(begun); took > 400*time.Millisecond {
+				if took := time.Since(begun); took > hedgeAfter+minProbePause+voteGrace {
 					t.Errorf("it took %v", took)
 				}
 				if wrote := name == "write" && paused.Load() > 0; wrote || name != "write" && paused.Load() != 1 {
@@ -111,8 +111,7 @@ func TestAPI_LeaderPaused_WaitsForTheNext(t *testing.T) {
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil {
 			t.Fatal(err)
 		}
-		// The search that sees it may begin a while later, and wait for the paused one.
-		if took := time.Since(begun); took < 900*time.Millisecond || took > 1600*time.Millisecond {
+		if took := time.Since(begun); took < 900*time.Millisecond || took > 1100*time.Millisecond {
 			t.Errorf("it took %v", took)
 		}
 		if api.Leader() != "http://b:2" {
@@ -138,14 +137,13 @@ func TestAPI_ServerBusy_IsWaitedFor(t *testing.T) {
 	})
 }
 
-// Servers that are all slow are not made slower: when nobody answers a search, the next
-// one is a second later.
+// Servers that are all slow are not made slower: each has at most one probe in flight.
 func TestAPI_AllServersSlow_AreNotAskedOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, searched := newGrants(), new(atomic.Int64)
+		g, probes := newGrants(), new(atomic.Int64)
 		slow := func(r *http.Request) (*http.Response, error) {
 			if r.URL.Path == "/v1/status" {
-				searched.Add(1)
+				probes.Add(1)
 				return hang(r)
 			}
 			time.Sleep(2500 * time.Millisecond)
@@ -155,28 +153,8 @@ func TestAPI_AllServersSlow_AreNotAskedOften(t *testing.T) {
 		if _, err := api.Acquire(t.Context(), acquireA); err != nil {
 			t.Error(err)
 		}
-		if n := searched.Load(); n == 0 || n > 3*3 { // two while it waits, and one that settles which cluster is its home
-			t.Errorf("%d searches of one server", n)
-		}
-	})
-}
-
-// A leader that was replaced and does not know it is not preferred to its successor,
-// although it answers sooner.
-func TestAPI_Find_PrefersTheLatestTerm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lead := func(term uint64, after time.Duration) endpoint {
-			return func(*http.Request) (*http.Response, error) {
-				time.Sleep(after)
-				return reply(wire.Status{Role: "leader", Term: term})
-			}
-		}
-		// c is not known to the client, and is named by b.
-		api := network{"a:1": lead(3, 0), "b:2": follows("c:3"), "c:3": lead(4, 20*time.Millisecond), "d:4": hang}.client(t,
-			Config{Servers: []string{"a:1", "b:2", "d:4"}})
-		f := api.findLeader(t.Context())
-		if f.leader != "http://c:3" || len(f.alive) != 3 {
-			t.Errorf("found %+v", f)
+		if n := probes.Load(); n == 0 || n > 2*2+3 { // two probes of each other server, and the vote
+			t.Errorf("%d status requests", n)
 		}
 	})
 }

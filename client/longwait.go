@@ -67,6 +67,8 @@ type waitState struct {
 	// leftInQueue is set if a server has sent a waiting request away, as a former leader does. The new
 	// leader keeps the position of such a request for a while.
 	leftInQueue atomic.Bool
+	// lateAt is when the request will be late, unless its server passes another health check.
+	lateAt atomic.Pointer[time.Time]
 }
 
 // waitMillis returns a wait in milliseconds, limited to the maximum for one HTTP request.
@@ -75,13 +77,15 @@ func waitMillis(wait time.Duration) int64 { return roundUp(min(wait, lease.MaxWa
 // exchangeWaiting wraps [API.exchange] for a request that joins the queue.
 func (api *API) exchangeWaiting(ctx context.Context, server, target string, r request) outcome {
 	begun := time.Now()
+	healthy, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() { cancel(api.monitor(healthy, server, r.waitState)) }()
+	send := func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) }
 	var o outcome
 	if r.waitLeft() > api.maxRequestWait {
-		healthy, stop := api.whileHealthy(ctx, server)
-		defer stop()
-		o = exchangeOverlapping(healthy, r, api.maxRequestWait, func(ctx context.Context) outcome { return api.exchange(ctx, server, target, r) })
+		o = exchangeOverlapping(healthy, r, api.maxRequestWait, send)
 	} else {
-		o = api.exchange(ctx, server, target, r)
+		o = send(healthy)
 	}
 	// A server that cannot queue a request responds with an error, and a silent server fails its
 	// health check. A request that stayed open for this long was therefore in the queue.
@@ -174,7 +178,8 @@ func (c waitConn) awaitExtension(ctx context.Context) (_ outcome, ended bool) {
 // A server sends nothing while a request waits in its queue, which looks the same as a server that
 // is paused or unreachable. The client therefore checks the health of a server while requests wait
 // there. Detecting a failure takes at most healthInterval + healthTimeout, which is less than the
-// time for which the next leader keeps a queue position.
+// time for which the next leader keeps a queue position. The first check comes sooner, because the
+// server may have been paused from the start. A waiting request is late only while a check is late.
 const (
 	healthInterval = 2 * time.Second
 	healthTimeout  = 2 * time.Second
@@ -182,68 +187,52 @@ const (
 
 var errUnhealthy = errors.New("the server has stopped responding")
 
-// healthCheck checks one server, for all requests that wait there.
+// healthCheck is one request that checks a server, for all requests that wait there.
 type healthCheck struct {
-	waiting int // number of waiting requests; guarded by the API's mutex
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	done    chan struct{}
+	begun  time.Time
+	done   chan struct{}
+	passed bool // set before done is closed
 }
 
-// whileHealthy returns a context that ends when the server fails a health check. The caller must
-// call stop when its request has ended.
-func (api *API) whileHealthy(ctx context.Context, server string) (_ context.Context, stop func()) {
-	api.mu.Lock()
-	h := api.health[server]
-	if h == nil || h.ctx.Err() != nil { // the check has failed, or its last request has ended
-		h = &healthCheck{done: make(chan struct{})}
-		h.ctx, h.cancel = context.WithCancelCause(context.Background())
-		api.health[server] = h
-		go h.run(api, server)
-	}
-	h.waiting++
-	api.mu.Unlock()
-
-	ctx, cancel := context.WithCancelCause(ctx)
-	detach := context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })
-	return ctx, func() {
-		detach()
-		cancel(nil)
-		api.mu.Lock()
-		h.waiting--
-		last := h.waiting == 0
-		if last && api.health[server] == h {
-			delete(api.health, server)
-		}
-		api.mu.Unlock()
-		if last {
-			h.cancel(nil)
-			<-h.done
-		}
-	}
-}
-
-// run checks the server until a check fails or no request waits there any more.
-func (h *healthCheck) run(api *API, server string) {
-	defer close(h.done)
-	tick := time.NewTicker(healthInterval)
-	defer tick.Stop()
-	for {
+// monitor returns errUnhealthy when the server fails a health check, or nil when ctx ends.
+func (api *API) monitor(ctx context.Context, server string, state *waitState) error {
+	since := time.Now()
+	state.lateAt.Store(new(since.Add(hedgeAfter + minProbePause)))
+	for due := since.Add(hedgeAfter); sleep(ctx, time.Until(due)); {
+		check := api.joinHealthCheck(server, since)
 		select {
-		case <-h.ctx.Done():
-			return
-		case <-tick.C:
+		case <-check.done:
+		case <-ctx.Done():
+			return nil
 		}
-		if !api.ping(h.ctx, server) {
-			h.cancel(errUnhealthy)
-			return
+		if !check.passed {
+			return errUnhealthy
 		}
+		since, due = check.begun, check.begun.Add(healthInterval)
+		state.lateAt.Store(new(due.Add(hedgeAfter)))
 	}
+	return nil
 }
 
-// ping reports whether a server sends any response.
+// joinHealthCheck returns the latest check of a server if it began after since, and starts a check otherwise.
+func (api *API) joinHealthCheck(server string, since time.Time) *healthCheck {
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	l := api.linkLocked(server)
+	if l.health == nil || !l.health.begun.After(since) {
+		check, ctx := &healthCheck{begun: time.Now(), done: make(chan struct{})}, api.shared
+		l.health = check
+		go func() {
+			defer close(check.done)
+			check.passed = api.ping(ctx, server) || ctx.Err() != nil // Close does not end a wait
+		}()
+	}
+	return l.health
+}
+
+// ping reports whether a server sends any response, and does not belong to another cluster.
 func (api *API) ping(ctx context.Context, server string) bool {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	return api.roundTrip(ctx, server, server+"/livez", get("/livez", nil)).err == nil
+	return api.exchange(ctx, server, server+"/livez", get("/livez", nil)).err == nil
 }

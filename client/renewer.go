@@ -335,11 +335,10 @@ type renewalBatch struct {
 	leases  []*Lease
 	ctx     context.Context
 	cancel  context.CancelFunc
-	live    int     // number of leases that await the result; guarded by the renewer's mutex
-	jitter  float64 // jitter of the backoff after a failure; see retryAt
-	// retryMode is broadcastOnce if any lease is close to its deadline, and oneRound otherwise.
-	retryMode retryMode
-	failed    sync.Once // reports one failure, even if the leases are renewed one by one
+	live    int       // number of leases that await the result; guarded by the renewer's mutex
+	jitter  float64   // jitter of the backoff after a failure; see retryAt
+	pace    pace      // the pace of the most urgent lease
+	failed  sync.Once // reports one failure, even if the leases are renewed one by one
 }
 
 // batchesLocked divides leases into batches that each fit into one request. The leases must have
@@ -347,7 +346,7 @@ type renewalBatch struct {
 func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
 	for len(due) > 0 {
 		var later []*Lease
-		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), retryMode: oneRound}, 0
+		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), pace: pace{hedgeAfter, maxProbePause}}, 0
 		for i, l := range due {
 			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
 			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {
@@ -359,9 +358,8 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 		ttl := time.Duration(0)
 		for _, l := range b.leases {
 			from, own := l.basis()
-			if inFinalRenewals(now, from, own) {
-				b.retryMode = broadcastOnce
-			}
+			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
+			b.pace.probePause = min(b.pace.probePause, own/15)
 			ttl = max(ttl, own)
 			l.schedule.batches = append(l.schedule.batches, b)
 		}
@@ -386,7 +384,7 @@ func (b *renewalBatch) run() {
 	for _, l := range b.leases {
 		many.Renewals = append(many.Renewals, wire.Renewal{Name: l.name, Token: l.token})
 	}
-	resp, err := b.renewer.client.api.renewMany(b.ctx, many, b.retryMode)
+	resp, err := b.renewer.client.api.renewMany(b.ctx, many, &b.pace)
 	switch {
 	case err != nil && refusesBatch(err):
 		// The server does not support renew-many, or one renewal is invalid and must not make the
@@ -426,7 +424,7 @@ func refusesBatch(err error) bool {
 
 func (b *renewalBatch) renewOne(l *Lease) {
 	sent := time.Now()
-	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, b.retryMode)
+	g, err := b.renewer.client.api.renew(b.ctx, wire.RenewRequest{Name: l.name, Holder: l.Holder(), Token: l.token}, &b.pace)
 	b.renewer.finished(l, b, renewalResult{sent, g.TTLMillis, g.Index, err})
 }
 

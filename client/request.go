@@ -44,13 +44,11 @@ type request struct {
 	// unrenewedSince, unless it is 0, makes the server refuse a renewal if the grant was renewed
 	// after this log index.
 	unrenewedSince uint64
-	// isRenewal is set if a lease will be lost unless the request gets a response soon.
-	isRenewal bool
 	// endsGrant is set for a release or a revoke, whose retry may find that an earlier attempt has
 	// ended the grant.
 	endsGrant bool
-	// retryMode says whether the call retries, or leaves that to its caller.
-	retryMode retryMode
+	// pace is set for a background renewal. Such a call makes one round, and the renewer retries it.
+	pace *pace
 	// matches decodes a successful response and reports whether it belongs to this request. If
 	// matches is nil, every response does.
 	matches func(*response) bool
@@ -59,11 +57,21 @@ type request struct {
 	// cluster, if set, is the only cluster that may apply the request, even if the client moves to
 	// another cluster.
 	cluster string
+	// servers, if set, is the list of given servers that a leader must confirm; see cluster_pin.go.
+	servers string
 	// serverChosen is set if the caller has chosen the server, and therefore the URL scheme.
 	serverChosen bool
 	// stream, if set, describes a successful response that is returned unread.
 	stream *streamOptions
 }
+
+// pace adapts hedging to the time that a lease has left; see hedge.go.
+type pace struct {
+	lateAfter  time.Duration // when the renewal is late at the latest; 0 for a final renewal
+	probePause time.Duration // the shortest pause between its probes
+}
+
+func (r request) isFinalRenewal() bool { return r.pace != nil && r.pace.lateAfter == 0 }
 
 // matchJSON returns a function for request.matches that decodes a T and passes it to check.
 func matchJSON[T any](check func(T) bool) func(*response) bool {
@@ -91,6 +99,14 @@ func (r request) waitLeft() time.Duration {
 	return max(time.Until(r.waitUntil), 0)
 }
 
+// untilLate returns how long a request that waits at a healthy server is still not late; see [API.monitor].
+func (r request) untilLate() time.Duration {
+	if r.waitState == nil || r.waitState.lateAt.Load() == nil {
+		return 0
+	}
+	return time.Until(*r.waitState.lateAt.Load())
+}
+
 // httpRequest returns the request for a URL. An empty key is not sent.
 func (r request) httpRequest(ctx context.Context, url, key string) (*http.Request, error) {
 	body := r.body
@@ -112,6 +128,9 @@ func (r request) httpRequest(ctx context.Context, url, key string) (*http.Reques
 	}
 	if r.cluster != "" {
 		req.Header.Set(clusterHeader, r.cluster)
+	}
+	if r.servers != "" {
+		req.Header.Set(serversHeader, r.servers)
 	}
 	if key != "" {
 		req.Header.Set(wire.KeyHeader, key)

@@ -25,6 +25,8 @@ type response struct {
 	status   int
 	location string
 	origin   origin
+	listed   bool // the server has confirmed the list of servers in the request
+	closed   bool // the server has closed the connection
 	body     []byte
 	value    any           // the decoded body, or nil if it has not been decoded
 	stream   io.ReadCloser // the unread body, if the request asked for a stream and got it
@@ -47,8 +49,14 @@ func readResponse(resp *http.Response, err error) (response, error) {
 	if _, err := text.ReadFrom(io.LimitReader(resp.Body, maxResponseSize)); err != nil {
 		return response{}, err
 	}
-	body := text.Bytes()
-	return response{status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body), body: body}, nil
+	return newResponse(resp, text.Bytes()), nil
+}
+
+func newResponse(resp *http.Response, body []byte) response {
+	return response{
+		status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body),
+		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, body: body,
+	}
 }
 
 // verdict is what an attempt reveals about its request. It determines whether the call retries.
@@ -74,7 +82,8 @@ type outcome struct {
 	response
 	verdict    verdict
 	err        *Error
-	redirected bool // another server received the request first
+	server     string // the server at which the attempt has ended
+	redirected bool   // another server received the request first
 }
 
 // redirectTarget returns the base URL of the server that a redirect points to, and the full URL.
@@ -128,6 +137,8 @@ func (res response) classify(server string, r request) outcome {
 	case res.status == http.StatusTemporaryRedirect,
 		known && (res.status == http.StatusServiceUnavailable || res.status == http.StatusMisdirectedRequest):
 		return outcome{response: res, verdict: noEffect, err: e}
+	case known && r.isFinalRenewal() && isLocalRefusal(res.status, r):
+		return outcome{response: res, verdict: noEffect, err: e}
 	case known && e.Code == codeUnknown && r.writes():
 		return outcome{response: res, verdict: unknownEffect, err: e}
 	case known && res.status == http.StatusInternalServerError && r.writes():
@@ -141,6 +152,13 @@ func (res response) classify(server string, r request) outcome {
 		return outcome{response: res, verdict: notLeasehold, err: e}
 	}
 	return outcome{response: res, verdict: definitive, err: e}
+}
+
+// isLocalRefusal reports whether a status depends on the keys or the load of one server, so that
+// another server may accept the renewal. A forbidden batch must instead be split without delay.
+func isLocalRefusal(status int, r request) bool {
+	forbidden := status == http.StatusForbidden && r.path != "/v1/renew-many"
+	return forbidden || status == http.StatusUnauthorized || status == http.StatusTooManyRequests
 }
 
 // lostResponse returns the outcome of a request that was sent but got no response.
@@ -205,7 +223,9 @@ func (s *streamOptions) roundTrip(hc *http.Client, req *http.Request) (response,
 		_ = body.Close()
 		return response{}, context.Cause(attempt)
 	}
-	return response{status: resp.StatusCode, origin: originOf(resp.Header, nil), stream: body}, nil
+	res := newResponse(resp, nil)
+	res.stream = body
+	return res, nil
 }
 
 // streamBody is a response body that may take any time in total. A read fails with

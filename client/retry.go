@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,15 +13,6 @@ import (
 	"time"
 
 	"leasehold/httpapi/wire"
-)
-
-// retryMode determines in what order, and how often, a call contacts the servers.
-type retryMode int
-
-const (
-	untilDefinitive retryMode = iota // one server after another, in repeated rounds
-	oneRound                         // one server after another, once; the caller retries
-	broadcastOnce                    // all servers concurrently, once; see [API.broadcast]
 )
 
 // call sends a request to whichever server can serve it, and decodes the response.
@@ -46,9 +38,6 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 	}
 	r.waitUntil = time.Now().Add(r.wait)
 	r.deadline = r.waitUntil.Add(api.timeout)
-	if r.retryMode == broadcastOnce {
-		return api.broadcast(ctx, r)
-	}
 	r.deadline = r.deadline.Add(api.awaitGiven(ctx))
 	var failures failureLog
 	pause := backoffTimer{api.servers.nextLeader()}
@@ -56,6 +45,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 	first := true // ctx gets the call's deadline only after the first attempt; see attemptContext
 	for round := 0; ; round++ {
 		order, otherServices := api.servers.order(), 0
+		var overloaded *Error
 		for _, server := range order {
 			if ctx.Err() != nil {
 				break
@@ -64,7 +54,7 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 				return response{}, err
 			}
 			outage.attemptStarted()
-			o := api.hedgedAttempt(ctx, server, r, &failures)
+			o := api.hedgedAttempt(ctx, api.respondingServer(ctx, server, r), r, &failures)
 			if o.verdict == definitive && o.err == nil {
 				return o.response, nil
 			}
@@ -88,6 +78,13 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 			if o.verdict == unknownEffect && r.notIdempotent {
 				return response{}, failures.err(ctx, r)
 			}
+			if r.pace != nil && errors.Is(o.err, context.DeadlineExceeded) {
+				break // the other servers would only redirect the renewal to a slow leader
+			}
+			if o.err.isOverloaded() {
+				overloaded = o.err
+				break // the next round begins with the same server
+			}
 			if o.verdict == notLeasehold {
 				// Another service may have taken over the address. A retry is useless if that is
 				// true of all servers. A retry is unsafe if the request is not idempotent, because
@@ -97,53 +94,24 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 				}
 			}
 		}
-		if r.retryMode == oneRound || !pause.wait(ctx, round) {
+		if r.pace != nil || !pause.wait(ctx, round, overloaded) {
 			return response{}, failures.err(ctx, r)
 		}
 	}
 }
 
-// hedgedAttempt makes an attempt at one server. If that server is slow to respond, hedgedAttempt
-// may make concurrent attempts at others; see hedge.go. It adds failed attempts to failures.
-func (api *API) hedgedAttempt(ctx context.Context, server string, r request, failures *failureLog) outcome {
-	onlyServer := api.servers.currentLeader() == "" && len(api.servers.all()) == 1 // as far as the client knows
-	if r.notIdempotent && !onlyServer && !api.servers.respondedWithin(maxSearchPause) {
-		// The request cannot be sent twice, so find the leader before sending it.
-		searchCtx, cancel := context.WithDeadline(ctx, r.deadline)
-		if leader := api.findLeader(searchCtx).leader; leader != "" {
-			server = leader
-		}
-		cancel()
+// respondingServer returns the server for the next attempt. A request that is not idempotent cannot be
+// hedged, so a hedged status request first finds a server that responds, unless the leader just did.
+func (api *API) respondingServer(ctx context.Context, server string, r request) string {
+	if !r.notIdempotent || len(api.servers.order()) == 1 || api.servers.respondedWithin(time.Second) {
+		return server
 	}
-	attemptCtx, cancel := api.attemptContext(ctx, r)
-	defer cancel()
-	if r.notIdempotent || onlyServer {
-		o := api.attempt(attemptCtx, server, r)
-		failures.add(o)
-		return o
+	status := get("/v1/status", nil)
+	status.deadline = earlier(r.deadline, time.Now().Add(time.Second))
+	if o := api.hedgedAttempt(ctx, server, status, new(failureLog)); o.verdict == definitive {
+		return o.server
 	}
-	begun := make(chan *hedge, 1)
-	timer := time.AfterFunc(hedgeDelay(attemptCtx), func() {
-		h := &hedge{
-			api: api, request: r, attempted: []string{server}, running: 1, failures: failures, result: make(chan outcome, 1),
-			outcomes: make(chan outcome, len(api.servers.all())+2), searches: make(chan searchResult),
-		}
-		begun <- h
-		h.result <- h.run(ctx)
-		cancel()
-	})
-	o := api.attempt(attemptCtx, server, r)
-	if timer.Stop() { // the usual case: the attempt ended before hedging began
-		failures.add(o)
-		return o
-	}
-	h := <-begun
-	h.outcomes <- o
-	o = <-h.result
-	for len(h.outcomes) > 0 { // the attempts that lost the race have all ended
-		(<-h.outcomes).discard()
-	}
-	return o
+	return api.servers.order()[0]
 }
 
 // errAttemptTimeout is the cause when the client's own timeout ends an attempt.
@@ -175,6 +143,7 @@ func (r request) interpretRefusal(e *Error) *Error {
 			Code:   codeUnknown,
 			Detail: "the grant has ended, but the cluster no longer knows whether an earlier attempt of this request ended it",
 		}}
+	case r.pace != nil: // the renewer acts on the refusal, and counts only confirmed renewals anyway
 	case r.writes() && e.otherAttemptOpen && refusedBeforeLog(e.Status):
 		e.becomeUnknown()
 	}
@@ -262,8 +231,8 @@ func (failures *failureLog) reasons() string {
 
 // The backoff after a round in which no server could serve the request grows from minBackoff to
 // maxBackoff. That is short enough to find a new leader soon after its election. The client ignores
-// Retry-After, which is the usual length of an election: waiting that long each time would double
-// the interruption that a leader change causes.
+// Retry-After unless the server is overloaded. It is the usual length of an election, and waiting that
+// long each time would double the interruption that a leader change causes.
 const (
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = 500 * time.Millisecond
@@ -276,6 +245,13 @@ func backoff(round int) time.Duration { return backoffWith(round, rand.Float64()
 func backoffWith(round int, jitter float64) time.Duration {
 	d := min(minBackoff<<min(round, 10), maxBackoff)
 	return time.Duration(float64(d) * (1 + jitter) / 2)
+}
+
+// overloadPause returns the pause after an overloaded server has refused a request: between 0.5 and 1.5
+// times what the server asks for, so that the refused clients do not return together.
+func overloadPause(refusal *Error) time.Duration {
+	d := min(cmp.Or(max(refusal.RetryAfter(), 0), maxBackoff), time.Minute)
+	return d/2 + rand.N(d)
 }
 
 // sleep waits for d. It returns false if ctx has ended.
@@ -298,8 +274,12 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // between them looks like a new leader, and could otherwise keep the call from ever pausing.
 type backoffTimer struct{ newLeader <-chan struct{} }
 
-// wait pauses before the next round. It returns false if ctx has ended.
-func (p *backoffTimer) wait(ctx context.Context, round int) bool {
+// wait pauses before the next round. overloaded is the refusal that has ended this round, if any. wait
+// returns false if ctx has ended.
+func (p *backoffTimer) wait(ctx context.Context, round int, overloaded *Error) bool {
+	if overloaded != nil {
+		return sleep(ctx, overloadPause(overloaded))
+	}
 	select {
 	case <-time.After(backoff(round)):
 	case <-p.newLeader:

@@ -357,7 +357,7 @@ func TestAPI_NewLeader_EndsBackoffs(t *testing.T) {
 			return g.RoundTrip(r)
 		}}.client(t, Config{Servers: []string{"a:1", "b:1"}})
 		acquireMany(t, api, 50)
-		if took := time.Since(*found.Load()); took > searchGrace {
+		if took := time.Since(*found.Load()); took > voteGrace {
 			t.Errorf("the last call was answered %v after the first", took)
 		}
 	})
@@ -369,8 +369,8 @@ func TestPauses_EndEarlyOnce(t *testing.T) {
 		newLeader := make(chan struct{})
 		close(newLeader)
 		pause, begun := backoffTimer{newLeader}, time.Now()
-		pause.wait(t.Context(), 10)
-		pause.wait(t.Context(), 10)
+		pause.wait(t.Context(), 10, nil)
+		pause.wait(t.Context(), 10, nil)
 		if took := time.Since(begun); took < maxBackoff/2 || took >= maxBackoff {
 			t.Errorf("two pauses took %v, want the time of one", took)
 		}

@@ -8,9 +8,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"leasehold/httpapi/wire"
 )
@@ -23,66 +23,52 @@ import (
 //	roundTrip  checks that the server may be contacted, adds the API key, and does the HTTP request
 //
 // Two kinds of requests start further down. A request for one particular server follows no redirect
-// and starts at dispatch. Leader searches, probes and health checks start at roundTrip.
+// and starts at dispatch. Health checks start at exchange, and probes and polls at roundTrip.
 
-// balancerAttempts helps a client that reaches the cluster through a load balancer. If the client
-// may not follow a redirect, it sends the request to the same address again, because the load
-// balancer may pick the leader next time. balancerAttempts limits these requests per round, and is
-// divided equally among the given servers.
+// balancerAttempts limits how often a request is sent to the same address in one round, if the client
+// may not follow its redirect. A load balancer that picks a node for each request may pick the leader
+// next time. A node behind a TCP load balancer closes the connection, and the call then backs off.
 const balancerAttempts = 8
 
 // attempt sends a request to one server, and follows a redirect to the leader. It follows at most
 // one redirect: a second redirect means that leadership is moving, and the call retries in the next
 // round. ctx limits this attempt only; see [API.attemptContext].
-func (api *API) attempt(ctx context.Context, server string, r request) outcome {
+func (h *hedge) attempt(ctx context.Context, server string) outcome {
+	api, r := h.api, h.request
+	defer func() { h.move(server, "") }()
 	o, redirected := api.dispatch(ctx, server, server+r.path, r), false
 	for sent := 1; o.err == nil && o.status == http.StatusTemporaryRedirect; sent++ {
 		leader, target, ok := o.redirectTarget(server + r.path)
 		if !ok {
-			return outcome{verdict: definitive, err: unexpectedResponse(server, o.status, "the redirect has no valid Location header")}
+			return outcome{verdict: definitive, err: unexpectedResponse(server, o.status, "the redirect has no valid Location header"), server: server}
 		}
 		redirected = true
 		err := api.servers.checkRedirect(server, leader, *api.key.Load())
 		if err == nil {
-			api.servers.setLeader(leader)
-			server = leader
-			o = api.dispatch(ctx, server, target, r)
+			if h.move(server, leader) {
+				api.servers.setLeader(leader)
+				server = leader
+				o = api.dispatch(ctx, server, target, r)
+			}
 			break
 		}
-		if sent >= balancerAttempts/len(api.servers.given) {
-			return outcome{verdict: noEffect, err: redirectRefused(server, leader, err), redirected: true}
+		if o.closed || sent >= balancerAttempts/len(api.servers.given) {
+			return outcome{verdict: noEffect, err: redirectRefused(server, leader, err), server: server, redirected: true}
 		}
 		o = api.dispatch(ctx, server, server+r.path, r)
 	}
 	o = o.classified(server, r)
-	o.redirected = redirected
+	o.server, o.redirected = server, redirected
 	switch {
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), errAttemptTimeout):
 		// The caller has cancelled or run out of time, which says nothing about the server.
-	case o.verdict != definitive:
+	case o.verdict != definitive && !o.err.isOverloaded():
 		api.servers.failed(server)
+	case r.leaderOnly && o.verdict != definitive:
+		api.servers.setLeader(server)
 	case r.leaderOnly:
 		api.servers.leaderResponded(server)
 		api.discoverMembers(server)
-	}
-	return o
-}
-
-// broadcastAttempt is [API.attempt] for one server of a broadcast. It does not follow a redirect to
-// another server of the broadcast, because the leader would then commit the renewal once for each
-// follower.
-func (api *API) broadcastAttempt(ctx context.Context, server string, servers []string, r request) outcome {
-	o := api.dispatch(ctx, server, server+r.path, r)
-	if o.err != nil {
-		return o
-	}
-	if o.status == http.StatusTemporaryRedirect {
-		if leader, _, _ := o.redirectTarget(server + r.path); !slices.Contains(servers, leader) {
-			return api.attempt(ctx, server, r)
-		}
-	}
-	if o = o.classify(server, r); o.verdict == definitive && !isLocalRefusal(o.status) {
-		api.servers.leaderResponded(server)
 	}
 	return o
 }
@@ -120,10 +106,24 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 	if err := api.checkRequiredCluster(ctx, server); err != nil {
 		return outcome{verdict: noEffect, err: err}
 	}
-	r.cluster = cmp.Or(r.cluster, api.pin.clusterID())
-	o := api.roundTrip(ctx, server, target, r)
-	if o.err != nil {
+	sent := r
+	sent.servers = api.pin.listToConfirm()
+	sent.cluster = cmp.Or(r.cluster, api.pin.provisionalID())
+	o := api.roundTrip(ctx, server, target, sent)
+	switch {
+	case o.err != nil:
 		return o
+	case sent.servers == "":
+	case o.status == http.StatusMisdirectedRequest:
+		if !api.awaitVote(ctx) {
+			return outcome{verdict: noEffect, err: unreachable(server, errPinUndecided)}
+		}
+		return api.exchange(ctx, server, target, r) // no list is sent after a vote
+	case o.listed:
+		api.pin.confirm(o.origin)
+	case o.status == http.StatusTemporaryRedirect, o.status == http.StatusServiceUnavailable:
+		api.pin.observe(server, o.origin)
+		return o // nothing has happened, so the cluster needs no confirmation
 	}
 	if err := api.checkOrigin(ctx, server, o.origin); err != nil {
 		o.discard()
@@ -147,22 +147,20 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	if err := api.servers.checkServer(server, key != "" && !r.serverChosen); err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
-	if r.waitBody != nil {
-		var stop func()
-		ctx, stop = api.whileHealthy(ctx, server)
-		defer stop()
-	}
 	var conn connTrace
 	req, err := r.httpRequest(httptrace.WithClientTrace(ctx, conn.trace()), target, key)
 	if err != nil {
 		return outcome{verdict: noEffect, err: unreachable(server, err)}
 	}
 	var res response
-	if hc := api.httpClientFor(req); r.stream != nil {
+	hc := api.httpClientFor(req)
+	ended := api.watchForSilence(ctx, server, hc, r)
+	if r.stream != nil {
 		res, err = r.stream.roundTrip(hc, req)
 	} else {
 		res, err = readResponse(hc.Do(req))
 	}
+	ended(err == nil)
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
 	}
@@ -175,6 +173,52 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 		return outcome{verdict: noEffect, err: res.classify(server, r).err} // the next attempt has the new key
 	}
 	return outcome{response: res, verdict: definitive}
+}
+
+// link is what all calls know about one server. The API's mutex guards it.
+type link struct {
+	responses int          // number of responses so far
+	idle      int          // estimated number of idle connections
+	probing   bool         // a probe is in flight
+	health    *healthCheck // the latest health check, or nil
+}
+
+func (api *API) linkLocked(server string) *link {
+	if api.links[server] == nil {
+		api.links[server] = new(link)
+	}
+	return api.links[server]
+}
+
+// watchForSilence closes the idle connections of hc if a request is late, and its server has sent no
+// response at all in the meantime. A load balancer or NAT may have forgotten these connections, and
+// every retry would take another of them. The caller must call ended when the request has ended.
+func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Client, r request) (ended func(responded bool)) {
+	api.mu.Lock()
+	defer api.mu.Unlock()
+	l := api.linkLocked(server)
+	l.idle = max(l.idle-1, 0)
+	before := l.responses
+	late := time.AfterFunc(hedgeDelay(ctx)+r.waitLeft(), func() {
+		api.mu.Lock()
+		spoiled := l.responses == before && l.idle > 0
+		if spoiled {
+			l.idle = 0
+		}
+		api.mu.Unlock()
+		if spoiled { // a needless call would also close the late request's connection after its response
+			hc.CloseIdleConnections()
+		}
+	})
+	return func(responded bool) {
+		late.Stop()
+		api.mu.Lock()
+		defer api.mu.Unlock()
+		if responded {
+			l.responses++
+			l.idle++
+		}
+	}
 }
 
 // httpClientFor returns the HTTP client for the server of a request. If the URL carries an IP

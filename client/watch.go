@@ -140,6 +140,9 @@ func (w *watch) follow(ctx context.Context) error {
 		} else {
 			failed.add(outcome{verdict: noEffect, err: err})
 		}
+		if err.isOverloaded() {
+			sleep(ctx, overloadPause(err))
+		}
 		if failures++; failures%len(servers) != 0 {
 			continue
 		}

@@ -22,6 +22,9 @@ type script func(r *http.Request, w *io.PipeWriter)
 func streams(asked *[]string, scripts ...script) func(*http.Request) (*http.Response, error) {
 	n := 0
 	return func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/v1/status" { // a probe is not a stream
+			return refuse(r)
+		}
 		*asked = append(*asked, r.URL.Host+" "+r.URL.RawQuery)
 		play := scripts[min(n, len(scripts)-1)]
 		n++

@@ -66,7 +66,7 @@ var mistakes = []struct {
 	},
 	{
 		"does not notice a paused node while it waits", "waiter-leader-paused", "request /livez",
-		"longwait.go", "if !api.ping(h.ctx, server) {", "if false {",
+		"longwait.go", "api.ping(ctx, server) || ctx.Err() != nil", "ctx != nil",
 	},
 	{
 		"does not overlap long waits", "long-wait", "on a second connection",

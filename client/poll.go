@@ -1,0 +1,110 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"leasehold/httpapi/wire"
+)
+
+const (
+	// voteTimeout is how long a server may take to report its status. A server does that without
+	// contacting other nodes, so a server that takes longer is paused or unreachable.
+	voteTimeout = 400 * time.Millisecond
+	// voteGrace is how long a vote continues once the missing responses can at most cause a tie.
+	voteGrace = 30 * time.Millisecond
+	// memberProbeTimeout is how long a member may stay silent before it counts as gone.
+	memberProbeTimeout = 2 * time.Second
+)
+
+// poll asks all servers to which cluster they belong. It is a vote or a member probe; see cluster_pin.go.
+type poll struct {
+	cancel context.CancelFunc // ends the poll without a decision
+	done   chan struct{}
+}
+
+// joinPollLocked returns the poll in progress, or starts a poll. Unless that poll is cancelled, it ends
+// by calling decide, which learns whether any server has named its cluster. The pin's mutex is held
+// during both functions.
+func (api *API) joinPollLocked(timeout time.Duration, decide func(responded bool)) *poll {
+	p := api.pin
+	if p.poll != nil {
+		return p.poll
+	}
+	known := api.servers.order()
+	for server, o := range p.origins { // includes former leaders that only a redirect has named
+		if o.matches(p.origin) && !slices.Contains(known, server) {
+			known = append(known, server)
+		}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	started := &poll{cancel: cancel, done: make(chan struct{})}
+	p.poll = started
+	go func() {
+		defer close(started.done)
+		defer cancel()
+		responded := api.askAll(ctx, known, timeout)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.poll = nil
+		if ctx.Err() == nil { // a response from the pinned cluster cancels ctx under this mutex
+			decide(responded)
+		}
+	}()
+	return started
+}
+
+// askAll passes the status of every server to the pin, and reports whether any server has named its
+// cluster. A vote does not wait for servers that cannot change its result.
+func (api *API) askAll(ctx context.Context, servers []string, timeout time.Duration) (responded bool) {
+	statuses := make(chan serverStatus, len(servers))
+	for _, server := range servers {
+		go func() { statuses <- api.fetchStatus(ctx, server, timeout) }()
+	}
+	var grace <-chan time.Time
+	for pending := len(servers) - 1; pending >= 0; pending-- {
+		select {
+		case v := <-statuses:
+			if v.err == nil && v.origin.cluster != "" {
+				responded = true
+				api.pin.observeStatus(v)
+			}
+			if api.pin.hasWinner(pending) {
+				grace = time.After(voteGrace)
+			}
+		case <-grace:
+			return responded
+		}
+	}
+	return responded
+}
+
+// serverStatus is the result of one status request.
+type serverStatus struct {
+	server string
+	leader string // base URL of the leader according to the server, or "" if it knows none
+	status wire.Status
+	origin origin
+	err    error
+}
+
+// fetchStatus requests the status of one server.
+func (api *API) fetchStatus(ctx context.Context, server string, timeout time.Duration) serverStatus {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r := get("/v1/status", nil)
+	o := api.roundTrip(ctx, server, server+r.path, r)
+	if o.err != nil {
+		return serverStatus{server: server, err: o.err}
+	}
+	v := serverStatus{server: server, origin: o.origin}
+	v.err = json.Unmarshal(o.body, &v.status)
+	if v.status.Role == "leader" {
+		v.leader = server
+	} else if l := v.status.Leader; l != nil && l.Address != "" {
+		v.leader = baseURL(api.servers.scheme, l.Address)
+	}
+	return v
+}
