@@ -22,9 +22,6 @@ func (n *Node) Acquire(ctx context.Context, c lease.Acquire) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := n.proposer.admitAcquire(c); err != nil {
-		return Outcome{}, err
-	}
 	if err := n.checkSupport(bounded, lease.LevelOf(c)); err != nil {
 		return Outcome{}, cmp.Or(l.confirm(bounded), err) // See limits.go.
 	}

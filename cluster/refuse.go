@@ -11,59 +11,110 @@ import (
 
 // The leader refuses some commands without writing them to the log. It does so at two moments:
 //
-//   - When a request arrives, admit refuses new work that would wait too long in the proposer's
-//     queue. Renewals, releases and the leader's own commands are never new work.
+//   - Before a command joins the proposer's queue, admit refuses it if the queue is too slow for the
+//     command's priority.
 //   - Just before a batch goes to Raft, refusals makes the checks that need the table as it will be
 //     when each command is applied.
 //
-// A request that is admitted joins the one queue immediately, and nothing overtakes it there. So a
-// lookup still follows every earlier acquire, and its result is final.
+// Priorities decide only who joins the queue. Nothing overtakes in the queue, so a lookup still follows
+// every earlier acquire, and its result is final.
 
-// burstWait is the longest wait in the queue that new work may cause. It is below enqueueTimeout, so
-// that a renewal finds room in time.
+// burstWait is the longest wait in the queue that work without the highest priority may cause. It is
+// below enqueueTimeout, so that a renewal finds room in time.
 const burstWait = 400 * time.Millisecond
+
+// priority says how early a command gives way under overload.
+type priority int
+
+const (
+	// newWork is refused first.
+	newWork priority = iota
+	// followUp is a request with which a client learns the outcome of earlier work, or keeps its
+	// position as a waiter. It is served during a flood of new work, but cannot fill the queue either.
+	followUp
+	// essential is never refused: a holder's renewal or release, a revoke, or a command of the leader.
+	essential
+)
+
+func priorityOf(t *lease.Table, c lease.Command) priority {
+	switch c := c.(type) {
+	case nil: // the barrier of a lookup
+		return followUp
+	case lease.Write:
+		return newWork
+	case lease.Acquire:
+		return acquirePriority(t, c)
+	case lease.Renew:
+		return holderPriority(t, c.Holder, lease.Renewal{Name: c.Name, Token: c.Token})
+	case lease.RenewMany:
+		return holderPriority(t, c.Holder, c.Renewals...)
+	case lease.Release:
+		return holderPriority(t, c.Holder, lease.Renewal{Name: c.Name, Token: c.Token})
+	}
+	return essential
+}
+
+func acquirePriority(t *lease.Table, c lease.Acquire) priority {
+	for range t.HeldUnder(c.RequestID) {
+		return followUp // An earlier attempt was granted.
+	}
+	isReclaim := c.Reclaim || c.ReclaimToken != 0
+	if isReclaim || t.Waiting(c.Name, c.Holder, c.RequestID) != nil {
+		return followUp
+	}
+	return newWork
+}
+
+func holderPriority(t *lease.Table, holder string, grants ...lease.Renewal) priority {
+	for _, named := range grants {
+		if g := t.Get(named.Name).Live(named.Token); g != nil && g.Holder == holder {
+			return essential
+		}
+	}
+	return followUp
+}
+
+// admit returns errOverloaded if the command must give way to more important work.
+func (pr *proposer) admit(c lease.Command) error {
+	fullBatches := (int64(len(pr.queue)) + pr.load.blocked.Load()) / maxBatch
+	if fullBatches == 0 { // The command fits into the next batch, and a smaller batch would be no faster.
+		return nil
+	}
+	batchesAhead := fullBatches + 1 // One more batch is being committed.
+	wait := time.Duration(batchesAhead * pr.load.lastBatch.Load())
+
+	var p priority
+	pr.node.machine.View(func(t *lease.Table) { p = priorityOf(t, c) })
+	switch {
+	case p == essential:
+	case p == followUp && (fullBatches == 1 || wait <= burstWait):
+	case p == newWork && pr.load.gate.Admits(wait):
+	default:
+		return errOverloaded
+	}
+	return nil
+}
+
+var errOverloaded error = &Unavailable{overload.Code, "the leader receives more requests than it can commit, and serves the holders of leases first"}
 
 // load is what the proposer knows about how fast its queue moves.
 type load struct {
-	gate      overload.Gate
-	blocked   atomic.Int64 // number of proposals that wait for room in the queue
-	lastBatch atomic.Int64 // how long the latest batch took to commit, as a time.Duration
+	gate    overload.Gate
+	blocked atomic.Int64 // number of proposals that wait for room in the queue
+	batches atomic.Int64 // number of batches that have ended
+	// lastBatch is how long the latest batch took, as a time.Duration. It is 0 if that batch left the
+	// queue empty, because its speed says little about a later burst.
+	lastBatch atomic.Int64
 }
 
 func newLoad() load { return load{gate: overload.Gate{BurstWait: burstWait}} }
 
-func (l *load) noteBatch(took time.Duration) { l.lastBatch.Store(int64(took)) }
-
-// admit returns an error if the leader is too overloaded to accept new work. Work that fits into the
-// next batch is admitted however slow the cluster is, because a smaller batch would not be faster.
-func (pr *proposer) admit() error {
-	fullBatches := (int64(len(pr.queue)) + pr.load.blocked.Load()) / maxBatch
-	if fullBatches == 0 {
-		return nil
+func (pr *proposer) noteBatch(took time.Duration) {
+	if len(pr.queue) == 0 {
+		took = 0
 	}
-	batchesAhead := fullBatches + 1 // One more batch is being committed.
-	if pr.load.gate.Admits(time.Duration(batchesAhead * pr.load.lastBatch.Load())) {
-		return nil
-	}
-	return overloadedError()
-}
-
-// admitAcquire is admit for an acquire. The retry of a waiter is not new work, and a refusal could
-// cost the waiter its position.
-func (pr *proposer) admitAcquire(c lease.Acquire) error {
-	err := pr.admit()
-	if err != nil {
-		pr.node.machine.View(func(t *lease.Table) {
-			if t.Waiting(c.Name, c.Holder, c.RequestID) != nil {
-				err = nil
-			}
-		})
-	}
-	return err
-}
-
-func overloadedError() error {
-	return &Unavailable{overload.Code, "the leader receives more requests than it can commit, and serves the holders of leases first"}
+	pr.load.lastBatch.Store(int64(took))
+	pr.load.batches.Add(1)
 }
 
 // refusals returns, for each proposal of a batch, the reason why it must stay out of the log, or

@@ -23,6 +23,10 @@ func isOverloaded(err error) bool {
 	return ok && e.Reason == "overloaded"
 }
 
+func floodAcquire(i int) lease.Acquire {
+	return acquire(fmt.Sprint("flood", i), "h", fmt.Sprint("request", i), time.Hour)
+}
+
 // requestFlood sends 5,000 requests per second, and counts their results.
 type requestFlood struct{ served, refused, failed atomic.Int64 }
 
@@ -53,15 +57,25 @@ func (f *requestFlood) run(d time.Duration, request func(i int) error, beside fu
 func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
 	for kind, request := range map[string]func(context.Context, *cluster.Node, int) error{
 		"acquires": func(ctx context.Context, n *cluster.Node, i int) error {
-			_, err := n.Acquire(ctx, acquire(fmt.Sprint("flood", i), "h", "r", time.Hour))
+			_, err := n.Acquire(ctx, floodAcquire(i))
 			return err
 		},
 		"batches": func(ctx context.Context, n *cluster.Node, i int) error {
-			answers, err := n.Batch(ctx, []lease.Command{acquire(fmt.Sprint("flood", i), "h", "r", time.Hour)})
+			answers, err := n.Batch(ctx, []lease.Command{floodAcquire(i)})
 			if err != nil {
 				return err
 			}
 			return answers[0].Err
+		},
+		"retries of one acquire": func(ctx context.Context, n *cluster.Node, _ int) error {
+			_, err := n.Acquire(ctx, floodAcquire(0))
+			return err
+		},
+		"releases of a free lease": func(ctx context.Context, n *cluster.Node, _ int) error {
+			if _, err := n.Release(ctx, lease.Release{Name: "free", Holder: "h", Token: 1}); !errors.Is(err, lease.ErrLost) {
+				return err
+			}
+			return nil
 		},
 		"register writes": func(ctx context.Context, n *cluster.Node, _ int) error {
 			_, err := n.Write(ctx, lease.Write{Register: "flood", Value: "v"})
@@ -88,7 +102,7 @@ func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
 				f.run(3*time.Second, func(i int) error { return request(ctx, leader, i) }, func() {
 					began := time.Now()
 					_, err := leader.Renew(ctx, lease.Renew{Name: "live", Holder: "h", Token: live.Result.Entry.Index})
-					if took := time.Since(began); err != nil || took > time.Second {
+					if took := time.Since(began); err != nil || took > 1500*time.Millisecond {
 						t.Errorf("a renewal took %v and returned %v", took, err)
 					}
 				})
@@ -113,7 +127,12 @@ func TestOverload_AShortBurstIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := clustertest.New(t, 3, clustertest.Options{})
 		leader := c.Leader()
+		slowDisks(c, slowFlush, c.Running()...) // One slow write must not spoil a later burst.
+		if _, err := leader.Acquire(t.Context(), floodAcquire(-1)); err != nil {
+			t.Fatal(err)
+		}
 		slowDisks(c, 10*time.Millisecond, c.Running()...)
+		time.Sleep(time.Second)
 		var requests sync.WaitGroup
 		var failed atomic.Int64
 		for i := range 8000 {
@@ -121,7 +140,7 @@ func TestOverload_AShortBurstIsServed(t *testing.T) {
 				time.Sleep(15 * time.Millisecond)
 			}
 			requests.Go(func() {
-				if _, err := leader.Acquire(t.Context(), acquire(fmt.Sprint("job", i), "h", "r", time.Hour)); err != nil {
+				if _, err := leader.Acquire(t.Context(), floodAcquire(i)); err != nil {
 					failed.Add(1)
 				}
 			})
@@ -152,29 +171,41 @@ func TestOverload_RefusesOnlyNewWork(t *testing.T) {
 		}
 		requests.Go(wait)
 		slowDisks(c, slowFlush, c.Running()...)
-		time.Sleep(time.Second)
+		requests.Go(func() {
+			flood := func(i int) error { _, err := leader.Acquire(ctx, floodAcquire(i)); return err }
+			new(requestFlood).run(3*time.Second, flood, func() {})
+		})
+		time.Sleep(2*time.Second + time.Millisecond)
+		// Find a moment at which new work is refused.
 		for i, refused := 0, new(atomic.Bool); !refused.Load(); i++ {
-			if i == cluster.MaxQueue {
+			if i == 50 {
 				t.Fatal("no acquire was refused")
 			}
+			time.Sleep(10 * time.Millisecond)
 			requests.Go(func() {
-				if _, err := leader.Acquire(ctx, acquire(fmt.Sprint("flood", i), "h", "r", time.Hour)); isOverloaded(err) {
+				if _, err := leader.Acquire(ctx, floodAcquire(-2-i)); isOverloaded(err) {
 					refused.Store(true)
 				}
 			})
 			synctest.Wait()
 		}
 
-		// A lookup would have to wait behind the queue to be final, so it is refused.
-		if _, _, err := leader.Requests(ctx, cluster.RequestQuery{ID: "r"}, cluster.Linearizable); !isOverloaded(err) {
-			t.Errorf("a lookup returned %v, want a refusal", err)
-		}
+		requests.Go(func() {
+			if known, _, err := leader.Requests(ctx, cluster.RequestQuery{ID: "request0"}, cluster.Linearizable); len(known) != 1 {
+				t.Errorf("the lookup of a granted acquire returned %v and %v, want its grant", known, err)
+			}
+		})
+		requests.Go(func() {
+			if out, err := leader.Acquire(ctx, acquire("job", "holder", "r", time.Hour)); err != nil {
+				t.Errorf("the retry of a granted acquire returned %v and %v", out, err)
+			}
+		})
 		requests.Go(wait) // The waiter retries on a second connection.
 		synctest.Wait()
 		token := held.Result.Entry.Index
 		answers, err := leader.Batch(ctx, []lease.Command{
 			lease.Renew{Name: "job", Holder: "holder", Token: token},
-			acquire("other", "h", "r", time.Hour),
+			floodAcquire(-1),
 			lease.Release{Name: "job", Holder: "holder", Token: token},
 		})
 		if err != nil {

@@ -19,9 +19,6 @@ func (n *Node) Write(ctx context.Context, c lease.Write) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	if err := n.proposer.admit(); err != nil {
-		return Outcome{}, err
-	}
 	if err := l.checkToken(ctx, c); err != nil {
 		return Outcome{}, err
 	}

@@ -11,12 +11,13 @@ import (
 
 // A large response or a crowd of watchers can occupy every core, so that renewals and Raft's
 // heartbeats are late. Such responses are therefore produced in turns (package overload), and admit
-// refuses further requests for them while the wait for a turn is long. The backend protects its log
-// in the same way.
+// refuses further requests for them while the wait for a turn is long. Streams have a line of their
+// own, because a watcher that waited behind lists would fall behind the log. The backend protects its
+// log in a similar way.
 
 // bulkPaths are the endings of the paths whose response can be large or endless. The Kubernetes routes
 // that list and watch end in "/leases" too.
-var bulkPaths = []string{"/leases", "/v1/requests/{request_id...}", "/v1/events", "/v1/log", tracePath, "/v1/snapshot"}
+var bulkPaths = []string{"/leases", "/v1/events", "/v1/log", tracePath, "/v1/snapshot"}
 
 func (rt route) isBulk() bool {
 	for _, ending := range bulkPaths {
@@ -29,7 +30,7 @@ func (rt route) isBulk() bool {
 
 // admit returns an error if the node is too overloaded to begin the response to a call.
 func (s *Server) admit(c *call) error {
-	if !c.bulk || s.turns.Admits() {
+	if !c.bulk || s.turns.Admits() && s.streamTurns.Admits() {
 		return nil
 	}
 	return &cluster.Unavailable{

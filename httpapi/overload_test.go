@@ -1,7 +1,10 @@
 package httpapi
 
 import (
+	"context"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"runtime"
 	"sync"
 	"testing"
@@ -48,7 +51,7 @@ func TestOverload_BulkRoutesAreRefusedWhileHoldersAreServed(t *testing.T) {
 		const kubeLeases = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 		began := time.Now()
 		for target, want := range map[string]int{
-			"/v1/leases": 503, "/v1/requests/r": 503, "/v1/events": 503, "/v1/log": 503, "/v1/snapshot": 503,
+			"/v1/leases": 503, "/v1/events": 503, "/v1/log": 503, "/v1/snapshot": 503,
 			kubeLeases: 503, kubeLeases + "?watch=true": 503,
 			"/v1/status": 200, "/livez": 200, "/v1/leases/job": 200, kubeLeases + "/job": 404,
 		} {
@@ -81,4 +84,56 @@ func TestOverload_AdmittedResponsesWaitForTheirTurn(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowWriter is the connection of a client that takes some time to accept each write.
+type slowWriter struct {
+	*httptest.ResponseRecorder
+	delay time.Duration
+}
+
+func (w slowWriter) Write(p []byte) (int, error) {
+	time.Sleep(w.delay)
+	return len(p), nil
+}
+
+func TestOverload_WatchersThatReadSlowlyAreNoOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
+		var watchers sync.WaitGroup
+		defer watchers.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for range 300 * max(runtime.GOMAXPROCS(0)-1, 1) {
+			time.Sleep(2 * time.Millisecond)
+			watchers.Go(func() {
+				w := slowWriter{httptest.NewRecorder(), 5 * time.Millisecond}
+				s.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/events", nil))
+			})
+		}
+		for i := range 50 {
+			askPage(s, http.MethodPost, "/v1/acquire", fmt.Sprintf(`{"name":"job%d","holder":"h","ttl_ms":5000}`, i))
+			time.Sleep(20 * time.Millisecond)
+			if w := askPage(s, http.MethodGet, "/v1/leases", ""); w.Code != http.StatusOK {
+				t.Fatalf("a list got %d after %d events: %s", w.Code, i+1, w.Body)
+			}
+		}
+	})
+}
+
+func TestOverload_AStreamWaitsOnlyForOtherStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
+		for range max(runtime.GOMAXPROCS(0)-1, 1) {
+			s.turns.Take(time.Hour)
+			s.streamTurns.Take(time.Second)
+		}
+		began := time.Now()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // The stream ends after its first write.
+		s.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/v1/events", nil))
+		if took := time.Since(began); took != time.Second {
+			t.Errorf("the first write took %v, although the next turn for streams was free after 1s", took)
+		}
+	})
 }

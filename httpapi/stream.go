@@ -36,12 +36,13 @@ type stream struct {
 	ctx      context.Context // ends when the client disconnects, or soon after the server stops
 	stopping context.Context // ends when the server stops
 
-	w       http.ResponseWriter
-	control *http.ResponseController
-	conn    *clientConn // nil unless the request came through Serve
-	client  string      // the client's address
-	started time.Time
-	turns   *overload.Turns
+	w         http.ResponseWriter
+	control   *http.ResponseController
+	conn      *clientConn // nil unless the request came through Serve
+	client    string      // the client's address
+	started   time.Time
+	turns     *overload.Turns
+	hasWaited bool // the latest write took longer than a turn; only send uses it
 
 	// writeBegan is when the current write began, in nanoseconds since started. It is 0 between
 	// writes.
@@ -55,9 +56,13 @@ type stream struct {
 // send writes and flushes data. It blocks until the connection accepts the data or the write
 // deadline passes.
 func (st *stream) send(data []byte) error {
-	// One event can wake thousands of streams, whose main cost is the write.
-	endTurn := st.turns.Take(overload.ShortTurn)
-	defer endTurn()
+	// One event can wake thousands of streams, whose main cost is the write. A stream that waits for
+	// its reader costs little, and would waste its turn.
+	if !st.hasWaited {
+		endTurn := st.turns.Take(overload.ShortTurn)
+		defer endTurn()
+	}
+	defer func(began time.Time) { st.hasWaited = time.Since(began) > overload.ShortTurn }(time.Now())
 	if st.stopping.Err() != nil {
 		return errStopping // begin no new write: stopGrace is only for the writes in progress
 	}
@@ -119,7 +124,7 @@ func (s *Server) writeStream(w http.ResponseWriter, r *http.Request, resp respon
 	defer context.AfterFunc(s.stopping, cancel)()
 	st := &stream{
 		ctx: ctx, stopping: s.stopping, w: w, control: http.NewResponseController(w), conn: conn,
-		client: r.RemoteAddr, started: time.Now(), turns: s.turns,
+		client: r.RemoteAddr, started: time.Now(), turns: s.streamTurns,
 	}
 	st.sent.Store(resp.at.index)
 	s.streams.add(st, s.watchStreams)

@@ -48,6 +48,8 @@ type Server interface {
 	// Compacted returns the error for a client that wants the events after index since, when the
 	// node keeps only the events after index floor.
 	Compacted(since, floor uint64) error
+	// TakeTurn waits until the caller may do expensive work, such as encoding a page of Leases.
+	TakeTurn() (end func())
 	// Problem returns the status and the message that the server reports for err.
 	Problem(err error) wire.Problem
 }

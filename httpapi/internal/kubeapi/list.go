@@ -61,6 +61,7 @@ func sendList(out Stream, pages *pager, table bool) error {
 	b.Truncate(b.Len() - len(ending))
 	separator := ""
 	err := pages.each(func(items []kube.Lease) error {
+		endTurn := pages.server.TakeTurn()
 		for _, l := range items {
 			b.WriteString(separator)
 			separator = ","
@@ -70,6 +71,7 @@ func sendList(out Stream, pages *pager, table bool) error {
 				appendJSON(&b, l)
 			}
 		}
+		endTurn()
 		defer b.Reset()
 		return out.Send(b.Bytes())
 	})
@@ -86,6 +88,7 @@ func sendList(out Stream, pages *pager, table bool) error {
 // nothing.
 type pager struct {
 	backend   Backend
+	server    Server
 	ctx       context.Context
 	selection selector
 	query     cluster.LeaseQuery // the query for the next page
@@ -98,7 +101,7 @@ type pager struct {
 // firstPage returns a pager that has read the first page.
 func firstPage(r *Request, selection selector, consistency cluster.Consistency) (p *pager, err error) {
 	p = &pager{
-		backend: r.Backend, ctx: r.HTTP.Context(), selection: selection,
+		backend: r.Backend, server: r.Server, ctx: r.HTTP.Context(), selection: selection,
 		query: cluster.LeaseQuery{After: r.Query["continue"], Limit: cluster.MaxPage},
 	}
 	namespace, name := selection.namespace.only(), selection.name.only()
@@ -120,6 +123,8 @@ func (p *pager) read(consistency cluster.Consistency) (cluster.Read, error) {
 	if err != nil {
 		return read, err
 	}
+	endTurn := p.server.TakeTurn()
+	defer endTurn()
 	p.items = []kube.Lease{}
 	for _, view := range page.Leases {
 		if view.Lease.State() == lease.Held && p.selection.selects(view.Name) {

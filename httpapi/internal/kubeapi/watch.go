@@ -76,6 +76,7 @@ func (w *watcher) sendInitial(out Stream) error {
 	var b bytes.Buffer
 	return pages.each(func(items []kube.Lease) error {
 		b.Reset()
+		endTurn := w.server.TakeTurn()
 		for _, l := range items {
 			// A later page may be newer than the start of the watch. Report the version at the
 			// start, so that a client that resumes from it misses no change.
@@ -84,6 +85,7 @@ func (w *watcher) sendInitial(out Stream) error {
 			}
 			w.write(&b, "ADDED", l)
 		}
+		endTurn()
 		return out.SendUpTo(w.sent, b.Bytes())
 	})
 }
