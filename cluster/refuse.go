@@ -43,7 +43,11 @@ func priorityOf(t *lease.Table, c lease.Command) priority {
 	case lease.Write:
 		return newWork
 	case lease.Acquire:
-		return acquirePriority(t, c)
+		isReclaim := c.Reclaim || c.ReclaimToken != 0
+		if isReclaim || t.IsRetry(c) {
+			return followUp
+		}
+		return newWork
 	case lease.Renew:
 		return holderPriority(t, c.Holder, lease.Renewal{Name: c.Name, Token: c.Token})
 	case lease.RenewMany:
@@ -52,17 +56,6 @@ func priorityOf(t *lease.Table, c lease.Command) priority {
 		return holderPriority(t, c.Holder, lease.Renewal{Name: c.Name, Token: c.Token})
 	}
 	return essential
-}
-
-func acquirePriority(t *lease.Table, c lease.Acquire) priority {
-	for range t.HeldUnder(c.RequestID) {
-		return followUp // An earlier attempt was granted.
-	}
-	isReclaim := c.Reclaim || c.ReclaimToken != 0
-	if isReclaim || t.Waiting(c.Name, c.Holder, c.RequestID) != nil {
-		return followUp
-	}
-	return newWork
 }
 
 func holderPriority(t *lease.Table, holder string, grants ...lease.Renewal) priority {

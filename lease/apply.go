@@ -79,7 +79,7 @@ func (t *Table) ResolveReclaim(c Acquire) Acquire {
 // retry or a reclaim adds neither.
 func (t *Table) Adds(c Acquire) (newLease, newWaiter bool) {
 	l := t.Get(c.Name)
-	if t.isRetry(c) || c.Reclaim && t.reclaimed(c) != nil {
+	if t.IsRetry(c) || c.Reclaim && t.reclaimed(c) != nil {
 		return false, false
 	}
 	newLease = l == nil || c.findsFreeSlot(l)
@@ -94,8 +94,8 @@ func (t *Table) reclaimed(c Acquire) *Lease {
 	return t.reclaimedSlot(c)
 }
 
-// isRetry reports whether c is a retry of a request that is granted, is queued or has ended.
-func (t *Table) isRetry(c Acquire) bool {
+// IsRetry reports whether c is a retry of a request that is granted, is queued or has ended.
+func (t *Table) IsRetry(c Acquire) bool {
 	return t.heldBy(t.Get(c.Name), c.request()) != nil || t.waiters.find(c.request()) != nil ||
 		t.ended.byRequest(c.Name, c.Holder, c.RequestID) != nil
 }

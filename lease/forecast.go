@@ -85,7 +85,7 @@ func (c Acquire) copyRecords(f *Forecast) {
 		}
 	}
 	f.copyWaiter(f.table.waiters.find(c.request()))
-	if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.isRetry(c) {
+	if e := f.table.ended.byRequest(c.Name, c.Holder, c.RequestID); e != nil && !f.scratch.IsRetry(c) {
 		copied := *e
 		copied.Index = f.last.Index // the ring expects its records in log order
 		f.scratch.ended.add(&copied)

@@ -85,7 +85,7 @@ func (c Acquire) growth(t *Table) Usage {
 	case newWaiter:
 		return Usage{Leases: c.reserves(t, l), Waiters: 1, Bytes: waiterOverhead + fields}
 	}
-	if old := t.reclaimed(c); old != nil && !t.isRetry(c) {
+	if old := t.reclaimed(c); old != nil && !t.IsRetry(c) {
 		return Usage{Bytes: lengths(c.RequestID, c.Value) - lengths(old.Grant.RequestID, old.Grant.Value)}
 	}
 	return Usage{}
