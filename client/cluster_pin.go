@@ -30,8 +30,9 @@ import (
 //
 // At first, every request lists the given servers. A leader confirms the list if it is certain that
 // its cluster would win a vote, which settles the pin. Otherwise it refuses the request, and the client
-// holds the vote (see poll.go). Any other response, except a redirect or a 503, is also accepted only
-// after a vote. With one given server there is nothing to compare, so the first response settles the pin.
+// holds the vote (see poll.go). Any other response is also accepted only after a vote, except a 503 and
+// a redirect to a given server. With one given server there is nothing to compare, so the first response
+// settles the pin.
 //
 // A vote chooses the cluster to which the largest number of given servers belong. A tie goes to the
 // larger cluster, since a node that was set up again forms a cluster of one node.
@@ -99,7 +100,8 @@ type clusterPin struct {
 	origins   map[string]origin // the origin that each server reported last
 	sizes     map[origin]int    // number of nodes, as far as a poll has shown it
 	hasLeader map[string]bool   // by cluster ID, as far as a poll has shown it
-	poll      *poll             // the vote or member probe in progress, or nil
+	vote      *poll             // the vote in progress, or nil
+	probe     *poll             // the member probe in progress, or nil
 }
 
 func newClusterPin(list *serverList, required string) *clusterPin {
@@ -188,7 +190,7 @@ func (api *API) awaitVote(ctx context.Context) bool {
 		return true
 	}
 	p.mu.Lock()
-	vote := api.joinPollLocked(voteTimeout, func(responded bool) {
+	vote := api.joinPollLocked(&p.vote, voteTimeout, func(responded bool) {
 		p.voted = true
 		p.settled = p.settled || responded && p.origin.cluster != ""
 	})
@@ -211,7 +213,7 @@ func (api *API) joinMemberProbe(successor origin) *poll {
 		successor.cluster != p.origin.cluster && 2*p.votesLocked(successor) <= len(p.servers.given) {
 		return nil
 	}
-	return api.joinPollLocked(memberProbeTimeout, func(bool) {
+	return api.joinPollLocked(&p.probe, memberProbeTimeout, func(bool) {
 		p.moves.Add(1)
 		api.tracker.sawMove(p.origin, successor) // before any response of the successor is accepted
 		p.origin = successor
@@ -219,13 +221,12 @@ func (api *API) joinMemberProbe(successor origin) *poll {
 	})
 }
 
-// cancelPoll ends the poll in progress, if any, without a decision.
-func (p *clusterPin) cancelPoll() {
+// cancelPolls ends the polls in progress without a decision.
+func (p *clusterPin) cancelPolls() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.poll != nil {
-		p.poll.cancel()
-	}
+	p.vote.stop()
+	p.probe.stop()
 }
 
 // observe records the origin of a response that has just arrived, and reports whether the response
@@ -249,9 +250,7 @@ func (p *clusterPin) observe(server string, from origin) bool {
 		return false
 	}
 	p.origin.life = cmp.Or(p.origin.life, from.life)
-	if p.settled && p.poll != nil {
-		p.poll.cancel()
-	}
+	p.probe.stop()
 	return true
 }
 

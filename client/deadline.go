@@ -112,7 +112,7 @@ func later(a, b time.Time) time.Time {
 //
 // The renewal closest to a point suits a cluster that responds quickly, and the earlier renewals
 // suit slower clusters. There are at most six, so they add little load to a cluster that is merely
-// slow. From the first final renewal on, every renewal is accompanied by a probe; see hedge.go.
+// slow. From the first final renewal on, every renewal goes to all servers concurrently.
 //
 // The table of TTLs in docs/use/go-client.md follows from these numbers:
 //
@@ -126,8 +126,7 @@ func later(a, b time.Time) time.Time {
 //   - With exec, the outage must be a quarter of the TTL shorter: 0.36 × TTL - 10 ms.
 //   - The response must arrive in time too. These limits hold if the cluster responds within
 //     TTL/400. If it responds within TTL/60, subtract 2 % of the TTL. If it responds within TTL/12
-//     and at most 2 s, subtract 10 % of the TTL. After a leader change, these times include the
-//     probe or the redirect that finds the new leader.
+//     and at most 2 s, subtract 10 % of the TTL.
 
 // finalRenewals returns the times of the final renewals of a lease, in ascending order.
 func finalRenewals(from time.Time, ttl time.Duration) [6]time.Time {

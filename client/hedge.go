@@ -84,7 +84,14 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 	next := time.NewTimer(0)
 	defer next.Stop()
 	answers := make(chan string, 1)
-	for h.running = 1; ; {
+	h.running = 1
+	if h.request.isFinalRenewal() { // A probe could be lost or mislead, and there is no time for another.
+		for _, server := range h.api.servers.order() {
+			h.start(ctx, server)
+		}
+		next.Reset(h.probePause(0))
+	}
+	for {
 		select {
 		case o := <-h.outcomes:
 			h.running--
@@ -170,7 +177,7 @@ func (h *hedge) probe(answers chan<- string) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
 	others = slices.DeleteFunc(others, func(s string) bool { return api.linkLocked(s).probing || slices.Contains(h.waitsAt, s) })
-	if len(others) == 0 || time.Since(api.probedAt) < minProbePause && !h.request.isFinalRenewal() {
+	if len(others) == 0 || time.Since(api.probedAt) < minProbePause {
 		return
 	}
 	server, ctx := others[api.probes%len(others)], api.shared
@@ -178,7 +185,7 @@ func (h *hedge) probe(answers chan<- string) {
 	api.probedAt = time.Now()
 	api.links[server].probing = true
 	go func() {
-		found := api.askForLeader(ctx, server, h.request.leaderOnly)
+		found := h.askForLeader(ctx, server)
 		api.mu.Lock()
 		api.links[server].probing = false
 		api.mu.Unlock()
@@ -191,15 +198,27 @@ func (h *hedge) probe(answers chan<- string) {
 
 // askForLeader returns the leader that a server names. If the server names none, askForLeader returns the
 // server itself for a request that needs no leader, and "" otherwise.
-func (api *API) askForLeader(ctx context.Context, server string, leaderOnly bool) string {
+func (h *hedge) askForLeader(ctx context.Context, server string) string {
+	api := h.api
 	v := api.fetchStatus(ctx, server, probeTimeout)
 	switch {
 	case v.err != nil, !api.pin.observe(server, v.origin) && api.pin.isSettled():
+	case v.status.Leader != nil && h.waitsAtNode(v.status.Leader.ID):
 	case v.leader != "" && api.servers.checkRedirect(server, v.leader, *api.key.Load()) == nil:
 		api.servers.setLeader(v.leader)
 		return v.leader
-	case !leaderOnly:
+	case !h.request.leaderOnly:
 		return server
 	}
 	return ""
+}
+
+// waitsAtNode reports whether an attempt waits at a node, which the client may know by another address
+// than its peers do.
+func (h *hedge) waitsAtNode(id string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.api.mu.Lock()
+	defer h.api.mu.Unlock()
+	return id != "" && slices.ContainsFunc(h.waitsAt, func(server string) bool { return h.api.linkLocked(server).node == id })
 }

@@ -21,17 +21,24 @@ const (
 
 // poll asks all servers to which cluster they belong. It is a vote or a member probe; see cluster_pin.go.
 type poll struct {
-	cancel context.CancelFunc // ends the poll without a decision
+	cancel context.CancelFunc
 	done   chan struct{}
 }
 
-// joinPollLocked returns the poll in progress, or starts a poll. Unless that poll is cancelled, it ends
-// by calling decide, which learns whether any server has named its cluster. The pin's mutex is held
-// during both functions.
-func (api *API) joinPollLocked(timeout time.Duration, decide func(responded bool)) *poll {
+// stop ends a poll without a decision. It does nothing for a nil poll.
+func (p *poll) stop() {
+	if p != nil {
+		p.cancel()
+	}
+}
+
+// joinPollLocked returns the poll in a field of the pin, or starts a poll and keeps it in that field
+// until it ends. Unless that poll is stopped, it ends by calling decide, which learns whether any server
+// has named its cluster. The pin's mutex is held during both functions.
+func (api *API) joinPollLocked(field **poll, timeout time.Duration, decide func(responded bool)) *poll {
 	p := api.pin
-	if p.poll != nil {
-		return p.poll
+	if *field != nil {
+		return *field
 	}
 	known := api.servers.order()
 	for server, o := range p.origins { // includes former leaders that only a redirect has named
@@ -41,14 +48,14 @@ func (api *API) joinPollLocked(timeout time.Duration, decide func(responded bool
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	started := &poll{cancel: cancel, done: make(chan struct{})}
-	p.poll = started
+	*field = started
 	go func() {
 		defer close(started.done)
 		defer cancel()
 		responded := api.askAll(ctx, known, timeout)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.poll = nil
+		*field = nil
 		if ctx.Err() == nil { // a response from the pinned cluster cancels ctx under this mutex
 			decide(responded)
 		}
@@ -99,8 +106,12 @@ func (api *API) fetchStatus(ctx context.Context, server string, timeout time.Dur
 	if o.err != nil {
 		return serverStatus{server: server, err: o.err}
 	}
-	v := serverStatus{server: server, origin: o.origin}
-	v.err = json.Unmarshal(o.body, &v.status)
+	return api.parseStatus(server, o.response)
+}
+
+func (api *API) parseStatus(server string, res response) serverStatus {
+	v := serverStatus{server: server, origin: res.origin}
+	v.err = json.Unmarshal(res.body, &v.status)
 	if v.status.Role == "leader" {
 		v.leader = server
 	} else if l := v.status.Leader; l != nil && l.Address != "" {

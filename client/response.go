@@ -25,8 +25,9 @@ type response struct {
 	status   int
 	location string
 	origin   origin
-	listed   bool // the server has confirmed the list of servers in the request
-	closed   bool // the server has closed the connection
+	node     string // ID of the node that has responded, if the response names it
+	listed   bool   // the server has confirmed the list of servers in the request
+	closed   bool   // the server has closed the connection
 	body     []byte
 	value    any           // the decoded body, or nil if it has not been decoded
 	stream   io.ReadCloser // the unread body, if the request asked for a stream and got it
@@ -55,7 +56,7 @@ func readResponse(resp *http.Response, err error) (response, error) {
 func newResponse(resp *http.Response, body []byte) response {
 	return response{
 		status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body),
-		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, body: body,
+		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, node: resp.Header.Get("X-Leasehold-Node"), body: body,
 	}
 }
 

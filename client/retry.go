@@ -101,17 +101,24 @@ func (api *API) retry(ctx context.Context, r request) (response, error) {
 }
 
 // respondingServer returns the server for the next attempt. A request that is not idempotent cannot be
-// hedged, so a hedged status request first finds a server that responds, unless the leader just did.
+// hedged, so a hedged status request first finds a leader that responds, unless the leader just did.
 func (api *API) respondingServer(ctx context.Context, server string, r request) string {
 	if !r.notIdempotent || len(api.servers.order()) == 1 || api.servers.respondedWithin(time.Second) {
 		return server
 	}
 	status := get("/v1/status", nil)
 	status.deadline = earlier(r.deadline, time.Now().Add(time.Second))
-	if o := api.hedgedAttempt(ctx, server, status, new(failureLog)); o.verdict == definitive {
-		return o.server
+	for range 2 { // The first server may only name the leader.
+		o := api.hedgedAttempt(ctx, server, status, new(failureLog))
+		if o.verdict != definitive {
+			return api.servers.order()[0]
+		}
+		server = api.parseStatus(o.server, o.response).leader
+		if server == "" || server == o.server || api.servers.checkRedirect(o.server, server, *api.key.Load()) != nil {
+			return o.server
+		}
 	}
-	return api.servers.order()[0]
+	return server
 }
 
 // errAttemptTimeout is the cause when the client's own timeout ends an attempt.

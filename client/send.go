@@ -121,9 +121,10 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 		return api.exchange(ctx, server, target, r) // no list is sent after a vote
 	case o.listed:
 		api.pin.confirm(o.origin)
-	case o.status == http.StatusTemporaryRedirect, o.status == http.StatusServiceUnavailable:
+	case o.status == http.StatusServiceUnavailable, api.redirectsToGiven(o.response, target):
 		api.pin.observe(server, o.origin)
-		return o // nothing has happened, so the cluster needs no confirmation
+		o.origin = origin{} // Nothing has happened, so the cluster needs no confirmation yet.
+		return o
 	}
 	if err := api.checkOrigin(ctx, server, o.origin); err != nil {
 		o.discard()
@@ -139,6 +140,11 @@ func (api *API) exchange(ctx context.Context, server, target string, r request) 
 		return outcome{verdict: noEffect, err: err}
 	}
 	return o
+}
+
+func (api *API) redirectsToGiven(res response, from string) bool {
+	leader, _, ok := res.redirectTarget(from)
+	return res.status == http.StatusTemporaryRedirect && ok && api.servers.isGiven(leader)
 }
 
 // roundTrip makes one HTTP request, and accepts the response from any cluster.
@@ -160,7 +166,7 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	} else {
 		res, err = readResponse(hc.Do(req))
 	}
-	ended(err == nil)
+	ended(res)
 	if err != nil && errors.Is(context.Cause(ctx), errUnhealthy) {
 		err = errUnhealthy
 	}
@@ -177,6 +183,7 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 
 // link is what all calls know about one server. The API's mutex guards it.
 type link struct {
+	node      string       // ID of the node that responded last
 	responses int          // number of responses so far
 	idle      int          // estimated number of idle connections
 	probing   bool         // a probe is in flight
@@ -192,8 +199,8 @@ func (api *API) linkLocked(server string) *link {
 
 // watchForSilence closes the idle connections of hc if a request is late, and its server has sent no
 // response at all in the meantime. A load balancer or NAT may have forgotten these connections, and
-// every retry would take another of them. The caller must call ended when the request has ended.
-func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Client, r request) (ended func(responded bool)) {
+// every retry would take another of them. The caller must pass the response, if any, to ended.
+func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Client, r request) (ended func(response)) {
 	api.mu.Lock()
 	defer api.mu.Unlock()
 	l := api.linkLocked(server)
@@ -210,11 +217,12 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 			hc.CloseIdleConnections()
 		}
 	})
-	return func(responded bool) {
+	return func(res response) {
 		late.Stop()
 		api.mu.Lock()
 		defer api.mu.Unlock()
-		if responded {
+		if res.status != 0 {
+			l.node = res.node
 			l.responses++
 			l.idle++
 		}
