@@ -7,7 +7,9 @@ import (
 	"io"
 	"math"
 	"net"
+	"runtime"
 	"runtime/debug"
+	runtimemetrics "runtime/metrics"
 	"slices"
 	"strings"
 	"time"
@@ -127,7 +129,7 @@ func quoteValues(args []any) []any {
 	return args
 }
 
-// relaxGarbageCollector lets the heap grow to five times the live data, instead of twice, before a
+// relaxGarbageCollector lets a small heap grow to five times the live data, instead of twice, before a
 // collection. Under load, garbage collection takes a large part of a node's CPU time. Once the heap
 // reaches half the memory of the machine or container, the collector runs as often as necessary to
 // stay there. If GOGC or GOMEMLIMIT is set, the function changes nothing.
@@ -137,8 +139,26 @@ func relaxGarbageCollector(env func(string) string) {
 	}
 	if limit := memoryLimit(memlimit.FromCgroup, memlimit.FromSystem); limit > 0 {
 		debug.SetMemoryLimit(limit)
-		debug.SetGCPercent(400)
+		adaptGCPercent(0)
 	}
+}
+
+// adaptGCPercent sets the collector's percentage now and after every collection.
+func adaptGCPercent(current int) {
+	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
+	runtimemetrics.Read(live)
+	percent := gcPercent(live[0].Value.Uint64() + live[1].Value.Uint64())
+	if percent != current {
+		debug.SetGCPercent(percent)
+	}
+	runtime.AddCleanup(new(*byte), adaptGCPercent, percent) // The next collection frees this object.
+}
+
+// gcPercent returns the value of GOGC for the given bytes of live data. A node with thousands of
+// connections or a large table gets Go's default, because its garbage would take hundreds of megabytes.
+func gcPercent(live uint64) int {
+	const garbage = 96 << 20
+	return 100 * int(min(max(garbage/max(live, 1), 1), 4))
 }
 
 // memoryLimit returns half of leastMemory.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -48,6 +49,7 @@ func TestRelaxGarbageCollector(t *testing.T) {
 		debug.SetMemoryLimit(math.MaxInt64)
 	})
 	for set, percent := range map[string]int{"GOGC": 100, "GOMEMLIMIT": 100, "GOMAXPROCS": 400} {
+		runtime.GC() // The percentage depends on the live data, which is small unless earlier tests have left garbage.
 		debug.SetGCPercent(100)
 		debug.SetMemoryLimit(math.MaxInt64)
 		relaxGarbageCollector(func(name string) string {
@@ -181,5 +183,13 @@ func TestNodeLog_SlowReader(t *testing.T) {
 	log.close()
 	if text := read.String(); !strings.HasSuffix(text, "7 log lines were dropped here, because the log was not read fast enough\nlast\n") {
 		t.Errorf("it ends with %q", text[max(0, len(text)-200):])
+	}
+}
+
+func TestGCPercent_FallsToTheDefaultAsTheHeapGrows(t *testing.T) {
+	for live, want := range map[uint64]int{0: 400, 20 << 20: 400, 40 << 20: 200, 60 << 20: 100, 10 << 30: 100} {
+		if got := gcPercent(live); got != want {
+			t.Errorf("gcPercent(%d MiB) = %d, want %d", live>>20, got, want)
+		}
 	}
 }

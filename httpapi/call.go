@@ -28,7 +28,7 @@ type call struct {
 	notes []any     // extra fields for the log line of logAdmin, as name-value pairs
 	// routine makes logAdmin log at the debug level, for a request that changes nothing and is polled.
 	routine bool
-	bulk    bool // the response can be large or endless; see overload.go
+	weight  weight // see overload.go
 	query   map[string]string
 	// body points into buf, which is reused, so a handler must not keep body after it returns.
 	body []byte

@@ -15,28 +15,43 @@ import (
 // own, because a watcher that waited behind lists would fall behind the log. The backend protects its
 // log in a similar way.
 
-// bulkPaths are the endings of the paths whose response can be large or endless. The Kubernetes routes
-// that list and watch end in "/leases" too.
-var bulkPaths = []string{"/leases", "/v1/events", "/v1/log", tracePath, "/v1/snapshot"}
+// weight says how the requests of a route give way under overload.
+type weight int
 
-func (rt route) isBulk() bool {
-	for _, ending := range bulkPaths {
-		if rt.method == "GET" && strings.HasSuffix(rt.pattern, ending) {
-			return true
-		}
+const (
+	urgent weight = iota // renewals, releases, status requests and whatever operators need
+	small                // yields the processor to urgent work
+	bulk                 // also takes turns, and may be refused, because the response can be large or endless
+)
+
+func (rt route) weight() weight {
+	switch rt.pattern {
+	case "/v1/acquire", "/v1/batch", "/v1/leases/{name...}", "/v1/requests/{request_id...}", "/v1/registers/{name...}":
+		return small
+	case "/v1/events", "/v1/log", tracePath, "/v1/snapshot":
+		return bulk
 	}
-	return false
+	if rt.method == "GET" && strings.HasSuffix(rt.pattern, "/leases") { // also the lists and watches of Kubernetes
+		return bulk
+	}
+	return urgent
 }
 
-// admit returns an error if the node is too overloaded to begin the response to a call.
+// admit returns when the node can begin a call, or returns an error if it is too overloaded.
 func (s *Server) admit(c *call) error {
-	if !c.bulk || s.turns.Admits() && s.streamTurns.Admits() {
+	if c.weight == urgent {
 		return nil
 	}
-	return &cluster.Unavailable{
-		Reason: overload.Code,
-		Detail: "this node receives more requests for lists, logs, backups and events than it can serve, and serves the holders of leases first",
+	s.yielder.Yield()
+	if c.weight == bulk && !(s.turns.Admits() && s.streamTurns.Admits()) {
+		return errOverloaded
 	}
+	return nil
+}
+
+var errOverloaded error = &cluster.Unavailable{
+	Reason: overload.Code,
+	Detail: "this node receives more requests for lists, logs, backups and events than it can serve, and serves the holders of leases first",
 }
 
 func (s *Server) encodeInOneTurn(body any) []byte {

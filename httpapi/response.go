@@ -57,7 +57,7 @@ func (s *Server) writeResponse(w http.ResponseWriter, c *call, resp response) {
 		}
 	case resp.body == nil:
 		s.write(w, http.StatusOK, cmp.Or(resp.contentType, "text/plain; charset=utf-8"), []byte(resp.text), resp.at)
-	case c.bulk:
+	case c.weight == bulk:
 		s.write(w, http.StatusOK, "application/json", s.encodeInOneTurn(resp.body), resp.at)
 	default:
 		s.writeJSON(w, http.StatusOK, "application/json", resp.body, resp.at)
