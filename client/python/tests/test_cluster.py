@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from fake import KEY, on_fake_clock, problem, redirect, silence
+from fake import KEY, World, on_fake_clock, problem, redirect, silence
 
 from leasehold import Denied, LeaseLost, NotAcquired, OutcomeUnknown, Unavailable
 from leasehold.tasks import now
@@ -59,6 +59,34 @@ async def test_grant_of_a_stranger_that_is_listed_first_is_not_believed(world, i
     world.handlers["/v1/acquire"] = held_except_at_a
     with pytest.raises(NotAcquired):
         await world.acquire()
+
+
+@pytest.mark.parametrize("identity", [("c2", "c2"), ("c1", "life2")])
+@on_fake_clock
+async def test_stranger_cannot_redirect_a_write_to_its_own_leader(world: World, identity: tuple[str, str]) -> None:
+    world.identity["a"] = world.identity["d"] = identity
+    world.lists = False
+    world.script("/v1/acquire", redirect("http://d:1/v1/acquire"))
+    await world.acquire()
+    assert [request.node for request in world.sent("/v1/acquire")] == ["a", "b"]
+
+
+@pytest.mark.parametrize("lookup_time", [0.1, 1000])
+@on_fake_clock
+async def test_vote_waits_a_limited_time_for_the_addresses_of_a_name(world: World, lookup_time: float) -> None:
+    addresses = {"http://a:1": ["http://a:1"]}
+
+    async def resolve(name: str) -> None:
+        await asyncio.sleep(lookup_time)
+        addresses[name] = ["http://b:1", "http://c:1"]
+
+    world.connect("a:1,nodes:1")
+    world.knows, world.resolve = addresses.__contains__, resolve
+    world.expand = lambda name: addresses.get(name, [name])
+    world.identity["a"], world.down = ("c2", "c2"), {"nodes"}
+    link = world.session.cluster.link
+    await link.await_pin()
+    assert (link.identity.cluster, now()) == (("c1", 0.1) if lookup_time < 2 else ("c2", 2))
 
 
 @on_fake_clock

@@ -9,7 +9,7 @@ import pytest
 from fake import Sent, World, on_fake_clock, problem, redirect, silence
 from test_watch import collect, frame, stream, watch
 
-from leasehold import NotAcquired, OutcomeUnknown, Unavailable
+from leasehold import LeaseLost, NotAcquired, OutcomeUnknown, Unavailable
 from leasehold.tasks import now
 from leasehold.transport import Failure
 from leasehold.watch import get
@@ -132,7 +132,8 @@ async def test_slow_leader_gets_an_acquire_once_and_a_renewal_a_few_times(world:
     assert nodes(world.sent("/v1/status")) == "bcbcb"
     await asyncio.sleep(7.2)
     assert grant.confirmed == world.sent("/v1/renew-many")[0].at
-    assert nodes([request for request in world.sent("/v1/renew-many") if request.at < 8]) in ("aaa", "aaaa")
+    renewals = nodes([request for request in world.sent("/v1/renew-many") if request.at < 8])
+    assert renewals in ("a" + 3 * "abc", "a" + 4 * "abc")
     assert len(world.sent("/v1/status")) <= 24
     assert (world.dials["b"], world.dials["c"]) == (1, 1)
 
@@ -145,6 +146,7 @@ async def test_healthy_wait_causes_no_probe_and_no_further_dial(world: World) ->
     assert [request.at for request in world.sent("/livez")] == pytest.approx([0.3 + 2 * i for i in range(10)])
     assert not world.sent("/v1/status")
     assert world.dials == {"a": 2}
+    assert not any("X-Leasehold-Key" in request.headers for request in world.sent("/livez"))
 
 
 @pytest.mark.parametrize("ttl", [2, 3, 10])
@@ -214,14 +216,104 @@ async def test_client_returns_to_its_load_balancer_if_the_leader_is_unreachable(
     assert now() < 0.7
 
 
+@pytest.mark.parametrize("probe", ["lost", "refused", "misleading"])
+@pytest.mark.parametrize("outage", [0.1, 0.6, 0.9])
+@pytest.mark.parametrize("ttl", [1, 2, 10, 60])
 @on_fake_clock
-async def test_holder_moves_on_even_if_no_probe_is_answered(world: World) -> None:
+async def test_holder_does_not_depend_on_probes(world: World, ttl: int, outage: float, probe: str) -> None:
+    async def status(_request: Sent) -> Any:
+        if probe == "lost":
+            await silence()
+        return (403, "a proxy") if probe == "refused" else (200, {"leader": {"address": "a:1"}})
+
     world.leader = "a"
-    grant = await world.acquire()
-    world.script("/v1/status", *[Failure("a proxy blocks this path")] * 1000)
-    freeze(world, "b")
-    await asyncio.sleep(60)
+    grant = await world.acquire(ttl=ttl)
+    world.handlers["/v1/status"] = status
+    freeze(world, "c", after=outage * ttl)
+    await asyncio.sleep(ttl)
     assert grant.state() == "held"
+
+
+@on_fake_clock
+async def test_renewal_that_confirms_an_old_grant_is_repeated_with_growing_pauses(world: World) -> None:
+    world.connect("a:1")
+    world.handlers = {"/v1/acquire": lambda _: asyncio.sleep(0.2), "/v1/renew": silence}
+    with pytest.raises(OutcomeUnknown):
+        await world.acquire(ttl=1)
+    assert 8 <= len(world.sent("/v1/renew")) <= 15
+
+
+@on_fake_clock
+async def test_long_lease_survives_the_loss_of_a_short_lease_in_its_batch(world: World) -> None:
+    world.leader = "a"
+    long = await world.acquire("long")
+    await asyncio.sleep(2.68)
+    short = await world.acquire("short", ttl=1)
+    world.script("/v1/status", *[Failure("a proxy blocks this path")] * 1000)
+    freeze(world, "c", after=6)
+    await asyncio.sleep(7)
+    assert len(world.sent("/v1/renew-many")[0].body["renewals"]) == 2
+    assert (short.state(), long.state()) == ("lost", "held")
+
+
+@pytest.mark.parametrize(("ttl", "limit"), [(1, 10), (10, 10), (60, 15)])
+@on_fake_clock
+async def test_each_server_gets_few_copies_of_an_unanswered_renewal(world: World, ttl: int, limit: int) -> None:
+    world.leader = "a"
+    await world.acquire(ttl=ttl)
+    world.frozen = {"a"}
+    await asyncio.sleep(ttl)
+    copies = Counter(nodes(world.sent("/v1/renew-many")))
+    assert all(5 <= copies[node] <= limit for node in "abc"), copies
+
+
+@pytest.mark.parametrize("ttl", [2, 10, 60])
+@on_fake_clock
+async def test_holder_keeps_trying_a_load_balancer_whose_nodes_hang_or_redirect(world: World, ttl: int) -> None:
+    world.connect("a:1")
+    grant = await world.acquire(ttl=ttl)
+    world.down = {"hidden"}
+    choices = iter(["frozen", "follower", "follower"] * 4)
+
+    async def balance(request: Sent) -> Any:
+        if (choice := next(choices, "leader")) == "frozen":
+            await silence()
+        return redirect(f"http://hidden:1{request.path}") if choice == "follower" else None
+
+    world.handlers["/v1/renew-many"] = balance
+    await asyncio.sleep(ttl)
+    assert grant.state() == "held"
+
+
+@on_fake_clock
+async def test_call_goes_to_the_load_balancer_that_names_an_unknown_leader(world: World) -> None:
+    world.connect("a:1,b:1")
+    world.frozen, world.down = {"a"}, {"hidden"}
+    world.script("/v1/status", *[(200, {"leader": {"address": "hidden:1"}})] * 1000)
+    await world.acquire()
+    assert now() < 0.7
+
+
+@on_fake_clock
+async def test_overloaded_copy_does_not_end_the_attempt_that_waits_in_the_queue(world: World) -> None:
+    async def acquire(request: Sent) -> Any:
+        return OVERLOADED if request.node == "b" else await asyncio.sleep(5)
+
+    world.handlers = {"/v1/acquire": acquire, "/livez": lambda _: asyncio.sleep(0.6)}
+    world.script("/v1/status", *[(200, {"leader": {"address": "b:1"}})] * 1000)
+    await world.acquire(wait=60)
+    first, *copies = world.sent("/v1/acquire")
+    assert (first.closed_at, set(nodes(copies))) == (5, {"b"})
+
+
+@on_fake_clock
+async def test_loss_is_not_blamed_on_a_lookup_that_has_finished(world: World) -> None:
+    grant = await world.acquire()
+    world.knows, world.resolve = lambda _: False, lambda _: asyncio.sleep(0)
+    world.frozen = set("abc")
+    await asyncio.sleep(10)
+    with pytest.raises(LeaseLost, match="no response"):
+        grant.check()
 
 
 @pytest.mark.parametrize(

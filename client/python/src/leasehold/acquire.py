@@ -278,9 +278,9 @@ class Acquisition:
         name, ttl = granted["name"], min(self._options.ttl_ms, granted["ttl_ms"]) / 1000
         if now() - sent_at > ttl / 10 or granted.get("replayed") or granted.get("remaining_ms") == 0:
             renewal = self._session.renewal(name, granted["token"])
-            renewal.repeat_after = min(ttl / 4, ATTEMPT_TIMEOUT)
-            deadline = now() + self._session.config.timeout
-            response = await Search(self._cluster, renewal, deadline).run()
+            begun = now()
+            renewal.patience = lambda: max(min(ttl / 4, ATTEMPT_TIMEOUT), now() - begun)
+            response = await Search(self._cluster, renewal, begun + self._session.config.timeout).run()
             granted, sent_at = response.result(), response.sent_at
             ttl = min(ttl, granted["ttl_ms"] / 1000)
         clock = asyncio.get_running_loop().time

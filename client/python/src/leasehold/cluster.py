@@ -2,11 +2,13 @@
 
 A `Search` sends one request to one server after another, round after round, until its deadline. Each attempt is a
 task that follows one redirect. While the newest attempt is late, a supervisor task probes the other servers, and
-starts further attempts. Every request of this client is idempotent. These races are possible:
+starts further attempts. A probe may be lost or misleading, so a renewal that stays late is also sent to every
+server, in waves. Every request of this client is idempotent. These races are possible:
 
 * Several attempts get a response. The first response wins, and the other attempts count as `unanswered`.
 * The caller gives up just as an attempt succeeds. So a success counts as `unanswered` too.
 * A cancelled attempt is about to send. The search waits for the end of its attempts, so that the count is final.
+* An attempt of an earlier wave may be slow or dead. It stays open, but does not keep a later wave from its server.
 """
 
 import asyncio
@@ -20,7 +22,7 @@ from urllib.parse import urljoin, urlsplit
 
 from .config import Config, parse_server
 from .errors import Failure, OutcomeUnknown, Unavailable, field
-from .exchange import ATTEMPT_TIMEOUT, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry
+from .exchange import ATTEMPT_TIMEOUT, LIVEZ, PROBE_TIMEOUT, STATUS, Link, Request, Response, Retry
 from .holdings import Holdings
 from .tasks import Tasks, backoff, discard, first_of, now, timeout_at
 from .transport import URL, Transport
@@ -119,6 +121,8 @@ class Cluster:
             status = (await self._get(server, STATUS, PROBE_TIMEOUT)).body
             address = field(field(status, "leader", dict[str, str]()), "address", "")
             named = parse_server(f"{urlsplit(server).scheme}://{address}")
+            if named and not self.is_configured(named) and named not in self.link.heard_at:
+                named = server  # the address may be unreachable, and the server may be a load balancer
             if leader := server if field(status, "role", "") == "leader" else named:
                 self.named_leader = leader
                 self.probe_answered.set()
@@ -142,7 +146,7 @@ class Cluster:
     async def _check(self, server: str) -> str:
         try:
             with suppress(Retry):  # the first check may also have to wait for the vote
-                await self._get(server, "/livez", PROBE_TIMEOUT if self.link.identity.cluster else ATTEMPT_TIMEOUT)
+                await self._get(server, LIVEZ, PROBE_TIMEOUT if self.link.identity.cluster else ATTEMPT_TIMEOUT)
         except Failure as failure:
             return str(failure)
         return ""
@@ -163,6 +167,8 @@ class Search:
         self._open: dict[asyncio.Task[Response], Attempt] = {}  # the oldest first
         self._ended: asyncio.Queue[asyncio.Task[Response]] = asyncio.Queue()
         self._tried: set[str] = set()  # in this round
+        self._earlier: set[asyncio.Task[Response]] = set()  # the attempts from before this wave
+        self._deferring: set[str] = set()  # servers that have redirected to where this wave already waits
         self._failures: dict[str, str] = {}
         self._report_at = now() + REPORT_INTERVAL
 
@@ -174,7 +180,7 @@ class Search:
                     while untried := [server for server in self._cluster.servers() if server not in self._tried]:
                         if response := await self._race(untried[0]):
                             return response
-                    await asyncio.sleep(min(backoff(self.round), self._request.repeat_after))
+                    await asyncio.sleep(min(backoff(self.round), self._request.patience()))
                     self.round += 1
         if self._request.body is not None and self._request.unanswered:
             raise OutcomeUnknown(f"{self._request.path} may or may not have taken effect: {self._trouble()}")
@@ -182,8 +188,10 @@ class Search:
 
     async def _race(self, first: str) -> Response | None:
         """Return the first response of an attempt or of those that join it, or None if all of them fail."""
-        self._start(first, now())
-        self._supervisor = self._cluster.tasks.spawn(self._supervise())
+        self._start(first)
+        self._helpers = [self._cluster.tasks.spawn(self._supervise())]
+        if self._request.patience() < math.inf:
+            self._helpers.append(self._cluster.tasks.spawn(self._repeat()))
         try:
             while self._open:
                 task = await self._ended.get()
@@ -204,12 +212,12 @@ class Search:
 
     def end_others(self) -> None:
         """End all attempts except the current task. An attempt calls this before it consumes a stream."""
-        for task in (self._supervisor, *self._open):
+        for task in (*self._helpers, *self._open):
             if task is not asyncio.current_task():
                 discard(task)
 
-    def _start(self, server: str, since: float) -> None:
-        attempt = Attempt(URL(server, self._request.path), since)
+    def _start(self, server: str) -> None:
+        attempt = Attempt(URL(server, self._request.path), now())
         task = self._cluster.tasks.spawn(self._attempt(attempt))
         task.add_done_callback(self._ended.put_nowait)
         self._open[task] = attempt
@@ -218,7 +226,12 @@ class Search:
         response = await self._visit(attempt)
         if response.status == 307:
             url = _redirect_target(attempt.url, response.location)
+            if not self._cluster.is_configured(url.server):  # a stranger would lead the request to its own leader
+                await self._cluster.link.await_pin()
+                if not self._cluster.is_current(response):
+                    raise Failure("the node belongs to another cluster or life")
             if url.server != attempt.url.server and self._waits_at(url.server):
+                self._deferring.add(attempt.url.server)
                 raise Failure(f"redirected to {url.server}, which has not responded")
             attempt.url, attempt.since = url, now()
             response = await self._visit(attempt)
@@ -231,8 +244,10 @@ class Search:
         resolver, name = self._cluster.link.resolver, attempt.url.server
         self._tried.add(name)
         if not resolver.knows(name):
-            self._note(name, "the DNS lookup has not finished")
+            self._failures[name] = "the DNS lookup has not finished"
+            self._request.on_trouble(f"{name}: {self._failures[name]}")
             await resolver.resolve(name)
+            self._request.on_trouble(f"{name}: no response")
             self._failures.pop(name, None)
         server = resolver.expand(name)[0] if self._cluster.is_configured(name) else name
         attempt.url = URL(server, attempt.url.target)
@@ -244,15 +259,13 @@ class Search:
             except Retry as retry:
                 self._cluster.promote(server)
                 self._note(server, str(retry))
-                attempt.since = now() + min(retry.pause, self._request.repeat_after)
+                attempt.since = now() + min(retry.pause, self._request.patience())
                 await asyncio.sleep(attempt.since - now())
 
     async def _supervise(self) -> None:
         """Start further attempts while the newest attempt is late."""
         cluster = self._cluster
-        late_after = min(LATE_AFTER, (self._deadline - now()) / 4, self._request.repeat_after)
-        repeat_after = self._request.repeat_after * random.uniform(0.5, 1)
-        probes_work = False
+        late_after = min(LATE_AFTER, (self._deadline - now()) / 4, self._request.patience())
         while running := [task for task in self._open if not task.done()]:
             attempt = self._open[running[-1]]
             server, since = attempt.url.server, attempt.since
@@ -260,30 +273,46 @@ class Search:
                 await first_of(running, since + late_after)
                 continue
             cluster.link.close_idle_if_silent(server, since)
-            if repeats := now() >= since + repeat_after:
-                repeat_after = 2.5 * (now() - since)
-                self._start(server, since)
             silence = now() - cluster.link.heard_at.get(server, -math.inf)
-            unreachable = silence > UNREACHABLE_AFTER and not cluster.is_configured(server)
-            if unreachable or (repeats and not probes_work):  # a load balancer or a proxy may be in the way
+            if silence > UNREACHABLE_AFTER and not cluster.is_configured(server):  # it may be behind a load balancer
                 self._join(*cluster.servers())
             else:
                 cluster.probe(server)
-            pause = min(max((now() - since) / 4, MIN_PROBE_PAUSE), MAX_PROBE_PAUSE)
+            waited = now() - self._open[running[0]].since
+            pause = min(max(waited / 4, MIN_PROBE_PAUSE), MAX_PROBE_PAUSE)
             with suppress(TimeoutError):
-                async with timeout_at(min(now() + pause, since + repeat_after)):
+                async with asyncio.timeout(pause):
                     while await cluster.probe_answered.wait():
-                        probes_work = True
                         self._join(cluster.named_leader)
+
+    async def _repeat(self) -> None:
+        """Send a late renewal to every server, in waves. During a wave, a server that fails is asked again."""
+        jitter = random.uniform(0.4, 0.7)
+        while True:
+            delay = min(self._request.patience(), ATTEMPT_TIMEOUT) * jitter
+            due = min(attempt.since for attempt in self._open.values()) + delay  # overload postpones it
+            if now() < due - 0.001:
+                await asyncio.sleep(due - now())
+                continue
+            for attempt in self._open.values():
+                self._cluster.link.close_idle_if_silent(attempt.url.server, attempt.since)
+            self._earlier, self._deferring = set(self._open), set()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._request.patience()):
+                    for failures in itertools.count():
+                        for server in self._cluster.servers():
+                            if server not in self._deferring:
+                                self._join(server)
+                        await asyncio.sleep(backoff(failures))
 
     def _join(self, *servers: str) -> None:
         """Send the request to the first of the servers at which it does not wait yet."""
         if free := [server for server in servers if not self._waits_at(server)]:
-            self._start(free[0], now())
+            self._start(free[0])
 
     def _waits_at(self, server: str) -> bool:
         servers = [server, *self._cluster.link.resolver.expand(server)]
-        return any(attempt.url.server in servers for attempt in self._open.values())
+        return any(self._open[task].url.server in servers for task in self._open.keys() - self._earlier)
 
     def _note(self, server: str, why: str) -> None:
         """Remember why a server has not served the request, and log trouble that lasts."""

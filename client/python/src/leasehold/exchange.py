@@ -16,7 +16,7 @@ import math
 import random
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
@@ -30,6 +30,7 @@ ATTEMPT_TIMEOUT = 3.0
 PROBE_TIMEOUT = 2.0
 MAX_BODY = 8 << 20  # more than a page of leases with the largest values
 STATUS = "/v1/status"
+LIVEZ = "/livez"
 
 
 class Identity(NamedTuple):
@@ -59,7 +60,7 @@ class Request:
         self.body = body
         self.fits = fits
         self.headers: dict[str, str] = {}
-        self.repeat_after = math.inf  # how long a renewal may wait before it is sent again
+        self.patience: Callable[[], float] = lambda: math.inf  # how long a renewal may wait before it is sent again
         self.on_trouble: Callable[[str], None] = lambda why: None
         self.first_sent_at: float | None = None
         self.unanswered = 0  # attempts that were sent, and may have taken effect
@@ -157,7 +158,7 @@ class Link:
         """Send a request, and raise Failure unless a node of the pinned cluster and life has served it."""
         server = url.server
         if self._voting:  # after a tie, no server is trusted with a request
-            await self._await_pin()
+            await self.await_pin()
         if server in self.foreign:  # a node of another life would carry the request out
             self._check_identity(server, await self._identify(server, PROBE_TIMEOUT))
         headers = dict(request.headers)
@@ -165,7 +166,7 @@ class Link:
             headers["X-Leasehold-Cluster"] = self.identity.cluster
         elif len(self._voters()) > 1:
             headers["X-Leasehold-Servers"] = ",".join(map(_host_and_port, self._config.servers))
-        if self._config.key:
+        if self._config.key and url.target != LIVEZ:
             headers["X-Leasehold-Key"] = self._config.key
         body = None
         if request.body is not None:
@@ -185,7 +186,7 @@ class Link:
             await self.read(incoming)  # keeps the connection usable
             if not lists_servers:
                 raise Failure("the node belongs to another cluster")
-            await self._await_pin()
+            await self.await_pin()
             self._check_identity(server, seen)
             raise Retry("the node could not confirm the list of servers")
         if not seen.cluster:
@@ -198,7 +199,7 @@ class Link:
                 self.identity = seen
             elif status in (307, 503) or request.path == STATUS:  # these only say where to ask next
                 return
-            await self._await_pin()
+            await self.await_pin()
         self._check_identity(server, seen)
 
     def _check_identity(self, server: str, seen: Identity) -> None:
@@ -213,7 +214,7 @@ class Link:
         raise Failure("the node belongs to another life of the cluster")
 
     async def _identify(self, server: str, limit: float) -> Identity:
-        url = URL(server, "/livez")
+        url = URL(server, LIVEZ)
         async with time_limit(limit), self._transport.open(url, {}, None, lambda: None) as incoming:
             body = await read_json(incoming)
         identity = Identity.of(incoming.headers)
@@ -224,7 +225,7 @@ class Link:
     def _voters(self) -> list[str]:
         return [server for name in self._config.servers for server in self.resolver.expand(name)]
 
-    async def _await_pin(self) -> None:
+    async def await_pin(self) -> None:
         """Hold a vote, unless a cluster is pinned."""
         if not self.identity.cluster:
             why = await asyncio.shield(self._start_vote())
@@ -239,6 +240,11 @@ class Link:
 
     async def _vote(self) -> str:
         """Pin the identity of most servers, or return why not. Once a cluster is pinned, only its nodes count."""
+        limit = min(PROBE_TIMEOUT, self._config.timeout / 2)
+        unknown = [name for name in self._config.servers if not self.resolver.knows(name)]
+        with suppress(TimeoutError):
+            async with asyncio.timeout(limit):  # each address of a name has a vote
+                await asyncio.gather(*(self.resolver.resolve(name) for name in unknown), return_exceptions=True)
         voters = self._voters()
         votes: dict[str, Identity] = {}
         failures: list[str] = []
@@ -246,7 +252,7 @@ class Link:
 
         async def ask(server: str) -> None:
             try:
-                votes[server] = await self._identify(server, min(PROBE_TIMEOUT, self._config.timeout / 2))
+                votes[server] = await self._identify(server, limit)
             except Failure as failure:
                 failures.append(f"{server}: {failure}")
 

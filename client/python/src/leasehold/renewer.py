@@ -20,7 +20,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from .cluster import Attempt, Cluster, Search
+from .cluster import LATE_AFTER, Attempt, Cluster, Search
 from .errors import LOSS_CODES, Failure, Unavailable, field
 from .exchange import ATTEMPT_TIMEOUT, Request, Response
 from .lease import End, Grant, State, post
@@ -91,9 +91,8 @@ class Renewer:
 
         request = Request("/v1/renew-many", None, lambda _: False)  # each attempt has a body of its own
         request.on_trouble = on_trouble
-        left = min(grant.deadline for grant in batch) - now()
-        request.repeat_after = min(max(left / 4, MIN_REPEAT_AFTER), ATTEMPT_TIMEOUT)
-        report = asyncio.get_running_loop().call_later(request.repeat_after, self._report, batch)
+        request.patience = partial(_patience, batch)
+        report = asyncio.get_running_loop().call_later(min(request.patience(), ATTEMPT_TIMEOUT), self._report, batch)
         deadline = max(grant.deadline for grant in batch)
         with suppress(Unavailable):
             await Search(self._cluster, request, deadline, partial(self._attempt, batch)).run()
@@ -134,6 +133,13 @@ def batches(grants: list[Grant]) -> Iterator[list[Grant]]:
         size += needed
     if batch:
         yield batch
+
+
+def _patience(batch: list[Grant]) -> float:
+    """Return a third of the time until the next deadline. The lower limits bound the number of repetitions."""
+    held = [grant for grant in batch if not grant.ended()]
+    pauses = [max((grant.deadline - now()) / 3, min(grant.ttl / 50, LATE_AFTER)) for grant in held]
+    return max(min(pauses, default=0), MIN_REPEAT_AFTER)
 
 
 def _fits(batch: list[Grant], body: Any) -> bool:
