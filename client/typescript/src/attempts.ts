@@ -1,13 +1,15 @@
 // Sends a request to one server, and from there to the leader that a redirect or a probe names. A
 // late attempt stays open, so several can be open, but only one for each address. The races:
 //
-//   - A result, a refusal or "overloaded" ends the other attempts. They may have taken effect, so
-//     the call learns how each of them has ended before it continues.
+//   - A result or a refusal ends the other attempts. They may have taken effect, so the call learns
+//     how each of them has ended before it continues. Only a result ends a final renewal.
+//   - A copy is refused as "overloaded". The other attempts stay open, because one of them may hold
+//     a position in the queue. No further copy follows a probe until the pause has passed.
 //   - Two attempts end at the same moment. A result counts before a refusal, so no grant is dropped.
 //   - An answer or a redirect comes after the end. Nothing more is sent.
 
 import type { Call } from "./cluster.js";
-import type { Finder } from "./finder.js";
+import type { Finder, Leader } from "./finder.js";
 import { addressOf } from "./resolver.js";
 import { now, Scope } from "./time.js";
 import { Failure } from "./transport.js";
@@ -32,6 +34,7 @@ export async function pursue<T>(
   using scope = new Scope([call.signal], call.until);
   const open = new Map<string, Promise<void>>();
   const outcome: { result?: { value: T }; refusal?: unknown; failure?: unknown } = {};
+  let pausedUntil = 0;
 
   function send(server: string, hop?: "redirected"): void {
     if (scope.signal.aborted || open.has(addressOf(server))) return;
@@ -43,8 +46,9 @@ export async function pursue<T>(
       const value = await attempt(server, scope.signal, (response) => expect(server, response));
       outcome.result ??= { value };
     } catch (error) {
-      if (error instanceof Failure && !error.retryAfterMs) return fail(server, error, hop);
+      if (error instanceof Failure) return fail(server, error, hop);
       outcome.refusal ??= error;
+      if (call.renewal?.isFinal) return void failed.add(server);
     } finally {
       open.delete(addressOf(server));
     }
@@ -57,20 +61,27 @@ export async function pursue<T>(
     failed.add(server);
     call.mayHaveArrived ||= failure.mayHaveArrived;
     call.unanswered ||= failure.mayHaveArrived && !failure.redirect;
-    if (!scope.signal.aborted) finder.avoid(server);
+    if (scope.signal.aborted) return;
+    if (failure.pauseMs) {
+      pausedUntil = now() + failure.pauseMs;
+      finder.prefer(server);
+    } else finder.avoid(server);
     if (failure.redirect && !hop) send(failure.redirect, "redirected");
   }
 
   async function expect<R>(server: string, response: Promise<R>): Promise<R> {
-    using pending = new Scope([scope.signal]);
+    if (call.renewal?.isFinal) return await response; // it already waits at every server
+    using pending = new Scope([scope.signal], call.renewal?.repeatAt);
     const lateMs = Math.min(LATE_MS, ((call.renewal?.deadline ?? call.until) - now()) / 4);
-    const onAnswer = (leader: string) =>
-      call.renewal?.isSuperseded() ? pending.abort() : send(leader);
+    const onAnswer = ({ server: leader, aliases }: Leader) => {
+      if (now() >= pausedUntil && !aliases.some((alias) => open.has(alias))) send(leader);
+    };
     finder.askWhileLate(server, lateMs, pending.signal, onAnswer).catch(() => undefined);
     return await response;
   }
 
   open.set(addressOf(first), visit(first));
+  if (call.renewal?.isFinal) for (const server of finder.order) send(server);
   while (open.size > 0) await Promise.all(open.values());
   if (outcome.result) return outcome.result.value;
   const error: unknown = outcome.refusal ?? outcome.failure;

@@ -6,7 +6,7 @@ import type { Finder } from "./finder.js";
 import { Gate } from "./gate.js";
 import type { Identity, Pin } from "./pin.js";
 import type { Resolver } from "./resolver.js";
-import { count, fields, publicError, readJson, Refusal, text } from "./response.js";
+import { count, fields, publicError, readJson, redirectOf, Refusal, text } from "./response.js";
 import { backoff, now, Scope, waitFor } from "./time.js";
 import { Failure, type HttpRequest, type HttpResponse, type Transport } from "./transport.js";
 
@@ -45,7 +45,7 @@ export interface Call {
   /** Is called after each round of failures during an outage. */
   onOutage?: ((error: unknown) => void) | undefined;
   /** Is set for a background renewal. The renewer repeats it, so the call makes only one round. */
-  renewal?: { deadline: number; isSuperseded(): boolean };
+  renewal?: { deadline: number; repeatAt: number; isFinal: boolean };
 }
 
 export class Cluster {
@@ -77,7 +77,7 @@ export class Cluster {
   /** Makes attempts at one server after the other, as long as they end with a Failure. */
   async retry<T>(call: Call, attempt: Attempt<T>): Promise<T> {
     const calledAt = now();
-    await waitFor(this.resolver.ready(), call.signal, call.until);
+    await waitFor(Promise.any(this.resolver.firstLookups), call.signal, call.until);
     if (now() >= call.until) throw this.#outage(call, []);
     call.until += now() - calledAt; // a redirect may need a second slow lookup
     using scope = new Scope([call.signal], call.until);
@@ -100,8 +100,8 @@ export class Cluster {
         } catch (error) {
           if (!(error instanceof Failure)) throw error;
           failures.set(server, error);
-          if (error.retryAfterMs) {
-            pause = error.retryAfterMs * (0.5 + Math.random());
+          if (error.pauseMs) {
+            pause = error.pauseMs;
             break; // this server leads, and is now the first in the order
           }
         }
@@ -170,7 +170,7 @@ export class Cluster {
     }
     if (status === 503 && code === "overloaded") {
       const retryAfterMs = count(problem.retry_after_ms) || OVERLOAD_PAUSE_MS;
-      throw new Failure(server, detail, false, { retryAfterMs });
+      throw new Failure(server, detail, false, { pauseMs: retryAfterMs * (0.5 + Math.random()) });
     }
     // A waiting acquire may have been queued before the node lost its leadership.
     const waited = count(fields(request.body).wait_ms) > 0;
@@ -189,11 +189,4 @@ export class Cluster {
     }
     return new Unavailable("unavailable", `no server could serve the request: ${reason}`, options);
   }
-}
-
-/** Returns the origin to which a response redirects, unless that would give up TLS. */
-function redirectOf(server: string, response: HttpResponse): string | undefined {
-  const url = response.status === 307 ? URL.parse(response.header("location") ?? "") : null;
-  const allowed = server.startsWith("https:") ? ["https:"] : ["http:", "https:"];
-  return url && allowed.includes(url.protocol) ? url.origin : undefined;
 }

@@ -9,11 +9,13 @@
 // a vote, and it continues after they have given up.
 
 import { addressOf, type Resolver } from "./resolver.js";
-import { readJson } from "./response.js";
+import { readJson, redirectOf } from "./response.js";
 import { now, onAbort, Scope, waitFor } from "./time.js";
 import { Failure, type HttpResponse, type Transport } from "./transport.js";
 
 export const PROBE_TIMEOUT_MS = 2000;
+/** How long a vote waits for the first lookups of the listed names. */
+const LOOKUP_WAIT_MS = 1000;
 export const RESTORED = "the cluster was restored from a backup";
 
 export interface Identity {
@@ -54,6 +56,8 @@ export class Pin {
   #hasVoted = false;
   #vote: Promise<void> | undefined;
   readonly #probes = new Map<string, Promise<Probed>>();
+  /** The ID of the node that has responded last for each server. */
+  readonly #nodes = new Map<string, string | undefined>();
 
   constructor(
     private readonly transport: Transport,
@@ -79,18 +83,27 @@ export class Pin {
     return !!identity && !!this.identity && identity.cluster !== this.identity.cluster;
   }
 
+  addressesOf(node: string): string[] {
+    return [...this.#nodes].filter(([, id]) => id === node).map(([server]) => addressOf(server));
+  }
+
   /** Returns the identity of a response that may be used, and otherwise rejects with a Failure. */
   async check(server: string, response: HttpResponse, signal: AbortSignal): Promise<Identity> {
     const identity = memberOf(server, response);
     const { status } = response;
+    this.#nodes.set(server, response.header("x-leasehold-node"));
     if (!this.identity) {
+      // A node of another cluster may redirect to an older leader, which would ignore the list.
+      const target = redirectOf(server, response);
+      const staysInList =
+        target && this.resolver.servers.map(addressOf).includes(addressOf(target));
       const isListed = response.header("x-leasehold-listed") === "true";
       const isConfirmed = isListed || this.resolver.servers.length === 1;
       if (isConfirmed && !this.#hasVoted) this.identity = identity;
-      else if (status === 307 || status === 503) return identity;
+      else if (staysInList || status === 503) return identity;
       else await waitFor(this.vote(), signal);
     }
-    const mayHaveArrived = status !== 421;
+    const mayHaveArrived = status !== 307 && status !== 421;
     if (!this.identity) throw new Failure(server, "its cluster is not confirmed", mayHaveArrived);
     if (this.isForeign(identity)) {
       throw new Failure(server, "belongs to another cluster", mayHaveArrived);
@@ -127,6 +140,11 @@ export class Pin {
   async #decide(): Promise<void> {
     const candidates = new Map<string, Candidate>();
     const problems: string[] = [];
+    await waitFor(
+      Promise.allSettled(this.resolver.firstLookups),
+      this.stopped,
+      now() + LOOKUP_WAIT_MS,
+    );
     const { servers } = this.resolver;
     // The vote ends when a majority of the list agrees, or else when every probe has ended.
     await new Promise((end) => {
@@ -144,6 +162,7 @@ export class Pin {
       });
       void Promise.all(ballots).then(end);
     });
+    if (this.resolver.servers.length > servers.length) return this.#decide(); // after a late lookup
 
     const [first, second] = [...candidates.values()].sort(
       (a, b) => b.servers.length - a.servers.length,

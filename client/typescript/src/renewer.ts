@@ -50,11 +50,16 @@ function slotWidth(lease: HeldLease): number {
 
 /**
  * Returns how long to wait for a response before a renewal is repeated. The pause grows, because
- * the leader may be merely slow, but it leaves time for further attempts.
+ * the leader may be merely slow. It shrinks again toward the deadline, down to one slot.
  */
 function patience({ lease, attempts }: Entry, jitter: number): number {
   const first = Math.min(lease.ttlMs / 6, 1000);
-  return Math.max(Math.min(first * 2 ** (attempts - 1), lease.remainingMs / 2), first) * jitter;
+  return Math.min(first * (2 * jitter) ** (attempts - 1), lease.remainingMs / 3);
+}
+
+/** Near the deadline, a repeated renewal goes to every server, since a probe may fail or mislead. */
+function isFinal({ lease, attempts }: Entry): boolean {
+  return attempts > 1 && lease.remainingMs < Math.max(0.3 * lease.ttlMs, 2000);
 }
 
 export class Renewer {
@@ -137,13 +142,15 @@ export class Renewer {
       entry.attempts++;
       entry.attemptedAt = begun;
       entry.lease.trouble ??= silence;
-      this.#schedule(entry, begun + patience(entry, jitter));
+      // Only an attempt makes a report, so no pause extends past the next report.
+      this.#schedule(entry, Math.min(begun + patience(entry, jitter), entry.reportAt || Infinity));
     }
     const leases = batch.map((entry) => entry.lease);
     const limit = Math.min(Math.max(...leases.map((lease) => lease.ttlMs)), MAX_ATTEMPT_MS);
     try {
       const deadline = begun + Math.min(...leases.map((lease) => lease.remainingMs));
-      const renewal = { deadline, isSuperseded: () => !batch.some(isLatest) };
+      const repeatAt = Math.max(...batch.map((entry) => entry.slot?.time ?? begun));
+      const renewal = { deadline, repeatAt, isFinal: batch.some(isFinal) };
       const call = { signal: closing, until: begun + limit, renewal };
       const reply = await cluster.callNow(call, api.renewMany(holder, leases));
       batch.forEach((entry, i) => {
@@ -160,8 +167,9 @@ export class Renewer {
     } catch (error) {
       const pause = backoff(Math.min(...batch.map((entry) => entry.attempts)) - 1);
       for (const entry of batch.filter(isLatest)) {
-        entry.lease.trouble = error as Error;
-        this.#schedule(entry, now() + Math.min(pause, entry.lease.ttlMs / 20));
+        const { lease } = entry;
+        lease.trouble = error as Error;
+        this.#schedule(entry, now() + Math.min(pause, lease.ttlMs / 20, lease.remainingMs / 3));
       }
     }
   }

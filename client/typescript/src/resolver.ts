@@ -30,7 +30,7 @@ export function addressOf(server: string): string {
 export class Resolver {
   readonly #known = new Map<string, string[]>();
   readonly #pending = new Map<string, Promise<string[]>>();
-  #ready: Promise<unknown> | undefined;
+  #firstLookups: Promise<unknown>[] | undefined;
 
   constructor(private readonly origins: readonly string[]) {}
 
@@ -49,9 +49,9 @@ export class Resolver {
     return names.map((name) => `the DNS lookup of ${name} has not finished`);
   }
 
-  /** Settles when one listed server has an address, or when all their first lookups have failed. */
-  ready(): Promise<unknown> {
-    return (this.#ready ??= Promise.any(this.origins.map((o) => this.#lookUp(partsOf(o).name))));
+  /** The first lookup of each listed name. The first use starts these lookups. */
+  get firstLookups(): Promise<unknown>[] {
+    return (this.#firstLookups ??= this.origins.map((each) => this.#lookUp(partsOf(each).name)));
   }
 
   /** Opens a TCP connection, and refreshes the addresses of the server's name. */

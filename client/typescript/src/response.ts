@@ -90,3 +90,10 @@ export function publicError(cause: Refusal, retryAfterMs: number): errors.Leaseh
   if (status === 401 || status === 403) type = errors.Denied;
   return new type(code, message, { cause });
 }
+
+/** Returns the origin to which a response redirects, unless that would give up TLS. */
+export function redirectOf(server: string, response: HttpResponse): string | undefined {
+  const url = response.status === 307 ? URL.parse(response.header("location") ?? "") : null;
+  const allowed = server.startsWith("https:") ? ["https:"] : ["http:", "https:"];
+  return url && allowed.includes(url.protocol) ? url.origin : undefined;
+}

@@ -24,19 +24,19 @@ export interface HttpResponse {
 export class Failure extends Error {
   /** The origin of the leader, if the server has redirected the request. */
   readonly redirect: string | undefined;
-  /** The pause that the server has asked for, if it is overloaded. */
-  readonly retryAfterMs: number | undefined;
+  /** How long to pause, if the server is overloaded. */
+  readonly pauseMs: number | undefined;
 
   constructor(
     readonly server: string,
     reason: string,
     /** Whether the request may have taken effect nevertheless. */
     public mayHaveArrived: boolean,
-    advice: { redirect?: string | undefined; retryAfterMs?: number } = {},
+    advice: { redirect?: string | undefined; pauseMs?: number } = {},
   ) {
     super(`${server}: ${reason}`);
     this.redirect = advice.redirect;
-    this.retryAfterMs = advice.retryAfterMs;
+    this.pauseMs = advice.pauseMs;
   }
 }
 

@@ -60,6 +60,37 @@ test("a waiter leaves the queue of an older server of another cluster", async (t
   assert.equal(world.of("acquire")[0]?.closedAt, 300);
 });
 
+for (const lookupMs of [200, 2500]) {
+  test(`a vote counts each address of a name whose lookup takes ${lookupMs} ms`, async (t) => {
+    const world = new World(t, { servers: "a:1,nodes:1" });
+    const ips = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];
+    const lookups = [
+      Promise.resolve(["192.0.2.9"]),
+      new Promise<string[]>((resolve) => setTimeout(() => resolve(ips), lookupMs)),
+    ];
+    world.lookUp = () => lookups.shift() ?? assert.fail("there was a third lookup");
+    world.rule = (r) => {
+      if (r.host === "a") return { ...world.success(r), ...stranger };
+      return r.host === "nodes" ? "silence" : undefined;
+    };
+    assert.equal((await world.settle(world.client.acquire("job"))).clusterId, "C");
+  });
+}
+
+for (const [target, expected] of [
+  ["c", "acquire@a,acquire@c"],
+  ["unlisted", "acquire@a,livez@a,livez@b,livez@c,acquire@b"],
+] as const) {
+  test(`a new client votes before a redirect only if it leaves the list (${target})`, async (t) => {
+    const world = new World(t);
+    const headers = { ...stranger.headers, location: `http://${target}:1/v1/acquire` };
+    world.rule = ({ host }) =>
+      host === "a" ? { ...problem(307, "not_leader"), headers } : undefined;
+    await world.settle(world.client.acquire("job"));
+    assert.equal(world.sent.map(({ op, host }) => `${op}@${host}`).join(), expected);
+  });
+}
+
 test("a client never moves to another cluster", async (t) => {
   const world = new World(t);
   const lease = await world.settle(world.client.acquire("job"));

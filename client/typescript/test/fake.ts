@@ -104,7 +104,7 @@ export class World {
   /** Returns the response of a healthy leader. */
   success({ host, op, body }: Sent): Answer {
     if (op === "status") {
-      const leader = this.leader ? { address: `${this.leader}:1` } : null;
+      const leader = this.leader ? { id: this.leader, address: `${this.leader}:1` } : null;
       return { body: { role: host === this.leader ? "leader" : "follower", leader } };
     }
     const index = ++this.#index;

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, Denied, OutcomeUnknown } from "../src/index.js";
-import { always, inTurn, problem, type Sent, World } from "./fake.js";
+import { always, type Answer, inTurn, problem, type Sent, World } from "./fake.js";
 
 const overloaded = problem(503, "overloaded", { retry_after_ms: 1000 });
 
 function hosts(requests: Sent[]): string {
   return requests.map(({ host }) => host).join();
+}
+
+function renewed(ttl_ms: number): Answer {
+  return { body: { index: 9, results: [{ name: "job", token: 4, renewed: true, ttl_ms }] } };
 }
 
 /** Freezes the leader "a". The others elect "c" after 500 ms, and then follow the given rule. */
@@ -112,6 +116,74 @@ test("a lease survives a frozen leader if a proxy withholds the status", async (
   freeze(world, always("status", { status: 404, headers: { "x-leasehold-cluster": undefined } }));
   await world.advance(30_000);
   lease.check();
+});
+
+for (const ttlMs of [1000, 3000, 10_000, 60_000]) {
+  test(`a TTL of ${ttlMs} ms survives without probes if any server responds at the end`, async (t) => {
+    const world = new World(t);
+    const lease = await world.settle(world.client.acquire("job", { ttlMs }));
+    const endsAt = lease.remainingMs - Math.min(ttlMs / 25, 100);
+    world.rule = ({ host, op, at }) => {
+      if (op === "status" || host === "a" || at < endsAt) return "silence";
+      return host === "b" ? problem(401, "unauthenticated") : { ...renewed(ttlMs), delayMs: 1 };
+    };
+    await world.advance(ttlMs);
+    lease.check();
+    const rounds = world.of("renew-many").filter(({ host }) => host === "b");
+    assert.ok(rounds.length <= 14, `${rounds.length} renewals went to every server`);
+  });
+}
+
+test("a renewal that fails quickly is repeated until just before the deadline", async (t) => {
+  const world = new World(t);
+  t.mock.method(Math, "random", () => 0.99);
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = ({ at }) => (at < 9400 ? "refuse" : undefined);
+  await world.advance(10_000);
+  lease.check();
+});
+
+test("a final renewal follows no redirect to a server at which it waits", async (t) => {
+  const world = new World(t);
+  await world.settle(world.client.acquire("job"));
+  const redirect = { ...problem(307, "not_leader"), headers: { location: "http://a:1/" } };
+  world.rule = ({ host, op }) => (host === "a" || op === "status" ? "silence" : redirect);
+  await world.advance(7300);
+  assert.equal(hosts(world.of("renew-many")), "a,a,a,a,b,c");
+});
+
+test("a lease survives behind a load balancer whose probes reach a frozen node", async (t) => {
+  const world = new World(t, { servers: "balancer:1" });
+  const redirect = { ...problem(307, "not_leader"), headers: { location: "http://a:1/" } };
+  world.rule = inTurn("acquire", redirect);
+  const lease = await world.settle(world.client.acquire("job"));
+  world.rule = ({ host, op }) => (host === "a" || op === "status" ? "silence" : undefined);
+  await world.advance(30_000);
+  lease.check();
+});
+
+test("a slow leader that is listed under an alias gets no second copy", async (t) => {
+  const world = new World(t, { servers: "alias:1,b:1,c:1" });
+  const headers = { "x-leasehold-node": "a", "x-leasehold-listed": "true" };
+  world.rule = (r) =>
+    r.host === "alias" ? { ...world.success(r), headers, delayMs: r.at && 900 } : undefined;
+  await world.settle(world.client.acquire("one"));
+  await world.advance(1);
+  await world.settle(world.client.acquire("two"));
+  assert.equal(hosts(world.of("acquire")), "alias,alias");
+});
+
+test("a waiter keeps its position if a copy of its request meets overload", async (t) => {
+  const world = new World(t);
+  t.mock.method(Math, "random", () => 0.5);
+  world.leader = "b";
+  world.rule = (r) => {
+    if (r.host === "a") return { ...world.success(r), delayMs: r.op === "livez" ? 1900 : 2300 };
+    return r.op === "acquire" ? overloaded : undefined;
+  };
+  await world.settle(world.client.acquire("job", { waitMs: 60_000, ttlMs: 60_000 }));
+  assert.equal(hosts(world.of("acquire")), "a,b,b");
+  assert.equal(world.of("acquire")[0]?.closedAt, undefined);
 });
 
 test("a call returns to a load balancer if the target of its redirect is silent", async (t) => {

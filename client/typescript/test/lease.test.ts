@@ -41,14 +41,13 @@ test("remainingMs is whole, grows with a renewal, and is 0 after a release", asy
   assert.equal(lease.remainingMs, 0);
 });
 
-for (const [what, fate, code, times] of [
-  ["silence", "silence", "outcome_unknown", 1],
-  ["a refused connection", "refuse", "unavailable", 2],
-  ["a removed key", problem(401, "unauthenticated"), "unauthenticated", 2],
+for (const [what, fate, code] of [
+  ["silence", "silence", "outcome_unknown"],
+  ["a refused connection", "refuse", "unavailable"],
+  ["a removed key", problem(401, "unauthenticated"), "unauthenticated"],
 ] as const) {
   test(`renewals that meet ${what} are reported every 5 s, and each loss once`, async (t) => {
     const world = new World(t);
-    t.mock.method(Math, "random", () => 0);
     await world.settle(Promise.all(["a", "b"].map((name) => world.client.acquire(name))));
     await world.advance(7000);
     assert.equal(world.reports.length, 0);
@@ -57,11 +56,20 @@ for (const [what, fate, code, times] of [
     const renewals = world.reports.filter((report) => !(report instanceof LeaseLost));
     assert.deepEqual(
       renewals.map((report) => `${report.message.split(":")[0] ?? ""}: ${report.code}`),
-      Array(times).fill(`renew a and 1 more: ${code}`),
+      Array(2).fill(`renew a and 1 more: ${code}`),
     );
-    assert.equal(world.reports.length, times + 2);
+    assert.equal(world.reports.length, 4);
   });
 }
+
+test("silence is reported every 5 s during a long TTL", async (t) => {
+  const times: number[] = [];
+  const world: World = new World(t, { onError: () => void times.push(world.now) });
+  await world.settle(world.client.acquire("job", { ttlMs: 60_000 }));
+  world.rule = () => "silence";
+  await world.advance(50_000);
+  assert.deepEqual(times, [20_900, 25_900, 30_900, 35_900, 40_900, 45_900]);
+});
 
 test("a warning escapes the control characters that a server has sent", async (t) => {
   const world = new World(t, { onError: undefined });
