@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// dialTimeout bounds a connection attempt to one IP address. It is shorter than the timeout of
-	// a request, so that a host that does not respond is known to have received nothing.
-	dialTimeout = time.Second
+	// dialTimeout bounds a connection attempt to one IP address. The attempt outlives its request, and
+	// a later request can use the connection. A short timeout would make a busy fleet dial again and again.
+	dialTimeout = 5 * time.Second
 	// dialStagger is how long a connection attempt runs alone before the next address is tried too.
 	dialStagger = 200 * time.Millisecond
 )

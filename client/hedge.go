@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -32,7 +33,7 @@ const (
 	// these limits. minProbePause also separates the probes of different calls.
 	minProbePause = 100 * time.Millisecond
 	maxProbePause = time.Second
-	probeTimeout  = 2 * time.Second
+	probeTimeout  = 5 * time.Second
 )
 
 // hedge coordinates the concurrent attempts of one call. The caller's goroutine makes the first
@@ -118,6 +119,10 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(wait)
 				continue
 			}
+			if wait := ownDelayFactor*schedulingDelay() - time.Since(begun); wait > 0 {
+				next.Reset(wait)
+				continue
+			}
 			if !h.start(ctx, h.api.servers.currentLeader()) { // another call may have found the leader
 				h.probe(answers)
 			}
@@ -128,6 +133,18 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 			}
 		}
 	}
+}
+
+// A request passes through several goroutines, each of which waits for the processor. So it is not late
+// until it has taken ownDelayFactor times as long as one such wait. Otherwise a program that is short of
+// processor time would add probes to its own load.
+const ownDelayFactor = 20
+
+// schedulingDelay measures how long a goroutine of this program waits for the processor.
+func schedulingDelay() time.Duration {
+	begun := time.Now()
+	runtime.Gosched()
+	return time.Since(begun)
 }
 
 // start starts an attempt at a server unless an attempt waits there, and reports whether it did.

@@ -15,7 +15,7 @@ import (
 	"leasehold/lease"
 )
 
-// With this flush time on every node, a cluster commits at most 2,560 entries per second.
+// With this flush time on every node, a cluster commits at most 5,120 entries per second.
 const slowFlush = 100 * time.Millisecond
 
 func isOverloaded(err error) bool {
@@ -27,18 +27,18 @@ func floodAcquire(i int) lease.Acquire {
 	return acquire(fmt.Sprint("flood", i), "h", fmt.Sprint("request", i), time.Hour)
 }
 
-// requestFlood sends 5,000 requests per second, and counts their results.
+// requestFlood sends 10,000 requests per second, and counts their results.
 type requestFlood struct{ served, refused, failed atomic.Int64 }
 
 // run floods for the given time, and calls beside every 100 ms. It returns when every call has.
 func (f *requestFlood) run(d time.Duration, request func(i int) error, beside func()) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	for i := range int(d / (200 * time.Microsecond)) {
-		if i%500 == 0 {
+	for i := range int(d / (100 * time.Microsecond)) {
+		if i%1000 == 0 {
 			calls.Go(beside)
 		}
-		if i%50 == 0 {
+		if i%100 == 0 {
 			time.Sleep(10 * time.Millisecond)
 		}
 		calls.Go(func() {
@@ -107,8 +107,8 @@ func TestOverload_RenewalsAndExpiriesContinueAtTwiceTheCapacity(t *testing.T) {
 					}
 				})
 
-				if f.refused.Load() == 0 || f.failed.Load() > 0 || f.served.Load() < 5000 {
-					t.Errorf("%d requests were served, %d were refused immediately and %d failed; want at least 5,000, some and none",
+				if f.refused.Load() == 0 || f.failed.Load() > 0 || f.served.Load() < 10_000 {
+					t.Errorf("%d requests were served, %d were refused immediately and %d failed; want at least 10,000, some and none",
 						f.served.Load(), f.refused.Load(), f.failed.Load())
 				}
 				page, _, err := leader.Leases(ctx, cluster.LeaseQuery{Prefix: "dead", Limit: 100}, cluster.Stale)

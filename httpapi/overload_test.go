@@ -137,3 +137,26 @@ func TestOverload_AStreamWaitsOnlyForOtherStreams(t *testing.T) {
 		}
 	})
 }
+
+func TestOverload_OnlyUrgentRequestsPassTheYieldingRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, clustertest.New(t, 1, clustertest.Options{}).Leader())
+		s.yielder <- struct{}{} // Another request is yielding, and does so for a second.
+		time.AfterFunc(time.Second, func() { <-s.yielder })
+		var requests sync.WaitGroup
+		for call, want := range map[string]time.Duration{
+			"POST /v1/renew": 0, "POST /v1/renew-many": 0, "POST /v1/release": 0, "GET /v1/status": 0, "GET /livez": 0,
+			"POST /v1/acquire": time.Second, "POST /v1/batch": time.Second, "PUT /v1/registers/jobs/a": time.Second,
+			"GET /v1/leases/jobs/a": time.Second, "GET /v1/requests/r1": time.Second, "GET /v1/leases": time.Second,
+		} {
+			requests.Go(func() {
+				began := time.Now()
+				s.ServeHTTP(httptest.NewRecorder(), request(call, everyCall()[call]))
+				if took := time.Since(began).Truncate(time.Second); took != want {
+					t.Errorf("%s took %v, want %v", call, took, want)
+				}
+			})
+		}
+		requests.Wait()
+	})
+}

@@ -19,9 +19,11 @@ const (
 	// peer may take to read a response, and how long a connection waits for an Accept call.
 	handshakeTimeout = 10 * time.Second
 	// minUnidentifiedAge is how old an unidentified connection must be before it may be closed to
-	// make room. When thousands of connections arrive together, a busy machine needs a moment to
-	// read the bytes that they have already sent.
-	minUnidentifiedAge = time.Second
+	// make room. When thousands of connections arrive together, a busy machine needs seconds to send
+	// or read their first bytes, and every closed connection would come back as a new one.
+	minUnidentifiedAge = 5 * time.Second
+	// scarceUnidentifiedAge replaces minUnidentifiedAge while file descriptors are scarce.
+	scarceUnidentifiedAge = time.Second
 
 	minAcceptPause = 5 * time.Millisecond
 	maxAcceptPause = time.Second

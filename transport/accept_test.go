@@ -335,3 +335,20 @@ func TestTransport_Warnings_AreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestTransport_ScarceDescriptors_ClosesSilentConnectionsSooner(t *testing.T) {
+	defer func(before int) { maxClients = before }(maxClients)
+	maxClients = maxUnidentified
+	synctest.Test(t, func(t *testing.T) {
+		m, _, _ := openPair(t)
+		start := time.Now()
+		oldest := connect(t, m, "n1:1")
+		for range maxUnidentified - 1 {
+			connect(t, m, "n1:1")
+		}
+		time.Sleep(scarceUnidentifiedAge)
+		connect(t, m, "n1:1")
+		conntest.WantEnd(t, oldest, io.EOF)
+		conntest.WantElapsed(t, start, scarceUnidentifiedAge)
+	})
+}

@@ -185,9 +185,8 @@ func (t *Transport) addDialed(raw net.Conn) (*conn, error) {
 //
 // If there are too many unidentified connections, the oldest is closed. A real client sends its
 // first bytes immediately, so the oldest connection is the least likely to be a real client.
-// Closing the newest instead would let 1,024 silent connections lock everyone out. A connection
-// younger than minUnidentifiedAge is never closed, because its bytes may have arrived without
-// having been read yet.
+// Closing the newest instead would let 1,024 silent connections lock everyone out. A young
+// connection is never closed, because its bytes may have arrived without having been read yet.
 func (t *Transport) addAccepted(raw net.Conn, f func(*conn)) (evicted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -198,7 +197,11 @@ func (t *Transport) addAccepted(raw net.Conn, f func(*conn)) (evicted bool) {
 	now := time.Now()
 	if t.unidentified.Len() >= maxUnidentified {
 		oldest := t.unidentified.Front().Value.(*conn)
-		if evicted = now.Sub(oldest.since) >= minUnidentifiedAge; evicted {
+		minAge := minUnidentifiedAge
+		if len(t.conns) >= maxClients {
+			minAge = scarceUnidentifiedAge
+		}
+		if evicted = now.Sub(oldest.since) >= minAge; evicted {
 			t.removeUnidentifiedLocked(oldest)
 			oldest.Conn.Close() // its goroutine gets a read error and cleans up
 		}

@@ -9,6 +9,8 @@
 //	log         the proposer's  acquires, register writes             cluster/refuse.go
 //	processor   [Turns]         lists, logs, backups, watchers        httpapi/overload.go
 //	processor   [Turns]         TLS handshakes of clients             transport/tls.go
+//
+// Small requests pass no gate for the processor, but give way to urgent work at a [Yielder].
 package overload
 
 import (

@@ -1,7 +1,9 @@
 package overload
 
 import (
+	"runtime"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,4 +84,28 @@ func TestTurns_ABlockedGoroutineLosesItsTurn(t *testing.T) {
 			t.Errorf("%d turns are in progress after the blocked goroutines have returned, want 1", running)
 		}
 	})
+}
+
+func TestYielder_LetsOtherGoroutinesGoFirst(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const crowd = 1000
+	y := NewYielder()
+	var passed, passedFirst atomic.Int64
+	var all sync.WaitGroup
+	for range crowd {
+		all.Go(func() {
+			y.Yield()
+			passed.Add(1)
+		})
+	}
+	all.Go(func() {
+		for range 10 { // Urgent work needs several steps, and waits for the processor before each.
+			runtime.Gosched()
+		}
+		passedFirst.Store(passed.Load())
+	})
+	all.Wait()
+	if got := passedFirst.Load(); got > crowd/2 {
+		t.Errorf("%d of %d yielding goroutines went before the urgent goroutine", got, crowd)
+	}
 }
