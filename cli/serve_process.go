@@ -9,7 +9,6 @@ import (
 	"net"
 	"runtime"
 	"runtime/debug"
-	runtimemetrics "runtime/metrics"
 	"slices"
 	"strings"
 	"time"
@@ -129,7 +128,7 @@ func quoteValues(args []any) []any {
 	return args
 }
 
-// relaxGarbageCollector lets a small heap grow to five times the live data, instead of twice, before a
+// relaxGarbageCollector lets the heap grow to up to five times the live data, instead of twice, before a
 // collection. Under load, garbage collection takes a large part of a node's CPU time. Once the heap
 // reaches half the memory of the machine or container, the collector runs as often as necessary to
 // stay there. If GOGC or GOMEMLIMIT is set, the function changes nothing.
@@ -145,20 +144,17 @@ func relaxGarbageCollector(env func(string) string) {
 
 // adaptGCPercent sets the collector's percentage now and after every collection.
 func adaptGCPercent(current int) {
-	live := []runtimemetrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
-	runtimemetrics.Read(live)
-	percent := gcPercent(live[0].Value.Uint64() + live[1].Value.Uint64())
+	percent := gcPercent(runtime.NumGoroutine())
 	if percent != current {
 		debug.SetGCPercent(percent)
 	}
 	runtime.AddCleanup(new(*byte), adaptGCPercent, percent) // The next collection frees this object.
 }
 
-// gcPercent returns the value of GOGC for the given bytes of live data. A node with thousands of
-// connections or a large table gets Go's default, because its garbage would take hundreds of megabytes.
-func gcPercent(live uint64) int {
-	const garbage = 96 << 20
-	return 100 * int(min(max(garbage/max(live, 1), 1), 4))
+// gcPercent returns a value for GOGC from 400 down to 50, in steps of 50. Every client connection has
+// a goroutine and buffers, and five times the memory of thousands of connections would be too much.
+func gcPercent(goroutines int) int {
+	return 50 * min(max(20_000/goroutines, 1), 8)
 }
 
 // memoryLimit returns half of leastMemory.

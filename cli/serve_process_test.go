@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -49,7 +48,6 @@ func TestRelaxGarbageCollector(t *testing.T) {
 		debug.SetMemoryLimit(math.MaxInt64)
 	})
 	for set, percent := range map[string]int{"GOGC": 100, "GOMEMLIMIT": 100, "GOMAXPROCS": 400} {
-		runtime.GC() // The percentage depends on the live data, which is small unless earlier tests have left garbage.
 		debug.SetGCPercent(100)
 		debug.SetMemoryLimit(math.MaxInt64)
 		relaxGarbageCollector(func(name string) string {
@@ -186,10 +184,10 @@ func TestNodeLog_SlowReader(t *testing.T) {
 	}
 }
 
-func TestGCPercent_FallsToTheDefaultAsTheHeapGrows(t *testing.T) {
-	for live, want := range map[uint64]int{0: 400, 20 << 20: 400, 40 << 20: 200, 60 << 20: 100, 10 << 30: 100} {
-		if got := gcPercent(live); got != want {
-			t.Errorf("gcPercent(%d MiB) = %d, want %d", live>>20, got, want)
+func TestGCPercent_FallsAsConnectionsGrow(t *testing.T) {
+	for goroutines, want := range map[int]int{1: 400, 2500: 400, 5000: 200, 10_000: 100, 13_000: 50, 100_000: 50} {
+		if got := gcPercent(goroutines); got != want {
+			t.Errorf("gcPercent(%d) = %d, want %d", goroutines, got, want)
 		}
 	}
 }
