@@ -392,3 +392,31 @@ func TestAPI_Watch_FirstServerPaused_OpensAtAnother(t *testing.T) {
 		}
 	})
 }
+
+func TestClient_ShortOfProcessorTime_AddsNoRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, spent := counted(t, Config{}, slowBy(900*time.Millisecond, confirming(leaderOf("c1", 1))), following(0), following(0))
+		c.api.ownDelay = func() time.Duration { return 50 * time.Millisecond }
+		l := mustAcquire(t, c, "x", AcquireOptions{TTL: 3 * time.Second})
+		time.Sleep(time.Minute)
+		counts := spent.take()
+		if l.Err() != nil || total(counts, "dial") != 1 || total(counts, "/v1/status") != 0 {
+			t.Errorf("the client caused %v, and its lease has the error %v; want one dial, no probe and no error", counts, l.Err())
+		}
+	})
+}
+
+func TestClient_ShortOfProcessorTime_StillLeavesAFrozenLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := new(trio)
+		c := nodes.client(t, "n")
+		c.api.ownDelay = func() time.Duration { return 100 * time.Millisecond }
+		l := mustAcquire(t, c, "x", AcquireOptions{})
+		nodes.frozen[0].Store(true)
+		nodes.leader.Store(1)
+		time.Sleep(time.Minute)
+		if err := l.Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}

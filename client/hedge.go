@@ -86,12 +86,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 	defer next.Stop()
 	answers := make(chan string, 1)
 	h.running = 1
-	if h.request.isFinalRenewal() { // A probe could be lost or mislead, and there is no time for another.
-		for _, server := range h.api.servers.order() {
-			h.start(ctx, server)
-		}
-		next.Reset(h.probePause(0))
-	}
+	askAll := h.request.isFinalRenewal() // A probe could be lost or mislead, and there is no time for another.
 	for {
 		select {
 		case o := <-h.outcomes:
@@ -119,11 +114,17 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(wait)
 				continue
 			}
-			if wait := ownDelayFactor*schedulingDelay() - time.Since(begun); wait > 0 {
-				next.Reset(wait)
+			if wait := h.untilOwnDelayEnds(begun); wait > 0 {
+				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
 			}
-			if !h.start(ctx, h.api.servers.currentLeader()) { // another call may have found the leader
+			switch {
+			case askAll:
+				askAll = false
+				for _, server := range h.api.servers.order() {
+					h.start(ctx, server)
+				}
+			case !h.start(ctx, h.api.servers.currentLeader()): // another call may have found the leader
 				h.probe(answers)
 			}
 			next.Reset(h.probePause(time.Since(begun)))
@@ -135,16 +136,25 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 	}
 }
 
-// A request passes through several goroutines, each of which waits for the processor. So it is not late
-// until it has taken ownDelayFactor times as long as one such wait. Otherwise a program that is short of
-// processor time would add probes to its own load.
+// ownDelayFactor is a generous count of how often a request and its response wait for this program's
+// processor.
 const ownDelayFactor = 20
 
 // schedulingDelay measures how long a goroutine of this program waits for the processor.
 func schedulingDelay() time.Duration {
-	begun := time.Now()
+	yielded := time.Now()
 	runtime.Gosched()
-	return time.Since(begun)
+	return time.Since(yielded)
+}
+
+// untilOwnDelayEnds returns for how much longer this program's own lack of processor time can explain
+// that a request has no response. Probes and repetitions during that time would only add to the load.
+func (h *hedge) untilOwnDelayEnds(begun time.Time) time.Duration {
+	end := begun.Add(ownDelayFactor * h.api.ownDelay())
+	if pace := h.request.pace; pace != nil {
+		pace.ownDelayEnds.Store(&end)
+	}
+	return time.Until(end)
 }
 
 // start starts an attempt at a server unless an attempt waits there, and reports whether it did.

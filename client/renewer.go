@@ -54,6 +54,18 @@ type schedule struct {
 	added     bool            // the renewer has accepted the lease, now or earlier
 }
 
+// untilOwnDelayEnds returns for how long the renewal in flight should not be repeated, because this
+// program is too busy to have seen its response; see [hedge.untilOwnDelayEnds].
+func (s *schedule) untilOwnDelayEnds(now time.Time) time.Duration {
+	if !s.inFlight || len(s.batches) == 0 {
+		return 0
+	}
+	if end := s.batches[len(s.batches)-1].pace.ownDelayEnds.Load(); end != nil {
+		return end.Sub(now)
+	}
+	return 0
+}
+
 func newRenewer(c *Client) *renewer {
 	return &renewer{client: c, wake: make(chan struct{}, 1), byName: make(map[string]*Lease), slots: make(map[string][]*Lease)}
 }
@@ -214,6 +226,11 @@ func (r *renewer) takeDue(now time.Time) (lost []*Lease, batches []*renewalBatch
 			expiring = append(expiring, heap.Pop(&r.leases).(*Lease))
 			continue
 		}
+		if wait := l.schedule.untilOwnDelayEnds(now); wait > window {
+			l.schedule.at = earlier(now.Add(min(wait, batchWindow(ttl))), end)
+			heap.Fix(&r.leases, 0)
+			continue
+		}
 		due = append(due, l)
 		l.schedule.inFlight, l.schedule.skipUntil = true, now.Add(finalRenewalWindow(ttl))
 		l.schedule.at = earlier(now.Add(renewalTimeout(ttl)), nextFinalRenewal(l.schedule.skipUntil, from, ttl))
@@ -346,7 +363,7 @@ type renewalBatch struct {
 func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatch) {
 	for len(due) > 0 {
 		var later []*Lease
-		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), pace: pace{hedgeAfter, maxProbePause}}, 0
+		b, bytes := &renewalBatch{renewer: r, jitter: rand.Float64(), pace: pace{lateAfter: hedgeAfter, probePause: maxProbePause}}, 0
 		for i, l := range due {
 			// Each lease adds at most this to the body: {"name":"…","token":18446744073709551615},
 			if bytes += len(l.name) + 41; len(b.leases) == lease.MaxRenewals || bytes > maxBatchBytes {

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -69,6 +70,8 @@ type request struct {
 type pace struct {
 	lateAfter  time.Duration // when the renewal is late at the latest; 0 for a final renewal
 	probePause time.Duration // the shortest pause between its probes
+	// ownDelayEnds is the time before which the renewal should not be repeated, or nil. The hedge sets it.
+	ownDelayEnds atomic.Pointer[time.Time]
 }
 
 func (r request) isFinalRenewal() bool { return r.pace != nil && r.pace.lateAfter == 0 }
