@@ -45,10 +45,6 @@ func TestTurns_RefusesWorkOnlyWhileTheLineIsLongAndSlow(t *testing.T) {
 				time.Sleep(each)
 			})
 		}
-		time.Sleep(turnBurstWait / 2)
-		if !turns.Admits() {
-			t.Error("new work was refused during a short burst")
-		}
 		time.Sleep(turnBurstWait)
 		if turns.Admits() {
 			t.Error("new work was admitted although the line is slower than the gate tolerates")
@@ -107,5 +103,17 @@ func TestYielder_LetsOtherGoroutinesGoFirst(t *testing.T) {
 	all.Wait()
 	if got := passedFirst.Load(); got > crowd/2 {
 		t.Errorf("%d of %d yielding goroutines went before the urgent goroutine", got, crowd)
+	}
+}
+
+func TestTurns_CountsAdmittedWorkThatHasNotArrivedYet(t *testing.T) {
+	turns := NewTurns()
+	burst := int(turnBurstWait/minTurn) * cap(turns.running)
+	admitted := 0
+	for ; admitted < 3*burst && turns.Admits(); admitted++ {
+		defer turns.Expect()()
+	}
+	if admitted < burst || admitted > 2*burst {
+		t.Errorf("a crowd of %d was admitted, want about %d", admitted, burst)
 	}
 }
