@@ -407,16 +407,26 @@ func TestClient_ShortOfProcessorTime_AddsNoRequests(t *testing.T) {
 }
 
 func TestClient_ShortOfProcessorTime_StillLeavesAFrozenLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		nodes := new(trio)
-		c := nodes.client(t, "n")
-		c.api.ownDelay = func() time.Duration { return 100 * time.Millisecond }
-		l := mustAcquire(t, c, "x", AcquireOptions{})
-		nodes.frozen[0].Store(true)
-		nodes.leader.Store(1)
-		time.Sleep(time.Minute)
-		if err := l.Err(); err != nil {
-			t.Error(err)
-		}
-	})
+	for name, survives := range map[string]func(*testing.T, *Client, *Lease) error{
+		"a short TTL": func(_ *testing.T, _ *Client, l *Lease) error {
+			time.Sleep(time.Minute)
+			return l.Err()
+		},
+		"a short call": func(t *testing.T, c *Client, _ *Lease) error {
+			_, err := c.Acquire(within(t, 500*time.Millisecond), "y", AcquireOptions{})
+			return err
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := new(trio)
+			c := nodes.client(t, "n")
+			c.api.ownDelay = func() time.Duration { return 200 * time.Millisecond }
+			l := mustAcquire(t, c, "x", AcquireOptions{TTL: 2 * time.Second})
+			nodes.frozen[0].Store(true)
+			nodes.leader.Store(1)
+			if err := survives(t, c, l); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
 }

@@ -114,7 +114,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 				next.Reset(wait)
 				continue
 			}
-			if wait := h.untilOwnDelayEnds(begun); wait > 0 {
+			if wait := h.untilOwnDelayEnds(ctx, begun); wait > 0 {
 				next.Reset(min(wait, h.probePause(time.Since(begun))))
 				continue
 			}
@@ -149,9 +149,14 @@ func schedulingDelay() time.Duration {
 
 // untilOwnDelayEnds returns for how much longer this program's own lack of processor time can explain
 // that a request has no response. Probes and repetitions during that time would only add to the load.
-func (h *hedge) untilOwnDelayEnds(begun time.Time) time.Duration {
+// The server may be frozen nevertheless, so half of the time of a call or a lease is left for the others.
+func (h *hedge) untilOwnDelayEnds(ctx context.Context, begun time.Time) time.Duration {
 	end := begun.Add(ownDelayFactor * h.api.ownDelay())
+	if deadline, ok := ctx.Deadline(); ok {
+		end = earlier(end, begun.Add(deadline.Sub(begun)/2))
+	}
 	if pace := h.request.pace; pace != nil {
+		end = earlier(end, pace.ownDelayLimit)
 		pace.ownDelayEnds.Store(&end)
 	}
 	return time.Until(end)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -372,15 +373,15 @@ func (r *renewer) batchesLocked(now time.Time, due []*Lease) (all []*renewalBatc
 			}
 			b.leases = append(b.leases, l)
 		}
-		ttl := time.Duration(0)
+		ttl, left := time.Duration(0), time.Duration(math.MaxInt64)
 		for _, l := range b.leases {
 			from, own := l.basis()
 			b.pace.lateAfter = min(b.pace.lateAfter, lateAfter(now, from, own))
 			b.pace.probePause = min(b.pace.probePause, own/15)
-			ttl = max(ttl, own)
+			ttl, left = max(ttl, own), min(left, deadline(from, own).Sub(now))
 			l.schedule.batches = append(l.schedule.batches, b)
 		}
-		b.live = len(b.leases)
+		b.live, b.pace.ownDelayLimit = len(b.leases), now.Add(left/2)
 		b.ctx, b.cancel = context.WithTimeout(context.Background(), ttl) // a later response would be useless
 		all, due = append(all, b), later
 	}

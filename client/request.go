@@ -70,6 +70,8 @@ type request struct {
 type pace struct {
 	lateAfter  time.Duration // when the renewal is late at the latest; 0 for a final renewal
 	probePause time.Duration // the shortest pause between its probes
+	// ownDelayLimit is the latest value of ownDelayEnds. It leaves the lease time to try the other servers.
+	ownDelayLimit time.Time
 	// ownDelayEnds is the time before which the renewal should not be repeated, or nil. The hedge sets it.
 	ownDelayEnds atomic.Pointer[time.Time]
 }
