@@ -23,7 +23,7 @@ func TestCluster_AddressOfMovedLeaderReused_AppliesNothingUncommitted(t *testing
 			}
 		}})
 		n1 := transfer(t, c, "n1")
-		for i := range 600 { // more than one AppendEntries carries
+		for i := range 1100 { // more than one AppendEntries carries
 			mustAcquire(t, n1, acquire(fmt.Sprint("other/", i), "h", "1", time.Hour))
 		}
 		c.Isolate("n1")

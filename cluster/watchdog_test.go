@@ -394,8 +394,8 @@ func TestLeader_WhoseRequestsWaitForSeveralSlowCommits_GivesWay(t *testing.T) {
 		n1 := transfer(t, c, "n1")
 		slowDisks(c, 900*time.Millisecond, "n1")
 		defer slowDisks(c, 0, "n1")
-		for range 4000 {
-			n1.Propose(lease.Release{Name: "absent", Holder: "h", Token: 1})
+		for range 2 * cluster.MaxQueue { // A revoke is admitted however slow the queue is.
+			n1.Propose(lease.Revoke{Name: "absent", Token: 1, Reason: "test"})
 		}
 		c.Leader("n2", "n3")
 	})
