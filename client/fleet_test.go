@@ -17,7 +17,7 @@ import (
 	"leasehold/httpapi/wire"
 )
 
-// Whatever one client does, a fleet does thousands of times at once. The tests in this file therefore
+// Whatever one client does, a fleet does thousands of times concurrently. The tests in this file therefore
 // count the requests and dials of one client.
 
 var threeServers = []string{"10.0.0.1:1", "10.0.0.2:1", "10.0.0.3:1"}

@@ -86,7 +86,7 @@ func (h *hedge) run(ctx context.Context, begun time.Time, cancelFirst func(), fa
 	defer next.Stop()
 	answers := make(chan string, 1)
 	h.running = 1
-	askAll := h.request.isFinalRenewal() // A probe could be lost or mislead, and there is no time for another.
+	askAll := h.request.isFinalRenewal() // A probe may be lost or outdated, and no time is left to repeat it.
 	for {
 		select {
 		case o := <-h.outcomes:

@@ -170,11 +170,11 @@ func TestTransport_TLS_Socket(t *testing.T) {
 
 func TestTransport_TLS_OverloadRefusesClientsButNotNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder, m := t.TempDir(), memory.New()
-		n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, folder, "n1"))
-		n2 := open(t, "n2", m.Host("n2:1"), "n2:1", certified(t, folder, "n2"))
+		dir, m := t.TempDir(), memory.New()
+		n1 := open(t, "n1", m.Host("n1:1"), "n1:1", certified(t, dir, "n1"))
+		n2 := open(t, "n2", m.Host("n2:1"), "n2:1", certified(t, dir, "n2"))
 		serveHTTP(t, n1)
-		client := overTLS{m.Host("client"), trusting(t, folder, "n1")}
+		client := overTLS{m.Host("client"), trusting(t, dir, "n1")}
 		handshake := func() error {
 			c, err := client.Dial(soon(t), "n1:1")
 			if c != nil {

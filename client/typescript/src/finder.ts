@@ -1,5 +1,5 @@
 // Remembers which server leads, and asks the other servers when a request is late. The rules are
-// those of docs/use/write-a-client.md#find-the-leader.
+// in docs/use/write-a-client.md#find-the-leader.
 //
 // The late attempts of a client share the probes, which continue after an attempt has ended. An
 // answer may be out of date or wrong. It is only a hint: the response to the request is checked.
