@@ -4,33 +4,35 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"leasehold/cluster"
 	"leasehold/httpapi/wire"
+	"leasehold/internal/browser"
 	"leasehold/utf8text"
 )
 
-// checkHost protects against DNS rebinding: it refuses a browser request whose host name does not
-// belong to a member. The owner of evil.example can point that name at 127.0.0.1, and the browser
-// then treats the site's pages and this node as the same origin. The check is skipped if the node
-// requires API keys, which protect it better because such a page has no key.
+// checkHost refuses a browser request whose host name does not belong to a member. The check is
+// skipped if the node requires API keys, which protect it better because a foreign page has no key.
 func (s *Server) checkHost(r *http.Request) error {
-	if s.keys != nil || r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get("Origin") == "" {
+	if s.keys != nil {
 		return nil
 	}
-	host := (&url.URL{Host: r.Host}).Hostname()
-	if net.ParseIP(host) != nil || strings.EqualFold(host, "localhost") {
-		return nil
+	if host := browser.ForeignHost(r, s.hostNames); host != "" {
+		return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
 	}
+	return nil
+}
+
+// hostNames returns the hosts of this node and of all members.
+func (s *Server) hostNames() (names []string) {
 	for _, address := range s.addresses() {
-		if own, _, err := net.SplitHostPort(address); err == nil && strings.EqualFold(own, host) {
-			return nil
+		if host, _, err := net.SplitHostPort(address); err == nil {
+			names = append(names, host)
 		}
 	}
-	return fmt.Errorf("%w: a web page sent this request to the host name %s, which does not belong to any member; open the node by its address, or start the nodes with --keys", errForbidden, utf8text.Clip(host))
+	return names
 }
 
 // addresses returns the addresses of this node and of all members.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"leasehold/internal/browser"
 	"leasehold/lease"
 )
 
@@ -120,9 +121,7 @@ func (s *Server) setHeader(h http.Header, contentType string, at position) {
 	h["Content-Type"] = []string{contentType}
 	h["Cache-Control"] = []string{"no-store"} // the response is valid only at its log index
 	if strings.HasPrefix(contentType, "text/html") {
-		// Another site could frame the web UI and trick its user into clicking. Browsers ignore this
-		// directive in the page's own meta tag.
-		h["Content-Security-Policy"] = []string{"frame-ancestors 'none'"}
+		h["Content-Security-Policy"] = []string{browser.FramePolicy}
 	}
 	h["X-Leasehold-Node"] = s.nodeHeaderValue
 	if ids := s.clusterIDs(); ids != nil {
