@@ -94,6 +94,7 @@ own, which their help lists.`,
 		Commands: []*urfave.Command{
 			p.serveCommand(p.serve),
 			p.clusterCommand(),
+			p.gatewayCommand(),
 			p.acquireCommand(),
 			p.renewCommand(),
 			p.releaseCommand(),

@@ -19,8 +19,8 @@ import (
 // The graph has no cycles, so you can read the packages in order, starting at lease.
 var arrows = map[string][]string{
 	"main":         {"cli"},
-	"cli":          {"httpapi", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
-	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "internal/decode", "cluster", "keys", "web"},
+	"cli":          {"httpapi", "internal/gateway", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
+	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "internal/decode", "cluster", "keys", "internal/browser"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
 	"web":          {},
@@ -33,6 +33,10 @@ var arrows = map[string][]string{
 
 	// The in-memory server for the tests of programs that use the client.
 	"client/clienttest": {"client", "internal/decode"},
+
+	// The gateway uses only the HTTP API of the nodes, and shares the code for browsers with them.
+	"internal/gateway": {"httpapi/wire", "internal/browser", "utf8text"},
+	"internal/browser": {"web"},
 
 	// What httpapi shares with clienttest. These packages must not lead to Raft.
 	"internal/decode": {"internal/render", "strictjson"},

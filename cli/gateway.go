@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	urfave "github.com/urfave/cli/v2"
+
+	"leasehold/internal/gateway"
+	proc "leasehold/internal/process"
+	"leasehold/supervise"
+)
+
+func (p *program) gatewayCommand() *urfave.Command {
+	a := newAccess()
+	flags := slices.DeleteFunc(a.flags(), func(f urfave.Flag) bool { return !slices.Contains([]string{"server", "ca"}, f.Names()[0]) })
+	return &urfave.Command{
+		Name:      "gateway",
+		Usage:     "reach the whole cluster and its web UI at one address",
+		UsageText: "leasehold gateway [--server HOST:PORT,…] [--bind HOST:PORT]",
+		Description: `Serves the web UI, passes /nodes/ID/… to that member, and brings every other request to the
+leader. Use it where only one port is in reach, as through a tunnel or from outside a container.
+
+The gateway stores nothing. It uses the cluster to which most of the servers belong, and must
+reach the members at their own addresses. Restart it after you wipe or restore the cluster. It
+passes the API keys of its clients to the nodes, and serves plain HTTP even if they use TLS.`,
+		Flags: append(flags,
+			&urfave.StringFlag{Name: "bind", Value: "127.0.0.1:8100", Usage: "listen on `HOST:PORT`"},
+			&urfave.StringFlag{Name: "allow-host", Usage: "let browsers use the host `NAME` of a proxy, besides IP addresses and localhost"},
+			&urfave.BoolFlag{Name: "allow-lab", DisableDefaultText: true, Usage: "let clients inject faults and kill nodes although --bind is not a loopback address"},
+		),
+		Action: func(c *urfave.Context) error { return p.gateway(c, a) },
+	}
+}
+
+func (p *program) gateway(c *urfave.Context, a *access) error {
+	cfg, err := p.gatewayConfig(c, a)
+	if err != nil {
+		return err
+	}
+	proc.OnTerminate(func() { p.signals.Handle(syscall.SIGTERM) })
+	l, err := net.Listen("tcp", c.String("bind"))
+	if err != nil {
+		return fmt.Errorf("%w; choose another address with --bind", err)
+	}
+	log := newNodeLog(p.stderr)
+	defer log.close()
+	cfg.Logger = quotingLogger{hclog.New(&hclog.LoggerOptions{Name: "gateway", Output: log})}
+	isLocal := isLoopback(l.Addr().String())
+	cfg.Lab = isLocal || c.Bool("allow-lab")
+	if !isLocal {
+		cfg.Logger.Warn("other machines may be able to reach the cluster through this gateway, and their requests and API keys are not encrypted", "lab_routes", cfg.Lab)
+	}
+	cfg.Logger.Info("serving", "url", "http://"+l.Addr().String()+"/", "servers", strings.Join(cfg.Servers, ","))
+	if err := gateway.Serve(c.Context, l, cfg); err != nil {
+		return err
+	}
+	// As for a node, only SIGINT must be visible to the shell.
+	if stopped, ok := errors.AsType[*supervise.SignalError](context.Cause(c.Context)); ok && stopped.Signal == syscall.SIGINT {
+		return &stoppedError{stopped}
+	}
+	return nil
+}
+
+var bareHostName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
+
+func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Config, err error) {
+	if err := noArguments(c); err != nil {
+		return cfg, err
+	}
+	if _, port, _ := net.SplitHostPort(c.String("bind")); !barePort.MatchString(port) {
+		return cfg, usagef(c, "invalid --bind %q: must have the form HOST:PORT, such as 127.0.0.1:8100", c.String("bind"))
+	}
+	if name := c.String("allow-host"); c.IsSet("allow-host") {
+		if !bareHostName.MatchString(name) {
+			return cfg, usagef(c, "invalid --allow-host %q: must be one host name without a scheme or a port, such as lab.example", name)
+		}
+		cfg.HostNames = []string{name}
+	}
+	access, err := p.config(c, a)
+	if err != nil {
+		return cfg, err
+	}
+	if err := access.Validate(); err != nil {
+		return cfg, asUsageError(c, err)
+	}
+	cfg.TLS = access.TLS
+	for _, server := range access.Servers {
+		server = strings.TrimSpace(server)
+		if cfg.TLS == nil && strings.HasPrefix(strings.ToLower(server), "https://") {
+			cfg.TLS = new(tls.Config) // either all nodes use TLS, or none does
+		}
+		cfg.Servers = append(cfg.Servers, withoutScheme(server))
+	}
+	cfg.Dial = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
+	return cfg, nil
+}
