@@ -79,7 +79,7 @@ func (d *directory) choose(r *http.Request) *node {
 		d.mu.Lock()
 		best, changed := d.bestLocked(), d.changed
 		isGood := best != nil && (!wantsMajority || d.majorityRespondsLocked())
-		isFinal := ctx.Err() != nil || d.findLocked(func(n *node) bool { return n.probing }) == nil
+		isFinal := ctx.Err() != nil || !d.isProbingLocked()
 		if best == nil {
 			// Such a node can at least tell the client that it needs another key.
 			best = d.findLocked(func(n *node) bool { return n.hasRefused(key) })
@@ -129,6 +129,10 @@ func (d *directory) majorityRespondsLocked() bool {
 	return responding > len(d.members)/2
 }
 
+func (d *directory) isProbingLocked() bool {
+	return d.findLocked(func(n *node) bool { return n.probing }) != nil
+}
+
 func (d *directory) findLocked(matches func(*node) bool) *node {
 	for _, n := range d.nodes {
 		if matches(n) {
@@ -173,10 +177,10 @@ func (d *directory) probe(n *node, key apiKey) {
 	switch {
 	case d.origin.admits(report.origin):
 		d.learnMembersLocked(report)
-	case d.origin.isUnknown():
-		d.logLocked(n, errUnconfirmed)
-	default:
+	case !d.origin.isUnknown():
 		d.logLocked(n, errOtherCluster)
+	case !d.isProbingLocked():
+		d.logLocked(n, errUnconfirmed)
 	}
 }
 

@@ -10,9 +10,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -103,7 +101,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		err = g.route(w, r, body)
 	}
 	if err != nil {
-		writeError(w, r, err)
+		g.writeError(w, r, err)
 	}
 }
 
@@ -146,11 +144,11 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	case !strings.HasPrefix(path, "/"):
 		return refusef(http.StatusBadRequest, "invalid_argument", "path must begin with a slash")
 	case isRead(r) && path == "/" && browser.WantsHTML(r):
-		return writeFile(w, "index.html")
+		return g.writeFile(w, "index.html")
 	case isRead(r) && strings.HasPrefix(path, "/web/"):
-		return writeFile(w, strings.TrimPrefix(r.URL.Path, "/web/"))
+		return g.writeFile(w, strings.TrimPrefix(r.URL.Path, "/web/"))
 	case isRead(r) && path == "/livez":
-		writeJSON(w, http.StatusOK, "application/json", wire.Live{Live: true})
+		g.writeJSON(w, http.StatusOK, "application/json", wire.Live{Live: true})
 		return nil
 	}
 	send := sender(g.sendToLeader)
@@ -169,7 +167,7 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	proxy := &httputil.ReverseProxy{
 		Rewrite:      func(p *httputil.ProxyRequest) { rewrite(p.Out, target, body) },
 		Transport:    send,
-		ErrorHandler: writeError,
+		ErrorHandler: g.writeError,
 		ErrorLog:     g.cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
 	proxy.ServeHTTP(w, r)
@@ -199,49 +197,3 @@ func rewrite(r *http.Request, target *url.URL, body []byte) {
 }
 
 func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
-
-func writeFile(w http.ResponseWriter, name string) error {
-	text, contentType, err := browser.File(name)
-	if err != nil {
-		return refusef(http.StatusNotFound, "not_found", "the web UI has no file %s", utf8text.Clip("/web/"+name))
-	}
-	w.Header().Set("Content-Type", contentType)
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("Content-Security-Policy", browser.FramePolicy)
-	_, _ = w.Write(text) // fails only if the client has disconnected
-	return nil
-}
-
-// refusal is an error that the gateway reports in the same form as a node does.
-type refusal struct{ wire.Problem }
-
-func (e *refusal) Error() string { return e.Detail }
-
-func refusef(status int, code, format string, args ...any) *refusal {
-	return &refusal{wire.Problem{
-		Type: "about:blank", Title: http.StatusText(status), Status: status, Code: code, Detail: fmt.Sprintf(format, args...),
-	}}
-}
-
-// writeError sends an error response. Any error other than a refusal is an unknown outcome, and gets
-// a 502 without a code. A node's 504 would be wrong, because it promises that a lookup is final.
-// Closing the connection would make browsers and some proxies repeat a write.
-func writeError(w http.ResponseWriter, _ *http.Request, err error) {
-	e, refused := errors.AsType[*refusal](err)
-	if !refused {
-		http.Error(w, err.Error(), http.StatusBadGateway)
-		return
-	}
-	if e.Status == http.StatusServiceUnavailable {
-		e.RetryAfterMillis = new(time.Second.Milliseconds())
-		w.Header().Set("Retry-After", "1")
-	}
-	writeJSON(w, e.Status, "application/problem+json", e.Problem)
-}
-
-func writeJSON(w http.ResponseWriter, status int, contentType string, body any) {
-	w.Header().Set("Content-Type", contentType)
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // fails only if the client has disconnected
-}

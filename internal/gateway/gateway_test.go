@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -82,7 +82,7 @@ func TestGateway_GivesNoClientTheRightsOfAnother(t *testing.T) {
 		w.expect(200, `"id":"n3"`, "GET /v1/status", "", "Authorization", "Bearer "+secret)
 		w.Start("n1")
 		w.Leader()
-		time.Sleep(time.Second)
+		synctest.Wait()
 		w.expect(200, "", "POST /v1/acquire", alice, wire.KeyHeader, secret)
 		w.expect(404, "n1, n2, n3", "GET /nodes/n9/v1/status", "", wire.KeyHeader, secret)
 		for _, call := range []string{"GET /v1/leases/job", "GET /nodes/n1/v1/status", "GET /nodes/n9/v1/status"} {
