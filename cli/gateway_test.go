@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"leasehold/certs"
+)
+
+// serveGateway runs "leasehold gateway" in this process, and waits until it listens.
+func serveGateway(t *testing.T, flags ...string) *server {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &server{address: dead(t), cancel: cancel, ended: make(chan struct{})}
+	args := append([]string{"leasehold", "gateway", "--bind", s.address}, flags...)
+	go func() {
+		defer close(s.ended)
+		s.code = Run(ctx, args, &s.stdout, &s.stderr, onlyServers(""))
+	}()
+	t.Cleanup(func() { s.stop(t) })
+	s.until(t, "the gateway listens", func() bool { return strings.Contains(s.stderr.String(), "serving") })
+	return s
+}
+
+func TestGatewayCommand_RefusesInvalidFlags(t *testing.T) {
+	for line, want := range map[string]string{
+		"--bind 8100":                        "must have the form HOST:PORT",
+		"--bind 127.0.0.1:":                  "must have the form HOST:PORT",
+		"--allow-host https://lab.example":   "without a scheme or a port",
+		"--allow-host lab.example:443":       "without a scheme or a port",
+		"--server n1":                        "is a node ID",
+		"--server 127.0.0.1:8001/v1/acquire": "more than a host and a port",
+	} {
+		t.Run(line, func(t *testing.T) { expectLine(t, dead(t), "gateway "+line, exitUsage, "", want) })
+	}
+}
+
+func TestGatewayCommand_FailsIfItsPortIsTaken(t *testing.T) {
+	first := serveGateway(t, "--server", dead(t))
+	run(t, dead(t), "gateway", "--bind", first.address).expect(t, 1, "", "choose another address with --bind")
+}
+
+func TestGatewayCommand_VerifiesTheCertificatesOfTheNodes(t *testing.T) {
+	own, other := t.TempDir(), t.TempDir()
+	for _, dir := range []string{own, other} {
+		if _, err := certs.Create(dir, "127.0.0.1"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	node := begin(t, filepath.Join(t.TempDir(), "data"), dead(t), "--tls-ca", filepath.Join(own, "ca.pem"),
+		"--tls-cert", filepath.Join(own, "127.0.0.1.pem"), "--tls-key", filepath.Join(own, "127.0.0.1-key.pem"))
+
+	trusting := serveGateway(t, "--server", node.address, "--ca", filepath.Join(own, "ca.pem"))
+	run(t, trusting.address, "acquire", "--timeout", "30s", "--holder", "alice", "--ttl", "1m", "job").expect(t, exitDone, "alice", "")
+
+	distrusting := serveGateway(t, "--server", node.address, "--ca", filepath.Join(other, "ca.pem"))
+	res, err := (&http.Client{Timeout: testTimeout}).Get("http://" + distrusting.address + "/v1/leases/job")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("a gateway with another CA responded with %s, want 503", res.Status)
+	}
+	distrusting.until(t, "the log names the certificate", func() bool { return strings.Contains(distrusting.stderr.String(), "certificate") })
+}
