@@ -83,7 +83,7 @@ func (a *access) flags() []urfave.Flag {
 	return append([]urfave.Flag{
 		&urfave.StringSliceFlag{
 			Name: "server", Destination: &a.servers, DefaultText: "$" + serversVariable + ", or the nodes of the local cluster, or 127.0.0.1:8001 to 8003",
-			Usage: "contact the node at `HOST:PORT`; for several nodes, use commas or repeat the flag",
+			Usage: "contact the node at `HOST:PORT`; for several nodes, use commas or repeat the flag; a gateway stands for the leader, and GATEWAY/nodes/ID for one node behind it",
 		},
 		&urfave.StringFlag{Name: "cluster-id", Destination: &a.clusterID, Usage: "use only nodes of the cluster with this `ID` (the cluster_id that the status command prints with --json)"},
 		&urfave.BoolFlag{Name: "no-discovery", Destination: &a.noDiscovery, Usage: "contact only the addresses in --server, which must reach the leader; for use behind a proxy"},

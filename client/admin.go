@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -76,7 +77,7 @@ func (api *API) Members(ctx context.Context) (wire.Cluster, error) {
 	})
 	var best []string // the leader, then the server with the newest status
 	if latest.Leader != nil {
-		if latest.Role != "leader" {
+		if _, routed := api.servers.routeTo(latest.Leader.Address); latest.Role != "leader" && !routed {
 			best = append(best, baseURL(api.servers.scheme, latest.Leader.Address))
 		}
 		best = append(best, source)
@@ -171,6 +172,9 @@ func callServer[T any](ctx context.Context, api *API, server string, r request) 
 	if err != nil {
 		return into, err
 	}
+	if via, routed := api.servers.routeTo(host(base)); routed && !strings.Contains(base, memberPrefix) {
+		base, r.member = via.gateway, via.id
+	}
 	r.serverChosen, r.anyCluster = true, api.pin.required == ""
 	return sendOnce[T](ctx, api, base, r, api.attemptTimeout)
 }
@@ -193,7 +197,7 @@ func sendOnce[T any](ctx context.Context, api *API, server string, r request, ti
 	}
 	outcomes := make(chan outcome, len(targets))
 	for _, target := range targets {
-		go func() { outcomes <- api.dispatch(ctx, target, target+r.path, r).classified(target, r) }()
+		go func() { outcomes <- api.dispatch(ctx, target, r.target(target), r).classified(target, r) }()
 	}
 	var o outcome
 	for range targets {

@@ -333,7 +333,9 @@ func (res response) forCall(r request, one batchResult) response {
 		var p wire.Problem
 		_ = json.Unmarshal(one.Problem, &p) // classify detects a malformed problem
 		res.status, res.body = p.Status, one.Problem
-		if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
+		if res.gateway {
+			res.location = r.path // after a redirect, the gateway finds the new leader
+		} else if p.Status == http.StatusTemporaryRedirect && p.Leader != nil {
 			res.location = "//" + escapeZone(p.Leader.Address) + r.path // keeps the scheme of this server
 		}
 	case r.batchKey == "acquire" && one.Acquire != nil:

@@ -27,7 +27,8 @@ const (
 type Config struct {
 	// Servers lists servers of one cluster in any order, each as host:port, http://host:port or
 	// https://host:port. One server is enough to find the leader. List all of them, so that the
-	// client still works when that server is down.
+	// client still works when that server is down. The address of a gateway stands for the whole
+	// cluster, and host:port/nodes/ID for one member behind that gateway.
 	//
 	// If a name has several IP addresses, each address counts as a server, unless HTTPClient is
 	// set. A name with just one IPv4 address and one IPv6 address counts as a single server. TLS and

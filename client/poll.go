@@ -112,7 +112,7 @@ func (api *API) fetchStatus(ctx context.Context, server string, timeout time.Dur
 func (api *API) parseStatus(server string, res response) serverStatus {
 	v := serverStatus{server: server, origin: res.origin}
 	v.err = json.Unmarshal(res.body, &v.status)
-	if v.status.Role == "leader" {
+	if v.status.Role == "leader" || res.gateway && v.status.Leader != nil {
 		v.leader = server
 	} else if l := v.status.Leader; l != nil && l.Address != "" {
 		v.leader = baseURL(api.servers.scheme, l.Address)

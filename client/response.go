@@ -27,6 +27,7 @@ type response struct {
 	origin   origin
 	node     string // ID of the node that has responded, if the response names it
 	listed   bool   // the server has confirmed the list of servers in the request
+	gateway  bool   // the server is a gateway
 	closed   bool   // the server has closed the connection
 	body     []byte
 	value    any           // the decoded body, or nil if it has not been decoded
@@ -57,6 +58,7 @@ func newResponse(resp *http.Response, body []byte) response {
 	return response{
 		status: resp.StatusCode, location: resp.Header.Get("Location"), origin: originOf(resp.Header, body),
 		listed: resp.Header.Get(listedHeader) == "true", closed: resp.Close, node: resp.Header.Get("X-Leasehold-Node"), body: body,
+		gateway: resp.Header.Get(gatewayHeader) == "true",
 	}
 }
 

@@ -178,6 +178,9 @@ func (api *API) roundTrip(ctx context.Context, server, target string, r request)
 	case res.status == http.StatusUnauthorized && key != *api.key.Load():
 		return outcome{verdict: noEffect, err: res.classify(server, r).err} // the next attempt has the new key
 	}
+	if res.gateway && (r.path == "/v1/status" || r.path == "/v1/cluster") {
+		api.servers.addRoutes(server, res.body)
+	}
 	return outcome{response: res, verdict: definitive}
 }
 
@@ -222,7 +225,9 @@ func (api *API) watchForSilence(ctx context.Context, server string, hc *http.Cli
 		api.mu.Lock()
 		defer api.mu.Unlock()
 		if res.status != 0 {
-			l.node = res.node
+			if !res.gateway { // a gateway can fail while the node behind it still responds
+				l.node = res.node
+			}
 			l.responses++
 			l.idle++
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +23,7 @@ type serverList struct {
 	scheme    string   // URL scheme for a server that is known only as host:port
 	onlyGiven bool     // discovery is off
 	onlyHTTPS bool     // every given server uses TLS
+	routes    sync.Map // from the address of a member to its route; see gateway.go
 
 	mu sync.Mutex // guards the fields below
 	// split has, for each given server, the servers that it stands for: itself, or one for each IP
@@ -254,7 +256,9 @@ func (s *serverList) setMembers(from string, members []wire.Member) {
 	}
 	var addresses []string
 	for _, m := range members {
-		addresses = append(addresses, baseURL(base.Scheme, m.Address))
+		if _, routed := s.routeTo(m.Address); !routed {
+			addresses = append(addresses, baseURL(base.Scheme, m.Address))
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -294,7 +298,7 @@ func parseServer(server, scheme string) (string, error) {
 		return bad("invalid address")
 	case u.Scheme != "http" && u.Scheme != "https":
 		return bad("unsupported scheme " + u.Scheme)
-	case u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
+	case u.User != nil || !serverPath.MatchString(u.Path) || u.RawQuery != "" || u.Fragment != "":
 		return bad("the address has more than a host and a port")
 	}
 	host, port, err := net.SplitHostPort(u.Host)
@@ -304,8 +308,11 @@ func parseServer(server, scheme string) (string, error) {
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return bad("the port is not a number from 1 to 65535")
 	}
-	return baseURL(u.Scheme, u.Host), nil
+	return baseURL(u.Scheme, u.Host) + strings.TrimRight(u.EscapedPath(), "/"), nil
 }
+
+// serverPath matches an empty path, or the path of one member at a gateway.
+var serverPath = regexp.MustCompile(`^(` + memberPrefix + `[^/@]+)?/*$`)
 
 // baseURL returns the base URL of a node's host:port.
 func baseURL(scheme, address string) string { return scheme + "://" + escapeZone(address) }

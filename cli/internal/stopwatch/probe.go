@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -50,19 +51,35 @@ const (
 	probeTimeout = 3 * time.Second
 )
 
-func newProbe(cfg client.Config, address string, served chan<- response, latest *atomic.Pointer[response]) *probe {
-	scheme := "http://"
-	if cfg.TLS != nil {
-		scheme = "https://"
+// memberURLs returns the base URL of each member, by node ID. If the server is a gateway, the URLs lead
+// through it, because the members' own addresses may be unreachable or belong to another cluster.
+func memberURLs(ctx context.Context, cfg client.Config, server string, members []wire.Member) (map[string]string, error) {
+	once := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: cfg.TLS.Clone(), DisableKeepAlives: true}}
+	resp, err := sendWithKey(ctx, once, "", http.MethodGet, server+"/livez", nil)
+	if err != nil {
+		return nil, err
 	}
+	resp.Body.Close()
+	scheme, host := resp.Request.URL.Scheme+"://", resp.Request.URL.Host
+	urls := make(map[string]string)
+	for _, m := range members {
+		urls[m.ID] = scheme + m.Address
+		if resp.Header.Get("X-Leasehold-Gateway") == "true" {
+			urls[m.ID] = scheme + host + "/nodes/" + url.PathEscape(m.ID)
+		}
+	}
+	return urls, nil
+}
+
+func newProbe(cfg client.Config, baseURL string, served chan<- response, latest *atomic.Pointer[response]) *probe {
 	// The probe has its own connections, and uses no proxy.
 	transport := &http.Transport{
 		TLSClientConfig: cfg.TLS.Clone(), DialContext: (&net.Dialer{Timeout: probeTimeout}).DialContext,
 		TLSHandshakeTimeout: probeTimeout, ResponseHeaderTimeout: probeTimeout,
 	}
 	return &probe{
-		url: scheme + address + "/v1/renew", key: cfg.Key, served: served, latest: latest,
-		crash: newCrashDetector(scheme+address, cfg.Key, transport),
+		url: baseURL + "/v1/renew", key: cfg.Key, served: served, latest: latest,
+		crash: newCrashDetector(baseURL, cfg.Key, transport),
 		client: &http.Client{
 			Timeout: probeTimeout, Transport: transport,
 			// Do not follow redirects, because the leader has its own probe.

@@ -42,7 +42,7 @@ func TestProbe_MeasuresShortOutageWithinFourMilliseconds(t *testing.T) {
 			var latest atomic.Pointer[response]
 			var probes sync.WaitGroup
 			for _, node := range []*scheduledLeader{old, next} {
-				p := newProbe(client.Config{}, "node", served, &latest)
+				p := newProbe(client.Config{}, "http://node", served, &latest)
 				p.client.Transport, p.crash.client.Transport = node, &scheduledLeader{}
 				probes.Go(func() { p.run(ctx) })
 			}

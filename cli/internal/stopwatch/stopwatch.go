@@ -30,6 +30,7 @@ type Config struct {
 type Stopwatch struct {
 	config  Config
 	members []wire.Member
+	urls    map[string]string // the base URL of each member, by node ID
 	// crashed reports whether a node has crashed since a time at which it was alive.
 	crashed func(node string, alive time.Time) bool
 
@@ -48,11 +49,13 @@ func New(ctx context.Context, api *client.API, cfg Config) (*Stopwatch, error) {
 	if _, err := api.Renew(ctx, neverGranted); err != nil && !errors.Is(err, client.ErrLost) {
 		return nil, err
 	}
+	leader := api.Leader()
 	known, err := api.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &Stopwatch{config: cfg, members: known.Members}, nil
+	urls, err := memberURLs(ctx, cfg.Client, leader, known.Members)
+	return &Stopwatch{config: cfg, members: known.Members, urls: urls}, err
 }
 
 // Started reports whether any node has served a request, and so whether there is a Summary.
@@ -69,9 +72,9 @@ func (w *Stopwatch) Run(ctx context.Context) error {
 	defer stop()
 	var latest atomic.Pointer[response]
 	detectors := map[string]*crashDetector{}
-	for _, m := range w.members {
-		p := newProbe(w.config.Client, m.Address, served, &latest)
-		detectors[m.ID] = p.crash
+	for id, baseURL := range w.urls {
+		p := newProbe(w.config.Client, baseURL, served, &latest)
+		detectors[id] = p.crash
 		probes.Go(func() { p.run(probing) })
 	}
 	w.crashed = func(node string, alive time.Time) bool {

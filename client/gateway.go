@@ -1,0 +1,54 @@
+package client
+
+import (
+	"encoding/json"
+	"net/url"
+	"slices"
+	"strings"
+
+	"leasehold/httpapi/wire"
+)
+
+// A gateway ("leasehold gateway") brings each request to the leader, or to the member that its path names.
+// Its responses contain the members' own addresses, which may be unreachable from here or belong to
+// another cluster. The client therefore never contacts an address that a gateway has named.
+const (
+	gatewayHeader = "X-Leasehold-Gateway"
+	memberPrefix  = "/nodes/" // followed by a node ID
+)
+
+// route says that a member is reached through a gateway.
+type route struct{ gateway, id string }
+
+// addRoutes records the members in a gateway's response to /v1/status or /v1/cluster. If the user has
+// configured the address of a member, the client continues to contact that member directly.
+func (s *serverList) addRoutes(gateway string, body []byte) {
+	var named struct {
+		wire.Node
+		Leader         wire.Node
+		Peers, Members []wire.Node
+	}
+	_ = json.Unmarshal(body, &named) // the body may be anything
+	for _, member := range slices.Concat(named.Peers, named.Members, []wire.Node{named.Node, named.Leader}) {
+		isOtherServer := func(given string) bool { return host(given) == member.Address && given != withoutIP(gateway) }
+		if member.Address != "" && !slices.ContainsFunc(s.given, isOtherServer) {
+			s.routes.Store(member.Address, route{gateway, member.ID})
+		}
+	}
+}
+
+// routeTo returns the route to the member with this address, if a gateway has named that member.
+func (s *serverList) routeTo(address string) (route, bool) {
+	found, _ := s.routes.Load(address)
+	r, ok := found.(route)
+	return r, ok
+}
+
+// target returns the URL of the request at a server.
+func (r request) target(server string) string {
+	if r.member == "" {
+		return server + r.path
+	}
+	gateway, _, _ := strings.Cut(server, memberPrefix)
+	return gateway + memberPrefix + url.PathEscape(r.member) + r.path
+}
