@@ -43,6 +43,9 @@ func (p *program) cluster(ctx context.Context, args []string) error {
 	code := clusterctl.Run(ctx, clusterctl.Options{
 		Stdout: p.stdout, Stderr: p.stderr, Getenv: p.env, Key: key,
 		PrintMembers: p.printMembers, ExitOnClosedPipe: p.exitOnClosedPipe,
+		RunCommand: func(ctx context.Context, args []string) error {
+			return p.app().RunContext(ctx, append([]string{"leasehold"}, args...))
+		},
 	}, args)
 	switch {
 	case ctx.Err() != nil:

@@ -20,7 +20,7 @@ func TestInstalledProgram_RunsAndBreaksAClusterAlone(t *testing.T) {
 		t.Helper()
 		return home.run(t, "env", append(append([]string{"-i", "LC_CTYPE=UTF-8"}, append(env, program)...), strings.Fields(line)...)...)
 	}
-	leasehold("cluster start 5", "LEASEHOLD_BASE_PORT="+c.port).expect(t, 0, " leads at ", "with curl and in the browser, use ")
+	leasehold("cluster start 5", "LEASEHOLD_BASE_PORT="+c.port).expect(t, 0, " leads at ", "with curl, use ")
 
 	// The other commands find the cluster's ports without any variable.
 	leasehold("acquire --holder bob --ttl 1h jobs/weekly").expect(t, 0)

@@ -22,11 +22,19 @@ type response struct {
 	body   string
 }
 
-// send sends a request to a node. headers are pairs of a name and a value.
+// address returns the address of a node, or of the "gateway".
+func (c *cluster) address(node string) string {
+	base, _ := strconv.Atoi(c.port)
+	if node == "gateway" {
+		return process.Address(base + 100)
+	}
+	return process.Address(base + int(node[1]-'0'))
+}
+
+// send sends a request to a node or to the "gateway". headers are pairs of a name and a value.
 func (c *cluster) send(t *testing.T, node, method, path, body string, headers ...string) response {
 	t.Helper()
-	base, _ := strconv.Atoi(c.port)
-	r, err := http.NewRequest(method, fmt.Sprintf("http://127.0.0.1:%d%s", base+int(node[1]-'0'), path), strings.NewReader(body))
+	r, err := http.NewRequest(method, "http://"+c.address(node)+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

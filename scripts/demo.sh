@@ -41,12 +41,13 @@ step "Start three nodes"
 show "scripts/cluster.sh start 3"
 capture scripts/cluster.sh start 3
 ((code == 0)) || not_as_expected "the start of the cluster" "three running nodes" "$output"
+web_ui=$(web_ui_in "$output")
 must scripts/cluster.sh status
 leader=$(wait_for_leader 15) || not_as_expected "the cluster" "a leader" "none"
 survivor=n1
 [[ $leader != n1 ]] || survivor=n2
 say "The nodes have elected $leader as their leader." \
-  "To watch the next steps in the web UI, open $(url_of "$survivor")/"
+  "To watch the next steps in the web UI, open $web_ui"
 
 next_step "Acquire a lease"
 say "A lease is a lock that expires unless its holder renews it. Only the leader can" \

@@ -79,12 +79,14 @@ arguments_of() {
   printf '%s\n' "$line"
 }
 
-# free_base_port COUNT: prints a port number such that the next COUNT ports are free. The ports are
-# below the ephemeral range, so an outgoing connection cannot take one of them a moment later.
+# free_base_port COUNT: prints a port number such that the next COUNT ports and the port of a gateway
+# are free. The ports are below the ephemeral range, so an outgoing connection cannot take one of them
+# a moment later.
 free_base_port() {
   local try base i
   for ((try = 0; try < 100; try++)); do
-    base=$((20000 + RANDOM % 1000 * 10))
+    base=$((20000 + RANDOM % 990 * 10))
+    if listening $((base + 100)); then continue; fi
     for ((i = 1; i <= $1; i++)); do
       if listening $((base + i)); then continue 2; fi
     done

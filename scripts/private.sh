@@ -55,6 +55,9 @@ end_by() {
 
 url_of() { echo "http://127.0.0.1:$((LEASEHOLD_BASE_PORT + ${1#n}))"; }
 
+# web_ui_in OUTPUT: prints the address of the web UI, from the output of `cluster.sh start`.
+web_ui_in() { sed -n 's/^the web UI is at \([^ ]*\).*/\1/p' <<<"$1"; }
+
 # private_nodes: prints the node IDs, one per line.
 private_nodes() { tail -n 1 "$LEASEHOLD_CLUSTER_DIR/size" | tr ' ' '\n'; }
 

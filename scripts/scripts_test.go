@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -125,6 +126,7 @@ func anotherCluster(t *testing.T) *cluster {
 		if out, err := stop.CombinedOutput(); err != nil {
 			t.Errorf("cluster.sh stop: %v\n%s", err, out)
 		}
+		c.awaitNoGateway(t) // a lab or the demo may have used the ports with another directory
 	})
 	return c
 }
@@ -132,11 +134,19 @@ func anotherCluster(t *testing.T) *cluster {
 // freePort returns the base port for one more cluster.
 func freePort(t *testing.T) string {
 	t.Helper()
-	port, err := process.FreeBasePort(5)
-	if err != nil {
-		t.Fatal(err)
+	for range 100 {
+		port, err := process.FreeBasePort(5)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Reserve the port of the gateway in the same way as package process does.
+		if reservation, err := net.ListenPacket("udp", process.Address(port+100)); err == nil {
+			t.Cleanup(func() { reservation.Close() })
+			return strconv.Itoa(port)
+		}
 	}
-	return strconv.Itoa(port)
+	t.Fatal("found no free port for a gateway")
+	return ""
 }
 
 // do runs cluster.sh.

@@ -3,7 +3,6 @@ package scripts_test
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 )
 
@@ -27,8 +26,7 @@ func TestMake_KeepsTheSizeAndTheSpeedOfTheCluster(t *testing.T) {
 	c.make(t, "cluster", "NODES=5", "SLOW=1").expect(t, 0, "slow mode is on")
 	c.make(t, "cluster", "SLOW=0").expect(t, 2, "scripts/cluster.sh restart --no-slow")
 	c.withFlags(t, "--heartbeat-timeout 1s", "restart").expect(t, 1, "both set the election timeouts")
-	base, _ := strconv.Atoi(c.port)
-	c.do(t, "kill", "n1").expect(t, 0, "still available at http://127.0.0.1:"+strconv.Itoa(base+2)+"/")
+	c.do(t, "kill", "n1").expect(t, 0, "still available at http://"+c.address("gateway")+"/")
 	c.make(t, "status").expect(t, 0, " dead ", "slow mode is on")
 	c.control(t, "n2", "start", "n1").expect(t, 200)
 	expectTimeout("n1", 3000)

@@ -25,6 +25,7 @@ unset LEASEHOLD LEASEHOLD_CLUSTER_DIR LEASEHOLD_SERVER
 export LEASEHOLD_BASE_PORT=${LEASEHOLD_BASE_PORT:-9300}
 export LEASEHOLD_SERVE_FLAGS='--fast-failover --snapshot-threshold 50 --snapshot-interval 1s --trailing-logs 10'
 n1=http://127.0.0.1:$((LEASEHOLD_BASE_PORT + 1))
+gateway=127.0.0.1:$((LEASEHOLD_BASE_PORT + 100))
 cluster() { wine cmd /c 'scripts\cluster.cmd' "$@"; }
 leasehold() { wine bin/leasehold.exe "$@"; }
 post() { curl -fsSL -m 60 --noproxy '*' -H 'Content-Type: application/json' "$n1$1" -d "$2"; }
@@ -76,7 +77,7 @@ expect n2 eventually logged 'n2.raft: Installed remote snapshot'
 expect n6 cluster add
 expect removed cluster remove n6
 expect '5 voters' cluster replace n3
-expect alice leasehold get jobs/nightly
+expect alice leasehold get --server "$gateway" jobs/nightly
 expect stopped cluster stop
 expect 'deleted the cluster in [^;]*$' cluster wipe
 echo 'wine: all steps passed'

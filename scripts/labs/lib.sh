@@ -61,7 +61,7 @@ begin_lab() {
     esac
     shift
   done
-  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the labs' pages use ports 8001 to 8005
+  local wanted=${LEASEHOLD_BASE_PORT:-8000} # the labs' pages use ports 8001 to 8005, and 8100
   [[ $wanted =~ ^[1-9][0-9]{3,4}$ ]] || { echo "$lab: invalid LEASEHOLD_BASE_PORT \"$wanted\": must be a number from 1000 to 65000" >&2 && exit 3; }
   (need curl sed tail fold mktemp) || exit 3
   cd "$repo" || exit 3
@@ -208,7 +208,7 @@ result_json() {
 # lab_cluster NODES [FLAG...]: starts a cluster. It exports LEASEHOLD_SERVER, so that later commands
 # do not need --server.
 lab_cluster() {
-  local i exports view
+  local i exports web_ui view
   export LEASEHOLD_SERVE_FLAGS="${*:2}"
   LEASEHOLD_SERVER=
   for ((i = 1; i <= $1; i++)); do LEASEHOLD_SERVER+=${LEASEHOLD_SERVER:+,}127.0.0.1:$((LEASEHOLD_BASE_PORT + i)); done
@@ -218,9 +218,10 @@ lab_cluster() {
   say "To explore the cluster from a second terminal, change to $repo and run this export command:"
   show "$exports"
   must scripts/cluster.sh start "$1" ${lab_mode:+"$lab_mode"}
+  web_ui=$(web_ui_in "$output")
   [[ $lab_mode ]] || find_leader
-  view=$(grep -o -m 1 '8001/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
-  say "" "Web UI: $(url_of n1)/${view#8001/} (if n1 is down, use the port of another node)"
+  view=$(grep -o -m 1 '8100/#[^)]*' "$page" | head -n 1) || view= # the view that the lab's page uses
+  say "" "Web UI: $web_ui${view#8100/}"
   [[ $web_ui_explained ]] || from_page "In the web UI"
   web_ui_explained=1
 }

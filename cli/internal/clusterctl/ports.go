@@ -168,7 +168,7 @@ func (c *cluster) reportPorts() {
 	if c.basePort == defaultBasePort || c.Getenv("LEASEHOLD_SERVER") != "" {
 		return
 	}
-	c.notef("the manual uses the ports 8001, 8002, …; with curl and in the browser, use %d, %d, … instead", c.basePort+1, c.basePort+2)
+	c.notef("the manual uses the ports 8001, 8002, …; with curl, use %d, %d, … instead", c.basePort+1, c.basePort+2)
 	if c.Getenv(directoryVariable) == "" {
 		c.notef("the following variable is optional here, but programs that use a client library need it")
 	}

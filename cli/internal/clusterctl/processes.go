@@ -58,14 +58,16 @@ func allNodes() (nodes []nodeProcess) {
 
 // owns reports whether a process is a node of this directory, even if the directory was deleted.
 func (d *directory) owns(p nodeProcess) bool {
-	if !possibleNodes.has(p.id) || !filepath.IsAbs(p.data) || filepath.Base(p.data) != p.id {
-		return false
-	}
-	if filepath.Dir(p.data) == d.dir {
+	return possibleNodes.has(p.id) && filepath.IsAbs(p.data) && filepath.Base(p.data) == p.id && d.isAt(filepath.Dir(p.data))
+}
+
+// isAt reports whether an absolute path names this directory.
+func (d *directory) isAt(path string) bool {
+	if path == d.dir {
 		return true
 	}
 	// On macOS and Windows, paths that differ in case name the same directory.
-	theirs, _ := os.Stat(filepath.Dir(p.data))
+	theirs, _ := os.Stat(path)
 	ours, _ := os.Stat(d.dir)
 	return os.SameFile(theirs, ours)
 }

@@ -128,9 +128,11 @@ func (c *cluster) whyExited(node string) plain.Lines {
 	return message
 }
 
-// reportWebUI prints the text and the address of the web UI on the first running node.
+// reportWebUI prints the text and the address of the web UI at the gateway, or else at the first running node.
 func (c *cluster) reportWebUI(text string) {
-	if nodes := c.processes().running(); len(nodes) > 0 {
+	if _, found := c.findGateway(); found {
+		c.notef("%s http://%s/", text, c.gatewayAddress())
+	} else if nodes := c.processes().running(); len(nodes) > 0 {
 		c.notef("%s http://%s/ (every running node serves it)", text, c.address(nodes[0]))
 	}
 }

@@ -37,6 +37,8 @@ const (
 	wrapperOption = "--wrapper"
 	// wakeOption runs the process that ends a timed pause.
 	wakeOption = "--wake"
+	// gatewayOption runs the gateway of the cluster.
+	gatewayOption = "--gateway"
 )
 
 const onWindows = runtime.GOOS == "windows"
@@ -51,6 +53,8 @@ type Options struct {
 	PrintMembers func(context.Context, *client.API, wire.Cluster) error
 	// ExitOnClosedPipe ends the command as soon as nobody reads its output.
 	ExitOnClosedPipe func()
+	// RunCommand runs another command of leasehold in this process.
+	RunCommand func(ctx context.Context, args []string) error
 }
 
 // cluster is a local cluster, for the duration of one command.
@@ -106,7 +110,8 @@ func (c *cluster) parse(name string, args []string) (func() error, error) {
 	}
 	withList := map[string]func([]string) error{
 		"start": c.start, "restart": c.restart, "stop": c.stop, "logs": c.logs, "partition": c.partition,
-		"kill": c.kill, "pause": c.pause, "resume": c.resume, "limit": c.limit, "control": c.control, wakeOption: c.wake,
+		"kill": c.kill, "pause": c.pause, "resume": c.resume, "limit": c.limit, "control": c.control,
+		wakeOption: c.wake, gatewayOption: c.serveGateway,
 	}
 	switch {
 	case plain[name] != nil && len(args) > 0:

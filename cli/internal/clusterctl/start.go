@@ -103,9 +103,11 @@ To delete it and start again: %s`, c.dir, len(c.nodes), size, c.command("start")
 		return err
 	}
 	if len(procs) == len(c.nodes) {
+		c.startGateway()
 		c.unlock()
 		c.printf("the cluster is already running")
 		c.reportFastFailover()
+		c.reportWebUI("the web UI is at")
 		return c.status()
 	}
 	if len(procs) == 0 && len(c.nodes.where(c.hasData)) == 0 {
@@ -212,6 +214,10 @@ func (c *cluster) startNodes(nodes nodeList) error {
 		}
 		c.printf("%s starts at http://%s", node, c.address(node))
 	}
+	if len(procs) == 0 { // a gateway stays with its first cluster, whose data may have been replaced
+		c.stopGateway()
+	}
+	c.startGateway()
 	c.unlock()
 
 	if count := len(procs.running()) + len(nodes); 2*count <= len(c.nodes) && !c.is(manual) {

@@ -19,6 +19,7 @@ func (c *cluster) stop(args []string) error {
 	if err != nil {
 		return err
 	}
+	c.stopGateway()
 	if !found {
 		if c.nodes = c.processesOf(possibleNodes).live(); len(c.nodes) == 0 {
 			c.printf("there is no cluster in %s", c.dir)
@@ -96,6 +97,7 @@ func (c *cluster) wipe() error {
 	if busy := c.nodes.where(func(node string) bool { return live.has(node) || c.inUse(node) }); len(busy) > 0 {
 		return failf("still running: %s. Stop the cluster first: %s", busy, c.command("stop"))
 	}
+	c.stopGateway()
 	for _, node := range c.nodes {
 		c.deleteNode(node)
 	}

@@ -1,0 +1,95 @@
+package clusterctl
+
+import (
+	"context"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"leasehold/internal/process"
+)
+
+// The gateway gives the web UI an address that survives the crash of any node. It has no files, so earlier
+// versions can still wipe the directory. Its command line names the directory and identifies its process.
+//
+// Commands start and kill the gateway while they hold the lock, so there is at most one. The gateway also
+// exits by itself once no node has a pid file, which means that an earlier version has stopped the
+// cluster or that the user has deleted the directory.
+
+func (d *directory) gatewayAddress() string { return process.Address(d.basePort + 100) }
+
+// findGateway returns the process ID of the cluster's gateway, if it has one.
+func (d *directory) findGateway() (pid int, found bool) {
+	all, _ := process.All()
+	for _, p := range all {
+		if len(p.Args) == 4 && p.Args[1] == "cluster" && p.Args[2] == gatewayOption && d.isAt(p.Args[3]) {
+			return p.PID, true
+		}
+	}
+	return 0, false
+}
+
+// startGateway starts the gateway unless it runs. The cluster works without a gateway, so a failure is
+// only reported.
+func (c *cluster) startGateway() {
+	if _, found := c.findGateway(); found {
+		return
+	}
+	if err := c.launchGateway(); err != nil {
+		c.notef("the cluster runs without a gateway, because %v", err)
+	}
+}
+
+func (c *cluster) launchGateway() error {
+	procs := c.processes()
+	switch {
+	case slices.ContainsFunc(procs.live(), func(node string) bool { return procs[node].flags.value("tls-cert") != "" }):
+		return failf("its nodes use TLS")
+	case c.binary != c.executable && exec.Command(c.binary, "gateway", "--help").Run() != nil:
+		return failf("%s is an older version", c.binary)
+	case listening(c.gatewayAddress()):
+		return failf("%s is in use", c.gatewayAddress())
+	}
+	cmd := c.detached(c.executable, "cluster", gatewayOption, c.dir)
+	cmd.Dir = filepath.Dir(c.executable)       // so that the user can delete the working directory
+	cmd.Env = append(cmd.Env, "LEASEHOLD_CA=") // the variable is meant for another cluster
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	c.await(5*time.Second, func() bool { return len(exited) > 0 || listening(c.gatewayAddress()) })
+	if len(exited) > 0 {
+		return failf("the gateway exited during startup; to see why, run: %s %s", c.program(), strings.Join(c.gatewayArgs(), " "))
+	}
+	return nil
+}
+
+func (d *directory) gatewayArgs() []string {
+	return []string{"gateway", "--server", strings.Join(d.addresses(d.nodes), ","), "--bind", d.gatewayAddress()}
+}
+
+// serveGateway runs in a process of its own. Its argument only identifies that process.
+func (c *cluster) serveGateway([]string) error {
+	if err := c.open(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(c.ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		hasPIDFile := func(node string) bool { return exists(c.path(node + ".pid")) }
+		for slices.ContainsFunc(possibleNodes, hasPIDFile) && c.sleep(100*time.Millisecond) {
+		}
+	}()
+	return c.RunCommand(ctx, c.gatewayArgs())
+}
+
+// stopGateway kills the gateway, which has no state to save, and waits until its port is free.
+func (c *cluster) stopGateway() {
+	if pid, found := c.findGateway(); found && process.Kill(pid) == nil {
+		c.await(2*time.Second, func() bool { return !listening(c.gatewayAddress()) })
+	}
+}
