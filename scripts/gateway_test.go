@@ -61,6 +61,17 @@ func TestGateway_LastsAsLongAsTheCluster(t *testing.T) {
 	c.send(t, "gateway", "GET", "/v1/status", "").expect(t, 200)
 }
 
+func TestGateway_OutlivesTheFirstMembers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("changes the membership five times")
+	}
+	c := newCluster(t)
+	for _, command := range []string{"start", "add", "add", "remove n1", "remove n2", "remove n3"} {
+		c.do(t, strings.Fields(command)...).expect(t, 0)
+	}
+	c.send(t, "gateway", "GET", "/nodes/n5/v1/status", "").expect(t, 200, `"id":"n5"`)
+}
+
 // The gateway is paused in these tests, so that it cannot exit by itself.
 func TestGateway_EndsWithItsClusterAfterAllNodesHaveDied(t *testing.T) {
 	for _, command := range []string{"stop", "wipe", "start"} {
@@ -116,7 +127,7 @@ func TestGateway_IsLeftOutIfItCannotWork(t *testing.T) {
 	})
 }
 
-// The commands reach the gateway, but not the members' own addresses, which --no-discovery rules out.
+// With --no-discovery, the client refuses to contact the members' own addresses.
 func TestGateway_CommandsReachEachNode(t *testing.T) {
 	c := newCluster(t)
 	c.do(t, "start").expect(t, 0)
@@ -126,6 +137,7 @@ func TestGateway_CommandsReachEachNode(t *testing.T) {
 	}
 	through("/nodes/n2", "fault delay --delay 1ms --for 1m").expect(t, 0)
 	through("/nodes/n3", "log-level debug").expect(t, 0, "n3: debug")
+	through("", "stopwatch --for 1s").expect(t, 0, " leads in term ")
 	c.do(t, "kill", "n1").expect(t, 0)
 	status := through("", "status")
 	status.expect(t, 0, "n1  "+c.address("n1")+"  unreachable", "n2 is in lab mode (--lab) and has the fault")

@@ -79,6 +79,10 @@ func (c *cluster) openMember(word string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// An idle gateway does not follow the membership, and would lose the cluster with its first members.
+	if _, found := c.findGateway(); found {
+		_, _ = c.api.Status(c.ctx, c.gatewayAddress()) // a gateway that fails must not prevent the change
+	}
 	return nodes[0], nil
 }
 
