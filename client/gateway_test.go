@@ -128,8 +128,12 @@ func TestGateway_LostResponseIsAnUnknownOutcome(t *testing.T) {
 			sent++
 			return respond(502, "the response was lost")(r)
 		}), asGateway(forbidden(t))).client(t, Config{Servers: []string{"a:1", "b:2"}})
-		if _, err := api.PutRegister(t.Context(), "x", wire.WriteRequest{}); !errors.Is(err, ErrUnknown) || sent != 1 {
-			t.Errorf("the write was sent %d times and returned %v, want once and ErrUnknown", sent, err)
+		_, err := api.PutRegister(t.Context(), "x", wire.WriteRequest{})
+		if !errors.Is(err, ErrUnknown) || sent != 1 {
+			t.Fatalf("the write was sent %d times and returned %v, want once and ErrUnknown", sent, err)
+		}
+		if strings.Count(err.Error(), "a:1") != 1 {
+			t.Errorf("the error %q must name the server once", err)
 		}
 	})
 }

@@ -150,7 +150,7 @@ func (res response) classify(server string, r request) outcome {
 		return outcome{response: res, verdict: unknownEffect, err: e}
 	case !known && (res.status == http.StatusBadGateway || res.status == http.StatusServiceUnavailable || res.status == http.StatusGatewayTimeout):
 		// A proxy lost the request or its response.
-		return lostResponse(server, r, errors.New(e.Detail))
+		return lostResponse(server, r, errors.New(strings.TrimPrefix(e.Detail, host(server)+": ")))
 	case !known:
 		return outcome{response: res, verdict: notLeasehold, err: e}
 	}

@@ -137,7 +137,6 @@ func TestGateway_CommandsReachEachNode(t *testing.T) {
 	}
 	through("/nodes/n2", "fault delay --delay 1ms --for 1m").expect(t, 0)
 	through("/nodes/n3", "log-level debug").expect(t, 0, "n3: debug")
-	through("", "stopwatch --for 1s").expect(t, 0, " leads in term ")
 	c.do(t, "kill", "n1").expect(t, 0)
 	status := through("", "status")
 	status.expect(t, 0, "n1  "+c.address("n1")+"  unreachable", "n2 is in lab mode (--lab) and has the fault")

@@ -3,6 +3,7 @@ package stopwatch
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"leasehold/client"
+	"leasehold/httpapi/wire"
 )
 
 // scheduledLeader is a node that serves from one time until another, and is unreachable otherwise.
@@ -65,5 +67,24 @@ func TestProbe_MeasuresShortOutageWithinFourMilliseconds(t *testing.T) {
 				t.Errorf("the follower got %d requests and the leader %d, want far fewer", next.requests, old.requests)
 			}
 		})
+	}
+}
+
+func TestMemberURLs_LeadThroughAGateway(t *testing.T) {
+	for _, isGateway := range []bool{false, true} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if isGateway {
+				w.Header().Set("X-Leasehold-Gateway", "true")
+			}
+		}))
+		defer server.Close()
+		want := "http://n2.internal:8001"
+		if isGateway {
+			want = server.URL + "/nodes/n2"
+		}
+		members := []wire.Member{{Node: wire.Node{ID: "n2", Address: "n2.internal:8001"}}}
+		if urls, err := memberURLs(t.Context(), client.Config{}, server.URL, members); err != nil || urls["n2"] != want {
+			t.Errorf("got the URLs %v (%v), want %s", urls, err, want)
+		}
 	}
 }
