@@ -49,7 +49,7 @@ func (g *gateway) sendToLeader(r *http.Request) (*http.Response, error) {
 			target = g.nodes.choose(r)
 		}
 		if target == nil {
-			return nil, unavailable(r, "the gateway can use no node of the cluster, and its log has the cause")
+			return nil, unavailable(r, "the gateway reaches no node of its cluster")
 		}
 		// A follower may be able to serve a read that a silent node holds. Once a follower has redirected
 		// the read, another attempt would only add to the load of a slow leader.

@@ -81,7 +81,7 @@ func TestGateway_WaitsForALeaderThatIsOnlySlow(t *testing.T) {
 
 func TestGateway_SaysThatNothingHappenedIfItSentNothing(t *testing.T) {
 	inWorld(t, options{}, func(w *world) {
-		first := w.expect(200, "", "GET /v1/leases/job", "")
+		w.expect(200, "", "GET /v1/leases/job", "")
 		for _, id := range w.Running() {
 			w.Crash(id)
 		}
@@ -91,9 +91,16 @@ func TestGateway_SaysThatNothingHappenedIfItSentNothing(t *testing.T) {
 			w.t.Errorf("Retry-After is %q, want 1", after)
 		}
 		w.expect(200, "<html", "GET /", "", "Accept", "text/html")
-		live := w.expect(200, `"live":true`, "GET /livez", "")
+		w.expect(200, `"live":true`, "GET /livez", "")
+	})
+}
+
+func TestGateway_HealthCheckNamesTheClusterFromTheStart(t *testing.T) {
+	inWorld(t, options{}, func(w *world) {
+		own := w.expect(200, "", "GET /livez", "")
+		node := w.expect(200, "", "GET /nodes/n1/livez", "")
 		for _, name := range []string{clusterHeader, lifeHeader} {
-			if got, want := live.header.Get(name), first.header.Get(name); got != want {
+			if got, want := own.header.Get(name), node.header.Get(name); got != want {
 				w.t.Errorf("%s of /livez is %q, want %q as in a node's response", name, got, want)
 			}
 		}

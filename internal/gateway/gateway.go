@@ -148,6 +148,9 @@ func (g *gateway) route(w http.ResponseWriter, r *http.Request, body []byte) err
 	case isRead(r) && strings.HasPrefix(path, "/web/"):
 		return g.writeFile(w, strings.TrimPrefix(r.URL.Path, "/web/"))
 	case isRead(r) && path == "/livez":
+		if g.nodes.cluster().isUnknown() {
+			g.nodes.choose(r) // some clients send nothing else until this response names the cluster
+		}
 		g.writeJSON(w, http.StatusOK, "application/json", wire.Live{Live: true})
 		return nil
 	}
