@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -134,19 +133,11 @@ func anotherCluster(t *testing.T) *cluster {
 // freePort returns the base port for one more cluster.
 func freePort(t *testing.T) string {
 	t.Helper()
-	for range 100 {
-		port, err := process.FreeBasePort(5)
-		if err != nil {
-			t.Fatal(err)
-		}
-		// Reserve the port of the gateway in the same way as package process does.
-		if reservation, err := net.ListenPacket("udp", process.Address(port+100)); err == nil {
-			t.Cleanup(func() { reservation.Close() })
-			return strconv.Itoa(port)
-		}
+	port, err := process.FreeBasePort(5)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("found no free port for a gateway")
-	return ""
+	return strconv.Itoa(port)
 }
 
 // do runs cluster.sh.

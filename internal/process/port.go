@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 )
 
@@ -43,34 +44,42 @@ func FreeAddress() (string, error) {
 	return Address(port), err
 }
 
-// FreeBasePort reserves the ports from base to base+n for other processes. The base is a multiple of 10.
+// FreeBasePort reserves the ports from base to base+n for other processes, and base+100 for the gateway
+// of a local cluster. The base is a multiple of 10.
 func FreeBasePort(n int) (base int, err error) {
-	base, listeners, err := reserve(n+1, 10)
+	base, listeners, err := reserve(n+1, 10, 100)
 	closeAll(listeners)
 	return base, err
 }
 
-// reserve reserves count consecutive ports and listens on them. The first is a multiple of step.
-func reserve(count, step int) (first int, listeners []net.Listener, err error) {
+// reserve reserves count consecutive ports and listens on them. The first is a multiple of step. It also
+// reserves the ports at the extra offsets from the first.
+func reserve(count, step int, extra ...int) (first int, listeners []net.Listener, err error) {
+	var offsets []int
+	for i := range count {
+		offsets = append(offsets, i)
+	}
+	offsets = append(offsets, extra...)
 	ports.Lock()
 	defer ports.Unlock()
 	for range portCount {
 		first = firstPort + ports.next
 		ports.next = (ports.next + 1) % portCount
-		if first%step != 0 || first+count > firstPort+portCount {
+		if first%step != 0 || first+slices.Max(offsets) >= firstPort+portCount {
 			continue
 		}
-		if listeners = reserveAt(first, count); listeners != nil {
+		if listeners = reserveAt(first, offsets); listeners != nil {
 			return first, listeners, nil
 		}
 	}
 	return 0, nil, fmt.Errorf("not enough free ports from %d to %d", firstPort, firstPort+portCount-1)
 }
 
-// reserveAt reserves the count ports that begin at first. It returns nil if any of them is in use.
-func reserveAt(first, count int) (listeners []net.Listener) {
+// reserveAt reserves the ports at these offsets from first. It returns nil if any of them is in use.
+func reserveAt(first int, offsets []int) (listeners []net.Listener) {
 	var reservations []net.PacketConn
-	for port := first; port < first+count; port++ {
+	for _, offset := range offsets {
+		port := first + offset
 		reservation, err := net.ListenPacket("udp", Address(port))
 		if err != nil {
 			break
@@ -82,7 +91,7 @@ func reserveAt(first, count int) (listeners []net.Listener) {
 		}
 		listeners = append(listeners, l)
 	}
-	if len(listeners) < count {
+	if len(listeners) < len(offsets) {
 		closeAll(listeners)
 		closeAll(reservations)
 		return nil
