@@ -30,8 +30,8 @@ func (p *program) gatewayCommand() *urfave.Command {
 		Description: `Serves the web UI, passes /nodes/ID/… to that member, and brings every other request to the
 leader. Use it where only one port is in reach, as through a tunnel or from outside a container.
 
-The gateway stores nothing. It uses the cluster to which most of the servers belong, and must
-reach the members at their own addresses. Restart it after you wipe or restore the cluster. It
+The gateway stores nothing. It uses the cluster to which most of the servers belong, so list
+each node by its own address. Restart the gateway after you wipe or restore the cluster. It
 passes the API keys of its clients to the nodes, and serves plain HTTP even if they use TLS.`,
 		Flags: append(flags,
 			&urfave.StringFlag{Name: "bind", Value: "127.0.0.1:8100", Usage: "listen on `HOST:PORT`"},
@@ -99,7 +99,11 @@ func (p *program) gatewayConfig(c *urfave.Context, a *access) (cfg gateway.Confi
 		if cfg.TLS == nil && strings.HasPrefix(strings.ToLower(server), "https://") {
 			cfg.TLS = new(tls.Config) // either all nodes use TLS, or none does
 		}
-		cfg.Servers = append(cfg.Servers, withoutScheme(server))
+		address := withoutScheme(server)
+		if strings.Contains(address, "/") {
+			return cfg, usagef(c, "server %q has a path; give the address of a node", server)
+		}
+		cfg.Servers = append(cfg.Servers, address)
 	}
 	cfg.Dial = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
 	return cfg, nil

@@ -31,6 +31,7 @@ func TestGatewayCommand_RefusesInvalidFlags(t *testing.T) {
 		"--bind 127.0.0.1:":                  "must have the form HOST:PORT",
 		"--allow-host https://lab.example":   "without a scheme or a port",
 		"--allow-host lab.example:443":       "without a scheme or a port",
+		"--server 127.0.0.1:8100/nodes/n1":   "has a path",
 		"--server n1":                        "is a node ID",
 		"--server 127.0.0.1:8001/v1/acquire": "more than a host and a port",
 	} {

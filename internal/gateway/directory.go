@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -16,7 +17,7 @@ const (
 	probeInterval = 200 * time.Millisecond
 	// silentAfter is how long a node counts as responding after its latest response to a probe.
 	silentAfter = time.Second
-	// patience is how long a request waits for a majority if only a minority has responded.
+	// patience is how long a request waits for more probes once some node has responded.
 	patience = 300 * time.Millisecond
 	// logInterval is the least time between two log lines about one node.
 	logInterval = 5 * time.Second
@@ -68,17 +69,17 @@ func (d *directory) close() {
 }
 
 // choose returns the node that should get a request, or nil if no node responds. It prefers to hear
-// from a majority first, because every majority includes a node that knows the latest term.
+// from a leader and a majority first, because the first leader that responds may have been replaced.
 func (d *directory) choose(r *http.Request) *node {
 	key := keyOf(r)
 	d.probeAll(key)
 	ctx, cancel := context.WithTimeout(r.Context(), probeTimeout)
 	defer cancel()
 	impatient := time.After(patience)
-	for wantsMajority := true; ; {
+	for isPatient := true; ; {
 		d.mu.Lock()
 		best, changed := d.bestLocked(), d.changed
-		isGood := best != nil && (!wantsMajority || d.majorityRespondsLocked())
+		isGood := best != nil && (!isPatient || best.leads() && d.majorityRespondsLocked())
 		isFinal := ctx.Err() != nil || !d.isProbingLocked()
 		if best == nil {
 			// Such a node can at least tell the client that it needs another key.
@@ -92,23 +93,30 @@ func (d *directory) choose(r *http.Request) *node {
 		case <-changed:
 		case <-ctx.Done():
 		case <-impatient:
-			wantsMajority = false
+			isPatient = false
 		}
 	}
 }
 
-// isReplaced reports whether n is silent while another node leads or, with anyNode, merely responds.
+// isReplaced reports whether n is silent while another member leads in a later term or, with anyNode,
+// merely responds.
 func (d *directory) isReplaced(n *node, anyNode bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	best := d.bestLocked()
-	return !d.respondsLocked(n) && best != nil && (anyNode || best.leads())
+	if best == nil || d.respondsLocked(n) {
+		return false
+	}
+	isSuccessor := best.leads() && (best.status.Term > n.status.Term || !n.leads())
+	return anyNode || isSuccessor
 }
 
-// bestLocked returns the responding node that is most likely to serve a request, or nil.
+// bestLocked returns the responding member that is most likely to serve a request, or nil. A configured
+// server is no candidate, because its name may lead to a different node each time.
 func (d *directory) bestLocked() (best *node) {
-	for _, n := range d.nodes {
-		if d.respondsLocked(n) && (best == nil || slices.Compare(n.rank(), best.rank()) > 0) {
+	for _, m := range d.members {
+		n := d.nodes[m.Address]
+		if d.respondsLocked(n) && (best == nil || n.isBetterThan(best)) {
 			best = n
 		}
 	}
@@ -150,14 +158,21 @@ func (d *directory) probeAll(key apiKey) {
 		// A client with a wrong key must not use up the probes of the other clients.
 		isDue := time.Since(n.probedAt) >= probeInterval || n.refused != nil && *n.refused != key
 		if isDue && !n.probing {
-			n.probing, n.probedAt = true, time.Now()
-			go d.probe(n, key)
+			d.startProbeLocked(n, key)
 		}
 	}
 }
 
-func (d *directory) probe(n *node, key apiKey) {
-	report, err := n.probe(d.ctx, key)
+func (d *directory) startProbeLocked(n *node, key apiKey) {
+	n.probing, n.probedAt = true, time.Now()
+	go func() {
+		report, err := n.probe(d.ctx, key)
+		d.record(n, key, report, err)
+	}()
+}
+
+// record stores the result of a probe.
+func (d *directory) record(n *node, key apiKey, report report, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	close(d.changed)
@@ -176,7 +191,8 @@ func (d *directory) probe(n *node, key apiKey) {
 	d.voteLocked(report)
 	switch {
 	case d.origin.admits(report.origin):
-		d.learnMembersLocked(report)
+		d.origin.life = cmp.Or(d.origin.life, report.origin.life) // older nodes name it once they are upgraded
+		d.learnMembersLocked(report, key)
 	case !d.origin.isUnknown():
 		d.logLocked(n, errOtherCluster)
 	case !d.isProbingLocked():
@@ -212,9 +228,9 @@ func (d *directory) voteLocked(r report) {
 	}
 }
 
-// learnMembersLocked takes the members from the node that has committed the most, and forgets the
-// nodes that have left.
-func (d *directory) learnMembersLocked(r report) {
+// learnMembersLocked takes the members from the node that has committed the most. It probes new
+// members, and forgets the nodes that have left.
+func (d *directory) learnMembersLocked(r report, key apiKey) {
 	if r.status == nil || r.origin.cluster != d.origin.cluster || r.status.CommitIndex < d.commit {
 		return
 	}
@@ -223,7 +239,9 @@ func (d *directory) learnMembersLocked(r report) {
 	for _, m := range d.members {
 		wanted = append(wanted, m.Address)
 		if d.nodes[m.Address] == nil {
-			d.nodes[m.Address] = newNode(m.Address, d.cfg)
+			n := newNode(m.Address, d.cfg)
+			d.nodes[m.Address] = n
+			d.startProbeLocked(n, key)
 		}
 	}
 	for address, n := range d.nodes {
@@ -235,11 +253,11 @@ func (d *directory) learnMembersLocked(r report) {
 }
 
 // learnMembers is for a report that did not come from a probe.
-func (d *directory) learnMembers(r report) {
+func (d *directory) learnMembers(r report, key apiKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.origin.admits(r.origin) {
-		d.learnMembersLocked(r)
+		d.learnMembersLocked(r, key)
 	}
 }
 
@@ -282,11 +300,11 @@ func (d *directory) admits(r *http.Request, o origin) bool {
 }
 
 // member returns the first member that matches, or nil.
-func (d *directory) member(matches func(wire.Node) bool) (n *node, id string) {
+func (d *directory) member(matches func(wire.Node) bool) *node {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if i := slices.IndexFunc(d.members, matches); i >= 0 {
-		return d.nodes[d.members[i].Address], d.members[i].ID
+		return d.nodes[d.members[i].Address]
 	}
-	return nil, ""
+	return nil
 }

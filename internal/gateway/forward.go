@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -48,12 +47,12 @@ func (g *gateway) sendToLeader(r *http.Request) (*http.Response, error) {
 		if target == nil {
 			target = g.nodes.choose(r)
 		}
-		if target == nil {
+		if target == nil && g.nodes.cluster().isUnknown() {
+			return nil, unavailable(r, "the gateway has not found its cluster yet, because most addresses in its --server must lead to members")
+		} else if target == nil {
 			return nil, unavailable(r, "the gateway reaches no node of its cluster")
 		}
-		// A follower may be able to serve a read that a silent node holds. Once a follower has redirected
-		// the read, another attempt would only add to the load of a slow leader.
-		res, err := g.sendUnlessReplaced(r, target, isRead(r) && redirectedTo == nil)
+		res, err := g.sendUnlessReplaced(r, target)
 		switch {
 		case err == nil && res.StatusCode != http.StatusTemporaryRedirect:
 			return res, nil
@@ -82,8 +81,7 @@ func (g *gateway) followRedirect(r *http.Request, res *http.Response) *node {
 		return nil
 	}
 	r.URL.RawQuery = location.RawQuery
-	leader, _ := g.nodes.member(hasAddress(location.Host))
-	return leader
+	return g.nodes.member(hasAddress(location.Host))
 }
 
 func hasAddress(address string) func(wire.Node) bool {
@@ -101,8 +99,9 @@ func unavailable(r *http.Request, cause string) error {
 
 // sendUnlessReplaced sends a request to a node, and gives up if that node is silent while another node
 // leads. A frozen leader would otherwise hold the request forever, and a client of the gateway has
-// nobody else to ask. With anyNode, it is enough that another node responds.
-func (g *gateway) sendUnlessReplaced(r *http.Request, n *node, anyNode bool) (*http.Response, error) {
+// nobody else to ask.
+func (g *gateway) sendUnlessReplaced(r *http.Request, n *node) (*http.Response, error) {
+	anyNode := r.URL.Path == statusPath             // clients need a status most when there is no leader
 	ctx, abandon := context.WithCancel(r.Context()) // ends with r, after the response has been copied
 	responded := make(chan struct{})
 	defer close(responded)
@@ -124,11 +123,11 @@ func (g *gateway) sendUnlessReplaced(r *http.Request, n *node, anyNode bool) (*h
 }
 
 // sendToMember sends a request to one member. It follows no redirect, but makes the redirect point to
-// the gateway.
+// the gateway, which finds the leader.
 func (g *gateway) sendToMember(r *http.Request, id string) (*http.Response, error) {
 	g.nodes.probeAll(keyOf(r))
 	hasID := func(m wire.Node) bool { return m.ID == id }
-	n, _ := g.nodes.member(hasID)
+	n := g.nodes.member(hasID)
 	if n == nil {
 		// The member may be new. The client learns the members only if a node accepts its key.
 		res, err := g.sendToLeader(statusRequest(r.Context(), keyOf(r)))
@@ -139,8 +138,8 @@ func (g *gateway) sendToMember(r *http.Request, id string) (*http.Response, erro
 		if err != nil {
 			return nil, errNotSent
 		}
-		g.nodes.learnMembers(report)
-		if n, _ = g.nodes.member(hasID); n == nil {
+		g.nodes.learnMembers(report, keyOf(r))
+		if n = g.nodes.member(hasID); n == nil {
 			return nil, unknownMember(id, report.members())
 		}
 	}
@@ -153,11 +152,7 @@ func (g *gateway) sendToMember(r *http.Request, id string) (*http.Response, erro
 		return nil, errStranger
 	}
 	if location, err := res.Location(); err == nil {
-		path := location.RequestURI() // without a prefix, the gateway finds the leader itself
-		if _, leader := g.nodes.member(hasAddress(location.Host)); leader != "" {
-			path = "/nodes/" + url.PathEscape(leader) + path
-		}
-		res.Header.Set("Location", path)
+		res.Header.Set("Location", location.RequestURI())
 	}
 	return res, nil
 }

@@ -79,6 +79,19 @@ func TestGateway_WaitsForALeaderThatIsOnlySlow(t *testing.T) {
 	})
 }
 
+func TestGateway_DoesNotRepeatAReadAtASlowLeader(t *testing.T) {
+	inWorld(t, options{}, func(w *world) {
+		w.expect(200, "", "GET /v1/leases", "")
+		const delay = 2 * time.Second
+		w.Net.Delay(clustertest.AddressOf(w.Leader().ID()), gatewayAddress, delay)
+		began := time.Now()
+		w.expect(200, "", "GET /v1/leases", "")
+		if took := time.Since(began); took > delay+probeInterval {
+			w.t.Errorf("the read took %v, want the %v of its first attempt", took, delay)
+		}
+	})
+}
+
 func TestGateway_SaysThatNothingHappenedIfItSentNothing(t *testing.T) {
 	inWorld(t, options{}, func(w *world) {
 		w.expect(200, "", "GET /v1/leases/job", "")
@@ -219,7 +232,7 @@ func TestNodes_PassesARequestToThatMember(t *testing.T) {
 		follower := w.others(leader)[0]
 		w.expect(200, `"id":"`+follower+`","address"`, "GET /nodes/"+follower+"/v1/status", "")
 		got := w.expect(307, "not_leader", "GET /nodes/"+follower+"/v1/leases/a%2Bb?consistency=linearizable", "")
-		want := "/nodes/" + leader + "/v1/leases/a%2Bb?consistency=linearizable&via=" + follower
+		want := "/v1/leases/a%2Bb?consistency=linearizable&via=" + follower
 		if location := got.header.Get("Location"); location != want {
 			w.t.Errorf("Location is %s, want %s", location, want)
 		}

@@ -15,6 +15,8 @@ import (
 )
 
 const (
+	statusPath = "/v1/status"
+
 	nodeHeader    = "X-Leasehold-Node"
 	clusterHeader = "X-Leasehold-Cluster"
 	lifeHeader    = "X-Leasehold-Life"
@@ -79,22 +81,20 @@ func (n *node) probe(ctx context.Context, key apiKey) (report, error) {
 
 func (n *node) leads() bool { return n.status.Role == "leader" }
 
+func (n *node) knowsLeader() bool { return n.status.Leader != nil }
+
 func (n *node) hasRefused(key apiKey) bool { return n.refused != nil && *n.refused == key }
 
-// rank orders the nodes by how likely they are to serve a request: a leader comes before a node that
-// knows a leader, and a later term before an earlier term. A node's own address is better than
-// another name, which may lead to a different node each time.
-func (n *node) rank() []uint64 {
-	var role, direct uint64
-	if n.leads() {
-		role = 2
-	} else if n.status.Leader != nil {
-		role = 1
+// isBetterThan reports whether n is more likely to serve a request. A leader is better than a node that
+// knows a leader, which is better than any other node. Among equals, the later term is better.
+func (n *node) isBetterThan(other *node) bool {
+	switch {
+	case n.leads() != other.leads():
+		return n.leads()
+	case n.knowsLeader() != other.knowsLeader():
+		return n.knowsLeader()
 	}
-	if n.status.Address == n.address {
-		direct = 1
-	}
-	return []uint64{role, n.status.Term, direct}
+	return n.status.Term > other.status.Term
 }
 
 // apiKey holds the two headers in which a client can send its key.
@@ -105,7 +105,7 @@ func keyOf(r *http.Request) apiKey {
 }
 
 func statusRequest(ctx context.Context, key apiKey) *http.Request {
-	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: "/v1/status"}, Header: make(http.Header)}
+	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: statusPath}, Header: make(http.Header)}
 	r.Header.Set(wire.KeyHeader, key.header)
 	r.Header.Set("Authorization", key.authorization)
 	return r.WithContext(ctx)

@@ -1,0 +1,58 @@
+package gateway
+
+import (
+	"context"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"leasehold/cluster/clustertest"
+	"leasehold/httpapi/wire"
+)
+
+func TestDirectory_LeaderIsNotReplacedByAnotherNameOfItself(t *testing.T) {
+	withAliases := func(c *Config) {
+		c.Servers = []string{"alias-n1:8000", "alias-n2:8000", "alias-n3:8000"}
+		dial := c.Dial
+		c.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			return dial(ctx, network, strings.TrimPrefix(address, "alias-"))
+		}
+	}
+	inWorld(t, options{gateway: withAliases}, func(w *world) {
+		w.expect(200, "", "POST /v1/acquire", alice)
+		w.begin(w.t.Context(), "POST /v1/acquire", bobWaits)
+		time.Sleep(time.Second)
+		w.Net.Delay(clustertest.AddressOf(w.Leader().ID()), gatewayAddress, 1200*time.Millisecond)
+		time.Sleep(15 * time.Second)
+		w.expect(200, `"waiters":1`, "GET /v1/leases/job", "")
+	})
+}
+
+func TestDirectory_ChoosesTheLeaderAlthoughTheFollowersRespondFirst(t *testing.T) {
+	inWorld(t, options{}, func(w *world) {
+		leader := w.Leader().ID()
+		w.Net.Delay(clustertest.AddressOf(leader), gatewayAddress, 10*time.Millisecond)
+		w.expect(200, `"role":"leader"`, "GET /v1/status", "")
+	})
+}
+
+func TestDirectory_ExplainsThatMostServersAreNotMembers(t *testing.T) {
+	inWorld(t, options{gateway: func(c *Config) { c.Servers = []string{"n3:8000", "gone:8000"} }}, func(w *world) {
+		w.expect(503, "most addresses in its --server", "POST /v1/acquire", alice)
+	})
+}
+
+func TestDirectory_LearnsTheLifeOnceTheNodesAreUpgraded(t *testing.T) {
+	d := newDirectory(Config{Servers: []string{"n1:8000"}, Logger: hclog.NewNullLogger()})
+	defer d.close()
+	status := &wire.Status{ID: "n1", Address: "n1:8000"}
+	for _, life := range []string{"", "first", "restored"} {
+		d.record(d.nodes["n1:8000"], apiKey{}, report{origin{"c", life}, status}, nil)
+	}
+	if got, want := d.cluster(), (origin{"c", "first"}); got != want {
+		t.Errorf("the gateway's cluster is %v, want %v", got, want)
+	}
+}
