@@ -126,8 +126,9 @@ func TestGateway_WaiterKeepsItsPositionThroughATransfer(t *testing.T) {
 		bob := w.begin(w.t.Context(), "POST /v1/acquire", bobWaits)
 		time.Sleep(time.Second)
 		w.expect(200, "", "POST /v1/transfer", "{}")
-		time.Sleep(bodyTimeout + time.Second) // also outlasts the time in which a waiter must return
-		w.expect(200, `"waiters":1`, "GET /v1/leases/job", "")
+		time.Sleep(time.Second)
+		w.expect(200, `"waiters":1`, "GET /v1/leases/job", "") // with a new request ID, bob would be queued twice
+		time.Sleep(bodyTimeout)                                // the time limit for the body must not end the wait
 		w.expect(200, "", "POST /v1/release", fmt.Sprintf(`{"name":"job","holder":"alice","token":%s}`, got.header.Get("X-Leasehold-Index")))
 		w.check("bob's acquire", <-bob, 200, `"holder":"bob"`)
 	})
