@@ -79,12 +79,12 @@ func (d *directory) choose(r *http.Request) *node {
 	for isPatient := true; ; {
 		d.mu.Lock()
 		best, changed := d.bestLocked(), d.changed
-		isGood := best != nil && (!isPatient || best.leads() && d.majorityRespondsLocked())
-		isFinal := ctx.Err() != nil || !d.isProbingLocked()
+		isGood := best != nil && best.leads() && d.majorityRespondsLocked()
 		if best == nil {
 			// Such a node can at least tell the client that it needs another key.
 			best = d.findLocked(func(n *node) bool { return n.hasRefused(key) })
 		}
+		isFinal := ctx.Err() != nil || !d.isProbingLocked() || best != nil && !isPatient
 		d.mu.Unlock()
 		if isGood || isFinal {
 			return best

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,7 @@ func TestDirectory_LeaderIsNotReplacedByAnotherNameOfItself(t *testing.T) {
 		w.expect(200, "", "POST /v1/acquire", alice)
 		w.begin(w.t.Context(), "POST /v1/acquire", bobWaits)
 		time.Sleep(time.Second)
+		synctest.Wait()
 		w.Net.Delay(clustertest.AddressOf(w.Leader().ID()), gatewayAddress, 1200*time.Millisecond)
 		time.Sleep(15 * time.Second)
 		w.expect(200, `"waiters":1`, "GET /v1/leases/job", "")
