@@ -52,6 +52,7 @@ import { addStatus, addTrace, estimateOffset, forgetSteps, newBoot } from './ste
  * @typedef {{type: 'poll', sentAt: number, status: Status, only: boolean, trace: TracePage | null}
  *   | {type: 'silence', id: string, at: number}
  *   | {type: 'process', id: string, state: string, commanded: boolean, sentAt: number, at: number}
+ *   | {type: 'found', nodes: Address[]}
  *   | {type: 'members', members: Member[], at: number}
  *   | {type: 'log', id: string, entries: LogEntry[], commit: number, at: number}
  *   | {type: 'compacted', id: string, snapshot: number, replaced: number, at: number}
@@ -107,6 +108,7 @@ export const belongs = (history, status) => (lifeOf(status) ? lifeOf(status) ===
  */
 export function record(history, report) {
   if (report.type === 'poll') return addPoll(history, report);
+  if (report.type === 'found') return report.nodes.forEach((node) => ensureNode(history, node));
   if (report.type === 'members') return setMembers(history, report.members, report.at);
   if (report.type === 'tick') return forget(history, report.at);
   const node = history.nodes.get(report.id);

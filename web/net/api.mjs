@@ -1,5 +1,5 @@
-// Sends requests to the nodes. The web UI talks to every member directly, so it keeps working when
-// the node that served it goes down.
+// Sends requests to the nodes. The web UI talks to every member, directly or through a gateway, so it
+// keeps working when any node goes down.
 
 /** @import { History } from '../model/history.mjs' */
 /** @import { Problem } from '../model/wire.mjs' */
@@ -65,8 +65,11 @@ export function leaveLocalhost(address) {
 const failure = (status, code, detail) => ({ ok: false, status, body: { code, detail } });
 
 export class Api {
-  /** The ID of the node that responds at the URL of the web UI. Behind a proxy it can change. */
+  /** The ID of the node that responds at the URL of the web UI. Behind a proxy it can change, and behind a gateway it stays empty. */
   home = '';
+
+  /** Whether a gateway serves the web UI. The first response reveals that. */
+  gateway = false;
 
   /** Whether a node has refused the API key. No request is sent until there is a new key. */
   locked = false;
@@ -100,11 +103,20 @@ export class Api {
 
   /**
    * Reports whether requests may be sent to a node. The nodes accept cross-origin requests only from
-   * a member's own address, so behind a proxy or a tunnel only the home node is in reach.
+   * a member's own address, so a proxy or a tunnel to a node reaches only that node.
    * @param {string} id
    */
   canReach(id) {
     return !this.#avoided.has(id) && (id === this.home || (!this.history.only && this.history.nodes.has(id)));
+  }
+
+  /**
+   * Returns the URL at which the browser reaches a node.
+   * @param {string} id
+   */
+  urlOf(id) {
+    if (id === this.home) return this.#homeURL;
+    return this.gateway ? `${this.#homeURL}/nodes/${encodeURIComponent(id)}` : `${location.protocol}//${this.history.nodes.get(id)?.address}`;
   }
 
   /**
@@ -143,15 +155,15 @@ export class Api {
     if (this.locked || !this.canReach(id)) throw new Error(`cannot send a request to ${id}`);
     const connection = this.#connections.get(id) ?? new AbortController();
     this.#connections.set(id, connection);
-    const base = id === this.home ? this.#homeURL : `${location.protocol}//${this.history.nodes.get(id)?.address}`;
     const { key } = this;
-    const response = await fetch(base + path, {
+    const response = await fetch(this.urlOf(id) + path, {
       method,
       headers: { ...(key && { 'X-Leasehold-Key': key }), ...(body && { 'Content-Type': 'application/json' }) },
       body: body && JSON.stringify(body),
       signal: signal ? AbortSignal.any([signal, connection.signal]) : connection.signal,
       redirect: 'manual',
     });
+    this.gateway ||= response.headers.has('X-Leasehold-Gateway');
     if (response.status === 401 && !this.locked && key === this.key) {
       this.locked = true;
       this.onLocked();
@@ -181,7 +193,7 @@ export class Api {
       const response = await this.open(id, path, { ...options, signal: request.signal });
       if (response.type === 'opaqueredirect') return failure(503, 'no_leader', 'The leader has changed. Try again.');
       const body = await response.json();
-      const node = response.headers.get('X-Leasehold-Node') ?? id; // readable only for the home node
+      const node = response.headers.get('X-Leasehold-Node') ?? id; // not readable from another origin
       return response.ok ? { ok: true, status: response.status, body, node } : { ok: false, status: response.status, body };
     } catch {
       return failure(0, 'no_response', `${id || 'The node'} did not respond, so the request may or may not have been applied.`);

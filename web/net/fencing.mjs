@@ -61,7 +61,7 @@ export class Fencing {
   get obstacle() {
     const leader = this.api.leader();
     if (!leader || this.api.canReach(leader)) return '';
-    return `The web UI cannot reach the leader, ${leader}, from this address. Open the web UI on the leader.`;
+    return `The web UI cannot reach the leader, ${leader}, from this address. To reach all nodes, use “leasehold gateway”.`;
   }
 
   get running() { return this.clients.filter((client) => client.now.state !== 'stopped'); }

@@ -127,7 +127,7 @@ export class Poller {
 
   /**
    * Polls a node once, unless a poll is in progress or not due.
-   * @param {string} id Empty until the home node has said who it is.
+   * @param {string} id Empty for the server of the web UI, which is polled only until it has named a node.
    */
   async #follow(id) {
     if (this.#polled.has(id) || this.api.locked || !this.api.canReach(id)) return;
@@ -146,6 +146,7 @@ export class Poller {
 
   /** @param {string} id */
   #isDue(id) {
+    if (!id && this.history.nodes.size > 0) return false;
     const silent = this.#silent.get(id);
     if (!silent) return !this.api.locked;
     const others = this.#responding().filter((node) => node.id !== id && node.status?.peers?.length);
@@ -184,6 +185,10 @@ export class Poller {
     }
     const status = result.body;
     this.#silent.delete(id);
+    if (api.gateway && !id) {
+      record(history, { type: 'found', nodes: [status, ...status.peers ?? []] });
+      return false;
+    }
     if (id === api.home) api.home = status.id;
     const trace = status.lab && status.heartbeat_timeout_ms ? await this.#readTrace(status.id) : null;
     if (this.#silent.has(status.id)) return false;

@@ -116,7 +116,7 @@ export class Stage {
   commandFor(line) {
     const [verb, id, name, holder] = line.split(' ');
     const address = this.app.history.nodes.get(id)?.address;
-    const url = `${location.protocol === 'https:' ? 'https://' : ''}${address}/v1`;
+    const url = `${this.app.api.urlOf(id).replace('http://', '')}/v1`;
     if (verb === 'acquire') return `curl -sS ${url}/acquire -d '${JSON.stringify({ name, holder, ttl_ms: ttl })}'`;
     if (verb === 'read') return `curl -sS ${url}/leases/${name}`;
     if (verb === 'peek') return `curl -sS '${url}/leases/${name}?consistency=stale'`;

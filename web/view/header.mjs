@@ -103,20 +103,21 @@ export function notices({ cluster, history, api, run, route }) {
   const statuses = up.flatMap((node) => node.status ?? []);
   const home = statuses.find((status) => status.id === api.home);
   const diverged = statuses.find((a) => statuses.some((b) => a.applied_index === b.applied_index && a.cluster_id === b.cluster_id && a.state_hash !== b.state_hash));
-  const elsewhere = cluster.nodes.find((node) => node.presence === 'unreachable' && !isOpenedAt(node.address));
+  const elsewhere = !api.gateway && cluster.nodes.find((node) => node.presence === 'unreachable' && !isOpenedAt(node.address));
   const allSilent = !api.locked && !history.only && up.length === 0 && cluster.nodes.some((node) => node.presence !== 'unknown');
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
-    home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open `, linkTo(home.address), '.'],
+    home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, 'leasehold gateway'), '.'],
     allSilent && [
       'No node responds. To start a local cluster again, run ', h('code', null, 'scripts/cluster.sh start'),
       ' or ', h('code', null, 'leasehold cluster start'), '.',
+      api.gateway && ' If it is running, check the gateway, and close other tabs of the web UI, because they share six connections.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
     run && route.view !== run.scenario.view &&
       [`The scenario “${run.scenario.name}” is still running. `, h('a', { href: formatRoute(run.scenario.view) }, 'Return to it'), '.'],
     diverged && `The nodes have different states at index ${diverged.applied_index}. This is a bug or a damaged disk.`,
-    home?.warning,
+    (api.gateway ? statuses.find((status) => status.warning) : home)?.warning,
     ...statuses.map((status) => status.waiting && status.uptime_ms > 3000 && `${status.id} is not ready: ${status.waiting}`),
   ].filter(Boolean);
   return lines.length > 0 && h('aside.notices', { 'aria-label': 'Notices' }, lines.map((line) => h('p', null, line)));
