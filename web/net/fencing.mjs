@@ -44,6 +44,9 @@ export class Fencing {
   #choice = '';
   #reading = false;
 
+  /** @type {BroadcastChannel | undefined} */
+  #tabs;
+
   /** @type {unknown} The events as they were after the latest reads. */
   #eventsAtRead = null;
 
@@ -88,6 +91,7 @@ export class Fencing {
 
   /** Creates the next client on the current subject. The caller starts it. */
   addClient() {
+    if (this.api.gateway) this.#stopOtherTabs();
     const holder = clientNames.find((name) => !this.running.some((client) => client.diary.holder === name)) ?? '';
     const client = new Client(holder, {
       api: this.api,
@@ -97,6 +101,13 @@ export class Fencing {
     });
     this.clients = [...this.clients.filter(({ diary }) => diary.holder !== holder), client];
     return client;
+  }
+
+  /** Behind a gateway, the waiters of several tabs would take all six connections, so only one tab runs clients. */
+  #stopOtherTabs() {
+    this.#tabs ??= new BroadcastChannel('leasehold-fencing');
+    this.#tabs.onmessage = () => this.stopClients();
+    this.#tabs.postMessage('stop');
   }
 
   async stopClients() {

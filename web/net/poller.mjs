@@ -13,6 +13,9 @@ import { isOpenedAt, leaveLocalhost, sleep } from './api.mjs';
 
 const period = 200;
 const pollTimeout = 1500;
+// Behind a gateway, a request to a paused node blocks a connection that the other nodes need.
+const silentTimeout = 250;
+const repeatTimeout = 5000;
 const retryPeriod = 2000;
 const membersPeriod = 1000;
 const processPeriod = 5000;
@@ -20,6 +23,12 @@ const compactionPeriod = 1000;
 const tailLength = 32;
 // The rings of a node fit into nine pages.
 const mostPages = 12;
+
+/**
+ * @param {Status | null} status
+ * @param {string} id
+ */
+const reaches = (status, id) => status?.peers?.some((peer) => peer.id === id && peer.reachable);
 
 export class Poller {
   /**
@@ -151,7 +160,7 @@ export class Poller {
     if (!silent) return !this.api.locked;
     const others = this.#responding().filter((node) => node.id !== id && node.status?.peers?.length);
     // A peer counts a node as reachable for up to a second after it has gone down.
-    const seen = others.some((node) => node.statusAt > silent.polled + 1000 && node.status?.peers?.some((peer) => peer.id === id && peer.reachable));
+    const seen = others.some((node) => node.statusAt > silent.polled + 1000 && reaches(node.status, id));
     // A node that is running but partitioned is seen by nobody, so it must be polled to find out.
     const outage = this.history.nodes.get(id)?.outages.at(-1);
     const unexplained = !outage || outage.state === 'unreachable' || outage.revoked !== undefined || !this.operatorFor(id);
@@ -178,7 +187,7 @@ export class Poller {
     const { api, history } = this;
     const sentAt = performance.now();
     /** @type {import('./api.mjs').Result<Status>} */
-    const result = await api.request(id, '/v1/status', { timeout: pollTimeout });
+    const result = await this.#get(id, '/v1/status');
     if (!result.ok) {
       if (result.status !== 401 && api.canReach(id)) this.#lose(id);
       return false;
@@ -203,6 +212,29 @@ export class Poller {
     return trace?.body.more ?? false;
   }
 
+  /**
+   * Sends one request of a poll. Behind a gateway, all nodes and all tabs share the browser's six
+   * connections, so a request can time out before it has left the browser. It is therefore repeated
+   * if the node is reachable according to a node that responds.
+   * @template T
+   * @param {string} id
+   * @param {string} path
+   * @returns {Promise<import('./api.mjs').Result<T>>}
+   */
+  async #get(id, path) {
+    const { api } = this;
+    if (!api.gateway || !id) return api.request(id, path, { timeout: pollTimeout });
+    const timeout = this.#silent.has(id) ? silentTimeout : pollTimeout;
+    // A hidden tab may count only one tick per minute, and would block the connection for that long.
+    const signal = globalThis.document?.hidden ? AbortSignal.timeout(timeout) : undefined;
+    const result = await api.request(id, path, { timeout, signal });
+    if (result.status !== 0 || !api.canReach(id)) return result;
+    /** @type {import('./api.mjs').Result<Status>} */
+    const witness = await api.request('', '/v1/status', { timeout: repeatTimeout });
+    const isReachable = witness.ok && (witness.body.id === id || reaches(witness.body, id));
+    return isReachable ? api.request(id, path, { timeout: repeatTimeout }) : result;
+  }
+
   /** @param {string} id */
   #lose(id) {
     const at = performance.now();
@@ -224,7 +256,7 @@ export class Poller {
     for (let page = 0; page < mostPages && (!read || read.body.more); page++) {
       const sentAt = performance.now();
       /** @type {import('./api.mjs').Result<Trace>} */
-      const result = await this.api.request(id, `/v1/trace?after=${seq}`, { timeout: pollTimeout });
+      const result = await this.#get(id, `/v1/trace?after=${seq}`);
       // A node that has sent a page is not silent, and the next poll continues after that page.
       if (result.status === 0 && !read && this.api.canReach(id)) this.#lose(id);
       if (!result.ok || result.body.node !== id) break;
@@ -262,7 +294,7 @@ export class Poller {
    */
   async #readEntries(id, from, limit) {
     /** @type {import('./api.mjs').Result<{entries: LogEntry[]}>} */
-    const result = await this.api.request(id, `/v1/log?from=${from}&limit=${limit}`, { timeout: pollTimeout });
+    const result = await this.#get(id, `/v1/log?from=${from}&limit=${limit}`);
     if (result.status === 0 && this.api.canReach(id)) this.#lose(id);
     return result.ok && result.node === id ? result.body.entries : null;
   }

@@ -1,0 +1,95 @@
+// Tests the web UI behind a gateway that a proxy serves under a path prefix, on a fake clock.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { clusterAt } from '../model/cluster.mjs';
+import { newHistory } from '../model/history.mjs';
+import { Api } from '../net/api.mjs';
+import { Fencing } from '../net/fencing.mjs';
+import { Poller } from '../net/poller.mjs';
+import { notices } from '../view/header.mjs';
+import { fakeNodes } from './raftfixtures.mjs';
+
+/** @import { TestContext } from 'node:test' */
+
+const base = 'https://proxy.example/lab/';
+globalThis.location = new URL(base);
+globalThis.sessionStorage = { getItem: () => null };
+
+/**
+ * Starts a poller for five nodes. The browser has one free connection, which it gives to the requests in order.
+ * @param {TestContext} t
+ * @param {Record<string, 'dead' | 'paused'>} down The test may change it.
+ */
+function start(t, down) {
+  let now = 10_000;
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+  t.mock.method(performance, 'now', () => now);
+  const nodes = fakeNodes(5);
+  const headers = { 'X-Leasehold-Gateway': 'true' };
+
+  /** @type {(url: string, signal: AbortSignal) => Promise<Response>} */
+  const respond = async (url, signal) => {
+    signal.throwIfAborted();
+    assert.ok(url.startsWith(base));
+    const [, id = nodes.find((node) => !down[node.id])?.id, route] = /^(?:nodes\/(\w+)\/)?v1\/(\w+)/.exec(url.slice(base.length));
+    if (down[id] === 'paused') await new Promise((_, reject) => signal.addEventListener('abort', reject));
+    if (!id || down[id]) return new Response('no response', { status: 502, headers });
+    const { status, trace } = nodes.find((node) => node.id === id).poll(now, []);
+    const peers = nodes.filter((node) => node.id !== id).map((node) => ({ id: node.id, address: `${node.id}:1`, reachable: !down[node.id] }));
+    const body = { status: { ...status, peers }, trace: { ...trace.body, records: url.endsWith('=0') ? trace.body.records : [] }, log: { entries: [] }, cluster: { members: [] } }[route];
+    return Response.json(body, { headers });
+  };
+  let connection = Promise.resolve();
+  t.mock.method(globalThis, 'fetch', (url, { signal }) => new Promise((resolve, reject) => {
+    signal.addEventListener('abort', reject);
+    connection = connection.then(() => respond(url, signal)).then(resolve, reject);
+  }));
+
+  const history = newHistory();
+  const api = new Api(history, () => undefined, () => {});
+  new Poller(history, api).run();
+  /** @param {number} ms */
+  const advance = async (ms) => {
+    for (const end = now + ms; now < end; now += 50) {
+      await new Promise(setImmediate);
+      t.mock.timers.tick(50);
+    }
+    return clusterAt(history, now).nodes.map(({ presence }) => presence);
+  };
+  const notice = () => JSON.stringify(notices({ cluster: clusterAt(history, now), history, api }));
+  return { history, advance, notice };
+}
+
+test('the web UI loads while a majority is down, and outlives the node that responded first', async (t) => {
+  const down = { n1: 'dead', n2: 'paused', n3: 'dead' };
+  const { advance, notice } = start(t, down);
+  assert.deepEqual(await advance(3000), ['unreachable', 'unreachable', 'unreachable', 'up', 'up']);
+  assert.equal(notice(), 'false');
+  down.n4 = 'dead';
+  assert.deepEqual((await advance(1000)).slice(3), ['unreachable', 'up']);
+  down.n5 = 'dead';
+  await advance(1000);
+  assert.match(notice(), /check the gateway/);
+  assert.doesNotMatch(notice(), /href/);
+});
+
+test('a healthy node is not reported as silent while paused nodes block the connection', async (t) => {
+  const down = {};
+  const { history, advance } = start(t, down);
+  await advance(1000);
+  Object.assign(down, { n1: 'paused', n2: 'paused' });
+  assert.deepEqual(await advance(10_000), ['unreachable', 'unreachable', 'up', 'up', 'up']);
+  assert.deepEqual(['n3', 'n4', 'n5'].flatMap((id) => history.nodes.get(id).outages), []);
+});
+
+test('a new client of the Fencing view stops the clients of other tabs', { timeout: 10_000 }, async (t) => {
+  const posts = t.mock.method(BroadcastChannel.prototype, 'postMessage');
+  t.after(() => posts.mock.calls.forEach((call) => call.this.close())); // an open channel keeps Node.js running
+  const [first, second] = [1, 2].map(() => new Fencing({ gateway: true }, { subscribe() {} }));
+  first.addClient();
+  second.addClient();
+  while (first.running.length > 0 && !t.signal.aborted) await new Promise(setImmediate);
+  assert.deepEqual([first.running.length, second.running.length], [0, 1]);
+});
