@@ -126,6 +126,24 @@ func (c *cluster) start() {
 	c.waitUntilReady()
 }
 
+// startGateway starts a gateway that is given one node, and returns its URL. It ends with the test.
+func (c *cluster) startGateway(server *node) string {
+	c.t.Helper()
+	address, err := process.FreeAddress()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	command := exec.CommandContext(c.t.Context(), program, "gateway", "--server", server.Address, "--bind", address)
+	command.Stderr = c.t.Output()
+	if err := command.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { _ = command.Wait() }) // the end of the test's context kills the gateway
+	gateway := &node{Node: server.Node, cluster: c, url: "http://" + address}
+	eventually(c.t, func() error { return gateway.request("GET", "/livez", nil, nil) })
+	return gateway.url
+}
+
 // waitUntilReady waits until every node is running and ready, which requires a leader.
 func (c *cluster) waitUntilReady() {
 	c.t.Helper()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 )
 
 // A student plays the scenarios that run in manual mode.
@@ -18,8 +20,8 @@ type student struct {
 	term, index uint64
 }
 
-func newStudent(t *testing.T, c *cluster) *student {
-	p := open(t, c.nodes[0].url) // Figure 8 kills the node that served the page.
+func newStudent(t *testing.T, c *cluster, url string) *student {
+	p := open(t, url)
 	p.resize(1366, 768)
 	p.setTheme("light") // Without animations, the page needs much less processor time.
 	p.expectDown(c.nodes...)
@@ -180,10 +182,12 @@ func (s *student) stay() {
 	s.click("Stay in manual mode")
 }
 
-// The scenario starts from a new cluster in automatic mode, as it does for a new student.
-func TestFigure8Scenario_PlaysBothEndings(t *testing.T) {
+// The scenario starts at the gateway of a new cluster in automatic mode, as it does for a new student.
+func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	c := startScriptCluster(t, 5, steady...)
-	s := newStudent(t, c)
+	gateway := c.startGateway(c.node("n1"))
+	s := newStudent(t, c, gateway)
+	s.expectStatus(http.StatusBadGateway, gateway+"/nodes/")
 	s.waitForText(".welcome", "Figures 7 and 8")
 	s.checkGuideFits("welcome")
 	s.saveThemes("welcome")
@@ -192,7 +196,17 @@ func TestFigure8Scenario_PlaysBothEndings(t *testing.T) {
 	s.click("Figure 8")
 	s.submitDialog("Switch to manual mode", nil)
 	s.begin()
+	s.step("before-reload-1", "The outcome is unknown")
+	s.predict("before-reload-2", "Yes")
+
+	// The scenario has killed n1, the only server that the gateway was given. A reload ends the scenario.
+	s.do(chromedp.Reload())
+	s.waitForStatus("Leader: n5", "4 of 5 nodes up")
+	s.waitForNode(c.node("n1"), "Crashed")
+	s.startCase("Figure 8")
+	s.begin()
 	s.waitForText(".guide .aside", s.shifted("scripts/cluster.sh limit n1 #3 n3,n4,n5"))
+	s.waitForText(".guide .aside", strings.TrimPrefix(gateway, "http://")+"/nodes/n1/v1/acquire")
 	s.step("figure-8-1", "The outcome is unknown", "alice was told 504 outcome_unknown", "n1 and n2 store entry #4 of term @2")
 	s.step("figure-8-2", "Yes", "n5 stores entry #4 of term @3")
 	s.step("figure-8-3", "Yes", "You predicted “Yes, three are a majority”", "n1, n2 and n3 have not committed entry #4", "commit index of n1 is 0")
@@ -214,6 +228,7 @@ func TestFigure8Scenario_PlaysBothEndings(t *testing.T) {
 	s.submitDialog("Switch to automatic mode", nil)
 	s.waitForText("header .mode", "Automatic")
 	checkHealthy(t, c, s.page)
+	checkGatewayRefusesOtherOrigin(s.page, c, gateway)
 }
 
 func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
@@ -223,7 +238,7 @@ func TestScriptedScenarios_FollowEachOtherOnAUsedCluster(t *testing.T) {
 	c.run("isolate n1")
 	token := c.acquire("demo/db", "alice") // the scenarios use the same names
 	c.run("timeout n1", "timeout n1", "limit n3 2", "kill n4", "pause n5")
-	s := newStudent(t, c)
+	s := newStudent(t, c, c.nodes[0].url)
 
 	s.startCase("Split vote")
 	s.begin()
@@ -280,7 +295,7 @@ func (s *student) playSplit(name string) {
 func TestScriptedScenarios_OnThreeNodes(t *testing.T) {
 	c := newScriptCluster(t, 3, steady...)
 	c.run("start 3 --manual")
-	s := newStudent(t, c)
+	s := newStudent(t, c, c.nodes[0].url)
 	s.startScenario("The paper’s cases")
 	s.checkAccessibility("the choice of cases")
 	s.click("Figure 8")

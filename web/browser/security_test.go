@@ -87,15 +87,55 @@ func trustCertificate(t *testing.T, certificate, privateKey string) chromedp.Exe
 	return chromedp.Flag("ignore-certificate-errors-spki-list", base64.StdEncoding.EncodeToString(hash[:]))
 }
 
-func TestOtherOrigin_CannotControlNodesOrReadTheTrace(t *testing.T) {
-	c := startScriptCluster(t, 3, steady...)
-	operator, target := c.node("n1"), c.node("n3")
+// startOtherSite serves an empty page, and returns its URL.
+func startOtherSite(t testing.TB) string {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<!doctype html><title>Another site</title>")
 	}))
 	t.Cleanup(site.Close)
-	p := open(t, site.URL)
-	p.expectRefusedOrigin(site.URL)
+	return site.URL
+}
+
+// checkGatewayRefusesOtherOrigin checks that only the gateway's own pages can acquire a lease or kill n3.
+func checkGatewayRefusesOtherOrigin(p *page, c *cluster, gateway string) {
+	const name = "jobs/origin"
+	leader := c.leader().ID
+	send := func(options string) (acquired, killed bool) {
+		post := func(path, body string) {
+			eval[bool](p, "fetch(%s, {method: 'POST', body: %s, "+options+"}).then(() => true, () => false)", gateway+path, body)
+		}
+		for _, prefix := range []string{"", "/nodes/" + leader} {
+			post(prefix+"/v1/acquire", `{"name":"`+name+`","holder":"alice","ttl_ms":600000,"request_id":"origin"}`)
+		}
+		acquired = c.readLease(name).Holder != ""
+		for _, prefix := range []string{"", "/nodes/n2"} {
+			post(prefix+"/v1/control", `{"node":"n3","action":"kill"}`)
+		}
+		return acquired, strings.TrimSpace(c.script("control", "status", "n3")) != "running"
+	}
+
+	site := startOtherSite(p.t)
+	p.navigate(site)
+	p.expectRefusedOrigin(site)
+	p.expectConnectionErrors(gateway) // a refused origin is also logged as a failed connection
+	p.expectStatus(http.StatusForbidden, gateway)
+	for _, options := range []string{"mode: 'cors'", "mode: 'no-cors'", "headers: {'Content-Type': 'application/json'}"} {
+		if acquired, killed := send(options); acquired || killed {
+			p.t.Fatalf("another origin with %s: acquired %t, killed %t; want neither", options, acquired, killed)
+		}
+	}
+	p.navigate(gateway)
+	if acquired, killed := send("mode: 'no-cors'"); !acquired || !killed {
+		p.t.Errorf("the gateway's origin: acquired %t, killed %t; want both", acquired, killed)
+	}
+}
+
+func TestOtherOrigin_CannotControlNodesOrReadTheTrace(t *testing.T) {
+	c := startScriptCluster(t, 3, steady...)
+	operator, target := c.node("n1"), c.node("n3")
+	site := startOtherSite(t)
+	p := open(t, site)
+	p.expectRefusedOrigin(site)
 	p.expectDown(operator) // a refused origin is also logged as a failed connection
 	p.expectStatus(http.StatusForbidden, "/v1/control")
 
