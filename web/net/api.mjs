@@ -15,10 +15,12 @@
  * @property {string} [method] The default is POST if there is a body, and GET otherwise.
  * @property {object} [body]
  * @property {AbortSignal} [signal]
+ * @property {boolean} [poll] Whether the request is a poll. Behind a gateway, polls have their own connections.
  * @property {number} [timeout] In milliseconds. The default is ten seconds.
  */
 
 const keyName = 'leasehold-key';
+const gatewayHeader = 'X-Leasehold-Gateway';
 const tick = 250;
 
 /**
@@ -76,6 +78,9 @@ export class Api {
 
   /** A proxy may serve the web UI under a path prefix. */
   #homeURL = new URL('.', location.href).href.slice(0, -1);
+
+  /** @type {RequestCredentials} */
+  #pollCredentials = 'same-origin';
 
   /** @type {Map<string, AbortController>} */
   #connections = new Map();
@@ -151,7 +156,7 @@ export class Api {
    * @param {string} path
    * @param {Options} options
    */
-  async open(id, path, { body, method = body ? 'POST' : 'GET', signal } = {}) {
+  async open(id, path, { body, method = body ? 'POST' : 'GET', signal, poll } = {}) {
     if (this.locked || !this.canReach(id)) throw new Error(`cannot send a request to ${id}`);
     const connection = this.#connections.get(id) ?? new AbortController();
     this.#connections.set(id, connection);
@@ -162,13 +167,24 @@ export class Api {
       body: body && JSON.stringify(body),
       signal: signal ? AbortSignal.any([signal, connection.signal]) : connection.signal,
       redirect: 'manual',
+      credentials: poll ? this.#pollCredentials : 'same-origin',
     });
-    this.gateway ||= response.headers.has('X-Leasehold-Gateway');
+    if (!this.gateway && response.headers.has(gatewayHeader)) this.#useGateway();
     if (response.status === 401 && !this.locked && key === this.key) {
       this.locked = true;
       this.onLocked();
     }
     return response;
+  }
+
+  /**
+   * A browser opens six connections to the gateway for all tabs, and six more for requests without cookies.
+   * Polls use the latter, so that streams and waiters cannot block them, unless a proxy requires a login.
+   */
+  async #useGateway() {
+    this.gateway = true;
+    const response = await fetch(`${this.#homeURL}/livez`, { credentials: 'omit', redirect: 'manual' }).catch(() => null);
+    if (response?.headers.has(gatewayHeader)) this.#pollCredentials = 'omit';
   }
 
   /**

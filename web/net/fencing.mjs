@@ -169,7 +169,7 @@ export class Fencing {
     /** @type {Result<Lease> | null} */
     const leaseRead = lease ? await api.request(node, `/v1/leases/${lease}?consistency=stale`) : null;
     /** @type {Result<Register> | null} */
-    const registerRead = register ? await api.request(node, `/v1/registers/${register}?consistency=stale`) : null;
+    const registerRead = register && leaseRead?.status !== 0 ? await api.request(node, `/v1/registers/${register}?consistency=stale`) : null;
     const unchanged = watch.events === before;
     if (leaseRead?.ok) addLease(watch, leaseRead.body, events.index, sentAt);
     if (registerRead?.ok) addRegister(watch, registerRead.body, events.index);

@@ -14,7 +14,7 @@ import { isOpenedAt, leaveLocalhost, sleep } from './api.mjs';
 const period = 200;
 const pollTimeout = 1500;
 // Behind a gateway, a request to a paused node blocks a connection that the other nodes need.
-const silentTimeout = 250;
+const silentTimeout = 500;
 const repeatTimeout = 5000;
 const retryPeriod = 2000;
 const membersPeriod = 1000;
@@ -213,9 +213,9 @@ export class Poller {
   }
 
   /**
-   * Sends one request of a poll. Behind a gateway, all nodes and all tabs share the browser's six
-   * connections, so a request can time out before it has left the browser. It is therefore repeated
-   * if the node is reachable according to a node that responds.
+   * Sends one request of a poll. Behind a gateway, the polls of paused nodes can take all connections,
+   * so a request can time out before it has left the browser. It is therefore repeated if the node is
+   * reachable according to a node that responds.
    * @template T
    * @param {string} id
    * @param {string} path
@@ -227,12 +227,12 @@ export class Poller {
     const timeout = this.#silent.has(id) ? silentTimeout : pollTimeout;
     // A hidden tab may count only one tick per minute, and would block the connection for that long.
     const signal = globalThis.document?.hidden ? AbortSignal.timeout(timeout) : undefined;
-    const result = await api.request(id, path, { timeout, signal });
+    const result = await api.request(id, path, { poll: true, timeout, signal });
     if (result.status !== 0 || !api.canReach(id)) return result;
     /** @type {import('./api.mjs').Result<Status>} */
-    const witness = await api.request('', '/v1/status', { timeout: repeatTimeout });
+    const witness = await api.request('', '/v1/status', { poll: true, timeout: repeatTimeout });
     const isReachable = witness.ok && (witness.body.id === id || reaches(witness.body, id));
-    return isReachable ? api.request(id, path, { timeout: repeatTimeout }) : result;
+    return isReachable ? api.request(id, path, { poll: true, timeout: repeatTimeout }) : result;
   }
 
   /** @param {string} id */

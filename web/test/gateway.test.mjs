@@ -21,8 +21,9 @@ globalThis.sessionStorage = { getItem: () => null };
  * Starts a poller for five nodes. The browser has one free connection, which it gives to the requests in order.
  * @param {TestContext} t
  * @param {Record<string, 'dead' | 'paused'>} down The test may change it.
+ * @param {boolean} login Whether the proxy refuses requests without cookies.
  */
-function start(t, down) {
+function start(t, down, login = false) {
   let now = 10_000;
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
   t.mock.method(performance, 'now', () => now);
@@ -33,6 +34,7 @@ function start(t, down) {
   const respond = async (url, signal) => {
     signal.throwIfAborted();
     assert.ok(url.startsWith(base));
+    if (url === `${base}livez`) return new Response('', { headers });
     const [, id = nodes.find((node) => !down[node.id])?.id, route] = /^(?:nodes\/(\w+)\/)?v1\/(\w+)/.exec(url.slice(base.length));
     if (down[id] === 'paused') await new Promise((_, reject) => signal.addEventListener('abort', reject));
     if (!id || down[id]) return new Response('no response', { status: 502, headers });
@@ -42,7 +44,8 @@ function start(t, down) {
     return Response.json(body, { headers });
   };
   let connection = Promise.resolve();
-  t.mock.method(globalThis, 'fetch', (url, { signal }) => new Promise((resolve, reject) => {
+  t.mock.method(globalThis, 'fetch', (url, { signal = new AbortController().signal, credentials }) => new Promise((resolve, reject) => {
+    if (login && credentials === 'omit') return resolve(new Response('log in first', { status: 401 }));
     signal.addEventListener('abort', reject);
     connection = connection.then(() => respond(url, signal)).then(resolve, reject);
   }));
@@ -83,6 +86,15 @@ test('a healthy node is not reported as silent while paused nodes block the conn
   assert.deepEqual(await advance(10_000), ['unreachable', 'unreachable', 'up', 'up', 'up']);
   assert.deepEqual(['n3', 'n4', 'n5'].flatMap((id) => history.nodes.get(id).outages), []);
 });
+
+for (const [login, credentials] of [[false, 'omit'], [true, 'same-origin']]) {
+  test(`polls ${login ? 'send cookies if the proxy requires a login' : 'use the connections for requests without cookies'}`, async (t) => {
+    const { advance } = start(t, {}, login);
+    assert.deepEqual(await advance(1000), ['up', 'up', 'up', 'up', 'up']);
+    const poll = fetch.mock.calls.findLast((call) => call.arguments[0].endsWith('/nodes/n1/v1/status'));
+    assert.equal(poll.arguments[1].credentials, credentials);
+  });
+}
 
 test('a new client of the Fencing view stops the clients of other tabs', { timeout: 10_000 }, async (t) => {
   const posts = t.mock.method(BroadcastChannel.prototype, 'postMessage');

@@ -111,7 +111,7 @@ export function notices({ cluster, history, api, run, route }) {
     allSilent && [
       'No node responds. To start a local cluster again, run ', h('code', null, 'scripts/cluster.sh start'),
       ' or ', h('code', null, 'leasehold cluster start'), '.',
-      api.gateway && ' If it is running, check the gateway, and close other tabs of the web UI, because they share six connections.',
+      api.gateway && ' If it is running, check the gateway, which needs a restart after the cluster was wiped or restored.',
       elsewhere && [' If it is running, the node that served this page may no longer be a member; try ', linkTo(elsewhere.address), '.'],
     ],
     run && route.view !== run.scenario.view &&
