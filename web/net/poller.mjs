@@ -15,7 +15,8 @@ const period = 200;
 const pollTimeout = 1500;
 // Behind a gateway, a request to a paused node blocks a connection that the other nodes need.
 const silentTimeout = 500;
-const repeatTimeout = 5000;
+// A gateway may need three seconds to find a node that responds.
+const gatewayTimeout = 5000;
 const retryPeriod = 2000;
 const membersPeriod = 1000;
 const processPeriod = 5000;
@@ -72,6 +73,9 @@ export class Poller {
     this.history = history;
     this.api = api;
   }
+
+  /** Whether the server of the web UI has failed to name a node. */
+  get hasFoundNothing() { return this.#silent.has(''); }
 
   /** Runs for as long as the page is open. */
   async run() {
@@ -223,16 +227,17 @@ export class Poller {
    */
   async #get(id, path) {
     const { api } = this;
-    if (!api.gateway || !id) return api.request(id, path, { timeout: pollTimeout });
+    if (!id) return api.request(id, path, { timeout: gatewayTimeout });
+    if (!api.gateway) return api.request(id, path, { timeout: pollTimeout });
     const timeout = this.#silent.has(id) ? silentTimeout : pollTimeout;
     // A hidden tab may count only one tick per minute, and would block the connection for that long.
     const signal = globalThis.document?.hidden ? AbortSignal.timeout(timeout) : undefined;
     const result = await api.request(id, path, { poll: true, timeout, signal });
     if (result.status !== 0 || !api.canReach(id)) return result;
     /** @type {import('./api.mjs').Result<Status>} */
-    const witness = await api.request('', '/v1/status', { poll: true, timeout: repeatTimeout });
+    const witness = await api.request('', '/v1/status', { poll: true, timeout: gatewayTimeout });
     const isReachable = witness.ok && (witness.body.id === id || reaches(witness.body, id));
-    return isReachable ? api.request(id, path, { poll: true, timeout: repeatTimeout }) : result;
+    return isReachable ? api.request(id, path, { poll: true, timeout: gatewayTimeout }) : result;
   }
 
   /** @param {string} id */

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 import { clusterAt } from '../model/cluster.mjs';
 import { newHistory } from '../model/history.mjs';
-import { Api } from '../net/api.mjs';
+import { Api, sleep } from '../net/api.mjs';
 import { Fencing } from '../net/fencing.mjs';
 import { Poller } from '../net/poller.mjs';
 import { notices } from '../view/header.mjs';
@@ -20,7 +20,7 @@ globalThis.sessionStorage = { getItem: () => null };
 /**
  * Starts a poller for five nodes. The browser has one free connection, which it gives to the requests in order.
  * @param {TestContext} t
- * @param {Record<string, 'dead' | 'paused'>} down The test may change it.
+ * @param {Record<string, 'dead' | 'paused' | 'slow'>} down The state of each failed node, and of the gateway. The test may change it.
  * @param {boolean} login Whether the proxy refuses requests without cookies.
  */
 function start(t, down, login = false) {
@@ -36,6 +36,8 @@ function start(t, down, login = false) {
     assert.ok(url.startsWith(base));
     if (url === `${base}livez`) return new Response('', { headers });
     const [, id = nodes.find((node) => !down[node.id])?.id, route] = /^(?:nodes\/(\w+)\/)?v1\/(\w+)/.exec(url.slice(base.length));
+    if (url === `${base}v1/status` && down.gateway === 'slow') await sleep(3000, signal);
+    signal.throwIfAborted();
     if (down[id] === 'paused') await new Promise((_, reject) => signal.addEventListener('abort', reject));
     if (!id || down[id]) return new Response('no response', { status: 502, headers });
     const { status, trace } = nodes.find((node) => node.id === id).poll(now, []);
@@ -52,7 +54,8 @@ function start(t, down, login = false) {
 
   const history = newHistory();
   const api = new Api(history, () => undefined, () => {});
-  new Poller(history, api).run();
+  const poller = new Poller(history, api);
+  poller.run();
   /** @param {number} ms */
   const advance = async (ms) => {
     for (const end = now + ms; now < end; now += 50) {
@@ -61,7 +64,7 @@ function start(t, down, login = false) {
     }
     return clusterAt(history, now).nodes.map(({ presence }) => presence);
   };
-  const notice = () => JSON.stringify(notices({ cluster: clusterAt(history, now), history, api }));
+  const notice = () => JSON.stringify(notices({ cluster: clusterAt(history, now), history, api, poller }));
   return { history, advance, notice };
 }
 
@@ -76,6 +79,15 @@ test('the web UI loads while a majority is down, and outlives the node that resp
   await advance(1000);
   assert.match(notice(), /check the gateway/);
   assert.doesNotMatch(notice(), /href/);
+});
+
+test('the web UI says that no node responds at its start, and waits for a gateway that is slow to find one', async (t) => {
+  const down = { n1: 'dead', n2: 'dead', n3: 'dead', n4: 'dead', n5: 'dead' };
+  const { advance, notice } = start(t, down);
+  await advance(500);
+  assert.match(notice(), /No node responds/);
+  Object.assign(down, { n5: undefined, gateway: 'slow' });
+  assert.equal((await advance(6000)).length, 5);
 });
 
 test('a healthy node is not reported as silent while paused nodes block the connection', async (t) => {

@@ -97,14 +97,15 @@ function switchTheme() {
  * Explains limits and problems that the drawings do not show.
  * @param {App} app
  */
-export function notices({ cluster, history, api, run, route }) {
+export function notices({ cluster, history, api, poller, run, route }) {
   const linkTo = (/** @type {string} */ address) => h('a', { href: `${location.protocol}//${address}/${location.hash}` }, address);
   const up = cluster.nodes.filter((node) => node.presence === 'up');
   const statuses = up.flatMap((node) => node.status ?? []);
   const home = statuses.find((status) => status.id === api.home);
   const diverged = statuses.find((a) => statuses.some((b) => a.applied_index === b.applied_index && a.cluster_id === b.cluster_id && a.state_hash !== b.state_hash));
   const elsewhere = !api.gateway && cluster.nodes.find((node) => node.presence === 'unreachable' && !isOpenedAt(node.address));
-  const allSilent = !api.locked && !history.only && up.length === 0 && cluster.nodes.some((node) => node.presence !== 'unknown');
+  const hasPolled = poller.hasFoundNothing || cluster.nodes.some((node) => node.presence !== 'unknown');
+  const allSilent = !api.locked && !history.only && up.length === 0 && hasPolled;
   const lines = [
     api.locked && 'The nodes require an API key. Enter one with the key button above.',
     home && history.only && [`At this address, the browser can reach only ${home.id}. To see all nodes, open the web UI through `, h('code', null, 'leasehold gateway'), '.'],
