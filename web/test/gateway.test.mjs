@@ -27,6 +27,7 @@ function start(t, down, login = false) {
   let now = 10_000;
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
   t.mock.method(performance, 'now', () => now);
+  t.after(() => new Promise(setImmediate)); // a poll in flight would otherwise continue on the real clock
   const nodes = fakeNodes(5);
   const headers = { 'X-Leasehold-Gateway': 'true' };
 

@@ -17,6 +17,7 @@ function start(t, nodes) {
   let now = 10_000;
   t.mock.timers.enable({ apis: ['setTimeout'] });
   t.mock.method(performance, 'now', () => now);
+  t.after(() => new Promise(setImmediate)); // a poll in flight would otherwise continue on the real clock
   const history = newHistory();
   const members = nodes.map(({ id }) => ({ id, address: `${id}:1`, suffrage: 'voter' }));
   record(history, { type: 'members', members, at: now });
