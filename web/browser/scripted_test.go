@@ -187,7 +187,7 @@ func TestFigure8Scenario_PlaysBothEndingsThroughAGateway(t *testing.T) {
 	c := startScriptCluster(t, 5, steady...)
 	gateway := c.startGateway(c.node("n1"))
 	s := newStudent(t, c, gateway)
-	s.expectStatus(http.StatusBadGateway, gateway+"/nodes/")
+	s.expectStatus(http.StatusBadGateway, gateway) // for requests to killed nodes
 	s.waitForText(".welcome", "Figures 7 and 8")
 	s.checkGuideFits("welcome")
 	s.saveThemes("welcome")
