@@ -99,6 +99,7 @@ func TestServe_UsageErrors(t *testing.T) {
 		{own + "--cluster n1=10.0.0.1:8001,n1=h:1", "the cluster list names n1 twice: at 10.0.0.1:8001 and at h:1"},
 		{own + "--cluster n1=10.0.0.1:8001,n2=10.0.0.1:8001", "the cluster list gives 10.0.0.1:8001 to two nodes: n1 and n2"},
 		{own + "--cluster n2=h:2,n3=h:3", "the cluster list does not contain this node (n1): n2=h:2,n3=h:3"},
+		{own + "--cluster m1=10.0.0.1:8001,n2=h:2 --join h:2", "the cluster list gives 10.0.0.1:8001 to m1, but this node is n1"},
 		{own + "--cluster n1=h:1,n2=h:2", "the cluster list gives n1 the address h:1, but the node was started with 10.0.0.1:8001"},
 		{own + "--min-ttl 2s --max-ttl 1s", "the maximum TTL (1s) is less than the minimum TTL (2s)"},
 		{own + "--min-ttl 1500us", "whole number of milliseconds"},

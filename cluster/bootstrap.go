@@ -39,7 +39,8 @@ import (
 // Otherwise the node can only join, as a new member (join.go).
 //
 // A cluster therefore forms only after every initial member has started. From then on a majority is
-// enough.
+// enough. A node that is not in its own --cluster list never takes step 3, so all nodes can have the
+// same --cluster and --join.
 const (
 	formationRetry = 150 * time.Millisecond
 	// listenFor is how long an initial member listens for probes. It is longer than the
@@ -57,7 +58,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 		return m.bootstrap(id.Founders, id.FoundersAt)
 	}
 	pause := time.Duration(0)
-	if len(m.node.cfg.Founders) > 0 {
+	if m.node.cfg.isFounder() {
 		pause = listenFor
 	}
 	for {
@@ -112,6 +113,9 @@ func (m *membership) tryFormOrJoin(ctx context.Context, seen map[string]string) 
 	}
 	if len(n.cfg.Founders) == 0 {
 		return noMemberIn(responses), nil
+	}
+	if !n.cfg.isFounder() {
+		return fmt.Sprintf("%s is not in the --cluster list, so it can only join: %s", me.ID, noMemberIn(responses)), nil
 	}
 	if i := slices.IndexFunc(responses, isSilentClaimant); i >= 0 {
 		return fmt.Sprintf("the node at %s belongs to an existing cluster that expects this node; waiting for a response from it (%s). If that cluster is permanently gone, empty the data directory of this node",

@@ -185,7 +185,7 @@ func (m *membership) noteClaim(from transport.Hello) {
 		to.ID = me.ID
 	}
 	isClaim := isAddressOf(to.Address, address) || to.Address == "" && to.ID == me.ID
-	isForming := me.Founders == nil && len(m.node.cfg.Founders) > 0
+	isForming := me.Founders == nil && m.node.cfg.isFounder()
 	switch {
 	case isOtherLife(me, from):
 		m.yielding <- struct{}{}
