@@ -145,6 +145,7 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 	if err != nil {
 		return errors.Join(err, refuse(c, err, t.cfg.Self()))
 	}
+	t.names.noteSender(from.Address, c.RemoteAddr())
 	t.addInbound(c, from.ID)
 	if err := t.sendHello(c); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -23,6 +24,9 @@ const (
 	lookupTimeout = 30 * time.Second
 	// freshLookupWait is how long a dial waits for a fresh result before it uses the cached result.
 	freshLookupWait = 100 * time.Millisecond
+	// lookupPause is how long a result is used without another lookup. Dials to an absent member are
+	// far more frequent, and each failed lookup costs two queries for every search domain.
+	lookupPause = time.Second
 	// maxNames limits the size of the cache, because host names also come from other nodes.
 	maxNames = 256
 	// nextEndpointAfter is how long a dial waits for one IP address before it also tries the next.
@@ -31,10 +35,16 @@ const (
 
 // names caches the latest DNS result for each host name.
 //
-// Every dial starts a lookup, or shares the lookup that is in progress. A lookup continues after
-// its callers have given up, so only the first dials to a name depend on the speed of the name
-// server. An outdated IP address is harmless, because the preamble names the member that a dial is
-// meant for.
+// A name is in one of three states:
+//
+//	state         a dial                           next state
+//	due           starts a lookup and waits        in progress
+//	in progress   waits for the same lookup        paused, when the lookup ends
+//	paused        uses the result immediately      due, after lookupPause or [names.noteSender]
+//
+// A lookup continues after its callers have given up, so only the first dials to a name depend on
+// the speed of the name server. An outdated IP address is harmless, because the preamble names the
+// member that a dial is meant for.
 type names struct {
 	mu     sync.Mutex // guards byHost and the fields of its values
 	byHost map[string]*name
@@ -43,8 +53,10 @@ type names struct {
 type name struct {
 	ips []string
 	err error
-	// done is closed when the lookup in progress ends. It is nil if no lookup is in progress.
-	done chan struct{}
+	// done is closed when the latest lookup ends.
+	done       chan struct{}
+	inProgress bool
+	nextLookup time.Time // the end of the pause
 }
 
 // Resolve returns the endpoints (IP address and port) of an address. It gives up when ctx ends, or
@@ -77,8 +89,8 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	return endpoints, entry.err
 }
 
-// refresh starts a lookup of host unless a lookup is already in progress. It reports whether the
-// result of an earlier lookup is cached.
+// refresh starts a lookup of host if one is due. It reports whether the result of an earlier lookup
+// is cached.
 func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ *name, done <-chan struct{}, known bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -90,8 +102,8 @@ func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ 
 		entry = new(name)
 		n.byHost[host] = entry
 	}
-	if entry.done == nil {
-		entry.done = make(chan struct{})
+	if !entry.inProgress && !time.Now().Before(entry.nextLookup) {
+		entry.inProgress, entry.done = true, make(chan struct{})
 		go n.lookUp(ctx, resolver, host, entry)
 	}
 	return entry, entry.done, len(entry.ips) > 0 || entry.err != nil
@@ -110,7 +122,21 @@ func (n *names) lookUp(ctx context.Context, resolver Resolver, host string, entr
 		entry.ips, entry.err = ips, err
 	}
 	close(entry.done)
-	entry.done = nil
+	entry.inProgress, entry.nextLookup = false, time.Now().Add(lookupPause)
+}
+
+// noteSender ends the pause of a node's host name if that node has connected from an IP address that
+// the cached result lacks. A node connects to its peers when it starts, so the pause does not delay
+// a member that returns with a new IP address. If a lookup is in progress and misses the new address,
+// the node's next connection or the end of the pause corrects that.
+func (n *names) noteSender(address string, remote net.Addr) {
+	host, _, _ := net.SplitHostPort(address)
+	ip, _, _ := net.SplitHostPort(remote.String())
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if entry := n.byHost[host]; entry != nil && !slices.Contains(entry.ips, ip) {
+		entry.nextLookup = time.Time{}
+	}
 }
 
 // dialAny returns the first connection that succeeds, or else the error of the first endpoint. It

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -74,4 +75,78 @@ func TestDialAny_SkipsEndpointsThatFailOrAreSilent(t *testing.T) {
 			t.Errorf("without a listener, got %v", err)
 		}
 	})
+}
+
+// countingNames resolves every host to the same IP address, or to none.
+type countingNames struct {
+	ip      atomic.Pointer[string]
+	lookups atomic.Int64
+}
+
+func (n *countingNames) LookupHost(context.Context, string) ([]string, error) {
+	n.lookups.Add(1)
+	if ip := n.ip.Load(); ip != nil {
+		return []string{*ip}, nil
+	}
+	return nil, &net.DNSError{IsNotFound: true}
+}
+
+// openNamed opens a node that advertises the address ID:1, and has the given host on the network.
+func openNamed(t *testing.T, m *memory.Network, id, host string, names Resolver) *Transport {
+	t.Helper()
+	tr, err := Open(Config{
+		Address: id + ":1", Bind: host + ":1",
+		Self:  func() Hello { return Hello{ID: id, Address: id + ":1"} },
+		Admit: func(string, Hello) error { return nil },
+		Network: struct {
+			Network
+			Resolver
+		}{m.Host(host + ":1"), names},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { tr.Close() })
+	return tr
+}
+
+func TestDialRaft_AbsentMember_CausesOneLookupPerSecond(t *testing.T) {
+	for name, ip := range map[string]*string{"the name is unknown": nil, "nothing listens": new("10.0.0.2")} {
+		synctest.Test(t, func(t *testing.T) {
+			var names countingNames
+			names.ip.Store(ip)
+			n1 := openNamed(t, memory.New(), "n1", "10.0.0.1", &names)
+			ctx, cancel := context.WithTimeout(t.Context(), 9500*time.Millisecond)
+			defer cancel()
+			if _, err := n1.DialRaft(ctx, Member{}, "n2:1"); err == nil || names.lookups.Load() != 10 {
+				t.Errorf("%s: dialing for 9.5 s caused %d lookups and returned %v; want 10 lookups and an error", name, names.lookups.Load(), err)
+			}
+		})
+	}
+}
+
+func TestResolve_NodeConnects_LooksUpOnlyForANewIPAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		before  *string
+		lookups int64
+	}{
+		"the name was unknown":    {nil, 2},
+		"the address has changed": {new("10.0.0.9"), 2},
+		"the address is the same": {new("10.0.0.2"), 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var names countingNames
+			names.ip.Store(c.before)
+			m := memory.New()
+			n1 := openNamed(t, m, "n1", "10.0.0.1", &names)
+			_, _ = n1.Resolve(t.Context(), "n2:1") // This lookup begins a pause.
+
+			names.ip.Store(new("10.0.0.2"))
+			probe(t, openNamed(t, m, "n2", "10.0.0.2", &names), "10.0.0.1:1")
+			got, err := n1.Resolve(t.Context(), "n2:1")
+			if !slices.Equal(got, []string{"10.0.0.2:1"}) || names.lookups.Load() != c.lookups {
+				t.Errorf("%s: got %v, %v after %d lookups; want 10.0.0.2:1 after %d", name, got, err, names.lookups.Load(), c.lookups)
+			}
+		})
+	}
 }
