@@ -115,15 +115,16 @@ func checkImage(t *testing.T, image string) {
 	}
 
 	root := t.TempDir()
-	program := unpack(t, unzip(t, files[docker[0].Layers[0]]))["leasehold"]
-	if err := os.WriteFile(filepath.Join(root, "leasehold"), program, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if os.Geteuid() == 0 {
-		alone := exec.Command("/leasehold", "version")
-		alone.Dir, alone.SysProcAttr = "/", &syscall.SysProcAttr{Chroot: root}
+	extract := exec.Command("tar", "-xzf", "-", "-C", root)
+	extract.Stdin = bytes.NewReader(files[docker[0].Layers[0]])
+	output(t, extract)
+	for _, program := range []string{"/leasehold", "/usr/bin/leasehold"} {
+		alone := exec.Command(root+program, "version")
+		if os.Geteuid() == 0 {
+			alone.Path, alone.Dir, alone.SysProcAttr = program, "/", &syscall.SysProcAttr{Chroot: root}
+		}
 		if said := output(t, alone); !strings.Contains(said, version) {
-			t.Errorf("in an empty root the program says %q", said)
+			t.Errorf("%s in the image prints %q", program, said)
 		}
 	}
 	if _, err := exec.LookPath("skopeo"); err != nil {

@@ -69,6 +69,10 @@ func build(arch, tag string, made time.Time, files [][]byte) ([]byte, error) {
 	for i, name := range []string{"leasehold", "LICENSES"}[:len(files)] {
 		layer.add(tar.Header{Name: name, Mode: int64(0o755 &^ (0o111 * i))}, files[i])
 	}
+	// Container runtimes put /usr/bin on the PATH of an image that does not set the variable.
+	layer.add(tar.Header{Name: "usr/", Mode: 0o755}, nil)
+	layer.add(tar.Header{Name: "usr/bin/", Mode: 0o755}, nil)
+	layer.add(tar.Header{Name: "usr/bin/leasehold", Mode: 0o777, Typeflag: tar.TypeSymlink, Linkname: "../../leasehold"}, nil)
 	plain, err := layer.close()
 	if err != nil {
 		return nil, err
