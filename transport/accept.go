@@ -143,7 +143,12 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 	}
 	channel, from, err := t.admit(preamble)
 	if err != nil {
-		return errors.Join(err, refuse(c, err, t.cfg.Self()))
+		self := t.cfg.Self()
+		if from.Incarnation != "" && from.Incarnation == self.Incarnation && from.Address == self.Address {
+			// A name for all nodes also leads to this node itself, which is no reason for a warning.
+			return errors.Join(refuse(c, err, self), c.Close())
+		}
+		return errors.Join(err, refuse(c, err, self))
 	}
 	t.names.noteSender(from.Address, c.RemoteAddr())
 	t.addInbound(c, from.ID)

@@ -317,6 +317,29 @@ func TestTransport_ListenerGone_EndsAccept(t *testing.T) {
 	})
 }
 
+func TestTransport_Refusal_IsLoggedUnlessTheNodeHasDialedItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		m := memory.New()
+		onOneDirectory := func(c *Config) {
+			self := Hello{ID: "n1", Incarnation: "a", Address: c.Address}
+			c.Self = func() Hello { return self }
+			c.Admit = func(_ string, from Hello) error { return errors.New("refused " + from.Address) }
+			c.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+		}
+		n1 := open(t, "n1", m.Host("n1:1"), "n1:1", onOneDirectory)
+		for _, from := range []*Transport{n1, open(t, "n1", m.Host("copy:1"), "copy:1", onOneDirectory)} {
+			if _, err := from.Probe(soon(t), "n1:1"); !errors.As(err, new(*RefusedError)) {
+				t.Errorf("the probe returned %v; want a refusal", err)
+			}
+			synctest.Wait()
+		}
+		if got := log.String(); strings.Contains(got, "refused n1:1") || !strings.Contains(got, "refused copy:1") {
+			t.Errorf("the log has %q; want a warning only about copy:1", got)
+		}
+	})
+}
+
 // A peer that is refused many times a second is warned of once a second, with a
 // count of the rest.
 func TestTransport_Warnings_AreBounded(t *testing.T) {
