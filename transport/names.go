@@ -57,15 +57,24 @@ type name struct {
 	done       chan struct{}
 	inProgress bool
 	nextLookup time.Time // the end of the pause
+	// current is canceled, and replaced, when a lookup drops one of ips.
+	current context.Context
+	outdate context.CancelFunc
 }
 
 // Resolve returns the endpoints (IP address and port) of an address. It gives up when ctx ends, or
 // after 10 seconds. An address without a host name is returned unchanged as the only endpoint.
 func (t *Transport) Resolve(ctx context.Context, address string) ([]string, error) {
+	endpoints, _, err := t.resolve(ctx, address)
+	return endpoints, err
+}
+
+// resolve is like Resolve. It also returns a context that ends when the endpoints are outdated.
+func (t *Transport) resolve(ctx context.Context, address string) (_ []string, current context.Context, _ error) {
 	resolver, hasNames := t.cfg.Network.(Resolver)
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); !hasNames || err != nil || host == "" || notIP == nil {
-		return []string{address}, nil
+		return []string{address}, context.Background(), nil
 	}
 	entry, done, known := t.names.refresh(t.ctx, resolver, host)
 	maxWait := handshakeTimeout
@@ -80,13 +89,13 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	t.names.mu.Lock()
 	defer t.names.mu.Unlock()
 	if len(entry.ips) == 0 && entry.err == nil {
-		return nil, fmt.Errorf("the name server has not resolved %s yet", host)
+		return nil, nil, fmt.Errorf("the name server has not resolved %s yet", host)
 	}
 	var endpoints []string
 	for _, ip := range entry.ips {
 		endpoints = append(endpoints, net.JoinHostPort(ip, port))
 	}
-	return endpoints, entry.err
+	return endpoints, entry.current, entry.err
 }
 
 // refresh starts a lookup of host if one is due. It reports whether the result of an earlier lookup
@@ -100,6 +109,7 @@ func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ 
 			n.byHost = make(map[string]*name)
 		}
 		entry = new(name)
+		entry.current, entry.outdate = context.WithCancel(context.Background())
 		n.byHost[host] = entry
 	}
 	if !entry.inProgress && !time.Now().Before(entry.nextLookup) {
@@ -119,6 +129,10 @@ func (n *names) lookUp(ctx context.Context, resolver Resolver, host string, entr
 	// Keep the cached addresses if the name server fails, but not if it reports that the name no
 	// longer exists.
 	if err == nil || len(entry.ips) == 0 || dnsErr != nil && dnsErr.IsNotFound {
+		if slices.ContainsFunc(entry.ips, func(ip string) bool { return !slices.Contains(ips, ip) }) {
+			entry.outdate()
+			entry.current, entry.outdate = context.WithCancel(context.Background())
+		}
 		entry.ips, entry.err = ips, err
 	}
 	close(entry.done)

@@ -150,3 +150,28 @@ func TestResolve_NodeConnects_LooksUpOnlyForANewIPAddress(t *testing.T) {
 		})
 	}
 }
+
+func TestDialRaft_OldIPAddressIsSilent_RetriesAsSoonAsTheNameChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var names countingNames
+		names.ip.Store(new("10.0.0.9"))
+		m := memory.New()
+		m.Cut("10.0.0.1:1", "10.0.0.9:1")
+		n1 := openNamed(t, m, "n1", "10.0.0.1", &names)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		dialed := make(chan error)
+		go func() {
+			_, err := n1.DialRaft(ctx, Member{}, "n2:1")
+			dialed <- err
+		}()
+		time.Sleep(1500 * time.Millisecond)
+
+		names.ip.Store(new("10.0.0.2"))
+		openNamed(t, m, "n2", "10.0.0.2", &names)
+		probe(t, n1, "n2:1")
+		if err := <-dialed; err != nil {
+			t.Errorf("a probe has found the new IP address, but the dial failed: %v", err)
+		}
+	})
+}
