@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -21,8 +22,15 @@ const pastWithdrawal = 15 * time.Second
 type nameServer struct {
 	all []string
 
-	mu    sync.Mutex // guards delay
-	delay time.Duration
+	mu      sync.Mutex // guards the fields below
+	delay   time.Duration
+	missing []string // hosts that have no record
+}
+
+func (s *nameServer) setMissing(hosts ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.missing = hosts
 }
 
 func (s *nameServer) setDelay(d time.Duration) {
@@ -33,17 +41,17 @@ func (s *nameServer) setDelay(d time.Duration) {
 
 func (s *nameServer) LookupHost(ctx context.Context, host string) ([]string, error) {
 	s.mu.Lock()
-	delay := s.delay
+	delay, isMissing := s.delay, slices.Contains(s.missing, host)
 	s.mu.Unlock()
 	select {
 	case <-time.After(delay):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	switch host {
-	case "all":
+	switch {
+	case host == "all":
 		return s.all, nil
-	case "unknown":
+	case host == "unknown", isMissing:
 		return nil, &net.DNSError{Name: host, IsNotFound: true}
 	}
 	return []string{host}, nil
@@ -163,4 +171,33 @@ func TestBootstrap_Waiting_GivesAReasonForEachMissingMember(t *testing.T) {
 		}
 		c.Close("n1")
 	})
+}
+
+func TestNames_WipedInitialMemberWhoseNameWasMissing_FormsNoSecondCluster(t *testing.T) {
+	for step := range 12 { // covers every phase of the pause between two lookups
+		synctest.Test(t, func(t *testing.T) {
+			names := new(nameServer)
+			c := clustertest.New(t, 1, names.options(nil))
+			c.Leader()
+			for _, id := range []string{"n2", "n3"} {
+				c.Add(id)
+				c.Start(id)
+			}
+			time.Sleep(6 * time.Second)
+			c.Crash("n1")
+			c.Wipe("n1")
+			names.setMissing("n1")
+			c.Delay("n2", "n1", 300*time.Millisecond)
+			c.Delay("n3", "n1", 300*time.Millisecond)
+			time.Sleep(10*time.Second + time.Duration(step)*50*time.Millisecond)
+
+			names.setMissing()
+			n1 := c.Start("n1")
+			time.Sleep(5 * time.Second)
+			if role := n1.Status().Role; role != cluster.Starting || n1.Err() != nil {
+				t.Errorf("step %d: the wiped n1 has the role %s and the error %v; want it to wait for its cluster", step, role, n1.Err())
+			}
+			c.Crash("n1")
+		})
+	}
 }

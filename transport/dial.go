@@ -122,15 +122,9 @@ func (t *Transport) dial(ctx context.Context, to Target, kind byte) (*conn, Hell
 func (t *Transport) connect(ctx context.Context, to Target) (_ *conn, err error) {
 	endpoints := []string{to.Endpoint}
 	if to.Endpoint == "" {
-		var current context.Context
-		if endpoints, current, err = t.resolve(ctx, to.Address); err != nil {
+		if endpoints, err = t.Resolve(ctx, to.Address); err != nil {
 			return nil, err
 		}
-		// An abandoned IP address is often silent, and waiting for it would delay the next attempt.
-		var cancel context.CancelCauseFunc
-		ctx, cancel = context.WithCancelCause(ctx)
-		defer cancel(nil)
-		defer context.AfterFunc(current, func() { cancel(errors.New("its IP address has changed")) })()
 	}
 	ctx, cancel := to.limit(ctx, 1)
 	defer cancel()

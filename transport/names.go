@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 )
@@ -24,9 +23,12 @@ const (
 	lookupTimeout = 30 * time.Second
 	// freshLookupWait is how long a dial waits for a fresh result before it uses the cached result.
 	freshLookupWait = 100 * time.Millisecond
-	// lookupPause is how long a result is used without another lookup. Dials to an absent member are
-	// far more frequent, and each failed lookup costs two queries for every search domain.
-	lookupPause = time.Second
+	// A name that has had no address for absentAfter is looked up only every absentPause. Dials to an
+	// absent member are far more frequent, and each failed lookup costs two queries per search domain.
+	// A longer pause would be unsafe: a member that returns with an empty disk listens only briefly for
+	// the probes that keep it from forming a second cluster (listenTime in package cluster).
+	absentAfter = 5 * time.Second
+	absentPause = 500 * time.Millisecond
 	// maxNames limits the size of the cache, because host names also come from other nodes.
 	maxNames = 256
 	// nextEndpointAfter is how long a dial waits for one IP address before it also tries the next.
@@ -35,16 +37,10 @@ const (
 
 // names caches the latest DNS result for each host name.
 //
-// A name is in one of three states:
-//
-//	state         a dial                           next state
-//	due           starts a lookup and waits        in progress
-//	in progress   waits for the same lookup        paused, when the lookup ends
-//	paused        uses the result immediately      due, after lookupPause or [names.noteSender]
-//
-// A lookup continues after its callers have given up, so only the first dials to a name depend on
-// the speed of the name server. An outdated IP address is harmless, because the preamble names the
-// member that a dial is meant for.
+// Every dial starts a lookup, or shares the lookup that is in progress. A lookup continues after
+// its callers have given up, so only the first dials to a name depend on the speed of the name
+// server. An outdated IP address is harmless, because the preamble names the member that a dial is
+// meant for. The only exception is the name of an absent member, whose lookups pause.
 type names struct {
 	mu     sync.Mutex // guards byHost and the fields of its values
 	byHost map[string]*name
@@ -53,53 +49,53 @@ type names struct {
 type name struct {
 	ips []string
 	err error
-	// done is closed when the latest lookup ends.
-	done       chan struct{}
-	inProgress bool
-	nextLookup time.Time // the end of the pause
-	// current is canceled, and replaced, when a lookup drops one of ips.
-	current context.Context
-	outdate context.CancelFunc
+	// done is closed when the lookup in progress ends. It is nil if no lookup is in progress.
+	done chan struct{}
+	// seenAt is when the name last had an address or its node last connected, or else when the name
+	// was first needed.
+	seenAt     time.Time
+	lookedUpAt time.Time // when the latest lookup began
+}
+
+func (n *name) isPaused() bool {
+	isAbsent := len(n.ips) == 0 && time.Since(n.seenAt) > absentAfter
+	return isAbsent && time.Since(n.lookedUpAt) < absentPause
 }
 
 // Resolve returns the endpoints (IP address and port) of an address. It gives up when ctx ends, or
 // after 10 seconds. An address without a host name is returned unchanged as the only endpoint.
 func (t *Transport) Resolve(ctx context.Context, address string) ([]string, error) {
-	endpoints, _, err := t.resolve(ctx, address)
-	return endpoints, err
-}
-
-// resolve is like Resolve. It also returns a context that ends when the endpoints are outdated.
-func (t *Transport) resolve(ctx context.Context, address string) (_ []string, current context.Context, _ error) {
 	resolver, hasNames := t.cfg.Network.(Resolver)
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); !hasNames || err != nil || host == "" || notIP == nil {
-		return []string{address}, context.Background(), nil
+		return []string{address}, nil
 	}
 	entry, done, known := t.names.refresh(t.ctx, resolver, host)
 	maxWait := handshakeTimeout
 	if known {
 		maxWait = freshLookupWait
 	}
-	select {
-	case <-done:
-	case <-time.After(maxWait):
-	case <-ctx.Done():
+	if done != nil {
+		select {
+		case <-done:
+		case <-time.After(maxWait):
+		case <-ctx.Done():
+		}
 	}
 	t.names.mu.Lock()
 	defer t.names.mu.Unlock()
 	if len(entry.ips) == 0 && entry.err == nil {
-		return nil, nil, fmt.Errorf("the name server has not resolved %s yet", host)
+		return nil, fmt.Errorf("the name server has not resolved %s yet", host)
 	}
 	var endpoints []string
 	for _, ip := range entry.ips {
 		endpoints = append(endpoints, net.JoinHostPort(ip, port))
 	}
-	return endpoints, entry.current, entry.err
+	return endpoints, entry.err
 }
 
-// refresh starts a lookup of host if one is due. It reports whether the result of an earlier lookup
-// is cached.
+// refresh starts a lookup of host unless a lookup is already in progress. It reports whether the
+// result of an earlier lookup is cached. done is nil while the lookups of host pause.
 func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ *name, done <-chan struct{}, known bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -108,12 +104,14 @@ func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ 
 		if n.byHost == nil || len(n.byHost) >= maxNames {
 			n.byHost = make(map[string]*name)
 		}
-		entry = new(name)
-		entry.current, entry.outdate = context.WithCancel(context.Background())
+		entry = &name{seenAt: time.Now()}
 		n.byHost[host] = entry
 	}
-	if !entry.inProgress && !time.Now().Before(entry.nextLookup) {
-		entry.inProgress, entry.done = true, make(chan struct{})
+	if entry.done == nil && entry.isPaused() {
+		return entry, nil, true
+	}
+	if entry.done == nil {
+		entry.done, entry.lookedUpAt = make(chan struct{}), time.Now()
 		go n.lookUp(ctx, resolver, host, entry)
 	}
 	return entry, entry.done, len(entry.ips) > 0 || entry.err != nil
@@ -129,27 +127,23 @@ func (n *names) lookUp(ctx context.Context, resolver Resolver, host string, entr
 	// Keep the cached addresses if the name server fails, but not if it reports that the name no
 	// longer exists.
 	if err == nil || len(entry.ips) == 0 || dnsErr != nil && dnsErr.IsNotFound {
-		if slices.ContainsFunc(entry.ips, func(ip string) bool { return !slices.Contains(ips, ip) }) {
-			entry.outdate()
-			entry.current, entry.outdate = context.WithCancel(context.Background())
-		}
 		entry.ips, entry.err = ips, err
 	}
+	if len(entry.ips) > 0 {
+		entry.seenAt = time.Now()
+	}
 	close(entry.done)
-	entry.inProgress, entry.nextLookup = false, time.Now().Add(lookupPause)
+	entry.done = nil
 }
 
-// noteSender ends the pause of a node's host name if that node has connected from an IP address that
-// the cached result lacks. A node connects to its peers when it starts, so the pause does not delay
-// a member that returns with a new IP address. If a lookup is in progress and misses the new address,
-// the node's next connection or the end of the pause corrects that.
-func (n *names) noteSender(address string, remote net.Addr) {
+// noteSender records that the node with this address has connected. A node connects to its peers when
+// it starts, so no pause delays a member whose DNS record appears a moment later.
+func (n *names) noteSender(address string) {
 	host, _, _ := net.SplitHostPort(address)
-	ip, _, _ := net.SplitHostPort(remote.String())
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if entry := n.byHost[host]; entry != nil && !slices.Contains(entry.ips, ip) {
-		entry.nextLookup = time.Time{}
+	if entry := n.byHost[host]; entry != nil {
+		entry.seenAt = time.Now()
 	}
 }
 

@@ -110,68 +110,49 @@ func openNamed(t *testing.T, m *memory.Network, id, host string, names Resolver)
 	return tr
 }
 
-func TestDialRaft_AbsentMember_CausesOneLookupPerSecond(t *testing.T) {
-	for name, ip := range map[string]*string{"the name is unknown": nil, "nothing listens": new("10.0.0.2")} {
-		synctest.Test(t, func(t *testing.T) {
-			var names countingNames
-			names.ip.Store(ip)
-			n1 := openNamed(t, memory.New(), "n1", "10.0.0.1", &names)
-			ctx, cancel := context.WithTimeout(t.Context(), 9500*time.Millisecond)
+func TestDialRaft_AbsentMember_CausesTwoLookupsPerSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var names countingNames
+		n1 := openNamed(t, memory.New(), "n1", "10.0.0.1", &names)
+		dialFor := func(d time.Duration) {
+			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
-			if _, err := n1.DialRaft(ctx, Member{}, "n2:1"); err == nil || names.lookups.Load() != 10 {
-				t.Errorf("%s: dialing for 9.5 s caused %d lookups and returned %v; want 10 lookups and an error", name, names.lookups.Load(), err)
-			}
-		})
-	}
+			_, _ = n1.DialRaft(ctx, Member{}, "n2:1") // fails, because the name has no address
+		}
+		dialFor(absentAfter + time.Millisecond)
+		names.lookups.Store(0)
+		dialFor(10 * time.Second)
+		if got := names.lookups.Load(); got < 19 || got > 21 {
+			t.Errorf("dialing for 10 s caused %d lookups, want about 20", got)
+		}
+	})
 }
 
-func TestResolve_NodeConnects_LooksUpOnlyForANewIPAddress(t *testing.T) {
+func TestResolve_FindsANewRecordImmediately_UnlessTheMemberIsAbsent(t *testing.T) {
 	for name, c := range map[string]struct {
-		before  *string
-		lookups int64
+		missingFor time.Duration
+		connects   bool
+		want       []string
 	}{
-		"the name was unknown":    {nil, 2},
-		"the address has changed": {new("10.0.0.9"), 2},
-		"the address is the same": {new("10.0.0.2"), 1},
+		"the name was missing briefly": {time.Second, false, []string{"10.0.0.2:1"}},
+		"the member is absent":         {time.Minute, false, nil},
+		"the member has just returned": {time.Minute, true, []string{"10.0.0.2:1"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var names countingNames
-			names.ip.Store(c.before)
 			m := memory.New()
 			n1 := openNamed(t, m, "n1", "10.0.0.1", &names)
-			_, _ = n1.Resolve(t.Context(), "n2:1") // This lookup begins a pause.
+			_, _ = n1.Resolve(t.Context(), "n2:1")
+			time.Sleep(c.missingFor)
+			if c.connects {
+				probe(t, openNamed(t, m, "n2", "10.0.0.2", &names), "10.0.0.1:1")
+			}
+			_, _ = n1.Resolve(t.Context(), "n2:1")
 
 			names.ip.Store(new("10.0.0.2"))
-			probe(t, openNamed(t, m, "n2", "10.0.0.2", &names), "10.0.0.1:1")
-			got, err := n1.Resolve(t.Context(), "n2:1")
-			if !slices.Equal(got, []string{"10.0.0.2:1"}) || names.lookups.Load() != c.lookups {
-				t.Errorf("%s: got %v, %v after %d lookups; want 10.0.0.2:1 after %d", name, got, err, names.lookups.Load(), c.lookups)
+			if got, err := n1.Resolve(t.Context(), "n2:1"); !slices.Equal(got, c.want) {
+				t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
 			}
 		})
 	}
-}
-
-func TestDialRaft_OldIPAddressIsSilent_RetriesAsSoonAsTheNameChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var names countingNames
-		names.ip.Store(new("10.0.0.9"))
-		m := memory.New()
-		m.Cut("10.0.0.1:1", "10.0.0.9:1")
-		n1 := openNamed(t, m, "n1", "10.0.0.1", &names)
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		dialed := make(chan error)
-		go func() {
-			_, err := n1.DialRaft(ctx, Member{}, "n2:1")
-			dialed <- err
-		}()
-		time.Sleep(1500 * time.Millisecond)
-
-		names.ip.Store(new("10.0.0.2"))
-		openNamed(t, m, "n2", "10.0.0.2", &names)
-		probe(t, n1, "n2:1")
-		if err := <-dialed; err != nil {
-			t.Errorf("a probe has found the new IP address, but the dial failed: %v", err)
-		}
-	})
 }
