@@ -76,13 +76,16 @@ func (d *directory) choose(r *http.Request) *node {
 	ctx, cancel := context.WithTimeout(r.Context(), probeTimeout)
 	defer cancel()
 	impatient := time.After(patience)
+	var refuser *node // a node that has refused the key, and can at least tell the client so
 	for isPatient := true; ; {
 		d.mu.Lock()
+		if refuser == nil {
+			refuser = d.findLocked(func(n *node) bool { return n.hasRefused(key) })
+		}
 		best, changed := d.bestLocked(), d.changed
 		isGood := best != nil && best.leads() && d.majorityRespondsLocked()
-		if best == nil {
-			// Such a node can at least tell the client that it needs another key.
-			best = d.findLocked(func(n *node) bool { return n.hasRefused(key) })
+		if best = cmp.Or(best, refuser); best == nil {
+			d.repeatRefusedProbesLocked(key)
 		}
 		isFinal := ctx.Err() != nil || !d.isProbingLocked() || best != nil && !isPatient
 		d.mu.Unlock()
@@ -155,9 +158,18 @@ func (d *directory) probeAll(key apiKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, n := range d.nodes {
-		// A client with a wrong key must not use up the probes of the other clients.
-		isDue := time.Since(n.probedAt) >= probeInterval || n.refused != nil && *n.refused != key
-		if isDue && !n.probing {
+		if !n.probing && time.Since(n.probedAt) >= probeInterval {
+			d.startProbeLocked(n, key)
+		}
+	}
+	d.repeatRefusedProbesLocked(key)
+}
+
+// repeatRefusedProbesLocked probes the nodes that have refused another key. A client with a wrong key
+// must not use up the probes of the other clients.
+func (d *directory) repeatRefusedProbesLocked(key apiKey) {
+	for _, n := range d.nodes {
+		if !n.probing && n.refused != nil && *n.refused != key {
 			d.startProbeLocked(n, key)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -64,7 +65,9 @@ func TestGateway_LeavesInvalidRequestsAsTheyAre(t *testing.T) {
 	})
 }
 
-func TestGateway_GivesNoClientTheRightsOfAnother(t *testing.T) {
+// adminKey returns a keys file with one key.
+func adminKey(t *testing.T) (*keys.File, string) {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "keys")
 	_, secret, err := keys.Add(path, "operator", "admin")
 	if err != nil {
@@ -75,6 +78,24 @@ func TestGateway_GivesNoClientTheRightsOfAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	file.Close() // stops the reloading, which must not run outside the bubble
+	return file, secret
+}
+
+func TestGateway_ServesAValidKeyWhileItsProbesHaveNoKey(t *testing.T) {
+	file, secret := adminKey(t)
+	inWorld(t, options{keys: file}, func(w *world) {
+		for _, id := range w.Running() {
+			w.Net.Delay(id+":8000", gatewayAddress, 10*time.Millisecond)
+		}
+		keyless := w.begin(w.t.Context(), "GET /v1/status", "")
+		synctest.Wait()
+		w.expect(200, "", "POST /v1/acquire", alice, wire.KeyHeader, secret)
+		w.check("the request without a key", <-keyless, 401, "unauthenticated")
+	})
+}
+
+func TestGateway_GivesNoClientTheRightsOfAnother(t *testing.T) {
+	file, secret := adminKey(t)
 	inWorld(t, options{keys: file}, func(w *world) {
 		w.Crash("n1")
 		w.Crash("n2")
