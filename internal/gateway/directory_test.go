@@ -43,7 +43,7 @@ func TestDirectory_ChoosesTheLeaderAlthoughTheFollowersRespondFirst(t *testing.T
 
 func TestDirectory_ExplainsThatMostServersAreNotMembers(t *testing.T) {
 	inWorld(t, options{gateway: func(c *Config) { c.Servers = []string{"n3:8000", "gone:8000"} }}, func(w *world) {
-		w.expect(503, "most addresses in its --server", "POST /v1/acquire", alice)
+		w.expect(503, "most of its servers are down or are not members", "POST /v1/acquire", alice)
 	})
 }
 

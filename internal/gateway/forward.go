@@ -48,7 +48,7 @@ func (g *gateway) sendToLeader(r *http.Request) (*http.Response, error) {
 			target = g.nodes.choose(r)
 		}
 		if target == nil && g.nodes.cluster().isUnknown() {
-			return nil, unavailable(r, "the gateway has not found its cluster yet, because most addresses in its --server must lead to members")
+			return nil, unavailable(r, "the gateway has not found its cluster, because most of its servers are down or are not members")
 		} else if target == nil {
 			return nil, unavailable(r, "the gateway reaches no node of its cluster")
 		}

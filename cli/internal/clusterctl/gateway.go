@@ -1,7 +1,9 @@
 package clusterctl
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -20,23 +22,40 @@ import (
 
 func (d *directory) gatewayAddress() string { return process.Address(d.basePort + 100) }
 
-// findGateway returns the process ID of the cluster's gateway, if it has one.
-func (d *directory) findGateway() (pid int, found bool) {
+// findGatewayOf returns the process of a gateway whose cluster directory matches.
+func findGatewayOf(matches func(dir string) bool) (p process.Info, found bool) {
 	all, _ := process.All()
 	for _, p := range all {
-		if len(p.Args) == 4 && p.Args[1] == "cluster" && p.Args[2] == gatewayOption && d.isAt(p.Args[3]) {
-			return p.PID, true
+		if len(p.Args) == 4 && p.Args[1] == "cluster" && p.Args[2] == gatewayOption && matches(p.Args[3]) {
+			return p, true
 		}
 	}
-	return 0, false
+	return process.Info{}, false
+}
+
+func (d *directory) findGateway() (p process.Info, found bool) { return findGatewayOf(d.isAt) }
+
+// describeGatewayAt names the cluster whose gateway has an address, or returns "".
+func (c *cluster) describeGatewayAt(address string) string {
+	p, found := findGatewayOf(func(dir string) bool {
+		other := directory{dir: dir}
+		found, _ := other.readSize()
+		return found && other.gatewayAddress() == address
+	})
+	if !found || p.OtherUser != "" {
+		return ""
+	}
+	dir := p.Args[3]
+	return fmt.Sprintf("the gateway of the cluster in %s; stop that cluster with: %s", dir, c.command("stop", directoryVariable, dir))
 }
 
 // startGateway starts the gateway unless it runs. The cluster works without a gateway, so a failure is
 // only reported.
 func (c *cluster) startGateway() {
-	if _, found := c.findGateway(); found {
+	if p, found := c.findGateway(); found && !p.Paused {
 		return
 	}
+	c.stopGateway()
 	if err := c.launchGateway(); err != nil {
 		c.notef("the cluster runs without a gateway, because %v", err)
 	}
@@ -50,7 +69,7 @@ func (c *cluster) launchGateway() error {
 	case c.binary != c.executable && exec.Command(c.binary, "gateway", "--help").Run() != nil:
 		return failf("%s is an older version", c.binary)
 	case listening(c.gatewayAddress()):
-		return failf("%s is in use", c.gatewayAddress())
+		return failf("%s is in use by %s", c.gatewayAddress(), cmp.Or(c.describeGatewayAt(c.gatewayAddress()), "another program"))
 	}
 	cmd := c.detached(c.executable, "cluster", gatewayOption, c.dir)
 	cmd.Dir = filepath.Dir(c.executable)       // so that the user can delete the working directory
@@ -89,7 +108,7 @@ func (c *cluster) serveGateway([]string) error {
 
 // stopGateway kills the gateway, which has no state to save, and waits until its port is free.
 func (c *cluster) stopGateway() {
-	if pid, found := c.findGateway(); found && process.Kill(pid) == nil {
+	if p, found := c.findGateway(); found && process.Kill(p.PID) == nil {
 		c.await(2*time.Second, func() bool { return !listening(c.gatewayAddress()) })
 	}
 }

@@ -153,6 +153,9 @@ func (c *cluster) describeListener(node string, others []nodeProcess) string {
 			return fmt.Sprintf("node %s with the data directory %s (process %d); stop it with: kill %[3]d", p.id, p.data, p.PID)
 		}
 	}
+	if gateway := c.describeGatewayAt(c.address(node)); gateway != "" {
+		return gateway
+	}
 	what, finder := "", "ss -ltnp (on macOS: lsof -nP -iTCP -sTCP:LISTEN)"
 	if status, ok := c.statuses(nodeList{node})[node]; ok {
 		what = fmt.Sprintf("leasehold node %q, ", status.ID)

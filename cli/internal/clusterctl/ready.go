@@ -112,6 +112,9 @@ func (c *cluster) failedStart() error {
 			c.deleteFiles(node + ".flags")
 		}
 	}
+	if len(procs.live()) == 0 {
+		c.stopGateway()
+	}
 	c.unlock()
 	message += plain.Sprintf("%d of %d nodes are running and ", len(procs.running()), len(c.nodes))
 	if leader := c.leader(); leader != "" {
