@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -261,9 +262,9 @@ func (p *program) faultHealCommand() *urfave.Command {
 		Name:      "heal",
 		Usage:     "end faults early",
 		UsageText: "leasehold fault heal [--server HOST:PORT,…] [ID]",
-		Description: `Ends all faults of the given nodes. With an ID, it ends only that fault, and --server must
-name one node. The command cannot reach a node that is cut off from clients; such a fault
-ends when its duration has elapsed.`,
+		Description: `Ends all faults of the given nodes, or of all nodes behind a gateway. With an ID, it ends only
+that fault, and --server must name one node. The command cannot reach a node that is cut off
+from clients; such a fault ends when its duration has elapsed.`,
 		Flags:  a.flags(),
 		Action: func(c *urfave.Context) error { return p.healFaults(c, a) },
 	}
@@ -285,7 +286,9 @@ func (p *program) healFaults(c *urfave.Context, a *access) error {
 	}
 	defer cl.Close()
 	var failed []error
-	for _, server := range servers {
+	for len(servers) > 0 {
+		server := servers[0]
+		servers = servers[1:]
 		healed, err := cl.HealFault(c.Context, server, id)
 		if err != nil {
 			failed = append(failed, err)
@@ -294,8 +297,21 @@ func (p *program) healFaults(c *urfave.Context, a *access) error {
 		if err := p.printHealed(a, healed); err != nil {
 			return err
 		}
+		if id == "" { // a fault may have deposed the leader that a gateway gave it to
+			servers = slices.Concat(peersBehindGateway(c.Context, cl, server, healed.Node), servers)
+		}
 	}
 	return errors.Join(failed...)
+}
+
+// peersBehindGateway returns the servers for the peers of a node, or nil unless server is a gateway.
+func peersBehindGateway(ctx context.Context, cl *client.API, server, node string) (peers []string) {
+	prefix := strings.TrimSuffix(server, "/") + "/nodes/"
+	status, _ := cl.Status(ctx, prefix+url.PathEscape(node)) // only a gateway has this path
+	for _, peer := range status.Peers {
+		peers = append(peers, prefix+url.PathEscape(peer.ID))
+	}
+	return peers
 }
 
 func (p *program) printHealed(a *access, healed wire.Faults) error {

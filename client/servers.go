@@ -73,8 +73,9 @@ var (
 
 // checkServer returns an error if a request must not be sent to the server.
 func (s *serverList) checkServer(server string, hasKey bool) error {
+	gateway, _, _ := strings.Cut(server, memberPrefix)
 	switch {
-	case s.onlyGiven && !s.isGiven(server):
+	case s.onlyGiven && !s.isGiven(server) && !s.isGiven(gateway):
 		return errNotGiven
 	case hasKey && s.onlyHTTPS && !isHTTPS(server):
 		return errPlaintext

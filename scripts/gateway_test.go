@@ -103,6 +103,16 @@ func TestGateway_ExitsWithoutThePIDFiles(t *testing.T) {
 	c.awaitNoGateway(t)
 }
 
+func TestGateway_IsReplacedIfItIsPaused(t *testing.T) {
+	c := newCluster(t)
+	c.do(t, "start", "--manual").expect(t, 0)
+	if pid := c.gatewayPID(); pid == 0 || process.Pause(pid) != nil {
+		t.Fatal("cannot pause the gateway")
+	}
+	c.do(t, "start").expect(t, 0, "already running")
+	c.send(t, "gateway", "GET", "/livez", "").expect(t, 200)
+}
+
 func TestGateway_IsLeftOutIfItCannotWork(t *testing.T) {
 	expectNone := func(t *testing.T, c *cluster, reason string) {
 		c.do(t, "start").expect(t, 0, "runs without a gateway, because "+reason, "the web UI is at http://"+c.address("n1")+"/")
@@ -118,6 +128,14 @@ func TestGateway_IsLeftOutIfItCannotWork(t *testing.T) {
 		}
 		defer l.Close()
 		expectNone(t, c, c.address("gateway")+" is in use")
+	})
+	t.Run("port of another cluster's gateway", func(t *testing.T) {
+		c := newCluster(t)
+		c.do(t, "start", "--manual").expect(t, 0)
+		c.do(t, "kill", "n1,n2,n3").expect(t, 0)
+		other := "LEASEHOLD_CLUSTER_DIR=" + filepath.Join(t.TempDir(), "other")
+		defer c.run(t, "env", other, "./cluster.sh", "stop")
+		c.run(t, "env", other, "./cluster.sh", "start", "--manual").expect(t, 0, "is in use by the gateway of the cluster in", "stop that cluster with")
 	})
 	t.Run("older version", func(t *testing.T) {
 		c := newCluster(t)
@@ -144,4 +162,10 @@ func TestGateway_CommandsReachEachNode(t *testing.T) {
 		t.Errorf("want only n1 to be unreachable:\n%s", status.text)
 	}
 	through("/nodes/n2", "fault heal").expect(t, 0, "n2: healed")
+
+	c.do(t, "start").expect(t, 0)
+	for _, node := range []string{"n1", "n2", "n3"} {
+		through("/nodes/"+node, "fault delay --delay 1ms --for 1m").expect(t, 0)
+	}
+	through("", "fault heal").expect(t, 0, "n1: healed", "n2: healed", "n3: healed")
 }
