@@ -173,19 +173,20 @@ func TestBootstrap_Waiting_GivesAReasonForEachMissingMember(t *testing.T) {
 	})
 }
 
-func TestNames_WipedInitialMemberWhoseNameWasMissing_FormsNoSecondCluster(t *testing.T) {
+func TestNames_WipedMemberWhoseNameWasMissing_FormsNoClusterAlone(t *testing.T) {
 	for step := range 12 { // covers every phase of the pause between two lookups
 		synctest.Test(t, func(t *testing.T) {
-			names := new(nameServer)
-			c := clustertest.New(t, 1, names.options(nil))
+			names, wiped := new(nameServer), false
+			c := clustertest.New(t, 3, names.options(func(cfg *cluster.Config) {
+				if wiped {
+					cfg.Founders = []cluster.Peer{{ID: cfg.ID, Address: cfg.Address}}
+				}
+			}))
 			c.Leader()
-			for _, id := range []string{"n2", "n3"} {
-				c.Add(id)
-				c.Start(id)
-			}
-			time.Sleep(6 * time.Second)
+			time.Sleep(time.Second)
 			c.Crash("n1")
 			c.Wipe("n1")
+			wiped = true
 			names.setMissing("n1")
 			c.Delay("n2", "n1", 300*time.Millisecond)
 			c.Delay("n3", "n1", 300*time.Millisecond)

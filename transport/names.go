@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -25,8 +27,7 @@ const (
 	freshLookupWait = 100 * time.Millisecond
 	// A name that has had no address for absentAfter is looked up only every absentPause. Dials to an
 	// absent member are far more frequent, and each failed lookup costs two queries per search domain.
-	// A longer pause would be unsafe: a member that returns with an empty disk listens only briefly for
-	// the probes that keep it from forming a second cluster (listenTime in package cluster).
+	// A restored node listens for probes that much longer (listenTime in package cluster).
 	absentAfter = 5 * time.Second
 	absentPause = 500 * time.Millisecond
 	// maxNames limits the size of the cache, because host names also come from other nodes.
@@ -57,11 +58,6 @@ type name struct {
 	lookedUpAt time.Time // when the latest lookup began
 }
 
-func (n *name) isPaused() bool {
-	isAbsent := len(n.ips) == 0 && time.Since(n.seenAt) > absentAfter
-	return isAbsent && time.Since(n.lookedUpAt) < absentPause
-}
-
 // Resolve returns the endpoints (IP address and port) of an address. It gives up when ctx ends, or
 // after 10 seconds. An address without a host name is returned unchanged as the only endpoint.
 func (t *Transport) Resolve(ctx context.Context, address string) ([]string, error) {
@@ -70,17 +66,18 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	if _, notIP := netip.ParseAddr(host); !hasNames || err != nil || host == "" || notIP == nil {
 		return []string{address}, nil
 	}
+	if err := t.names.recentAbsence(host); err != nil && mayPause(t.cfg.Self(), address) {
+		return nil, err
+	}
 	entry, done, known := t.names.refresh(t.ctx, resolver, host)
 	maxWait := handshakeTimeout
 	if known {
 		maxWait = freshLookupWait
 	}
-	if done != nil {
-		select {
-		case <-done:
-		case <-time.After(maxWait):
-		case <-ctx.Done():
-		}
+	select {
+	case <-done:
+	case <-time.After(maxWait):
+	case <-ctx.Done():
 	}
 	t.names.mu.Lock()
 	defer t.names.mu.Unlock()
@@ -94,8 +91,28 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	return endpoints, entry.err
 }
 
+// recentAbsence returns the error of the latest lookup if host is absent and was looked up within
+// absentPause, and nil otherwise.
+func (n *names) recentAbsence(host string) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	entry := n.byHost[host]
+	if entry == nil || time.Since(entry.seenAt) <= absentAfter || time.Since(entry.lookedUpAt) >= absentPause {
+		return nil
+	}
+	return entry.err // nil if the name has addresses
+}
+
+// mayPause reports whether the lookups for an absent member may pause. If all initial members return with
+// empty disks, only the probes of the nodes that joined later keep them from forming a second cluster.
+// Those probes must never be delayed.
+func mayPause(self Hello, address string) bool {
+	initial := slices.Collect(maps.Values(self.Listed))
+	return slices.Contains(initial, self.Address) || !slices.Contains(initial, address)
+}
+
 // refresh starts a lookup of host unless a lookup is already in progress. It reports whether the
-// result of an earlier lookup is cached. done is nil while the lookups of host pause.
+// result of an earlier lookup is cached.
 func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ *name, done <-chan struct{}, known bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -106,9 +123,6 @@ func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ 
 		}
 		entry = &name{seenAt: time.Now()}
 		n.byHost[host] = entry
-	}
-	if entry.done == nil && entry.isPaused() {
-		return entry, nil, true
 	}
 	if entry.done == nil {
 		entry.done, entry.lookedUpAt = make(chan struct{}), time.Now()

@@ -156,3 +156,15 @@ func TestResolve_FindsANewRecordImmediately_UnlessTheMemberIsAbsent(t *testing.T
 		})
 	}
 }
+
+func TestMayPause_NeverDelaysTheProbesThatPreventASecondCluster(t *testing.T) {
+	listed := map[string]string{"n1": "n1:1", "n2": "n2:1"}
+	for _, c := range []struct {
+		from, to string
+		want     bool
+	}{{"n1:1", "n2:1", true}, {"n1:1", "n3:1", true}, {"n3:1", "n4:1", true}, {"n3:1", "n1:1", false}} {
+		if got := mayPause(Hello{Address: c.from, Listed: listed}, c.to); got != c.want {
+			t.Errorf("mayPause from %s to %s is %t, want %t", c.from, c.to, got, c.want)
+		}
+	}
+}
