@@ -47,11 +47,14 @@ type directory struct {
 	settled bool             // origin never changes again
 	members []wire.Node      // sorted by ID
 	commit  uint64           // the commit index of the node that has reported the members
+
+	pending  map[*pending]bool
+	watching bool // a goroutine checks the pending requests
 }
 
 func newDirectory(cfg Config) *directory {
 	cfg.Servers = slices.Compact(slices.Sorted(slices.Values(cfg.Servers))) // each server has one vote
-	d := &directory{cfg: cfg, nodes: make(map[string]*node), changed: make(chan struct{})}
+	d := &directory{cfg: cfg, nodes: make(map[string]*node), pending: make(map[*pending]bool), changed: make(chan struct{})}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	for _, address := range cfg.Servers {
 		d.nodes[address] = newNode(address, cfg)
@@ -101,12 +104,16 @@ func (d *directory) choose(r *http.Request) *node {
 	}
 }
 
-// isReplaced reports whether n is silent while another member leads in a later term or, with anyNode,
-// merely responds.
-func (d *directory) isReplaced(n *node, anyNode bool) bool {
+// isReplaced reports whether n is silent while another member leads in a later term.
+func (d *directory) isReplaced(n *node) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	best := d.bestLocked()
+	return d.isReplacedLocked(n, d.bestLocked(), false)
+}
+
+// isReplacedLocked reports whether n is silent while best leads in a later term. With anyNode, it is
+// enough that best responds.
+func (d *directory) isReplacedLocked(n, best *node, anyNode bool) bool {
 	if best == nil || d.respondsLocked(n) {
 		return false
 	}
@@ -115,7 +122,7 @@ func (d *directory) isReplaced(n *node, anyNode bool) bool {
 }
 
 // bestLocked returns the responding member that is most likely to serve a request, or nil. A configured
-// server is no candidate, because its name may lead to a different node each time.
+// server is not considered, because its name may lead to a different node each time.
 func (d *directory) bestLocked() (best *node) {
 	for _, m := range d.members {
 		n := d.nodes[m.Address]
@@ -157,6 +164,10 @@ func (d *directory) findLocked(matches func(*node) bool) *node {
 func (d *directory) probeAll(key apiKey) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.probeAllLocked(key)
+}
+
+func (d *directory) probeAllLocked(key apiKey) {
 	for _, n := range d.nodes {
 		if !n.probing && time.Since(n.probedAt) >= probeInterval {
 			d.startProbeLocked(n, key)

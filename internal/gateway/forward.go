@@ -8,7 +8,6 @@ import (
 	"net/http/httptrace"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"leasehold/httpapi/wire"
 	"leasehold/utf8text"
@@ -62,7 +61,7 @@ func (g *gateway) sendToLeader(r *http.Request) (*http.Response, error) {
 			}
 		case r.Context().Err() != nil, !isRead(r) && !errors.Is(err, errNotSent):
 			return nil, err
-		case redirectedTo != nil && !g.nodes.isReplaced(target, false):
+		case redirectedTo != nil && !g.nodes.isReplaced(target):
 			return nil, unavailable(r, "the leader does not respond to the gateway")
 		default:
 			redirectedTo = nil
@@ -101,24 +100,10 @@ func unavailable(r *http.Request, cause string) error {
 // leads. A frozen leader would otherwise hold the request forever, and a client of the gateway has
 // nobody else to ask.
 func (g *gateway) sendUnlessReplaced(r *http.Request, n *node) (*http.Response, error) {
-	anyNode := r.URL.Path == statusPath             // clients need a status most when there is no leader
 	ctx, abandon := context.WithCancel(r.Context()) // ends with r, after the response has been copied
-	responded := make(chan struct{})
-	defer close(responded)
-	key := keyOf(r)
-	go func() {
-		for {
-			select {
-			case <-responded:
-				return
-			case <-time.After(probeInterval / 2):
-			}
-			g.nodes.probeAll(key)
-			if g.nodes.isReplaced(n, anyNode) {
-				abandon()
-			}
-		}
-	}()
+	// Every node reports its own status, which clients need most when there is no leader.
+	done := g.nodes.watch(&pending{node: n, key: keyOf(r), anyNode: r.URL.Path == statusPath, abandon: abandon})
+	defer done()
 	return g.send(r.WithContext(ctx), n)
 }
 

@@ -3,7 +3,8 @@
 // of its own.
 //
 // gateway.go checks and routes a request, and forward.go sends it and decides whether to repeat it.
-// directory.go finds the members and their leader with the probes of node.go.
+// directory.go finds the members and their leader with the probes of node.go, and pending.go ends
+// the requests that a frozen leader holds.
 package gateway
 
 import (
