@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -47,19 +46,7 @@ const (
 	// listenFor is how long an initial member listens for probes. It is longer than the
 	// interval between two probes from a running member.
 	listenFor = reachableFor
-	// absentNamePause is how long other nodes may keep believing that a host name has no address
-	// (transport/names.go).
-	absentNamePause = 500 * time.Millisecond
 )
-
-// listenTime returns how long this node must listen to be sure that a running member has probed it.
-func (c Config) listenTime() time.Duration {
-	_, resolvesNames := c.Network.(transport.Resolver)
-	if _, err := netip.ParseAddrPort(c.Address); err != nil && resolvesNames {
-		return listenFor + absentNamePause
-	}
-	return listenFor
-}
 
 func errNoFounders(id string) error {
 	return fmt.Errorf("node %s has no data yet: for its first start, pass the cluster's initial members (--cluster) or the address of a member (--join)", id)
@@ -72,7 +59,7 @@ func (m *membership) formOrJoin(ctx context.Context) error {
 	}
 	pause := time.Duration(0)
 	if m.node.cfg.isFounder() {
-		pause = m.node.cfg.listenTime()
+		pause = listenFor
 	}
 	for {
 		select {

@@ -150,7 +150,7 @@ func (m *membership) checkNoConflict(ctx context.Context) error {
 	if justRestored || me.AddressSince > 1 && len(m.storedConfig().servers) == 1 {
 		select {
 		case <-n.failed:
-		case <-time.After(n.cfg.listenTime()):
+		case <-time.After(listenFor):
 		}
 	}
 	return n.Err()

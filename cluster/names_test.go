@@ -174,7 +174,7 @@ func TestBootstrap_Waiting_GivesAReasonForEachMissingMember(t *testing.T) {
 }
 
 func TestNames_WipedMemberWhoseNameWasMissing_FormsNoClusterAlone(t *testing.T) {
-	for step := range 12 { // covers every phase of the pause between two lookups
+	for step := range 12 { // the node returns at different moments between two lookups
 		synctest.Test(t, func(t *testing.T) {
 			names, wiped := new(nameServer), false
 			c := clustertest.New(t, 3, names.options(func(cfg *cluster.Config) {

@@ -150,7 +150,6 @@ func (t *Transport) routePeer(c *conn, preamble frame) error {
 		}
 		return errors.Join(err, refuse(c, err, self))
 	}
-	t.names.noteSender(from.Address)
 	t.addInbound(c, from.ID)
 	if err := t.sendHello(c); err != nil {
 		return err

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 )
@@ -25,11 +23,6 @@ const (
 	lookupTimeout = 30 * time.Second
 	// freshLookupWait is how long a dial waits for a fresh result before it uses the cached result.
 	freshLookupWait = 100 * time.Millisecond
-	// A name that has had no address for absentAfter is looked up only every absentPause. Dials to an
-	// absent member are far more frequent, and each failed lookup costs two queries per search domain.
-	// A restored node listens for probes that much longer (listenTime in package cluster).
-	absentAfter = 5 * time.Second
-	absentPause = 500 * time.Millisecond
 	// maxNames limits the size of the cache, because host names also come from other nodes.
 	maxNames = 256
 	// nextEndpointAfter is how long a dial waits for one IP address before it also tries the next.
@@ -41,7 +34,11 @@ const (
 // Every dial starts a lookup, or shares the lookup that is in progress. A lookup continues after
 // its callers have given up, so only the first dials to a name depend on the speed of the name
 // server. An outdated IP address is harmless, because the preamble names the member that a dial is
-// meant for. The only exception is the name of an absent member, whose lookups pause.
+// meant for.
+//
+// A failed lookup is deliberately not reused, although an absent member then causes hundreds of
+// queries per second. A node that returns with an empty or restored disk listens only briefly for
+// its old cluster. If DNS is unreliable, every skipped lookup makes a second cluster more likely.
 type names struct {
 	mu     sync.Mutex // guards byHost and the fields of its values
 	byHost map[string]*name
@@ -52,10 +49,6 @@ type name struct {
 	err error
 	// done is closed when the lookup in progress ends. It is nil if no lookup is in progress.
 	done chan struct{}
-	// seenAt is when the name last had an address or its node last connected, or else when the name
-	// was first needed.
-	seenAt     time.Time
-	lookedUpAt time.Time // when the latest lookup began
 }
 
 // Resolve returns the endpoints (IP address and port) of an address. It gives up when ctx ends, or
@@ -65,9 +58,6 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	host, port, err := net.SplitHostPort(address)
 	if _, notIP := netip.ParseAddr(host); !hasNames || err != nil || host == "" || notIP == nil {
 		return []string{address}, nil
-	}
-	if err := t.names.recentAbsence(host); err != nil && mayPause(t.cfg.Self(), address) {
-		return nil, err
 	}
 	entry, done, known := t.names.refresh(t.ctx, resolver, host)
 	maxWait := handshakeTimeout
@@ -91,26 +81,6 @@ func (t *Transport) Resolve(ctx context.Context, address string) ([]string, erro
 	return endpoints, entry.err
 }
 
-// recentAbsence returns the error of the latest lookup if host is absent and was looked up within
-// absentPause, and nil otherwise.
-func (n *names) recentAbsence(host string) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	entry := n.byHost[host]
-	if entry == nil || time.Since(entry.seenAt) <= absentAfter || time.Since(entry.lookedUpAt) >= absentPause {
-		return nil
-	}
-	return entry.err // nil if the name has addresses
-}
-
-// mayPause reports whether the lookups for an absent member may pause. If all initial members return with
-// empty disks, only the probes of the nodes that joined later keep them from forming a second cluster.
-// Those probes must never be delayed.
-func mayPause(self Hello, address string) bool {
-	initial := slices.Collect(maps.Values(self.Listed))
-	return slices.Contains(initial, self.Address) || !slices.Contains(initial, address)
-}
-
 // refresh starts a lookup of host unless a lookup is already in progress. It reports whether the
 // result of an earlier lookup is cached.
 func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ *name, done <-chan struct{}, known bool) {
@@ -121,11 +91,11 @@ func (n *names) refresh(ctx context.Context, resolver Resolver, host string) (_ 
 		if n.byHost == nil || len(n.byHost) >= maxNames {
 			n.byHost = make(map[string]*name)
 		}
-		entry = &name{seenAt: time.Now()}
+		entry = new(name)
 		n.byHost[host] = entry
 	}
 	if entry.done == nil {
-		entry.done, entry.lookedUpAt = make(chan struct{}), time.Now()
+		entry.done = make(chan struct{})
 		go n.lookUp(ctx, resolver, host, entry)
 	}
 	return entry, entry.done, len(entry.ips) > 0 || entry.err != nil
@@ -143,22 +113,8 @@ func (n *names) lookUp(ctx context.Context, resolver Resolver, host string, entr
 	if err == nil || len(entry.ips) == 0 || dnsErr != nil && dnsErr.IsNotFound {
 		entry.ips, entry.err = ips, err
 	}
-	if len(entry.ips) > 0 {
-		entry.seenAt = time.Now()
-	}
 	close(entry.done)
 	entry.done = nil
-}
-
-// noteSender records that the node with this address has connected. A node connects to its peers when
-// it starts, so no pause delays a member whose DNS record appears a moment later.
-func (n *names) noteSender(address string) {
-	host, _, _ := net.SplitHostPort(address)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if entry := n.byHost[host]; entry != nil {
-		entry.seenAt = time.Now()
-	}
 }
 
 // dialAny returns the first connection that succeeds, or else the error of the first endpoint. It

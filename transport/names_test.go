@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -75,96 +74,4 @@ func TestDialAny_SkipsEndpointsThatFailOrAreSilent(t *testing.T) {
 			t.Errorf("without a listener, got %v", err)
 		}
 	})
-}
-
-// countingNames resolves every host to the same IP address, or to none.
-type countingNames struct {
-	ip      atomic.Pointer[string]
-	lookups atomic.Int64
-}
-
-func (n *countingNames) LookupHost(context.Context, string) ([]string, error) {
-	n.lookups.Add(1)
-	if ip := n.ip.Load(); ip != nil {
-		return []string{*ip}, nil
-	}
-	return nil, &net.DNSError{IsNotFound: true}
-}
-
-// openNamed opens a node that advertises the address ID:1, and has the given host on the network.
-func openNamed(t *testing.T, m *memory.Network, id, host string, names Resolver) *Transport {
-	t.Helper()
-	tr, err := Open(Config{
-		Address: id + ":1", Bind: host + ":1",
-		Self:  func() Hello { return Hello{ID: id, Address: id + ":1"} },
-		Admit: func(string, Hello) error { return nil },
-		Network: struct {
-			Network
-			Resolver
-		}{m.Host(host + ":1"), names},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { tr.Close() })
-	return tr
-}
-
-func TestDialRaft_AbsentMember_CausesTwoLookupsPerSecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var names countingNames
-		n1 := openNamed(t, memory.New(), "n1", "10.0.0.1", &names)
-		dialFor := func(d time.Duration) {
-			ctx, cancel := context.WithTimeout(t.Context(), d)
-			defer cancel()
-			_, _ = n1.DialRaft(ctx, Member{}, "n2:1") // fails, because the name has no address
-		}
-		dialFor(absentAfter + time.Millisecond)
-		names.lookups.Store(0)
-		dialFor(10 * time.Second)
-		if got := names.lookups.Load(); got < 19 || got > 21 {
-			t.Errorf("dialing for 10 s caused %d lookups, want about 20", got)
-		}
-	})
-}
-
-func TestResolve_FindsANewRecordImmediately_UnlessTheMemberIsAbsent(t *testing.T) {
-	for name, c := range map[string]struct {
-		missingFor time.Duration
-		connects   bool
-		want       []string
-	}{
-		"the name was missing briefly": {time.Second, false, []string{"10.0.0.2:1"}},
-		"the member is absent":         {time.Minute, false, nil},
-		"the member has just returned": {time.Minute, true, []string{"10.0.0.2:1"}},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var names countingNames
-			m := memory.New()
-			n1 := openNamed(t, m, "n1", "10.0.0.1", &names)
-			_, _ = n1.Resolve(t.Context(), "n2:1")
-			time.Sleep(c.missingFor)
-			if c.connects {
-				probe(t, openNamed(t, m, "n2", "10.0.0.2", &names), "10.0.0.1:1")
-			}
-			_, _ = n1.Resolve(t.Context(), "n2:1")
-
-			names.ip.Store(new("10.0.0.2"))
-			if got, err := n1.Resolve(t.Context(), "n2:1"); !slices.Equal(got, c.want) {
-				t.Errorf("%s: got %v, %v; want %v", name, got, err, c.want)
-			}
-		})
-	}
-}
-
-func TestMayPause_NeverDelaysTheProbesThatPreventASecondCluster(t *testing.T) {
-	listed := map[string]string{"n1": "n1:1", "n2": "n2:1"}
-	for _, c := range []struct {
-		from, to string
-		want     bool
-	}{{"n1:1", "n2:1", true}, {"n1:1", "n3:1", true}, {"n3:1", "n4:1", true}, {"n3:1", "n1:1", false}} {
-		if got := mayPause(Hello{Address: c.from, Listed: listed}, c.to); got != c.want {
-			t.Errorf("mayPause from %s to %s is %t, want %t", c.from, c.to, got, c.want)
-		}
-	}
 }
