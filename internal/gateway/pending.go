@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// checkInterval is the time between two checks, and the least time that a request gets. A request that
+// was just redirected may know more about the leader than the directory does.
+const checkInterval = probeInterval / 2
+
 // pending is a request that a node has not responded to yet.
 //
 // One goroutine checks all pending requests, so that thousands of waiters cost no timers. It runs
@@ -16,18 +20,23 @@ type pending struct {
 	// anyNode is true if a follower can serve the request, so that it need not wait for a new leader.
 	anyNode bool
 	abandon context.CancelFunc
+
+	// The directory's mutex guards these fields.
+	since   time.Time // when the request was sent
+	refused bool      // a node has refused key
 }
 
 // watch abandons a request if its node is replaced before the caller calls done.
 func (d *directory) watch(p *pending) (done func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	p.since = time.Now()
 	d.pending[p] = true
 	if !d.watching {
 		d.watching = true
 		go func() {
 			for more := true; more; more = d.checkPending() {
-				time.Sleep(probeInterval / 2)
+				time.Sleep(checkInterval)
 			}
 		}()
 	}
@@ -47,11 +56,16 @@ func (d *directory) checkPending() bool {
 		d.watching = false
 		return false
 	}
-	var key apiKey // the key of an arbitrary request
+	var key apiKey // the key of any request, but preferably a key that no node has refused
 	best := d.bestLocked()
 	for p := range d.pending {
-		key = p.key
-		if d.isReplacedLocked(p.node, best, p.anyNode) {
+		if d.findLocked(func(n *node) bool { return n.hasRefused(p.key) }) != nil {
+			p.refused = true
+		}
+		if !p.refused || key == (apiKey{}) {
+			key = p.key
+		}
+		if time.Since(p.since) >= checkInterval && d.isReplacedLocked(p.node, best, p.anyNode) {
 			p.abandon()
 		}
 	}
