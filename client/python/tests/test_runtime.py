@@ -15,6 +15,7 @@ import pytest
 from conftest import PATIENCE, TTL, eventually, in_asyncio, revoke
 
 import leasehold
+from leasehold.engine import Call
 
 
 def test_lease_is_a_context_manager(client, name):
@@ -237,6 +238,24 @@ def test_calls_fail_when_the_loop_thread_dies(client, name, caplog):
                 call(PATIENCE)
         eventually(lambda: client.get(name).waiters == 0)
     assert "background thread has failed" in caplog.text
+
+
+def test_dying_loop_thread_starts_no_call(client, name):
+    started = []
+    with leasehold.Client() as dying:
+        dying.get(name)
+        threads = dying._engine._threads
+        abort = threads.session.abort
+
+        async def abort_and_receive_a_call():
+            await abort()
+            Call(lambda _: started.append(True) or asyncio.sleep(0)).start(threads)
+
+        threads.session.abort = abort_and_receive_a_call
+        kill_loop(threads)
+        threads.loop_thread.join(PATIENCE)
+    assert not threads.loop_thread.is_alive()
+    assert not started
 
 
 def test_calls_and_close_give_up_while_the_loop_thread_is_blocked(client, name):

@@ -169,7 +169,8 @@ class Threads:
 
     @property
     def stopping(self) -> bool:
-        return self._stop.done()
+        """Whether it is too late to start a task, which the loop might never run."""
+        return self.stopped or self._stop.done()
 
     def stop(self) -> None:
         """Begin to close the session. Calling this again has no effect."""
