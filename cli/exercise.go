@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -145,6 +146,9 @@ func (f *exerciseFlags) choose(c *urfave.Context) (exercise.Exercise, error) {
 		return exercise.Exercise{}, usagef(c, "--in and DIR cannot be combined")
 	}
 	e := all[i]
+	if !c.IsSet("in") {
+		f.language = cmp.Or(e.Language, f.language)
+	}
 	if f.stage == "" {
 		return e, nil
 	}
@@ -196,7 +200,7 @@ func newJob() (job exercise.Job, err error) {
 // repeatCommands returns the command that runs a stage again, without and with a hint.
 func (f *exerciseFlags) repeatCommands(c *urfave.Context, e exercise.Exercise, job exercise.Job, stage string) (plain, withHint string) {
 	withMake, direct := fmt.Sprintf("make exercise N=%d", e.Number), "bin/leasehold exercise"
-	if f.language != "go" {
+	if c.IsSet("in") {
 		withMake += " IN=" + f.language
 	}
 	if job.SeedGiven {

@@ -6,6 +6,7 @@ import (
 	"leasehold/cli/internal/exercise/leaseclient"
 	"leasehold/cli/internal/exercise/leaseserver"
 	"leasehold/cli/internal/exercise/plantedbug"
+	"leasehold/cli/internal/exercise/raftpuzzles"
 )
 
 // exercises returns the exercises of the course, in order.
@@ -15,5 +16,6 @@ func exercises() []exercise.Exercise {
 		leaseclient.Exercise(),
 		leaseserver.Exercise,
 		plantedbug.Exercise,
+		raftpuzzles.Exercise,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -106,7 +107,7 @@ func (p *program) checkSubmitted(ctx context.Context, student string, e exercise
 	if r.Verdict == exercise.NoVerdict {
 		outcome = string(r.Verdict)
 	} else if r.FailedStage != "" {
-		outcome += ", then " + r.FailedStage + " failed"
+		outcome += ", and " + r.FailedStage + " failed"
 	}
 	if ctx.Err() == nil {
 		plain.Fprintf(p.stderr, "%s: exercise %d in %s: %s\n", printable(student), e.Number, printable(filepath.Base(job.Dir)), outcome)
@@ -149,7 +150,9 @@ func (p *program) printGradesAsCSV(class []grade.Student) error {
 	for _, e := range exercises() {
 		header = append(header, fmt.Sprintf("exercise_%d", e.Number))
 	}
-	rows := [][]string{append(header, "total", "exercises_verified", "problems")}
+	// Scripts select the columns by position, so the columns of later exercises come last.
+	const totalColumn = 8
+	rows := [][]string{slices.Insert(header, totalColumn, "total", "exercises_verified", "problems")}
 	for _, s := range class {
 		row := []string{spreadsheetText(s.Name), strconv.Itoa(s.Completed), strconv.Itoa(s.Guessed), strconv.Itoa(s.Asked)}
 		for _, e := range s.Exercises {
@@ -159,7 +162,7 @@ func (p *program) printGradesAsCSV(class []grade.Student) error {
 			}
 			row = append(row, cell)
 		}
-		rows = append(rows, append(row, strconv.Itoa(s.Total), strconv.FormatBool(s.Verified), spreadsheetText(strings.Join(s.Problems, " | "))))
+		rows = append(rows, slices.Insert(row, totalColumn, strconv.Itoa(s.Total), strconv.FormatBool(s.Verified), spreadsheetText(strings.Join(s.Problems, " | "))))
 	}
 	return csv.NewWriter(p.stdout).WriteAll(rows)
 }

@@ -61,10 +61,10 @@ func TestGrade_PrintsLabsAndTotals(t *testing.T) {
 		"bob      03-pause   passed  -                   1 of 2\n"+
 		"carol    03-pause   -       inconclusive        0 of 0\n"+
 		"\n"+
-		"STUDENT  LABS  PREDICTIONS  EXERCISE 1  EXERCISE 2  EXERCISE 3  EXERCISE 4  TOTAL\n"+
-		"alice    1     1 of 2       -           -           -           -           2\n"+
-		"bob      1     1 of 2       12 of 25    -           -           -           14\n"+
-		"carol    0     0 of 0       -           -           -           -           0\n", "")
+		"STUDENT  LABS  PREDICTIONS  EXERCISE 1  EXERCISE 2  EXERCISE 3  EXERCISE 4  EXERCISE 5  TOTAL\n"+
+		"alice    1     1 of 2       -           -           -           -           -           2\n"+
+		"bob      1     1 of 2       12 of 25    -           -           -           -           14\n"+
+		"carol    0     0 of 0       -           -           -           -           -           0\n", "")
 
 	var all struct{ Students []grade.Student }
 	if err := json.Unmarshal([]byte(run(t, "", "grade", "--json", alice, bob).stdout), &all); err != nil {
@@ -81,7 +81,7 @@ func gradeAsCSV(t *testing.T, code int, args ...string) (rows [][]string, stderr
 	t.Helper()
 	r := run(t, "", append([]string{"grade", "--csv"}, args...)...)
 	rows, err := csv.NewReader(strings.NewReader(r.stdout)).ReadAll()
-	const header = "student,labs_completed,predictions_right,predictions_made,exercise_1,exercise_2,exercise_3,exercise_4,total,exercises_verified,problems"
+	const header = "student,labs_completed,predictions_right,predictions_made,exercise_1,exercise_2,exercise_3,exercise_4,total,exercises_verified,problems,exercise_5"
 	if err != nil || r.code != code || len(rows) == 0 || strings.Join(rows[0], ",") != header {
 		t.Fatalf("got %+v (%v)", r, err)
 	}
@@ -159,12 +159,12 @@ func TestGrade_TextStaysTextInASpreadsheet(t *testing.T) {
 
 func TestGrade_RunIgnoresSubmittedResults(t *testing.T) {
 	cheater := results(t, "cheater", map[string]string{"exercises/a.json": storeResult(6), "exercises/1-fenced-store/go/main.go": "not Go"})
-	if rows, _ := gradeAsCSV(t, 0, cheater); !slices.Equal(rows[0][totalColumn:], []string{"25", "false", ""}) {
+	if rows, _ := gradeAsCSV(t, 0, cheater); !slices.Equal(rows[0][totalColumn:], []string{"25", "false", "", "0"}) {
 		t.Errorf("without --run: got %q", rows[0])
 	}
 	rows, stderr := gradeAsCSV(t, 1, "--run", cheater)
 	const problems = "exercises/1-fenced-store/go: Your code does not compile. | 1-fenced-store: the submitted result claims 25 points, but the code earns 0"
-	if !slices.Equal(rows[0][totalColumn:], []string{"0", "true", problems}) || !strings.Contains(stderr, "executes the students' code") {
+	if !slices.Equal(rows[0][totalColumn:], []string{"0", "true", problems, "0"}) || !strings.Contains(stderr, "executes the students' code") {
 		t.Errorf("with --run: got %q and %q", rows[0], stderr)
 	}
 }

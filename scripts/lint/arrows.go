@@ -19,7 +19,7 @@ import (
 // The graph has no cycles, so you can read the packages in order, starting at lease.
 var arrows = map[string][]string{
 	"main":         {"cli"},
-	"cli":          {"httpapi", "internal/gateway", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
+	"cli":          {"httpapi", "internal/gateway", "certs", "client", "metrics", "torture", "timeline", "supervise", "bench", "cli/internal/clusterctl", "cli/internal/conformance", "cli/internal/exercise/fencedstore", "cli/internal/exercise/leaseclient", "cli/internal/exercise/leaseserver", "cli/internal/exercise/plantedbug", "cli/internal/exercise/raftpuzzles", "cli/internal/grade", "cli/internal/hold", "cli/internal/schedule", "cli/internal/stopwatch"},
 	"httpapi":      {"httpapi/wire", "httpapi/kube", "httpapi/internal/kubeapi", "httpapi/internal/control", "internal/decode", "cluster", "keys", "internal/browser"},
 	"httpapi/wire": {"faults"},
 	"httpapi/kube": {"lease"},
@@ -68,6 +68,8 @@ var arrows = map[string][]string{
 	"cli/internal/exercise/leaseserver": {"cli/internal/exercise", "torture/check"},
 
 	"cli/internal/exercise/plantedbug": {"cli/internal/exercise", "torture/check", "internal/replay"},
+	// The Raft puzzles read the logs and the faults of real nodes.
+	"cli/internal/exercise/raftpuzzles": {"cli/internal/exercise", "httpapi/wire"},
 
 	// The handlers of the Kubernetes API.
 	"httpapi/internal/kubeapi": {"httpapi/kube", "httpapi/wire", "cluster", "keys"},

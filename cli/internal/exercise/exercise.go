@@ -24,6 +24,11 @@ type Exercise struct {
 	// Name is the name of its directory in examples/exercises, such as "1-fenced-store".
 	Name  string
 	Title string
+	// Language names the subdirectory with the solution, unless the student chooses another. If it
+	// is empty, the subdirectory is "go".
+	Language string
+	// Independent makes the check continue after a stage has failed.
+	Independent bool
 	// Rules are the numbered rules of its README. Rule N is Rules[N-1].
 	Rules []string
 	// Prepare runs once before the stages. It is usually [Build]. Its errors mean the same as
@@ -97,8 +102,8 @@ func (i Inconclusive) Error() string { return string(i) }
 // Compiling has a limit of its own, because the first build on a machine can take minutes.
 const stageLimit, prepareLimit = 3 * time.Minute, 10 * time.Minute
 
-// Check prepares the job and runs the stages until one does not pass. It calls report after each
-// stage. If the check could not run, it returns the error, together with an inconclusive result.
+// Check prepares the job and runs the stages until one does not pass, or until one is inconclusive
+// if they are independent. It calls report after each stage. If the check could not run, it returns the error, together with an inconclusive result.
 func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, v Verdict, took time.Duration)) (Result, error) {
 	result := Result{Exercise: e.Name, Stages: len(e.Stages)}
 	stage, err := e.runStages(ctx, &job, func(s Stage, v Verdict, took time.Duration) {
@@ -125,7 +130,7 @@ func (e Exercise) Check(ctx context.Context, job Job, report func(s Stage, v Ver
 	return result, nil
 }
 
-// runStages returns the first error of a stage, and the name of that stage.
+// runStages returns the error that decides the verdict, and the name of its stage.
 func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Verdict, time.Duration)) (stage string, err error) {
 	if !process.Supported {
 		return "", errors.New("the exercises need a Unix system, such as Linux, macOS or WSL")
@@ -142,6 +147,7 @@ func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Ve
 	} else if err != nil {
 		return "", err
 	}
+	var firstFailure error
 	for _, s := range e.Stages {
 		limit, begun, period := cmp.Or(s.Limit, stageLimit), time.Now(), job.Machine.Begin()
 		err := runWithin(ctx, limit, s.Check, job)
@@ -151,11 +157,15 @@ func (e Exercise) runStages(ctx context.Context, job *Job, report func(Stage, Ve
 		if ctx.Err() == nil {
 			report(s, verdictOf(err), time.Since(begun))
 		}
-		if err != nil {
+		switch verdict := verdictOf(err); {
+		case verdict == Passed:
+		case verdict == NoVerdict || !e.Independent:
 			return s.Name, err
+		case firstFailure == nil:
+			stage, firstFailure = s.Name, err
 		}
 	}
-	return "", nil
+	return stage, firstFailure
 }
 
 var errOutOfTime = errors.New("out of time")

@@ -48,6 +48,23 @@ func TestCheck_StopsAtTheFirstStageThatDoesNotPass(t *testing.T) {
 	}
 }
 
+func TestCheck_CountsIndependentStagesAfterAFailure(t *testing.T) {
+	for want, last := range map[string]error{
+		`"verdict":"failed","stages_passed":1,"stages":3,"failed_stage":"a","failure":{"explanation":"first"}`: &Failure{Explanation: "second"},
+		`"verdict":"inconclusive","reason":"stage c: too late"`:                                                Inconclusive("too late"),
+	} {
+		e := Exercise{Independent: true, Prepare: returns(nil), Stages: []Stage{
+			{Name: "a", Check: returns(&Failure{Explanation: "first"})},
+			{Name: "b", Check: returns(nil)},
+			{Name: "c", Check: returns(last)},
+		}}
+		result, err := e.Check(t.Context(), Job{}, func(Stage, Verdict, time.Duration) {})
+		if got, _ := json.Marshal(result); !strings.Contains(string(got), want) || err != nil {
+			t.Errorf("got %s and the error %v, want %s", got, err, want)
+		}
+	}
+}
+
 func TestCheck_GivesEachStageItsOwnTime(t *testing.T) {
 	slow := func(context.Context, *Job) error { time.Sleep(900 * time.Millisecond); return nil }
 	if got, err := check(t, Job{}, slow, slow, slow); !strings.Contains(got, `"verdict":"passed","stages_passed":3`) || err != nil {

@@ -130,7 +130,7 @@ func each(t *testing.T, times int, test func(t *testing.T, index int, number, pa
 	t.Parallel()
 	var paths []string
 	for _, pattern := range patterns {
-		found, err := filepath.Glob("[1-3]-*/" + pattern)
+		found, err := filepath.Glob("[1235]-*/" + pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatalf("nothing matches %s (%v)", pattern, err)
 		}
@@ -153,7 +153,7 @@ func TestSkeletons(t *testing.T) {
 		} else if r.Failure.Hint != "" || strings.Contains(r.text, "Hint:") {
 			t.Errorf("the check gave a hint without --hint")
 		}
-	}, "go", "python")
+	}, "go", "python", "commands")
 }
 
 func TestReferences(t *testing.T) {
@@ -161,7 +161,7 @@ func TestReferences(t *testing.T) {
 		if r := check(t, number, solution(t, dir)); r.Failure != nil || r.Passed != r.Stages {
 			t.Errorf("the reference solution failed")
 		}
-	}, "go", "python")
+	}, "go", "python", "commands")
 }
 
 // wrongSolution is a file in a directory named wrong. README.md describes its format.
@@ -214,7 +214,7 @@ func (w wrongSolution) expect(t *testing.T, r result) {
 
 // A rule that no wrong solution breaks may have no test in the check.
 func TestEveryRuleIsBrokenByAWrongSolution(t *testing.T) {
-	readmes, _ := filepath.Glob("../[0-9]-*/README.md")
+	readmes, _ := filepath.Glob("../[1-4]-*/README.md") // exercise 5 has goals instead of rules
 	if len(readmes) < 4 {
 		t.Fatalf("found only the exercises %q", readmes)
 	}
@@ -248,6 +248,10 @@ func TestWrongSolutions(t *testing.T) {
 		language, _, _ := strings.Cut(w.edits[0].File, "/")
 		work := solution(t, filepath.Join(name, language))
 		applyEdits(t, filepath.Dir(work), w.edits)
+		if number == "5" { // its stages are independent and short
+			w.expect(t, check(t, "--stage", w.stage, number, work))
+			return
+		}
 		sample.OneIn(t, 16, index) // only now, so that every run checks that the edits still apply
 		w.expect(t, check(t, "--hint", number, work))
 	}, "wrong/*.txt")

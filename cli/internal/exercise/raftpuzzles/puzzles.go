@@ -1,0 +1,145 @@
+// Package raftpuzzles checks exercise 5, in which a student reaches five states of Raft by hand.
+//
+// A solution is a text file of commands. The check parses the file (commands.go), replays it on a new
+// cluster in manual mode (replay.go), waits until the nodes have settled after each command (observe.go),
+// and looks for the goal in their states (goals.go).
+package raftpuzzles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"leasehold/cli/internal/exercise"
+)
+
+// Exercise is exercise 5.
+var Exercise = exercise.Exercise{
+	Number:      5,
+	Name:        "5-raft-puzzles",
+	Title:       "Raft puzzles",
+	Language:    "commands",
+	Independent: true,
+	Prepare:     func(context.Context, *exercise.Job) error { return nil },
+	Stages:      stages(),
+}
+
+type puzzle struct {
+	name  string
+	about string
+	goal  goal
+	// atEnd requires the goal to hold after the last command. Other goals may hold after any command.
+	atEnd    bool
+	hint     string
+	question string
+}
+
+var puzzles = []puzzle{
+	{
+		name:     "two-leaders",
+		about:    "two nodes believe at the same time that they lead",
+		goal:     twoLeaders,
+		hint:     "A leader steps down when it learns of a higher term. Keep that news from it, and let it continue to run.",
+		question: "Which rule keeps the two leaders from granting the same lease?",
+	},
+	{
+		name:  "unknown",
+		about: "a client is told that the outcome is unknown, and holds the lease in the end",
+		goal:  unknownButGranted,
+		atEnd: true,
+		hint: "A leader responds with 504 if it cannot commit an entry in time, but it keeps the entry. " +
+			"Let the entry reach a majority after the response, before another leader overwrites it.",
+		question: "Which rule keeps a later leader from undoing this grant, although no client was told of it?",
+	},
+	{
+		name:  "three-terms",
+		about: "three nodes have three different entries at one index",
+		goal:  threeEntries,
+		hint: "Each new leader appends entries without any client. A limit that you set before its election " +
+			"keeps those entries in its own log.",
+		question: "Which rule keeps the nodes from applying different commands at this index?",
+	},
+	{
+		name:  "lost-entry",
+		about: "an entry that four of the five nodes have stored disappears",
+		goal:  lostEntry,
+		hint: "Follow Figure 8 of the paper. A leader must copy an entry of an earlier term, but none of its own term, " +
+			"while the fifth node has an entry of a term between those two.",
+		question: "Which rule keeps a leader from telling a client that such an entry is committed?",
+	},
+	{
+		name:  "shortest-log",
+		about: "the node with the shortest log wins an election",
+		goal:  shortestLogWins,
+		hint: "A voter compares the terms of the last entries first, and the lengths only if those terms are equal. " +
+			"Start from the previous puzzle, and give the first leader more entries to copy.",
+		question: "Which rule ensures that the winner has every committed entry, although its log is the shortest?",
+	},
+}
+
+func stages() (all []exercise.Stage) {
+	for i, p := range puzzles {
+		file := fmt.Sprintf("%d-%s.txt", i+1, p.name)
+		all = append(all, exercise.Stage{
+			Name:  p.name,
+			About: p.about,
+			Check: func(ctx context.Context, job *exercise.Job) error { return p.check(ctx, job, file) },
+			Limit: maxCommands * 6 * time.Second,
+		})
+	}
+	return all
+}
+
+// check replays a file. A replay that has missed its goal on a stalled machine gives no verdict, because
+// a request may then have timed out, or a command may have overtaken a message.
+func (p puzzle) check(ctx context.Context, job *exercise.Job, file string) error {
+	commands, err := readCommands(filepath.Join(job.Dir, file))
+	if err != nil {
+		return &exercise.Failure{Explanation: fmt.Sprintf("%s: %v.", file, err)}
+	}
+	r, err := startReplay(ctx, job)
+	if err != nil {
+		return err
+	}
+	defer r.stop()
+
+	period := job.Machine.Begin()
+	reached, report, err := p.play(r, commands)
+	if refused, ok := errors.AsType[lineError](err); ok {
+		report = fmt.Sprintf("%s: %v.", file, refused)
+	} else if err != nil {
+		return err
+	}
+	logs := r.history.last().table()
+	if reached {
+		job.Notef("\n%s", report)
+		for _, line := range logs {
+			job.Notef("  %s", line)
+		}
+		job.Notef("%s", p.question)
+		return nil
+	}
+	if len(commands) == 0 {
+		report = file + " has no commands. " + report
+	} else if delays := period.Stalled(requestTimeout); delays != "" {
+		return exercise.Inconclusive("the commands did not reach the goal, but " + delays)
+	}
+	return &exercise.Failure{Story: append(r.story(), logs...), Explanation: report, Hint: p.hint}
+}
+
+// play performs commands until the goal is reached, and returns the goal's last report.
+func (p puzzle) play(r *replay, commands []command) (reached bool, report string, err error) {
+	reached, report = p.goal(r.history)
+	for _, c := range commands {
+		if reached && !p.atEnd {
+			break
+		}
+		if err := r.perform(c); err != nil {
+			return false, "", err
+		}
+		reached, report = p.goal(r.history)
+	}
+	return reached, report, nil
+}

@@ -1,0 +1,236 @@
+package raftpuzzles
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leasehold/cli/internal/exercise"
+	"leasehold/httpapi/wire"
+	"leasehold/internal/process"
+)
+
+const (
+	// requestTimeout is about how long a leader tries to commit a request before it responds with 504.
+	requestTimeout = 2 * time.Second
+	// patience bounds each wait for the nodes.
+	patience = 30 * time.Second
+)
+
+// replay is a new cluster in manual mode. It runs the student's commands through "leasehold cluster", so
+// that they mean exactly what they meant when the student typed them.
+//
+// One goroutine owns a replay. Each client request has another goroutine, which only fills in its exchange.
+type replay struct {
+	ctx      context.Context
+	cancel   context.CancelFunc
+	job      *exercise.Job
+	dir      string
+	basePort int
+	client   *http.Client
+
+	history history
+	traces  [nodeCount]trace
+	pending []*exchange // the requests whose responses have not been noted yet
+	lines   []string    // the story
+}
+
+// exchange is a client's request. Its other fields may be read once done is closed.
+type exchange struct {
+	command
+	done    chan struct{}
+	outcome string // such as "504 outcome_unknown"
+}
+
+func startReplay(ctx context.Context, job *exercise.Job) (r *replay, err error) {
+	r = &replay{job: job, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	if r.basePort, err = process.FreeBasePort(nodeCount); err != nil {
+		return nil, err
+	}
+	if r.dir, err = os.MkdirTemp(job.Scratch, "cluster"); err != nil {
+		return nil, err
+	}
+	r.ctx, r.cancel = context.WithCancel(ctx)
+	if _, err = r.run(r.ctx, "cluster", "start", strconv.Itoa(nodeCount), "--manual"); err == nil {
+		err = r.observe()
+	}
+	if err != nil {
+		r.stop()
+		return nil, fmt.Errorf("start the nodes: %w", err)
+	}
+	return r, nil
+}
+
+// stop ends the requests and the nodes, even if the check has been interrupted.
+func (r *replay) stop() {
+	r.cancel()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), 2*patience)
+	defer cancel()
+	if _, err := r.run(ctx, "cluster", "stop"); err != nil {
+		r.job.Notef("The nodes in %s may still be running: %v", r.dir, err)
+	}
+}
+
+// run runs a command of leasehold on this cluster, and returns its output. If the command fails, the
+// error is a [refusal].
+func (r *replay) run(ctx context.Context, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, r.job.Program, args...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it records the nodes that it has started
+	cmd.WaitDelay = patience
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LEASEHOLD") })
+	cmd.Env = append(cmd.Env, "LEASEHOLD_CLUSTER_DIR="+r.dir, "LEASEHOLD_BASE_PORT="+strconv.Itoa(r.basePort))
+	output, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() && ctx.Err() == nil {
+		message, _, _ := strings.Cut(string(exit.Stderr), "\nto list the commands")
+		_, message, _ = strings.Cut(message, ": ") // without the name of the program
+		return "", refusal(strings.TrimRight(message, ".\n"))
+	}
+	return string(output), err
+}
+
+// refusal is the message of a command that has failed.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// perform performs a command, waits for its effects, and adds the resulting state to the history.
+func (r *replay) perform(c command) error {
+	r.lines = append(r.lines, fmt.Sprintf("line %d: %s", c.line, c.text))
+	err := r.begin(c)
+	if message, ok := errors.AsType[refusal](err); ok {
+		return lineError{c.line, string(message)}
+	}
+	if err != nil {
+		return err
+	}
+	return r.observe()
+}
+
+func (r *replay) begin(c command) error {
+	address, err := r.addressOf(c.node)
+	switch {
+	case err != nil:
+		return err
+	case c.request != nil:
+		e := &exchange{command: c, done: make(chan struct{})}
+		r.pending = append(r.pending, e)
+		go r.send(e, address)
+		if c.request.background {
+			return nil
+		}
+		return r.await(e)
+	case c.args == nil:
+		return r.await(r.pending...)
+	case c.args[0] == "fault":
+		c.args = slices.Concat(c.args[:2], []string{"--server", address}, c.args[2:])
+	}
+	_, err = r.run(r.ctx, c.args...)
+	return err
+}
+
+func (r *replay) address(i int) string { return process.Address(r.basePort + 1 + i) }
+
+// addressOf returns the address of the node that an ID or "leader" names. Without a leader, that word
+// names any running node, as it does at a gateway.
+func (r *replay) addressOf(name string) (string, error) {
+	if name == "" {
+		return "", nil
+	}
+	var address string
+	var leaderTerm uint64
+	for i, n := range r.history.last().nodes {
+		switch {
+		case n.id == name:
+			return r.address(i), nil
+		case name != "leader" || n.process != running:
+		case n.leads() && n.term > leaderTerm:
+			address, leaderTerm = r.address(i), n.term
+		case address == "":
+			address = r.address(i)
+		}
+	}
+	if address == "" {
+		return "", refusal("no node is running")
+	}
+	return address, nil
+}
+
+// send sends a client's request once, as curl does.
+func (r *replay) send(e *exchange, address string) {
+	defer close(e.done)
+	e.outcome = "no response"
+	req, err := http.NewRequestWithContext(r.ctx, e.request.method, "http://"+address+e.request.path, strings.NewReader(e.request.body))
+	if err != nil {
+		return
+	}
+	client := *r.client
+	if !e.request.follows {
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return
+	}
+	defer resp.Body.Close()
+	e.outcome = resp.Status
+	var problem wire.Problem
+	if resp.StatusCode >= 400 && json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&problem) == nil {
+		e.outcome = fmt.Sprintf("%d %s: %s", resp.StatusCode, problem.Code, problem.Detail)
+	}
+}
+
+// await waits for the responses to requests.
+func (r *replay) await(exchanges ...*exchange) error {
+	ctx, cancel := context.WithTimeout(r.ctx, patience)
+	defer cancel()
+	for _, e := range exchanges {
+		select {
+		case <-e.done:
+		case <-ctx.Done():
+			return refusal(fmt.Sprintf("the request of line %d got no response within %v; to continue without a response, end that line with &", e.line, patience))
+		}
+	}
+	return nil
+}
+
+// noteResponses adds the responses that have arrived to the story, and returns the acquires among
+// them whose outcome is unknown.
+func (r *replay) noteResponses() (unknown []wire.AcquireRequest) {
+	r.pending = slices.DeleteFunc(r.pending, func(e *exchange) bool {
+		select {
+		case <-e.done:
+		default:
+			return false
+		}
+		r.lines = append(r.lines, fmt.Sprintf("    the request of line %d got %s", e.line, e.outcome))
+		isUnknown := strings.HasPrefix(e.request.path, "/v1/acquire") && strings.HasPrefix(e.outcome, "504 outcome_unknown")
+		var acquire wire.AcquireRequest
+		if isUnknown && json.Unmarshal([]byte(e.request.body), &acquire) == nil {
+			unknown = append(unknown, acquire)
+		}
+		return true
+	})
+	return unknown
+}
+
+// story returns the commands and the responses so far. Without --verbose, it returns only the latest.
+func (r *replay) story() []string {
+	const shown = 20
+	if len(r.lines) == 0 {
+		return nil
+	}
+	lines := r.lines
+	if !r.job.Verbose && len(lines) > shown {
+		lines = slices.Concat([]string{"…"}, lines[len(lines)-shown:])
+	}
+	return append(lines, "")
+}
