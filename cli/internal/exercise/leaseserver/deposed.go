@@ -1,138 +1,248 @@
 package leaseserver
 
 import (
+	"fmt"
 	"net/http"
 	"time"
+
+	"leasehold/torture/history"
 )
 
 // This file has the experiments in which a leader knows less than it believes: the stages unknown
 // and reads.
 
-// unknownOutcome deposes a leader whose entry has reached the followers, without its knowing.
-func unknownOutcome(t *trial) {
-	n1, _, _ := t.begin()
+// deposeDuringAcquire replaces the leader when an entry has reached a follower without the leader's
+// knowledge. It lets the leader commit the given number of entries before that one.
+func (t *trial) deposeDuringAcquire(committed uint64) <-chan reply {
 	t.writeSpare()
 	t.awaitReplication()
-	before := t.stats(n1).LastIndex
-	t.network.hold(func(m message) bool { return m.entries && m.response })
-	pending := t.sendLater(n1, acquire("alice", "jobs", long))
-	t.await("a follower has stored the acquire", func() bool { return t.stats(t.successor()).LastIndex > before && t.network.isHolding() })
-	t.network.hold(touching(n1))
-	t.notef("network", "cuts off n1 after a follower has stored the entry, but before n1 hears of that")
+	old, last := t.leader, t.stats(t.leader).LastIndex+committed
+	t.network.hold(func(m message) bool { return m.lastEntry > last && m.response })
+	pending := t.sendLater(old, acquire("alice", "jobs", long))
+	t.await("a follower has stored the acquire", func() bool { return t.stats(t.successor()).LastIndex > last && t.network.isHolding() })
+	t.network.hold(touching(old))
+	t.notef("network", "cuts off %s after a follower has stored the entry, but before %[1]s hears of that", old)
 	t.elect(t.successor())
 	t.writeSpare()
-	if t.do(get("jobs")).Holder != "alice" {
-		t.inconclusive("the new leader did not commit the old leader's entry")
+	return pending
+}
+
+// unknownOutcome deposes a leader whose acquire has reached the followers, without its knowing.
+func unknownOutcome(t *trial) {
+	old, _, _ := t.begin()
+	pending := t.deposeDuringAcquire(0)
+	// A solution may commit other entries before the acquire, such as a barrier.
+	for others := uint64(1); t.do(get("jobs")).Holder != "alice"; others++ {
+		if others > 3 {
+			t.inconclusive("the new leader did not commit the old leader's entry")
+		}
+		t.network.heal()
+		t.receive(pending)
+		t.forget()
+		old = t.leader
+		pending = t.deposeDuringAcquire(others)
 	}
-	// If n1 received the acknowledgement now, it would know the outcome.
-	t.network.hold(func(m message) bool { return m.caller == n1 })
-	t.notef(n1, "hears from the new leader and steps down")
+	// If the old leader received the acknowledgement now, it would know the outcome.
+	t.network.hold(func(m message) bool { return m.caller == old })
+	t.notef(old, "hears from the new leader and steps down")
 	switch r := t.receive(pending); r.status {
 	case http.StatusGatewayTimeout, http.StatusOK:
 	case 0:
 		t.failUnusable(r)
 	case http.StatusInternalServerError:
-		t.fail(ruleUnknown, "n1 cannot know whether the next leader commits its entry, so it must return errUnknown.",
+		t.fail(ruleUnknown, old.name+" cannot know whether the next leader commits its entry, so it must return errUnknown.",
 			"Raft reports this case as raft.ErrLeadershipLost.")
 	default:
-		t.fail(ruleUnknown, "n1 told alice that her acquire had no effect, but she holds the lease.",
+		t.fail(ruleUnknown, old.name+" told alice that her acquire had no effect, but she holds the lease.",
 			"Only raft.ErrNotLeader means that the entry was never appended. After raft.ErrLeadershipLost the next leader may still "+
 				"commit it, so return errUnknown.")
 	}
 }
 
-// replaceLeader cuts off the leader, and moves the lease of g to bob behind its back.
-func (t *trial) replaceLeader(g reply) {
-	t.network.hold(touching(t.leader))
-	t.notef("network", "cuts off %s, which still believes that it is the leader", t.leader)
-	t.elect(t.successor())
-	t.release(g)
-	t.grant("bob", g.to.Name, long)
+// staleCase is a request for a lease that has changed without the knowledge of the node that gets it.
+type staleCase struct {
+	was, is string // the holder in the node's table and the true holder, or "" if the lease is free
+	kind    history.Kind
+	sender  string // a renew or a release has the token of the latest grant
+	code    string // the error code of the correct response, or "" for success
 }
 
-// offerRead sends a get to a node that believes that it leads, and gives it time to respond. A
-// correct node responds with an error, or not at all.
-func (t *trial) offerRead(n *node, name string) <-chan reply {
-	pending := t.sendLater(n, get(name))
-	t.within(time.Second, func() bool { return t.stats(n).State != "Leader" || len(pending) > 0 })
-	if t.stats(n).State != "Leader" {
-		t.inconclusive(n.name + " stepped down before it could serve the get")
-	}
-	return pending
+// staleCases combines each request with each way in which it can relate to a table. In every case,
+// the outdated table leads to a wrong response.
+var staleCases = []staleCase{
+	{"alice", "bob", history.Get, "reader", ""},
+	{"alice", "bob", history.Renew, "bob", ""},
+	{"alice", "bob", history.Release, "bob", ""},
+	{"alice", "alice", history.Renew, "alice", ""},
+	{"alice", "alice", history.Release, "alice", ""},
+	{"alice", "", history.Acquire, "bob", ""},
+	{"alice", "", history.Acquire, "alice", ""},
+	{"alice", "", history.Renew, "alice", "lease_lost"},
+	{"alice", "", history.Release, "alice", "lease_lost"},
+	{"alice", "", history.Renew, "bob", "lease_lost"},
+	{"alice", "", history.Release, "bob", "lease_lost"},
+	{"", "bob", history.Get, "reader", ""},
+	{"", "bob", history.Acquire, "alice", "held"},
+	{"", "bob", history.Renew, "bob", ""},
+	{"", "bob", history.Release, "bob", ""},
 }
 
-// isStale reports whether a response has arrived that shows something other than the grant g.
-func (t *trial) isStale(pending <-chan reply, g reply) bool {
-	if len(pending) == 0 {
-		return false
-	}
-	r := t.receive(pending)
-	return r.ok() && !r.shows(g)
+// round tests one case, on a lease of its own.
+type round struct {
+	*trial
+	staleCase
+	name      string
+	stale     *node  // the leader at the start of the round, whose table becomes outdated
+	lastIndex uint64 // of that node's log, before the request
+	pending   <-chan reply
 }
 
-// beginWithGrant elects n1 and gives alice a lease. It also reads the lease, in case the solution
-// does something special for the first get of a term.
-func (t *trial) beginWithGrant() (n1 *node, g reply) {
-	n1, _, _ = t.begin()
-	g = t.grant("alice", "jobs", long)
-	t.ask(get("jobs"))
-	t.awaitReplication()
-	return n1, g
-}
-
-func readFromDeposedLeader(t *trial) {
-	n1, g := t.beginWithGrant()
-	t.replaceLeader(g)
-	pending := t.offerRead(n1, "jobs")
-	if len(pending) > 0 {
-		if t.isStale(pending, t.highest) {
-			t.fail(ruleReads, "n1 is a deposed leader, and it served the get from its own table.",
-				"s.raft.State only says what a node believes. Before it responds, the leader must prove that a majority still follows it, for "+
-					"example by committing an entry. If you already call Barrier or Apply, wait for the future and check its error.")
+// forEachCase returns an experiment that plays a round for each case. The cases cannot share a round:
+// if a solution handles one request at a time, a request that waits for Raft would shield the others.
+func forEachCase(play func(*round)) experiment {
+	return func(t *trial) {
+		t.begin()
+		for i, c := range staleCases {
+			// A solution may be more careful with the first request of each kind in a term.
+			t.writeSpare()
+			for _, q := range []request{get(t.highest.to.Name), renew(t.highest), release(t.highest)} {
+				t.ask(q)
+			}
+			t.forget()
+			r := &round{trial: t, staleCase: c, name: fmt.Sprint("jobs-", i+1), stale: t.leader}
+			if c.was != "" {
+				t.grant(c.was, r.name, long)
+			}
+			t.awaitReplication()
+			play(r)
 		}
+	}
+}
+
+// changeLease makes the change that the stale node must not know.
+func (r *round) changeLease() {
+	if r.was != "" {
+		r.release(r.highest)
+	}
+	if r.is != "" {
+		r.grant(r.is, r.name, long)
+	}
+}
+
+// replaceLeader cuts off the leader, and changes the lease behind its back.
+func (r *round) replaceLeader() {
+	r.network.hold(touching(r.stale))
+	r.notef("network", "cuts off %s, which still believes that it is the leader", r.stale)
+	r.elect(r.successor())
+	r.changeLease()
+}
+
+// offer sends the request to the stale node, which must still believe that it leads.
+func (r *round) offer() {
+	q := request{kind: r.kind, Name: r.name, Holder: r.sender}
+	if r.kind == history.Acquire {
+		q = acquire(r.sender, r.name, long)
+	} else if r.kind != history.Get {
+		q.Token = r.highest.Token
+	}
+	r.lastIndex = r.stats(r.stale).LastIndex
+	r.pending = r.sendLater(r.stale, q)
+	r.awaitReaction()
+	if r.stats(r.stale).State != "Leader" {
+		r.inconclusive(r.stale.name + " stepped down before it could serve the request")
+	}
+}
+
+func (r *round) hasResponse() bool { return len(r.pending) > 0 }
+
+// awaitReaction gives the stale node time to respond or to append an entry.
+func (r *round) awaitReaction() {
+	r.sleep(pollInterval) // A solution may append an entry, and respond without waiting for it.
+	if !r.within(time.Second, func() bool { return r.hasResponse() || r.stats(r.stale).LastIndex > r.lastIndex }) {
+		r.excuse()
+	}
+}
+
+// judge heals the network and waits for the response. The node may decline to decide, but a success
+// or a refusal must agree with the true state of the lease.
+func (r *round) judge(situation, hint string) {
+	if !r.hasResponse() {
+		r.notef("network", "delivers all delayed messages")
+	}
+	r.network.heal()
+	got := r.receive(r.pending)
+	if got.status == 0 {
+		r.failUnusable(got)
+	}
+	if outcome := outcomeOf(got); outcome != history.OK && outcome != history.Refused {
 		return
 	}
-	// n1 learns of the new term, but receives no entries, so its table stays out of date.
-	t.network.hold(func(m message) bool { return m.caller == n1 || m.callee == n1 && m.entries })
-	t.await("n1 steps down", func() bool { return t.stats(n1).State == "Follower" })
-	t.notef(n1, "hears from the new leader and steps down")
-	t.within(time.Second, func() bool { return len(pending) > 0 })
-	if t.isStale(pending, t.highest) {
-		t.fail(ruleReads, "n1 waited, but then served the get from its own table, although it could not prove that it was still the leader.",
-			"Your get probably ignores the error of the future. If Barrier or Apply fails, return an error instead of reading the table.")
+	if got.Code != r.code || got.ok() && !r.isConfirmed(got) {
+		r.fail(ruleReads, fmt.Sprintf("%s %s, and its response to the %s comes from an outdated table.", r.stale, situation, r.kind), hint)
 	}
 }
 
-// readFromNewLeader elects a node that has the grant in its log, but cannot commit and apply it.
-func readFromNewLeader(t *trial) {
-	n1, g := t.beginWithGrant()
-	t.restartAll()
-	t.network.hold(entries)
-	t.notef("network", "delays log entries, but delivers votes and heartbeats")
-	t.elect(n1)
-	t.await("the new leader's first entry is delayed", t.network.isHolding)
-	if t.isStale(t.offerRead(n1, "jobs"), g) {
-		t.fail(ruleReads, "n1 has just been elected, and its response lacks a grant that had been acknowledged.",
-			"n1 really is the leader, but it has not applied the old entries yet. It learns that they are committed only when it commits "+
-				"an entry of its own term (section 8 of the Raft paper). VerifyLeader does not wait for that, but Barrier does.")
+// isConfirmed reports whether the true leader has the state that a successful response claims.
+func (r *round) isConfirmed(got reply) bool {
+	r.writeSpare()
+	now := r.do(get(r.name))
+	if r.kind == history.Release {
+		return now.isFree()
 	}
+	return now.shows(got)
 }
 
-// readWithLateAcknowledgements gives a deposed leader acknowledgements from before the election,
-// as happens when they wait in a socket while its process is paused.
-func readWithLateAcknowledgements(t *trial) {
-	n1, g := t.beginWithGrant()
-	t.network.hold(func(m message) bool { return m.caller == n1 && m.response })
-	t.await("an acknowledgement is delayed", t.network.isHolding)
-	t.notef("network", "delays a follower's acknowledgement of a heartbeat from n1")
-	t.replaceLeader(g)
-	pending := t.offerRead(n1, "jobs")
-	t.network.hold(func(m message) bool { return m.callee == n1 || m.caller == n1 && !m.response })
-	t.notef("network", "delivers the old acknowledgement to n1")
-	t.within(time.Second, func() bool { return len(pending) > 0 })
-	if t.isStale(pending, t.highest) {
-		t.fail(ruleReads, "n1 had been deposed, and its response is out of date.",
-			"n1 took an acknowledgement from before the election as proof that it still leads. VerifyLeader has this weakness: it also "+
-				"counts responses to heartbeats that were sent before the call. Commit an entry instead, with Barrier or a command.")
+func askDeposedLeader(r *round) {
+	r.replaceLeader()
+	r.offer()
+	if r.kind == history.Get { // The solution may give up on Raft after a timeout of its own.
+		r.within(time.Second, r.hasResponse)
 	}
+	if r.hasResponse() {
+		r.judge("is a deposed leader", "s.raft.State only says what a node believes. Before it responds, even with a refusal, the leader "+
+			"must prove that a majority still follows it, for example by committing an entry. If you already call Barrier or Apply, wait "+
+			"for the future and check its error.")
+		return
+	}
+	// The node learns of the new term, but receives no entries, so its table stays out of date.
+	r.network.hold(func(m message) bool { return m.caller == r.stale || m.callee == r.stale && m.lastEntry > 0 })
+	r.await(r.stale.name+" steps down", func() bool { return r.stats(r.stale).State == "Follower" })
+	r.notef(r.stale, "hears from the new leader and steps down")
+	r.within(time.Second, r.hasResponse)
+	r.judge("waited, but could not prove that it was still the leader",
+		"Your code probably ignores the error of the future. If Barrier or Apply fails, return an error instead of reading the table.")
+}
+
+// askNewLeader elects a node that has the change in its log, but cannot commit and apply it yet.
+func askNewLeader(r *round) {
+	r.snapshot(r.stale)
+	r.notef(r.stale, "takes a snapshot")
+	r.changeLease()
+	r.kill(r.stale)
+	r.start(r.stale)
+	r.notef(r.stale, "is killed, starts again and restores the snapshot")
+	r.network.hold(entries)
+	r.notef("network", "delays log entries, but delivers votes and heartbeats")
+	r.elect(r.stale)
+	r.await("the new leader has appended its first entry", func() bool { return r.stats(r.stale).LastTerm == r.term })
+	r.sleep(pollInterval) // An entry that the solution appends after each election is not a reaction to the request.
+	r.offer()
+	r.judge("has just been elected", "The node really is the leader, but it has not applied the old entries yet. It learns that they are "+
+		"committed only when it commits an entry of its own term (section 8 of the Raft paper). VerifyLeader does not wait for that. "+
+		"Barrier does, so read the table only after it has returned, or make the decision inside Apply.")
+}
+
+// askWithLateAcknowledgement gives a deposed leader an acknowledgement from before the election,
+// as happens when it waits in a socket while the leader's process is paused.
+func askWithLateAcknowledgement(r *round) {
+	r.network.hold(func(m message) bool { return m.caller == r.stale && m.response })
+	r.await("an acknowledgement is delayed", r.network.isHolding)
+	r.notef("network", "delays a follower's acknowledgement of a heartbeat from %s", r.stale)
+	r.replaceLeader()
+	r.offer()
+	r.network.hold(func(m message) bool { return m.callee == r.stale || m.caller == r.stale && !m.response })
+	r.notef("network", "delivers the old acknowledgement to %s", r.stale)
+	r.awaitReaction()
+	r.judge("had been deposed", "The node took an acknowledgement from before the election as proof that it still leads. VerifyLeader has "+
+		"this weakness: it also counts responses to heartbeats that were sent before the call. Commit an entry instead, with Barrier or a command.")
 }

@@ -10,7 +10,11 @@
 // Start with an experiment in basics.go, and then read trial.go, which runs it.
 package leaseserver
 
-import "leasehold/cli/internal/exercise"
+import (
+	"time"
+
+	"leasehold/cli/internal/exercise"
+)
 
 // The numbers of the rules.
 const (
@@ -45,7 +49,7 @@ var Exercise = exercise.Exercise{
 		"The leases depend only on the log: the same entries produce the same leases on every node and at any time.",
 		"A new leader gives every grant its full TTL again, counted from the election.",
 		"A node responds 307 or 503 only if the request has no effect, and 504 if it does not know the outcome.",
-		"A get reflects every change that was acknowledged before the get was sent.",
+		"A response, including a refusal, reflects every change that was acknowledged before the request was sent.",
 	},
 	Prepare: exercise.Build,
 	Stages: []exercise.Stage{
@@ -58,7 +62,10 @@ var Exercise = exercise.Exercise{
 		{Name: "race", About: "an expiry does not undo a renewal", Check: directed(renewalRacesExpiry, newGrantRacesExpiry)},
 		{Name: "failover", About: "a new leader restarts every TTL", Check: directed(leaderCrashes, leaderReturns, expiryAfterRestore)},
 		{Name: "unknown", About: "a deposed leader admits that it does not know the outcome", Check: directed(unknownOutcome)},
-		{Name: "reads", About: "a get is never out of date", Check: directed(readFromDeposedLeader, readFromNewLeader, readWithLateAcknowledgements)},
+		{
+			Name: "reads", About: "no response comes from an outdated table", Limit: 10 * time.Minute,
+			Check: directed(forEachCase(askDeposedLeader), forEachCase(askNewLeader), forEachCase(askWithLateAcknowledgement)),
+		},
 		{Name: "chaos", About: "the rules hold for concurrent clients under random faults", Check: checkChaos},
 	},
 }

@@ -47,13 +47,13 @@ type network struct {
 // message describes a request, or the response to that request.
 type message struct {
 	caller, callee *node
-	entries        bool // whether the request contains log entries
+	lastEntry      uint64 // the index of the last log entry in the request, or 0 if it has none
 	response       bool
 }
 
 // entries selects the requests that replicate log entries. Without them nothing is committed, but
 // heartbeats and votes still arrive.
-func entries(m message) bool { return m.entries && !m.response }
+func entries(m message) bool { return m.lastEntry > 0 && !m.response }
 
 // touching selects all messages from and to a node.
 func touching(n *node) func(message) bool {
@@ -121,7 +121,9 @@ func (w *network) relay(callee *node, rpc raft.RPC) (any, error) {
 	var snapshot []byte
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		m.entries = len(request.Entries) > 0
+		if n := len(request.Entries); n > 0 {
+			m.lastEntry = request.Entries[n-1].Index
+		}
 	case *raft.InstallSnapshotRequest:
 		var err error
 		if snapshot, err = io.ReadAll(io.LimitReader(rpc.Reader, maxSnapshot)); err != nil {
