@@ -63,7 +63,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P5", "free while it is held", "was told that it is free, when it was held by",
+		"P5", "free while it is held", "was told that it is free; no order of the calls explains both",
 		[]string{"P8"},
 		func(s *story, broken bool) {
 			o, at := s.logAcquire("a", "x", 0)
@@ -77,7 +77,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P5b", "held by nobody", "was told that somebody holds it, when it was free", nil,
+		"P5b", "held by nobody", "was told that somebody holds it; no order of the calls explains both", nil,
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))
 			s.op(20*ms, 30*ms, release("a", "x", 5, 0))
@@ -90,7 +90,7 @@ var fabricatedOrder = []fabrication{
 		},
 	},
 	{
-		"P5b", "held again after its release", "was told that it is held by x under token 5, when it was free",
+		"P5b", "held again after its release", "was told that it is held by x under token 5; no order of the calls explains both",
 		[]string{"P10"},
 		func(s *story, broken bool) {
 			s.op(0, 10*ms, acquire("a", "x", 5, 0))

@@ -86,7 +86,8 @@ func (r *run) search(t *trace, m porcupine.Model, f *finding) {
 }
 
 // explainIllegal describes where the search failed. It takes the longest partial linearization, and
-// reports the act that had to come next but contradicts the state.
+// reports the act that had to come next. That act need not be the wrong one, because the partial
+// linearization is only one of the orders that were tried.
 func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine.Model) Violation {
 	const long = 5 * time.Second
 	_, info := porcupine.CheckOperationsVerbose(m, ops, long)
@@ -96,14 +97,12 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 			longest = order
 		}
 	}
-	state := m.Init()
 	type place struct {
 		call, ret int64
 		act       any
 	}
 	done := make(map[place]int)
 	for _, op := range longest {
-		_, state = m.Step(state, op.Input, op.Output)
 		done[place{op.Call, op.Return, op.Input}]++
 	}
 	var next *porcupine.Operation // the remaining act that returned first
@@ -124,7 +123,7 @@ func (r *run) explainIllegal(name string, ops []porcupine.Operation, m porcupine
 		if by, _ := next.Metadata.(*history.Operation); by != nil {
 			told = fmt.Sprintf("in response to its %s of %s at %s, %s was told", by.Kind, name, at, by.Client)
 		}
-		v.What = fmt.Sprintf("%s that %s, when it was %s; no order of the calls explains that", told, next.Input.(act).claim(), m.DescribeState(state))
+		v.What = fmt.Sprintf("%s that %s; no order of the calls explains both that and the other responses, and either may be wrong", told, next.Input.(act).claim())
 		longest = append(longest[max(0, len(longest)-3):], *next)
 	}
 	for _, op := range longest {
