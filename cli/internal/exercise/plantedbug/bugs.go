@@ -1,8 +1,15 @@
 package plantedbug
 
+import (
+	"bytes"
+	"regexp"
+	"strings"
+)
+
 // If you are solving the exercise, stop reading: this file contains the answers.
 
-// edit replaces a text that occurs exactly once in a file.
+// edit replaces whole lines that occur exactly once in a file. They are either only comments, or code
+// without its comments.
 type edit struct{ file, before, after string }
 
 // bugs holds the edits of each bug. A seed selects a bug by its remainder, so adding or moving a
@@ -22,7 +29,7 @@ var bugs = [][]edit{
 `, ""},
 	},
 	{
-		{"cluster/expiry/propose.go", `		if due := max(d.at, d.notBefore); due > now { // the key is outdated, usually after a renewal
+		{"cluster/expiry/propose.go", `		if due := max(d.at, d.notBefore); due > now {
 			d.key = due
 `, `		if d.notBefore > now {
 			d.key = d.notBefore
@@ -76,7 +83,7 @@ var bugs = [][]edit{
 `},
 	},
 	{
-		{"cluster/expiry/keeper.go", `	for _, item := range r.Each { // an entry can concern several leases
+		{"cluster/expiry/keeper.go", `	for _, item := range r.Each {
 		k.observeLocked(item, now)
 	}
 `, ""},
@@ -110,3 +117,15 @@ var bugs = [][]edit{
 }
 
 func bugOf(seed uint64) []edit { return bugs[seed%uint64(len(bugs))] }
+
+// apply returns the edited text, and reports whether the edit was possible. An edit of code ignores
+// comments, and an edit of a comment is skipped if that comment has been reworded.
+func (e edit) apply(text []byte) ([]byte, bool) {
+	if strings.HasPrefix(strings.TrimSpace(e.before), "//") {
+		return bytes.Replace(text, []byte(e.before), []byte(e.after), 1), true
+	}
+	const lineEnd, commentLines = `(?: *//.*)?\n`, `(?:\s*//.*\n)*`
+	lines := regexp.QuoteMeta(strings.TrimSuffix(e.before, "\n"))
+	code := regexp.MustCompile(strings.ReplaceAll(lines, "\n", lineEnd+commentLines) + lineEnd)
+	return code.ReplaceAllLiteral(text, []byte(e.after)), len(code.FindAll(text, 2)) == 1
+}

@@ -128,10 +128,12 @@ func freshCopy(root string, seed uint64) (map[string][]byte, error) {
 		}
 	}
 	for _, e := range bugOf(seed) {
-		if bytes.Count(files[e.file], []byte(e.before)) != 1 {
-			return nil, fmt.Errorf("the bug cannot be planted, because the repository's own sources were changed; restore them with: git restore %s", strings.Join(editable, " "))
+		edited, ok := e.apply(files[e.file])
+		if !ok {
+			return nil, fmt.Errorf("the bug cannot be planted, because the repository's own code was changed; set your changes aside with "+
+				"\"git stash push %s\", run this command again, and get them back with \"git stash pop\"", strings.Join(editable, " "))
 		}
-		files[e.file] = bytes.Replace(files[e.file], []byte(e.before), []byte(e.after), 1)
+		files[e.file] = edited
 	}
 	return files, nil
 }

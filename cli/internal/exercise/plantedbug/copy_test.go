@@ -34,6 +34,9 @@ func TestFreshCopy_EveryBugStillApplies(t *testing.T) {
 			t.Fatalf("update bug %d in bugs.go: %v", seed, err)
 		}
 		for _, e := range bugOf(seed) {
+			if !bytes.Contains(files[e.file], []byte(e.after)) {
+				t.Errorf("update bug %d in bugs.go: %s no longer has the comment\n%s", seed, e.file, e.before)
+			}
 			if formatted, err := format.Source(files[e.file]); err != nil || !bytes.Equal(formatted, files[e.file]) {
 				t.Errorf("bug %d leaves %s unformatted, which gives it away (%v)", seed, e.file, err)
 			}
@@ -52,6 +55,59 @@ func TestFreshCopy_EveryBugStillApplies(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// changedRepository returns a repository in which change was applied to every file of a working copy.
+func changedRepository(t *testing.T, change func(text []byte) []byte) string {
+	t.Helper()
+	names, err := sourcesOf(root, slices.Concat(editable, imported))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := map[string][]byte{"go.mod": nil, "go.sum": nil}
+	for _, name := range names {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[name] = change(text)
+	}
+	dir := t.TempDir()
+	if err := writeFiles(dir, files); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestFreshCopy_PlantsTheSameCodeWhateverTheCommentsSay(t *testing.T) {
+	comment := regexp.MustCompile(`//.*`)
+	codeOf := func(text []byte) []string { return strings.Fields(string(comment.ReplaceAll(text, nil))) }
+	for name, change := range map[string]func([]byte) []byte{
+		"reworded": func(text []byte) []byte { return comment.ReplaceAll(text, []byte("// reworded")) },
+		"removed":  func(text []byte) []byte { return regexp.MustCompile(` *//.*`).ReplaceAll(text, nil) },
+		"added":    func(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\n"), []byte(" // one\n\t// two\n")) },
+	} {
+		changed := changedRepository(t, change)
+		for seed := range uint64(len(bugs)) {
+			want, wantErr := freshCopy(root, seed)
+			got, err := freshCopy(changed, seed)
+			if err := cmp.Or(wantErr, err); err != nil {
+				t.Fatalf("bug %d with comments %s: %v", seed, name, err)
+			}
+			for _, e := range bugOf(seed) {
+				if !slices.Equal(codeOf(got[e.file]), codeOf(want[e.file])) {
+					t.Errorf("bug %d with comments %s: the code of %s differs", seed, name, e.file)
+				}
+			}
+		}
+	}
+}
+
+func TestFreshCopy_AdvisesToKeepChangedCode(t *testing.T) {
+	changed := changedRepository(t, bytes.ToUpper)
+	if _, err := freshCopy(changed, 0); err == nil || !strings.Contains(err.Error(), "git stash pop") {
+		t.Errorf("with changed code, got %v, want the advice to stash the changes", err)
 	}
 }
 

@@ -56,10 +56,9 @@ var Exercise = exercise.Exercise{
 	},
 	Prepare: prepare,
 	Stages: []exercise.Stage{
-		{Name: crashes.name, About: "three nodes keep the rules while the leader crashes twice", Check: crashes.check},
-		{Name: manyFaults.name, About: "five nodes keep the rules under overlapping faults", Check: manyFaults.check},
-		// This stage compiles two test binaries, and each of them has a watchdog.
-		{Name: "unit-tests", About: "leasehold's own tests of the two packages pass", Check: checkUnitTests, Limit: 20 * time.Minute},
+		{Name: crashes.name, About: "three nodes keep the rules while the leader crashes twice", Check: crashes.check, Limit: stageLimit},
+		{Name: manyFaults.name, About: "five nodes keep the rules under overlapping faults", Check: manyFaults.check, Limit: stageLimit},
+		{Name: "unit-tests", About: "leasehold's own tests of the two packages pass", Check: checkUnitTests, Limit: stageLimit},
 	},
 }
 

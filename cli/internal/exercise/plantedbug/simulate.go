@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -150,9 +151,44 @@ func checkUnitTests(ctx context.Context, job *exercise.Job) error {
 	return finish(job, "unit-tests", map[string][]byte{"output.txt": all}, failure)
 }
 
-// hangsAfter is the time after which a test binary counts as hanging. It is shorter than the
-// limit of a stage, so that there is time to explain the hang.
-const hangsAfter = 90 * time.Second
+// A test binary hangs if it has used hangsAfter of CPU time, or if it has used almost none for that
+// long. The real time that it needs on a busy machine does not count, so stageLimit is only a last resort.
+const (
+	hangsAfter = 90 * time.Second
+	stageLimit = 2 * time.Hour
+)
+
+// hangs watches the CPU time of a process, and reports whether the process hangs before done is closed.
+func hangs(done <-chan struct{}, cpuTime func() time.Duration) bool {
+	const interval, leastProgress = time.Second, 100 * time.Millisecond
+	var used, idle time.Duration
+	for used < hangsAfter && idle < hangsAfter {
+		select {
+		case <-done:
+			return false
+		case <-time.After(interval):
+			idle += interval
+		}
+		if now := cpuTime(); now >= used+leastProgress {
+			used, idle = now, 0
+		}
+	}
+	return true
+}
+
+// cpuTimeOf returns the CPU time that a running process has used, or 0 if that is unknown.
+func cpuTimeOf(pid int) time.Duration {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > 12 {
+		user, _ := strconv.Atoi(fields[11])
+		system, _ := strconv.Atoi(fields[12])
+		return time.Duration(user+system) * 10 * time.Millisecond
+	}
+	// macOS has no /proc, and its ps prints minutes and seconds, such as "1:02.50".
+	text, _ := exec.Command("ps", "-o", "time=", "-p", strconv.Itoa(pid)).Output()
+	used, _ := time.ParseDuration(strings.Replace(strings.TrimSpace(string(text)), ":", "m", 1) + "s")
+	return used
+}
 
 // runTests runs a test binary in a directory. A seeded run cannot interrupt its own endless loop, so
 // a binary that hangs gets a SIGQUIT, which makes it print its stacks and exit.
@@ -168,8 +204,11 @@ func runTests(ctx context.Context, dir, binary string, args ...string) (output [
 	if err != nil {
 		return nil, false, err
 	}
-	watchdog := time.AfterFunc(hangsAfter, func() { _ = cmd.Process.Signal(syscall.SIGQUIT) }) // it may just have exited
-	defer watchdog.Stop()
+	go func() {
+		if hangs(p.Done(), func() time.Duration { return cpuTimeOf(p.PID()) }) {
+			_ = cmd.Process.Signal(syscall.SIGQUIT) // it may just have exited
+		}
+	}()
 	p.Wait(ctx)
 	if ctx.Err() != nil {
 		return out, false, ctx.Err()
@@ -182,10 +221,10 @@ func runTests(ctx context.Context, dir, binary string, args ...string) (output [
 // goroutine is working.
 func starved(output []byte, cpu time.Duration) error {
 	_, stacks, quit := bytes.Cut(output, []byte("SIGQUIT: quit"))
-	if !quit || cpu >= hangsAfter/2 || !workingState.Match(stacks) {
+	if !quit || cpu >= hangsAfter || !workingState.Match(stacks) {
 		return nil
 	}
-	return exercise.Inconclusive(fmt.Sprintf("the run did not finish within %v, but this machine gave it only %v of CPU time", hangsAfter, cpu.Round(time.Second)))
+	return exercise.Inconclusive(fmt.Sprintf("this machine gave the run almost no CPU time for %v", hangsAfter))
 }
 
 // lastBytes is a writer that keeps at least the last 16 MiB of its input.
