@@ -8,7 +8,7 @@
 #   begin_lab "$@"                 parses the options and arranges the cleanup
 #   lab_cluster 3 [FLAG...]        starts three nodes with these flags for `leasehold serve`
 #   chapter "Kill the leader"      waits for Enter and prints a heading
-#   predict "…?" "no" "*yes"       asks for a prediction; the star marks the correct answer
+#   predict "…?" "no" "*yes"       asks for a prediction in shuffled order; the star marks the answer
 #   showing "holder token" curl …  shows a command, runs it and prints these fields of the response
 #   your_turn …                    lets the student type the decisive command; see prompts.sh
 #   expect "what" 307 "$status"    exits with code 1 if the result is not the expected one

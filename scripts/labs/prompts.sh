@@ -36,12 +36,26 @@ ask_question() {
   say "" "$bold$(fold -s -w 100 <<<"Predict: $question")$plain"
 }
 
+# shuffle_choices: puts $choices in a random order.
+shuffle_choices() {
+  local i j choice
+  for ((i = ${#choices[@]} - 1; i > 0; i--)); do
+    j=$((RANDOM % (i + 1))) choice=${choices[i]}
+    choices[i]=${choices[j]}
+    choices[j]=$choice
+  done
+}
+
 # predict QUESTION CHOICE...: asks a question with up to five choices. The correct choice begins with
-# a star. It sets $guess to the position of the student's choice, from 1.
+# a star. It sets $guess to the position of the student's choice, from 1. Only a terminal gets the
+# choices in a random order, because a script that pipes its answers in cannot read them first.
 predict() {
   ask_question "$1"
   shift
   (($# <= ${#letters[@]})) || die "a question has at most ${#letters[@]} choices"
+  choices=("$@")
+  if [[ -t 0 && ! $yes ]]; then shuffle_choices; fi
+  set -- "${choices[@]}"
   choices=("${@#\*}")
   local i range="a to ${letters[$# - 1]}"
   (($# > 2)) || range="a or b"
