@@ -77,7 +77,7 @@ export function logsCard(logs) {
       h('span.dim.subtitle', null, 'Each entry shows its term', h('span.wide', null, ' and command')),
       h('div.legend.push.wide', { class: termClass(cluster.term) },
         sample('Committed', rect(0, 0, 18, 14, 3, 'fill-tint')),
-        sample('Uncommitted', rect(1, 1, 16, 12, 3, 'no-fill stroke-solid', stroke(1.5, '3 2'))),
+        sample('Not known to be committed', rect(1, 1, 16, 12, 3, 'no-fill stroke-solid', stroke(1.5, '3 2'))),
         sample('Conflict', at(9, 7, conflictMark(0, 0), '', 0.95)),
         sample('Commit index', commitMark(13, 0, 14)))),
     h('div.log-grid', {
